@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use kraftig_server::config::HostPort;
-use kraftig_server::net::client::{ClientOptions, Connection};
+use kraftig_server::net::client::{BoxFuture, ClientError, ClientOptions, Connection};
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_cluster_response::DescribeClusterResponse;
 use kraftig_wire::messages::find_coordinator_request::FindCoordinatorRequest;
@@ -137,33 +138,46 @@ impl Client {
         attempts: &Attempts<'_>,
     ) -> Result<R::Response, Error> {
         let within = attempts.within(self.options.request_timeout);
-        let address = peer.address.clone();
-        let error = match timeout(within, peer.connection.send(request)).await {
-            Ok(Ok(response)) => return Ok(response),
-            Ok(Err(source)) if !breaks(&source) => {
-                return Err(Error::Connection { address, source });
-            }
-            Ok(Err(source)) => Error::Connection { address, source },
-            Err(_) => Error::Timeout { address, after: within },
-        };
+        let response = timeout(within, peer.connection.send(request)).await;
+        match response {
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(source)) => Err(self.failed(peer, Some(source), within)),
+            Err(_) => Err(self.failed(peer, None, within)),
+        }
+    }
+
+    /// Returns the error of a request that has failed, or has timed out if there is no `source`. Closes the connection if it is unusable.
+    fn failed(&self, peer: &Peer, source: Option<ClientError>, after: Duration) -> Error {
         // A response that arrives after its timeout delays all others of the connection.
-        self.known().remove(&peer.address);
-        Err(error)
+        if source.as_ref().is_none_or(breaks) {
+            self.known().remove(&peer.address);
+        }
+        let address = peer.address.clone();
+        match source {
+            Some(source) => Error::Connection { address, source },
+            None => Error::Timeout { address, after },
+        }
     }
 
     /// Returns a connection to the receiver of a request.
-    async fn find(&self, to: To<'_>, attempts: &Attempts<'_>) -> Result<Peer, Error> {
-        match (to, &self.bootstrap) {
-            (To::Any, _) | (To::Controller, Bootstrap::Brokers(_)) => self.any(attempts).await,
-            (To::Controller, Bootstrap::Controllers(_)) => {
-                let cluster = self.describe(attempts).await?;
-                let address = self.known().nodes.get(&cluster.controller_id).cloned();
-                self.connect(&address.ok_or(Error::NoActiveController)?, attempts).await
+    fn find<'a>(
+        &'a self,
+        to: To<'a>,
+        attempts: &'a Attempts<'_>,
+    ) -> BoxFuture<'a, Result<Peer, Error>> {
+        Box::pin(async move {
+            match (to, &self.bootstrap) {
+                (To::Any, _) | (To::Controller, Bootstrap::Brokers(_)) => self.any(attempts).await,
+                (To::Controller, Bootstrap::Controllers(_)) => {
+                    let cluster = self.describe(attempts).await?;
+                    let address = self.known().nodes.get(&cluster.controller_id).cloned();
+                    self.connect(&address.ok_or(Error::NoActiveController)?, attempts).await
+                }
+                (To::Node(id), _) => self.node(id, attempts).await,
+                (To::Group(id), _) => self.coordinator(0, id, attempts).await,
+                (To::Transaction(id), _) => self.coordinator(1, id, attempts).await,
             }
-            (To::Node(id), _) => self.node(id, attempts).await,
-            (To::Group(id), _) => self.coordinator(0, id, attempts).await,
-            (To::Transaction(id), _) => self.coordinator(1, id, attempts).await,
-        }
+        })
     }
 
     /// Returns an open connection, or connects to the first node that accepts a connection.

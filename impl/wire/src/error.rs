@@ -76,6 +76,13 @@ impl DecodeError {
     }
 
     #[cold]
+    #[inline(never)]
+    fn at_field(mut self, field: &str) -> Self {
+        prepend(&mut self.0.path, field);
+        self
+    }
+
+    #[cold]
     pub(crate) fn at_index(mut self, index: usize) -> Self {
         prepend(&mut self.0.path, &format!("[{index}]"));
         self
@@ -171,6 +178,13 @@ impl EncodeError {
     }
 
     #[cold]
+    #[inline(never)]
+    fn at_field(mut self, field: &str) -> Self {
+        prepend(&mut self.0.path, field);
+        self
+    }
+
+    #[cold]
     pub(crate) fn at_index(mut self, index: usize) -> Self {
         prepend(&mut self.0.path, &format!("[{index}]"));
         self
@@ -220,25 +234,13 @@ pub(crate) trait At {
 impl<T> At for Result<T, DecodeError> {
     #[inline]
     fn at(self, field: &'static str) -> Self {
-        self.map_err(
-            #[cold]
-            |mut error| {
-                prepend(&mut error.0.path, field);
-                error
-            },
-        )
+        self.map_err(|error| error.at_field(field))
     }
 }
 
 impl<T> At for Result<T, EncodeError> {
     #[inline]
     fn at(self, field: &'static str) -> Self {
-        self.map_err(
-            #[cold]
-            |mut error| {
-                prepend(&mut error.0.path, field);
-                error
-            },
-        )
+        self.map_err(|error| error.at_field(field))
     }
 }

@@ -168,6 +168,39 @@ impl ErrorCode {
     pub const fn is_none(self) -> bool {
         self.0 == 0
     }
+
+    /// Returns Kafka's message for the errors that users see most often.
+    pub const fn default_message(self) -> Option<&'static str> {
+        Some(match self {
+            Self::OFFSET_OUT_OF_RANGE => {
+                "The requested offset is not within the range of offsets maintained by the server."
+            }
+            Self::UNKNOWN_TOPIC_OR_PARTITION => "This server does not host this topic-partition.",
+            Self::MESSAGE_TOO_LARGE => {
+                "The request included a message larger than the max message size the server will accept."
+            }
+            Self::INVALID_TOPIC_EXCEPTION => {
+                "The request attempted to perform an operation on an invalid topic."
+            }
+            Self::NOT_ENOUGH_REPLICAS => {
+                "Messages are rejected since there are fewer in-sync replicas than required."
+            }
+            Self::TOPIC_AUTHORIZATION_FAILED => "Topic authorization failed.",
+            Self::GROUP_AUTHORIZATION_FAILED => "Group authorization failed.",
+            Self::CLUSTER_AUTHORIZATION_FAILED => "Cluster authorization failed.",
+            Self::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => "Transactional Id authorization failed.",
+            Self::NON_EMPTY_GROUP => "The group is not empty.",
+            Self::GROUP_ID_NOT_FOUND => "The group id does not exist.",
+            Self::GROUP_SUBSCRIBED_TO_TOPIC => {
+                "Deleting offsets of a topic is forbidden while the consumer group is actively subscribed to it."
+            }
+            Self::PRODUCER_FENCED => {
+                "There is a newer producer with the same transactionalId which fences the current one."
+            }
+            Self::UNKNOWN_TOPIC_ID => "This server does not host this topic ID.",
+            _ => return None,
+        })
+    }
 }
 
 impl From<i16> for ErrorCode {

@@ -188,12 +188,8 @@ impl Reader {
         bytes.ok_or_else(|| self.error(DecodeErrorKind::Null))
     }
 
-    /// Reads a nullable array. `element` reads each element.
-    pub(crate) fn nullable_array<T>(
-        &mut self,
-        compact: bool,
-        mut element: impl FnMut(&mut Self) -> Result<T, DecodeError>,
-    ) -> Result<Option<Vec<T>>, DecodeError> {
+    /// Reads the length of a nullable array, and checks it against the limits.
+    fn array_length(&mut self, compact: bool) -> Result<Option<usize>, DecodeError> {
         let Some(length) = self.length(compact, false)? else {
             return Ok(None);
         };
@@ -202,6 +198,18 @@ impl Reader {
             return Err(self.error(DecodeErrorKind::Length(length as i64)));
         }
         self.elements -= length;
+        Ok(Some(length))
+    }
+
+    /// Reads a nullable array. `element` reads each element.
+    pub(crate) fn nullable_array<T>(
+        &mut self,
+        compact: bool,
+        mut element: impl FnMut(&mut Self) -> Result<T, DecodeError>,
+    ) -> Result<Option<Vec<T>>, DecodeError> {
+        let Some(length) = self.array_length(compact)? else {
+            return Ok(None);
+        };
         let mut elements = Vec::with_capacity(length.min(MAX_RESERVE));
         for index in 0..length {
             elements.push(element(self).map_err(|error| error.at_index(index))?);
@@ -258,6 +266,11 @@ impl Reader {
             self.end = outer;
         }
         Ok(())
+    }
+
+    /// Skips the tagged fields at the end of a struct that has no known ones.
+    pub(crate) fn skip_tags(&mut self) -> Result<(), DecodeError> {
+        self.tags(|_, _| Ok(false))
     }
 
     /// Reads a tagged field that must not be duplicate.

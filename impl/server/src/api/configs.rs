@@ -31,23 +31,25 @@ pub(super) const fn row<R: AlterRequest + Authorize + Clone>() -> Api {
 }
 
 /// Handles the request on a controller.
-async fn handle<R: AlterRequest + Authorize + Clone>(
-    call: &Call<'_>,
-    request: &R,
-) -> Result<ControllerResponse, RequestError> {
-    let (request, verdict) = call.authorize_copy(request);
-    let completion = match verdict {
-        Verdict::Continue(completion) => completion,
-        Verdict::Respond(response) => return call.refuse::<R>(&response),
-    };
-    let (controller, id) = (&call.broker.controller, call.broker.id());
-    let result = of_controller::handle(controller, id, &*request).await;
-    let (mut response, is_elsewhere) = match result {
-        Ok(response) => (response, false),
-        Err(error) => (of_controller::refuse(&*request, &error), error.is_elsewhere()),
-    };
-    call.complete::<R>(completion, &mut response);
-    Ok(ControllerResponse { frame: call.encode::<R>(&response)?, is_elsewhere })
+fn handle<'a, R: AlterRequest + Authorize + Clone>(
+    call: &'a Call<'_>,
+    request: &'a R,
+) -> Reply<'a, ControllerResponse> {
+    Box::pin(async move {
+        let (request, verdict) = call.authorize_copy(request);
+        let completion = match verdict {
+            Verdict::Continue(completion) => completion,
+            Verdict::Respond(response) => return call.refuse::<R>(&response),
+        };
+        let (controller, id) = (&call.broker.controller, call.broker.id());
+        let result = of_controller::handle(controller, id, &*request).await;
+        let (mut response, is_elsewhere) = match result {
+            Ok(response) => (response, false),
+            Err(error) => (of_controller::refuse(&*request, &error), error.is_elsewhere()),
+        };
+        call.complete::<R>(completion, &mut response);
+        Ok(ControllerResponse { frame: call.encode::<R>(&response)?, is_elsewhere })
+    })
 }
 
 /// Processes the part of this broker, and forwards the rest to the active controller.
@@ -80,7 +82,7 @@ fn forward<R: AlterRequest + Authorize + Clone>(
                 encode_request_frame(id, client, version, &request)?.freeze().slice(4..)
             };
             let handle = || handle(&call, &request);
-            let response = match super::forward::forward(&call, raw, handle).await? {
+            let response = match super::forward::forward(&call, raw, &handle).await? {
                 Ok(frame) if done.is_empty() => return Ok(frame),
                 Ok(frame) => decode::<R>(frame, version)?,
                 Err(error) => of_controller::refuse(&request, &error),

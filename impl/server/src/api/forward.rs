@@ -8,7 +8,7 @@ use kraftig_wire::messages::envelope_request::EnvelopeRequest;
 use kraftig_wire::messages::envelope_response::EnvelopeResponse;
 use kraftig_wire::{ErrorCode, Reader, decode_request_header};
 
-use super::handler::{Call, ControllerResponse, Handler};
+use super::handler::{Call, ControllerResponse, Handler, Reply};
 use super::{Services, table};
 use crate::controller::{ControllerError, ControllerHandle, Question, envelope};
 use crate::net::client::{ClientError, Connection};
@@ -19,15 +19,11 @@ use crate::net::{Principal, RequestContext, RequestError};
 ///
 /// If the active controller is on this node, `handle` processes the decoded request. Otherwise `request` is sent: its header and body as
 /// they were received.
-pub(super) async fn forward<H, F>(
+pub(super) async fn forward<'a>(
     call: &Call<'_>,
     request: Bytes,
-    handle: H,
-) -> Result<Result<BytesMut, ControllerError>, RequestError>
-where
-    H: Fn() -> F + Sync,
-    F: Future<Output = Result<ControllerResponse, RequestError>> + Send,
-{
+    handle: &(dyn Fn() -> Reply<'a, ControllerResponse> + Sync),
+) -> Result<Result<BytesMut, ControllerError>, RequestError> {
     let Call { broker, context, version, .. } = call;
     let error = |code| ControllerError { code, message: None };
     let envelope = match envelope::wrap(context, request) {
@@ -56,18 +52,14 @@ where
 }
 
 /// A client's request to the active controller.
-struct Forward<H> {
+struct Forward<'a, 'h> {
     /// Handles the request on this node.
-    handle: H,
+    handle: &'h (dyn Fn() -> Reply<'a, ControllerResponse> + Sync),
     /// Contains the request for another node.
     envelope: EnvelopeRequest,
 }
 
-impl<H, F> Question for Forward<H>
-where
-    H: Fn() -> F + Sync,
-    F: Future<Output = Result<ControllerResponse, RequestError>> + Send,
-{
+impl Question for Forward<'_, '_> {
     /// The frame of the response, or an error of the envelope.
     type Answer = Result<BytesMut, ErrorCode>;
 

@@ -280,28 +280,30 @@ pub(super) use node;
 /// converts to a response.
 macro_rules! controller {
     ($listeners:expr, $type:ty, |$call:ident, $request:ident| $result:expr, |$error:ident| $rejection:expr) => {{
-        async fn handle(
-            $call: &$crate::api::handler::Call<'_>,
-            request: &$type,
-        ) -> Result<$crate::api::handler::ControllerResponse, $crate::net::RequestError> {
-            let (request, verdict) = $call.authorize_copy(request);
-            let completion = match verdict {
-                $crate::api::authorization::Verdict::Continue(completion) => completion,
-                $crate::api::authorization::Verdict::Respond(response) => {
-                    return $call.refuse::<$type>(&response);
-                }
-            };
-            let $request: &$type = &request;
-            let (mut response, is_elsewhere) = match $result {
-                Ok(response) => (response, false),
-                Err($error) => {
-                    let $error = &$error;
-                    ($rejection, $error.is_elsewhere())
-                }
-            };
-            $call.complete::<$type>(completion, &mut response);
-            let frame = $call.encode::<$type>(&response)?;
-            Ok($crate::api::handler::ControllerResponse { frame, is_elsewhere })
+        fn handle<'a>(
+            $call: &'a $crate::api::handler::Call<'_>,
+            request: &'a $type,
+        ) -> $crate::api::handler::Reply<'a, $crate::api::handler::ControllerResponse> {
+            Box::pin(async move {
+                let (request, verdict) = $call.authorize_copy(request);
+                let completion = match verdict {
+                    $crate::api::authorization::Verdict::Continue(completion) => completion,
+                    $crate::api::authorization::Verdict::Respond(response) => {
+                        return $call.refuse::<$type>(&response);
+                    }
+                };
+                let $request: &$type = &request;
+                let (mut response, is_elsewhere) = match $result {
+                    Ok(response) => (response, false),
+                    Err($error) => {
+                        let $error = &$error;
+                        ($rejection, $error.is_elsewhere())
+                    }
+                };
+                $call.complete::<$type>(completion, &mut response);
+                let frame = $call.encode::<$type>(&response)?;
+                Ok($crate::api::handler::ControllerResponse { frame, is_elsewhere })
+            })
         }
         $crate::api::handler::Api::new::<$type>(
             $listeners,
@@ -316,7 +318,7 @@ macro_rules! controller {
                     Box::pin(async move {
                         let $request: &$type = &$call.decode()?;
                         let handle = || handle(&$call, $request);
-                        match $crate::api::forward::forward(&$call, raw, handle).await? {
+                        match $crate::api::forward::forward(&$call, raw, &handle).await? {
                             Ok(frame) => Ok(frame),
                             Err($error) => {
                                 let $error = &$error;

@@ -11,7 +11,7 @@ mod options;
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::net::SocketAddr;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::Poll;
@@ -41,6 +41,9 @@ const QUEUE: usize = 64;
 const UNPROVEN_BYTES: usize = 64 << 10;
 /// The version of `ApiVersions` requests. All releases since Kafka 2.4 support it.
 const API_VERSIONS_VERSION: i16 = 3;
+
+/// A future on the heap. It is compiled once, while an `async fn` is compiled again for each crate and each generic function that awaits it.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A connection to another node whose API versions are known. Dropping it closes the connection.
 ///
@@ -81,10 +84,16 @@ struct PendingRequest {
 
 impl Connection {
     /// Connects to the first address of a host that accepts the connection, IPv4 first, and requests the peer's API versions.
-    pub async fn open(host: &str, port: u16, options: &ClientOptions) -> Result<Self, ClientError> {
-        let deadline = Instant::now() + options.connect_timeout;
-        let late = |_| ClientError::ConnectTimeout(options.connect_timeout);
-        timeout_at(deadline, Self::establish(host, port, options)).await.map_err(late)?
+    pub fn open<'a>(
+        host: &'a str,
+        port: u16,
+        options: &'a ClientOptions,
+    ) -> BoxFuture<'a, Result<Self, ClientError>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + options.connect_timeout;
+            let late = |_| ClientError::ConnectTimeout(options.connect_timeout);
+            timeout_at(deadline, Self::establish(host, port, options)).await.map_err(late)?
+        })
     }
 
     async fn establish(
@@ -193,13 +202,23 @@ impl Connection {
     ) -> Result<R::Response, ClientError> {
         let correlation_id = self.next_correlation.fetch_add(1, Ordering::Relaxed);
         let frame = encode_request_frame(correlation_id, Some(&self.client_id), version, request)?;
-        let (reply, response) = oneshot::channel();
-        let request = PendingRequest { correlation_id, reply };
-        if self.outgoing.send(Outgoing { frame, request }).await.is_err() {
-            return Err(self.end_reason());
-        }
-        let response = response.await.map_err(|_| self.end_reason())?;
-        Ok(decode_response::<R>(response, version)?)
+        Ok(decode_response::<R>(self.exchange(correlation_id, frame).await?, version)?)
+    }
+
+    /// Sends an encoded request, and returns the encoded response.
+    fn exchange(
+        &self,
+        correlation_id: i32,
+        frame: BytesMut,
+    ) -> BoxFuture<'_, Result<Bytes, ClientError>> {
+        Box::pin(async move {
+            let (reply, response) = oneshot::channel();
+            let request = PendingRequest { correlation_id, reply };
+            if self.outgoing.send(Outgoing { frame, request }).await.is_err() {
+                return Err(self.end_reason());
+            }
+            response.await.map_err(|_| self.end_reason())
+        })
     }
 
     /// Waits until the connection has ended, and returns the reason. The peer may close it at any time.

@@ -409,7 +409,7 @@ impl Emitter<'_> {
             }
         }
         let tags_read = if tag_reads.is_empty() {
-            "r.tags(|_, _| Ok(false))?;".to_owned()
+            "r.skip_tags()?;".to_owned()
         } else {
             format!(
                 "r.tags(|r, tag| {{ match tag {{ {tag_reads} _ => return Ok(false), }} Ok(true) }})?;"

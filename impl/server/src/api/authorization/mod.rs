@@ -105,17 +105,8 @@ fn with<R: Default>(set: impl FnOnce(&mut R)) -> R {
 
 /// Returns Kafka's message for an error of [`Access`].
 fn message(error: ErrorCode) -> Str {
-    Str::from_static(match error {
-        ErrorCode::TOPIC_AUTHORIZATION_FAILED => "Topic authorization failed.",
-        ErrorCode::GROUP_AUTHORIZATION_FAILED => "Group authorization failed.",
-        ErrorCode::CLUSTER_AUTHORIZATION_FAILED => "Cluster authorization failed.",
-        ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED => {
-            "Transactional Id authorization failed."
-        }
-        ErrorCode::UNKNOWN_TOPIC_ID => "This server does not host this topic ID.",
-        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => "This server does not host this topic-partition.",
-        _ => "The server experienced an unexpected error when processing the request.",
-    })
+    let unexpected = "The server experienced an unexpected error when processing the request.";
+    Str::from_static(error.default_message().unwrap_or(unexpected))
 }
 
 /// Returns an error of [`Access`] with its message, for the functions that create the responses of controllers.
