@@ -158,9 +158,9 @@ impl ReplicaManager {
                 }
                 found.replicas
             };
-            self.leave(directory, left);
+            Self::leave(directory, left);
         }
-        let may_create = self.checkpoints.forget(&self.directories, gone);
+        let may_create = self.stale_entries.forget(&self.directories, gone);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
         let assignments = if new.has_directory_assignment() {
@@ -233,18 +233,18 @@ impl ReplicaManager {
         Some(match replica.log {
             Ok(log) => (directory.clone(), Some((log, replica.high_watermark))),
             Err(error) => {
-                self.checkpoints.keep(directory, topic.name.clone(), index);
+                directory.preserve_checkpoints(topic.name.clone(), index);
                 (self.unusable(topic, index, &replica.path, &error), None)
             }
         })
     }
 
     /// Closes replicas without renaming them, and preserves their checkpoints for a node that knows them.
-    fn leave(&self, directory: &LogDirectory, replicas: recovery::Replicas) {
+    fn leave(directory: &LogDirectory, replicas: recovery::Replicas) {
         for (topic, replicas) in replicas {
             let topic: Arc<str> = topic.into();
             for (index, found) in replicas {
-                self.checkpoints.keep(directory, topic.clone(), index);
+                directory.preserve_checkpoints(topic.clone(), index);
                 if let Some(Err(error)) = found.log.ok().map(|log| log.close(now_ms())) {
                     directory.fail(&error);
                 }
@@ -324,7 +324,7 @@ impl ReplicaManager {
         if uncreated.is_empty() || self.closed.load(Ordering::Acquire) {
             return;
         }
-        let may_create = self.checkpoints.forget(&self.directories, []);
+        let may_create = self.stale_entries.forget(&self.directories, []);
         let now = now_ms();
         for partition in uncreated {
             let wanted = self

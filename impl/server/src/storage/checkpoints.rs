@@ -12,6 +12,7 @@ use kraftig_log::checkpoint::{
 use super::directory::LogDirectory;
 use super::lock;
 use super::partition::{Offsets, Partition};
+use crate::threads::without_blocking_others;
 
 /// A kind of checkpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,22 +25,26 @@ pub(super) enum Kind {
     HighWatermark,
 }
 
-/// Writes the checkpoint files. Caches their contents, so that unchanged files are not written again.
+/// The entries that have to be removed from the checkpoint files of all log directories.
 #[derive(Debug, Default)]
-pub(super) struct Checkpoints {
-    files: Mutex<Files>,
+pub(super) struct StaleEntries {
+    /// Deleted partitions that may still have entries in a file.
+    gone: Mutex<Names>,
     /// Whether a file may still have entries of deleted partitions.
     must_forget: AtomicBool,
 }
 
+/// The checkpoint files of one log directory. Each directory has its own lock, so that a stalled disk does not delay the others.
 #[derive(Debug, Default)]
-struct Files {
+pub(super) struct Files {
+    /// The contents of the files, so that unchanged ones are not written again.
     written: Vec<(PathBuf, Entries)>,
-    /// Deleted partitions that may still have entries in a file.
-    gone: BTreeSet<(Arc<str>, i32)>,
-    /// Partitions that cannot be opened, by log directory. Their entries are preserved.
-    kept: BTreeSet<(Box<Path>, Arc<str>, i32)>,
+    /// Partitions that cannot be opened. Their entries are preserved.
+    kept: Names,
 }
+
+/// Partitions by topic and index.
+type Names = BTreeSet<(Arc<str>, i32)>;
 
 pub(super) type Entries = Vec<(Arc<str>, i32, i64)>;
 
@@ -47,36 +52,57 @@ pub(super) type Entries = Vec<(Arc<str>, i32, i64)>;
 /// topic can have this name.
 pub(super) const ALL_UNUSED: &str = "*";
 
-impl Checkpoints {
-    /// Writes a checkpoint with the result of `partitions`: the offsets of partitions, and additional recovery points by log
-    /// directory. `partitions` is called under the lock of the files. Partitions that it does not return lose their entries.
-    pub(super) fn write(
+impl StaleEntries {
+    /// Removes the entries of deleted partitions. Entries have no topic ids, so a new partition with the same name would otherwise
+    /// use them. Returns `false` on failure; the next call retries.
+    pub(super) fn forget(
         &self,
-        kind: Kind,
         directories: &[Arc<LogDirectory>],
-        partitions: impl FnOnce() -> (Vec<(Arc<Partition>, Offsets)>, Vec<Entries>),
-    ) {
-        let mut files = lock(&self.files);
-        let (used, unused) = partitions();
-        files.write(kind, directories, &used, &unused);
+        deleted: impl IntoIterator<Item = (Arc<str>, i32)>,
+    ) -> bool {
+        let mut deleted = deleted.into_iter().peekable();
+        if deleted.peek().is_none() && !self.must_forget.load(Ordering::Acquire) {
+            // Returns without a lock, which may be held during a write to a slow disk.
+            return true;
+        }
+        let mut gone = lock(&self.gone);
+        gone.extend(deleted);
+        let mut done = true;
+        for directory in directories.iter().filter(|directory| !directory.is_offline()) {
+            let mut files = lock(&directory.checkpoints);
+            files.kept.retain(|partition| !gone.contains(partition));
+            for name in Kind::ALL.map(Kind::file_name).into_iter().chain([CLEANER]) {
+                done &= files.forget(name, directory, &gone);
+            }
+        }
+        if done {
+            gone.clear();
+        }
+        self.must_forget.store(!done, Ordering::Release);
+        done
     }
+}
 
-    /// Writes all checkpoints.
-    pub(super) fn write_all(
+impl LogDirectory {
+    /// Writes checkpoints with the result of `partitions`: the offsets of this directory's partitions, and additional recovery points.
+    /// `partitions` is called under the lock of the files. Partitions that it does not return lose their entries.
+    pub(super) fn write_checkpoints(
         &self,
-        directories: &[Arc<LogDirectory>],
-        partitions: &[(Arc<Partition>, Offsets)],
-        unused: &[Entries],
+        kinds: &[Kind],
+        partitions: impl FnOnce() -> (Vec<(Arc<Partition>, Offsets)>, Entries),
     ) {
-        let mut files = lock(&self.files);
-        for kind in Kind::ALL {
-            files.write(kind, directories, partitions, unused);
+        let mut files = lock(&self.checkpoints);
+        let (used, unused) = partitions();
+        for kind in kinds {
+            if !self.is_offline() {
+                files.write(*kind, self, &used, &unused);
+            }
         }
     }
 
-    /// Returns the offsets up to which the partitions of a log directory are compacted.
-    pub(super) fn compacted(&self, directory: &LogDirectory) -> HashMap<(Arc<str>, i32), i64> {
-        let there = lock(&self.files).entries(&directory.path.join(CLEANER));
+    /// Returns the offsets up to which the partitions are compacted.
+    pub(super) fn compacted_offsets(&self) -> HashMap<(Arc<str>, i32), i64> {
+        let there = lock(&self.checkpoints).entries(&self.path.join(CLEANER));
         let there = there.unwrap_or_else(|error| {
             tracing::warn!("{error}. All logs are compacted from their start");
             Entries::new()
@@ -85,81 +111,45 @@ impl Checkpoints {
     }
 
     /// Writes the offset up to which a partition is compacted. Returns `false` on failure, or if the partition was deleted.
-    pub(super) fn write_compacted(&self, partition: &Partition, offset: i64) -> bool {
-        let mut files = lock(&self.files);
+    pub(super) fn write_compacted_offset(&self, partition: &Partition, offset: i64) -> bool {
+        let mut files = lock(&self.checkpoints);
         // A deletion removes first the log, and then the entry.
         let name = (partition.topic.clone(), partition.index);
-        partition.offsets().is_some() && files.set(CLEANER, &partition.directory, [(name, offset)])
+        partition.offsets().is_some() && files.set(CLEANER, self, [(name, offset)])
     }
 
     /// Writes the current log start offsets of these partitions. Returns `false` on failure.
-    pub(super) fn write_starts(
-        &self,
-        directories: &[Arc<LogDirectory>],
-        partitions: &[Arc<Partition>],
-    ) -> bool {
-        let mut files = lock(&self.files);
-        let mut is_noted = !partitions.iter().any(|one| one.directory.is_offline());
-        for directory in directories.iter().filter(|directory| !directory.is_offline()) {
-            let here = partitions.iter().filter(|one| Arc::ptr_eq(&one.directory, directory));
-            let starts: Vec<_> = here
+    pub(super) async fn write_start_offsets(&self, partitions: &[&Arc<Partition>]) -> bool {
+        // The files have one writer at a time, so additional threads would only wait.
+        let _permit = self.checkpoint_writers.acquire().await;
+        without_blocking_others(|| {
+            let mut files = lock(&self.checkpoints);
+            let starts: Vec<_> = partitions
+                .iter()
                 .filter_map(|one| Some(((one.topic.clone(), one.index), one.offsets()?.start)))
                 .filter(|(_, start)| *start > 0)
                 .collect();
-            if !starts.is_empty() {
-                is_noted &= files.set(LOG_START, directory, starts);
-            }
-        }
-        is_noted
+            !self.is_offline() && (starts.is_empty() || files.set(LOG_START, self, starts))
+        })
     }
 
     /// Lowers entries beyond `end` before the log is truncated to it. They would be wrong once the log has grown past them. Returns
     /// `false` on failure.
-    pub(super) fn lower(&self, partition: &Partition, end: i64) -> bool {
-        let mut files = lock(&self.files);
+    pub(super) fn lower_checkpoints(&self, partition: &Partition, end: i64) -> bool {
+        let mut files = lock(&self.checkpoints);
         let name = (partition.topic.clone(), partition.index);
         [RECOVERY_POINT, LOG_START, CLEANER].into_iter().all(|file| {
-            let there = files.entries(&partition.directory.path.join(file)).unwrap_or_default();
+            let there = files.entries(&self.path.join(file)).unwrap_or_default();
             let is_beyond = |(topic, index, offset): &(Arc<str>, i32, i64)| {
                 (topic, *index) == (&name.0, name.1) && *offset > end
             };
-            !there.iter().any(is_beyond)
-                || files.set(file, &partition.directory, [(name.clone(), end)])
+            !there.iter().any(is_beyond) || files.set(file, self, [(name.clone(), end)])
         })
     }
 
     /// Preserves the entries of a partition that cannot be opened. It may be repaired before the next start.
-    pub(super) fn keep(&self, directory: &LogDirectory, topic: Arc<str>, index: i32) {
-        lock(&self.files).kept.insert((directory.path.clone(), topic, index));
-    }
-
-    /// Removes the entries of deleted partitions. Entries have no topic ids, so a new partition with the same name would otherwise
-    /// use them. Returns `false` on failure; the next call retries.
-    pub(super) fn forget(
-        &self,
-        directories: &[Arc<LogDirectory>],
-        gone: impl IntoIterator<Item = (Arc<str>, i32)>,
-    ) -> bool {
-        let mut gone = gone.into_iter().peekable();
-        if gone.peek().is_none() && !self.must_forget.load(Ordering::Acquire) {
-            // Returns without the lock, which may be held during a write to a slow disk.
-            return true;
-        }
-        let mut files = lock(&self.files);
-        files.gone.extend(gone);
-        let Files { gone, kept, .. } = &mut *files;
-        kept.retain(|(_, topic, index)| !gone.contains(&(topic.clone(), *index)));
-        let mut done = true;
-        for directory in directories.iter().filter(|directory| !directory.is_offline()) {
-            for name in Kind::ALL.map(Kind::file_name).into_iter().chain([CLEANER]) {
-                done &= files.forget(name, directory);
-            }
-        }
-        if done {
-            files.gone.clear();
-        }
-        self.must_forget.store(!done, Ordering::Release);
-        done
+    pub(super) fn preserve_checkpoints(&self, topic: Arc<str>, index: i32) {
+        lock(&self.checkpoints).kept.insert((topic, index));
     }
 }
 
@@ -167,36 +157,31 @@ impl Files {
     fn write(
         &mut self,
         kind: Kind,
-        directories: &[Arc<LogDirectory>],
+        directory: &LogDirectory,
         partitions: &[(Arc<Partition>, Offsets)],
-        unused: &[Entries],
+        unused: &Entries,
     ) {
-        let online = directories.iter().enumerate().filter(|(_, one)| !one.is_offline());
-        for (index, directory) in online {
-            let here = partitions
-                .iter()
-                .filter(|(partition, _)| Arc::ptr_eq(&partition.directory, directory));
-            let mut entries: Entries = here
-                .filter(|(_, offsets)| kind != Kind::LogStart || offsets.start > 0)
-                .map(|(partition, offsets)| {
-                    (partition.topic.clone(), partition.index, kind.offset(offsets))
-                })
-                .collect();
-            if kind == Kind::RecoveryPoint {
-                entries.extend(unused.get(index).into_iter().flatten().cloned());
-            }
-            let path = directory.path.join(kind.file_name());
-            if self.kept.iter().any(|(kept, ..)| *kept == directory.path) {
-                // An unreadable file has no entries to preserve.
-                let there = self.entries(&path).unwrap_or_default().into_iter();
-                entries.extend(there.filter(|(topic, index, _)| {
-                    self.kept.contains(&(directory.path.clone(), topic.clone(), *index))
-                }));
-            }
-            entries.sort_unstable();
-            if !self.written.iter().any(|(known, there)| *known == path && *there == entries) {
-                self.replace(directory, path, entries);
-            }
+        let mut entries: Entries = partitions
+            .iter()
+            .filter(|(_, offsets)| kind != Kind::LogStart || offsets.start > 0)
+            .map(|(partition, offsets)| {
+                (partition.topic.clone(), partition.index, kind.offset(offsets))
+            })
+            .collect();
+        if kind == Kind::RecoveryPoint {
+            entries.extend_from_slice(unused);
+        }
+        let path = directory.path.join(kind.file_name());
+        if !self.kept.is_empty() {
+            // An unreadable file has no entries to preserve.
+            let there = self.entries(&path).unwrap_or_default().into_iter();
+            entries.extend(
+                there.filter(|(topic, index, _)| self.kept.contains(&(topic.clone(), *index))),
+            );
+        }
+        entries.sort_unstable();
+        if !self.written.iter().any(|(known, there)| *known == path && *there == entries) {
+            self.replace(directory, path, entries);
         }
     }
 
@@ -224,7 +209,7 @@ impl Files {
         self.replace(directory, path, entries.collect())
     }
 
-    fn forget(&mut self, name: &str, directory: &LogDirectory) -> bool {
+    fn forget(&mut self, name: &str, directory: &LogDirectory, gone: &Names) -> bool {
         let path = directory.path.join(name);
         let mut entries = match self.entries(&path) {
             Ok(entries) => entries,
@@ -236,7 +221,7 @@ impl Files {
             }
         };
         let before = entries.len();
-        entries.retain(|(topic, index, _)| !self.gone.contains(&(topic.clone(), *index)));
+        entries.retain(|(topic, index, _)| !gone.contains(&(topic.clone(), *index)));
         entries.len() == before || self.replace(directory, path, entries)
     }
 
@@ -266,7 +251,7 @@ impl Files {
 }
 
 impl Kind {
-    const ALL: [Self; 3] = [Self::RecoveryPoint, Self::LogStart, Self::HighWatermark];
+    pub(super) const ALL: [Self; 3] = [Self::RecoveryPoint, Self::LogStart, Self::HighWatermark];
 
     fn file_name(self) -> &'static str {
         match self {

@@ -295,7 +295,7 @@ impl ReplicaManager {
             }
             let compacted = by_directory
                 .entry(partition.directory.path.clone())
-                .or_insert_with(|| self.checkpoints.compacted(&partition.directory));
+                .or_insert_with(|| partition.directory.compacted_offsets());
             let from = compacted.get(&(partition.topic.clone(), partition.index)).copied();
             let dirty = partition.with_log(|log, high_watermark| {
                 let dirty = log.dirty(from, high_watermark, &config.compaction, now);
@@ -356,7 +356,7 @@ impl ReplicaManager {
                 return Err(CompactionError::Ended);
             }
         }
-        if !self.checkpoints.write_compacted(partition, compaction.end()) {
+        if !partition.directory.write_compacted_offset(partition, compaction.end()) {
             // Otherwise the log would be compacted again immediately.
             return Err(CompactionError::Ended);
         }

@@ -14,6 +14,7 @@ use kraftig_wire::ErrorCode;
 use rustix::io::Errno;
 use tokio::sync::{Notify, Semaphore};
 
+use super::checkpoints;
 use crate::threads::{self, disk_threads};
 
 /// A log directory of this node.
@@ -33,6 +34,10 @@ pub(crate) struct LogDirectory {
     pub(crate) requests: Arc<Semaphore>,
     /// Limits the threads that flush or delete records.
     pub(crate) flushes: Semaphore,
+    /// The checkpoint files.
+    pub(super) checkpoints: Mutex<checkpoints::Files>,
+    /// Limits the threads that write a checkpoint on behalf of requests.
+    pub(super) checkpoint_writers: Semaphore,
 }
 
 /// Minimum interval between warnings about a lack of file descriptors or disk space, which affects every request.
@@ -51,6 +56,8 @@ impl LogDirectory {
             gone,
             requests: Arc::new(Semaphore::new(requests)),
             flushes: Semaphore::new(flushes),
+            checkpoints: Mutex::default(),
+            checkpoint_writers: Semaphore::new(1),
         }
     }
 

@@ -113,6 +113,22 @@ impl ReplicaManager {
         }
     }
 
+    /// Writes a checkpoint in each log directory.
+    fn checkpoint(&self, kind: Kind) {
+        let offsets = |partition: Arc<Partition>| Some((partition.clone(), partition.offsets()?));
+        for (index, directory) in self.directories.iter().enumerate() {
+            directory.write_checkpoints(&[kind], || {
+                let all = self.partitions().into_iter();
+                let here = all.filter(|partition| Arc::ptr_eq(&partition.directory, directory));
+                let unused = match kind {
+                    Kind::RecoveryPoint => self.unused_entries().swap_remove(index),
+                    Kind::LogStart | Kind::HighWatermark => Vec::new(),
+                };
+                (here.filter_map(offsets).collect(), unused)
+            });
+        }
+    }
+
     /// Runs a job. Returns the time of the next run if that differs from the interval. Blocks.
     fn run(&self, job: Job) -> Option<Instant> {
         let serving = lock(&self.serving);
@@ -128,16 +144,7 @@ impl ReplicaManager {
                     partition.flush_if_due(now);
                 }
             }
-            Job::Checkpoint(kind) => {
-                let offsets =
-                    |partition: Arc<Partition>| Some((partition.clone(), partition.offsets()?));
-                let partitions = || {
-                    let used = self.partitions().into_iter().filter_map(offsets).collect();
-                    let is_listed = kind == Kind::RecoveryPoint;
-                    (used, if is_listed { self.unused_entries() } else { Vec::new() })
-                };
-                self.checkpoints.write(kind, &self.directories, partitions);
-            }
+            Job::Checkpoint(kind) => self.checkpoint(kind),
             Job::RemoveDeleted => return self.remove_deleted(),
             Job::Make => {
                 drop(serving);

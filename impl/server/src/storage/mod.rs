@@ -29,18 +29,16 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 use arc_swap::ArcSwap;
 use kraftig_log::disk::{self, DiskError};
 use kraftig_spec::controller::{Image, Settings, Topic};
-use kraftig_spec::partition::{FetchAnswer, Fetched};
 use kraftig_spec::types::{DirectoryId, NodeId, TopicId, Uuid};
 use kraftig_wire::ErrorCode;
 use rustix::process::{Resource, getrlimit};
+use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
-use tokio::sync::{Notify, Semaphore};
 
 use crate::config::Config;
-use crate::threads::without_blocking_others;
 
 use assignments::Assignments;
-use checkpoints::Checkpoints;
+use checkpoints::{Kind, StaleEntries};
 use cleaner::Cleaner;
 use cluster::Cluster;
 use directory::LogDirectory;
@@ -50,9 +48,11 @@ use topic_config::TopicConfig;
 
 pub(crate) use cluster::Key;
 pub(crate) use flush::flush;
+#[cfg(test)]
+pub(crate) use partition::Taken;
 pub(crate) use partition::{
     Appended, Ask, Commit, Isolation, IsrRequest, Next, Partition, Readable, Reader, ReplicaFetch,
-    Source, Taken, Wanted,
+    Source, Wanted,
 };
 pub use recovery::OpenError;
 pub(crate) use tracer::Tracer;
@@ -102,9 +102,7 @@ pub struct ReplicaManager {
     /// Whether the partitions are those of the metadata: true from the first image until the shutdown. Housekeeping holds the lock
     /// while it works, so that the shutdown does not overlap with it.
     serving: Mutex<bool>,
-    checkpoints: Checkpoints,
-    /// Limits the threads of [`persist_starts`](Self::persist_starts).
-    start_writers: Semaphore,
+    stale_entries: StaleEntries,
     /// Replicas whose log directory differs from the metadata.
     assignments: Assignments,
     intervals: Intervals,
@@ -192,8 +190,7 @@ impl ReplicaManager {
             deleted: Mutex::default(),
             more_deleted: Arc::new(Notify::new()),
             serving: Mutex::new(false),
-            checkpoints: Checkpoints::default(),
-            start_writers: Semaphore::new(1),
+            stale_entries: StaleEntries::default(),
             assignments: Assignments::default(),
             intervals: Intervals::new(config),
             cleaner: Cleaner::new(&config.cleaner),
@@ -358,8 +355,11 @@ impl ReplicaManager {
         });
         // If nothing was served, the files are still correct.
         if served {
-            let closed: Vec<_> = closed.into_iter().flatten().collect();
-            self.checkpoints.write_all(&self.directories, &closed, &self.unused_entries());
+            for (directory, unused) in self.directories.iter().zip(self.unused_entries()) {
+                let all = closed.iter().flatten();
+                let here = all.filter(|(one, _)| Arc::ptr_eq(&one.directory, directory));
+                directory.write_checkpoints(&Kind::ALL, || (here.cloned().collect(), unused));
+            }
         }
         *self.topics.write().unwrap_or_else(PoisonError::into_inner) = Topics::default();
         let unrecovered = lock(&self.unrecovered);
@@ -378,9 +378,13 @@ impl ReplicaManager {
     /// Writes the log start offsets of these partitions to the checkpoint, so that deleted records do not reappear after a crash.
     /// Returns `false` on failure.
     pub(crate) async fn persist_starts(&self, partitions: &[Arc<Partition>]) -> bool {
-        // The files have one writer at a time, so additional threads would only wait.
-        let _turn = self.start_writers.acquire().await;
-        without_blocking_others(|| self.checkpoints.write_starts(&self.directories, partitions))
+        let mut is_written = !partitions.iter().any(|one| one.directory.is_offline());
+        for directory in &self.directories {
+            let here = partitions.iter().filter(|one| Arc::ptr_eq(&one.directory, directory));
+            let here: Vec<_> = here.collect();
+            is_written &= here.is_empty() || directory.write_start_offsets(&here).await;
+        }
+        is_written
     }
 
     /// Returns the number of ISR shrinks, expansions and failed changes of partitions that this broker leads.
@@ -420,32 +424,6 @@ impl ReplicaManager {
     /// Waits for partitions with a new leader or leader epoch to follow, and returns them.
     pub(crate) async fn next_to_follow(&self) -> Vec<Arc<Partition>> {
         self.hosted_partitions(self.cluster.to_follow.next().await)
-    }
-
-    /// Applies the leader's response to a replica.
-    pub(crate) fn take_answer(
-        &self,
-        partition: &Partition,
-        answer: FetchAnswer,
-        records: &[u8],
-    ) -> Result<Taken, ErrorCode> {
-        let end = match answer.outcome {
-            Fetched::Records { .. } => None,
-            Fetched::Diverging(_) | Fetched::OutOfRange { .. } => partition.end_after(answer),
-        };
-        let take = || partition.take_answer(answer, records, now_ms());
-        let Some(end) = end else { return take() };
-        tracing::info!(
-            "Truncating {}-{} to offset {end}, where it diverges from its leader",
-            partition.topic,
-            partition.index
-        );
-        without_blocking_others(|| {
-            // Lowered again after the truncation, because housekeeping may have written the checkpoints in between.
-            let lower = || self.checkpoints.lower(partition, end);
-            let taken = if lower() { take()? } else { return Err(ErrorCode::KAFKA_STORAGE_ERROR) };
-            if lower() { Ok(taken) } else { Err(ErrorCode::KAFKA_STORAGE_ERROR) }
-        })
     }
 
     fn hosted_partitions(&self, keys: BTreeSet<Key>) -> Vec<Arc<Partition>> {

@@ -59,7 +59,7 @@ impl ReplicaManager {
         let directory = &self.directories[directory];
         let new = New::empty(&topic, index, partition, config, Some(directory.clone()));
         let made = wait(|| {
-            let may_create = self.checkpoints.forget(&self.directories, []);
+            let may_create = self.stale_entries.forget(&self.directories, []);
             self.make(vec![new], may_create).pop()
         });
         let made = made.ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;

@@ -1,7 +1,7 @@
 //! A partition on this node: its log, its replication state, and the requests that wait for changes.
 
 mod append;
-mod commits;
+mod delayed_produce;
 mod follow;
 mod lead;
 mod read;
@@ -27,9 +27,11 @@ use super::traffic::{LastExtent, Traffic};
 use crate::threads::wait;
 
 pub(crate) use append::{Appended, Source};
-pub(crate) use commits::Commit;
-use commits::Commits;
-pub(crate) use follow::{Ask, Next, Taken};
+pub(crate) use delayed_produce::Commit;
+use delayed_produce::DelayedProduces;
+#[cfg(test)]
+pub(crate) use follow::Taken;
+pub(crate) use follow::{Ask, Next};
 use lead::Follower;
 pub(crate) use lead::{IsrRequest, ReplicaFetch};
 pub(crate) use read::{Isolation, Readable, Reader, Wanted};
@@ -71,7 +73,7 @@ struct State {
     /// The followers since this node became the leader, including those that have not fetched yet.
     followers: Vec<Follower>,
     /// Callers that wait until records are committed.
-    commits: Commits,
+    delayed: DelayedProduces,
     waiters: Arc<Waiters>,
     /// Whether the last append failed with a disk error, such as a lack of disk space.
     lacked_room: bool,
@@ -179,7 +181,7 @@ impl Partition {
             config,
             replica,
             followers: Vec::new(),
-            commits: Commits::default(),
+            delayed: DelayedProduces::default(),
             waiters: waiters.clone(),
             lacked_room: false,
             was_truncated: false,
@@ -472,7 +474,7 @@ impl Partition {
     fn remove_log(&self, trace: impl FnOnce(&mut State)) -> Option<Log> {
         let mut state = self.lock();
         trace(&mut state);
-        state.commits.fail(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        state.delayed.fail(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         state.wake();
         state.log.take()
     }
@@ -497,7 +499,7 @@ impl State {
     /// response.
     fn take(&mut self, cluster: &Cluster, event: Event) -> Vec<Effect> {
         let effects = self.step(cluster, event);
-        self.notify_of(cluster, &effects);
+        self.apply_effects(cluster, &effects);
         effects
     }
 
@@ -529,12 +531,12 @@ impl State {
         }
     }
 
-    fn notify_of(&mut self, cluster: &Cluster, effects: &[Effect]) {
+    fn apply_effects(&mut self, cluster: &Cluster, effects: &[Effect]) {
         for effect in effects {
             match effect {
                 Effect::HighWatermark(to) => {
-                    let is_safe = !self.replica.known().is_under_min_isr();
-                    self.commits.reached(to.0, is_safe);
+                    let has_min_isr = !self.replica.known().is_under_min_isr();
+                    self.delayed.complete_up_to(to.0, has_min_isr);
                     self.wake();
                 }
                 Effect::Leads => {
@@ -545,7 +547,7 @@ impl State {
                 }
                 Effect::LeadsNoMore => {
                     self.followers = Vec::new();
-                    self.commits.fail(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+                    self.delayed.fail(ErrorCode::NOT_LEADER_OR_FOLLOWER);
                 }
                 Effect::Append
                 | Effect::Truncate(_)

@@ -20,6 +20,9 @@ use kraftig_spec::types::{DirectoryId, NodeId};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::BatchBuilder;
 use kraftig_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use kraftig_wire::messages::delete_records_request::{
+    DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
+};
 use kraftig_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use kraftig_wire::messages::find_coordinator_request::FindCoordinatorRequest;
@@ -70,6 +73,8 @@ fn config(responsive: &Path, stalled: &Path) -> Config {
         ("offsets.topic.num.partitions", "1"),
         ("offsets.topic.replication.factor", "1"),
         ("group.initial.rebalance.delay.ms", "0"),
+        // A checkpoint also waits for the stalled disk.
+        ("replica.high.watermark.checkpoint.interval.ms", "1"),
     ];
     let properties: BTreeMap<String, String> =
         properties.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
@@ -115,6 +120,14 @@ async fn list_offsets(client: &mut Client, partition: i32) -> i16 {
     let topic = ListOffsetsTopic { name: "t".into(), partitions: vec![asked] };
     let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
     client.ask(4, &request).await.topics[0].partitions[0].error_code
+}
+
+/// Deletes the records of a partition before an offset.
+async fn delete_records(client: &mut Client, partition: i32, offset: i64) -> i16 {
+    let partitions = vec![DeleteRecordsPartition { partition_index: partition, offset }];
+    let topics = vec![DeleteRecordsTopic { name: "t".into(), partitions }];
+    let request = DeleteRecordsRequest { topics, timeout_ms: 60_000 };
+    client.ask(1, &request).await.topics[0].partitions[0].error_code
 }
 
 /// The only member of a group.
@@ -221,6 +234,7 @@ async fn test(address: SocketAddr, disk: &Disk, responsive: &Path) {
         let metadata = MetadataRequest { topics: None, ..Default::default() };
         assert_eq!(client.ask(9, &metadata).await.brokers.len(), 1);
     }
+    assert_eq!(delete_records(&mut client, working[0], 1).await, 0);
     let most = threads();
     assert!(most <= MAX_THREADS, "{most} threads");
     drop(stall);

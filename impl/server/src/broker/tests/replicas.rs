@@ -122,7 +122,7 @@ fn answer(node: &Node, outcome: Fetched, records: &[u8]) -> Taken {
     let ask = next(node);
     let (leader_epoch, offset) = (Epoch(ask.leader_epoch), Offset(ask.offset));
     let answer = FetchAnswer { leader_epoch, offset, outcome };
-    node.replicas.take_answer(&partition(node), answer, records).unwrap()
+    partition(node).take_answer(answer, records).unwrap()
 }
 
 #[tokio::test]

@@ -128,7 +128,7 @@ impl Fetcher {
         answer: FetchAnswer,
         records: &[u8],
     ) -> Result<bool, ErrorCode> {
-        let taken = self.broker.replicas.take_answer(partition, answer, records)?;
+        let taken = partition.take_answer(answer, records)?;
         partition.count_received(records.len());
         if let Some(offset) = taken.starts_at {
             let partition = partition.clone();

@@ -79,7 +79,7 @@ fn followers(path: &Path) -> (Arc<ReplicaManager>, Vec<Arc<Partition>>) {
             offset: Offset::ZERO,
             outcome: Fetched::Records { end, high_watermark: end, log_start },
         };
-        replicas.take_answer(partition, answer, &batch.build()).unwrap();
+        partition.take_answer(answer, &batch.build()).unwrap();
     }
     (replicas, found)
 }

@@ -6,7 +6,7 @@ use kraftig_spec::producer::{self, Guard, Marker, Origin, Turn};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::set_base_offset_and_epoch;
 
-use super::commits::Commit;
+use super::delayed_produce::Commit;
 use super::{Partition, State};
 use crate::storage::now_ms;
 use crate::storage::validate::{Prepared, Refusal};
@@ -150,7 +150,7 @@ impl Partition {
 impl State {
     /// Returns a receiver that completes when the records below `end` are committed, if `acks` requires that.
     fn wait_for_commit(&mut self, end: i64, acks: i16) -> Option<Commit> {
-        (acks == ALL && self.high_watermark() < end).then(|| self.commits.wait(end))
+        (acks == ALL && self.high_watermark() < end).then(|| self.delayed.watch(end))
     }
 }
 

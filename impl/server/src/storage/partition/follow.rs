@@ -1,12 +1,14 @@
 //! The follower's part of replication: its fetches, and how it applies the responses.
 
 use kraftig_spec::partition::{
-    Effect, Event, FetchAnswer, Log as _, Request, Role, requests, step,
+    Effect, Event, FetchAnswer, Fetched, Log as _, Request, Role, requests, step,
 };
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
 
 use super::{Partition, View};
+use crate::storage::now_ms;
+use crate::threads::without_blocking_others;
 
 /// The position from which a follower fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,7 +63,7 @@ impl Partition {
     }
 
     /// Returns the log end offset after the truncation that `answer` requires, if any.
-    pub(crate) fn end_after(&self, answer: FetchAnswer) -> Option<i64> {
+    fn end_after(&self, answer: FetchAnswer) -> Option<i64> {
         let state = self.lock();
         let view = View { log: state.log.as_ref(), epoch: state.replica.known().leader_epoch };
         let effects = step(&mut state.replica.clone(), &view, &|_| false, Event::Fetched(answer));
@@ -71,8 +73,33 @@ impl Partition {
         })
     }
 
-    /// Applies the leader's response, except for steps that may take long.
+    /// Applies the leader's response. The checkpoints never point beyond the end of the log.
     pub(crate) fn take_answer(
+        &self,
+        answer: FetchAnswer,
+        records: &[u8],
+    ) -> Result<Taken, ErrorCode> {
+        let end = match answer.outcome {
+            Fetched::Records { .. } => None,
+            Fetched::Diverging(_) | Fetched::OutOfRange { .. } => self.end_after(answer),
+        };
+        let take = || self.apply_answer(answer, records, now_ms());
+        let Some(end) = end else { return take() };
+        tracing::info!(
+            "Truncating {}-{} to offset {end}, where it diverges from its leader",
+            self.topic,
+            self.index
+        );
+        without_blocking_others(|| {
+            // Lowered again after the truncation, because housekeeping may have written the checkpoints in between.
+            let lower = || self.directory.lower_checkpoints(self, end);
+            let taken = if lower() { take()? } else { return Err(ErrorCode::KAFKA_STORAGE_ERROR) };
+            if lower() { Ok(taken) } else { Err(ErrorCode::KAFKA_STORAGE_ERROR) }
+        })
+    }
+
+    /// Applies the leader's response, except for steps that may take long.
+    fn apply_answer(
         &self,
         answer: FetchAnswer,
         records: &[u8],
@@ -110,7 +137,7 @@ impl Partition {
             state.step(&self.cluster, Event::NotAppended);
         }
         state.trace_log();
-        state.notify_of(&self.cluster, &effects);
+        state.apply_effects(&self.cluster, &effects);
         Ok(taken)
     }
 }
