@@ -120,7 +120,7 @@ impl Answer {
         let stream = match stream {
             ClientStream::Plain(stream) => &*stream,
             ClientStream::Tls(stream) => {
-                let mut peer = EncryptedPeer { stream: &mut stream.0, slot, transfer };
+                let mut peer = EncryptedPeer { stream: &mut stream.tls, slot, transfer };
                 // On the heap, because connections without TLS do not need it.
                 return Box::pin(peer.send(frame, slices, limit)).await;
             }

@@ -384,4 +384,4 @@ fn set_options(stream: &TcpStream, config: &SocketConfig) -> io::Result<()> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -34,7 +34,7 @@ pub(super) async fn accept(
             if let Some(name) = principal {
                 context.principal = Principal { name: Str::from(name), ..Principal::ANONYMOUS };
             }
-            return Some(ClientStream::Tls(Box::new(Encrypted(stream))));
+            return Some(ClientStream::Tls(Box::new(Encrypted::new(stream))));
         }
         Ok(Ok(Err(error))) if is_end(&error) => {
             "the client disconnected during the TLS handshake, as health checks do".to_owned()

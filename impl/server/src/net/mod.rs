@@ -16,6 +16,7 @@ mod frames;
 mod handshake;
 mod java_address;
 mod limits;
+mod low_water;
 mod pipeline;
 mod pool;
 mod rate;

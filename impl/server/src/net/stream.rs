@@ -1,12 +1,20 @@
 //! The connection of a client, with or without TLS.
 
-use std::io::{self, Write};
+use std::io::{self, BufRead, Write};
+use std::mem::MaybeUninit;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
+
+use super::low_water::LowWater;
+
+/// Maximum size of an encrypted TLS record.
+const MAX_RECORD_BYTES: usize = (16 << 10) + (2 << 10) + 5;
+/// Maximum number of encrypted bytes that are read by one system call.
+const MAX_READ_BYTES: usize = 96 << 10;
 
 /// The connection of a client.
 #[derive(Debug)]
@@ -22,11 +30,12 @@ impl ClientStream {
     pub(super) fn tcp(&self) -> &TcpStream {
         match self {
             Self::Plain(stream) => stream,
-            Self::Tls(stream) => stream.0.get_ref().0,
+            Self::Tls(stream) => stream.tls.get_ref().0,
         }
     }
 }
 
+/// A reader must offer space for several TLS records only if that many bytes have to follow, as in the body of a frame.
 impl AsyncRead for ClientStream {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -35,23 +44,90 @@ impl AsyncRead for ClientStream {
     ) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_read(context, buffer),
-            Self::Tls(stream) => match ready!(Pin::new(&mut stream.0).poll_read(context, buffer)) {
-                // The client has closed the connection without `close_notify`. Frames have a length, so an attacker who cuts the connection
-                // cannot shorten a request.
-                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
-                read => Poll::Ready(read),
-            },
+            Self::Tls(stream) if stream.has_space_for_records(buffer) => {
+                stream.poll_read_records(context, buffer)
+            }
+            Self::Tls(stream) => stream.poll_read_record(context, buffer),
         }
     }
 }
 
 /// An encrypted connection. Dropping it sends `close_notify`, without which some clients report an error.
 #[derive(Debug)]
-pub(super) struct Encrypted(pub(super) TlsStream<TcpStream>);
+pub(super) struct Encrypted {
+    pub(super) tls: TlsStream<TcpStream>,
+    low_water: LowWater,
+}
+
+impl Encrypted {
+    pub(super) fn new(tls: TlsStream<TcpStream>) -> Self {
+        Self { tls, low_water: LowWater::default() }
+    }
+
+    /// Returns decrypted bytes as soon as there are any.
+    fn poll_read_record(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.low_water.reset(self.tls.get_ref().0);
+        match ready!(Pin::new(&mut self.tls).poll_read(context, buffer)) {
+            // The client has closed the connection without `close_notify`. Frames have a length, so an attacker who cuts the connection
+            // cannot shorten a request.
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
+            read => Poll::Ready(read),
+        }
+    }
+
+    /// Returns whether the next bytes have to come from the socket, and `buffer` can hold several records.
+    fn has_space_for_records(&self, buffer: &ReadBuf<'_>) -> bool {
+        buffer.remaining() >= 2 * MAX_RECORD_BYTES && self.tls.get_ref().1.wants_read()
+    }
+
+    /// Reads and decrypts several records with one system call. rustls by itself needs one for every 4 KiB.
+    #[inline(never)] // Other reads do not need its stack.
+    fn poll_read_records(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let (socket, session) = self.tls.get_mut();
+        #[expect(clippy::large_stack_arrays, reason = "an idle connection needs no buffer")]
+        let mut space = [MaybeUninit::uninit(); MAX_READ_BYTES];
+        // The session may hold the beginning of a record. With space for that one, everything that is read fits into `buffer`.
+        let limit = MAX_READ_BYTES.min(buffer.remaining() - MAX_RECORD_BYTES);
+        let filled = buffer.filled().len();
+        while buffer.filled().len() == filled && session.wants_read() {
+            let mut received = ReadBuf::uninit(&mut space[..limit]);
+            if Pin::new(&mut *socket).poll_read(context, &mut received)?.is_pending() {
+                self.low_water.wait_for(socket, limit, context);
+                return Poll::Pending;
+            }
+            self.low_water.received();
+            let mut encrypted = received.filled();
+            if encrypted.is_empty() {
+                break;
+            }
+            // The session accepts nothing after `close_notify`.
+            while !encrypted.is_empty() && session.read_tls(&mut encrypted)? > 0 {
+                session.process_new_packets().map_err(io::Error::other)?;
+                let mut reader = session.reader();
+                while buffer.remaining() > 0
+                    && let Ok(decrypted @ [_, ..]) = reader.fill_buf()
+                {
+                    let count = decrypted.len().min(buffer.remaining());
+                    buffer.put_slice(&decrypted[..count]);
+                    reader.consume(count);
+                }
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+}
 
 impl Drop for Encrypted {
     fn drop(&mut self) {
-        let (socket, session) = self.0.get_mut();
+        let (socket, session) = self.tls.get_mut();
         session.send_close_notify();
         // The client may have disconnected, or its receive buffer may be full.
         let _ = session.write_tls(&mut WithoutWaiting(socket));
@@ -68,5 +144,82 @@ impl Write for WithoutWaiting<'_> {
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_security::tls;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    use super::super::connection::tests::tls::settings;
+    use super::super::security::SecuredListener;
+    use super::*;
+
+    async fn connect() -> (tokio_rustls::client::TlsStream<TcpStream>, ClientStream) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let (accepted, _) = listener.accept().await.unwrap();
+        let server = SecuredListener::for_test(Some(&settings())).tls.as_ref().unwrap().load_full();
+        let connector = tls::Client::new(&settings()).unwrap();
+        let (client, peer) =
+            tokio::join!(connector.connect("localhost", client), server.accept(accepted));
+        (client.unwrap(), ClientStream::Tls(Box::new(Encrypted::new(peer.unwrap().stream))))
+    }
+
+    #[tokio::test]
+    async fn reads_of_any_size_return_records_of_any_size() {
+        let sent: Vec<u8> = (0..1_000_000u32).map(|number| (number % 251) as u8).collect();
+        for (write_bytes, sends_close_notify) in [(1000, true), (16_383, false), (300_000, true)] {
+            let (mut client, mut stream) = connect().await;
+            let write = async {
+                for part in sent.chunks(write_bytes) {
+                    client.write_all(part).await.unwrap();
+                    client.flush().await.unwrap();
+                }
+                if sends_close_notify {
+                    client.shutdown().await.unwrap();
+                } else {
+                    client.get_mut().0.shutdown().await.unwrap();
+                }
+            };
+            let read = async {
+                let mut received = Vec::new();
+                for size in [2 * MAX_RECORD_BYTES, 7, 200_000, 200_000].into_iter().cycle() {
+                    let mut buffer = vec![0; size];
+                    match stream.read(&mut buffer).await.unwrap() {
+                        0 => break,
+                        count => received.extend_from_slice(&buffer[..count]),
+                    }
+                }
+                received
+            };
+            let ((), received) = tokio::join!(write, read);
+            assert!(received == sent, "{} bytes in writes of {write_bytes}", received.len());
+        }
+    }
+
+    #[tokio::test]
+    async fn bytes_of_a_slow_client_are_returned() {
+        let (mut client, mut stream) = connect().await;
+        for size in [100_000, 100_000, 1] {
+            let mut buffer = vec![0; size];
+            let write = async {
+                client.write_all(b"a").await.unwrap();
+                client.flush().await.unwrap();
+            };
+            // The read begins first, so it has to wait.
+            let (read, ()) = tokio::join!(biased; stream.read(&mut buffer), write);
+            assert_eq!(read.unwrap(), 1);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_forged_record_is_an_error() {
+        let (mut client, mut stream) = connect().await;
+        let record = [&[23, 3, 3, 0, 100][..], &[0; 100]].concat();
+        client.get_mut().0.write_all(&record).await.unwrap();
+        assert!(stream.read(&mut vec![0; 100_000]).await.is_err());
     }
 }

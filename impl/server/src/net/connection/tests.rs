@@ -1,6 +1,6 @@
 //! Tests with a service that responds as the test demands.
 
-mod tls;
+pub(in crate::net) mod tls;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Mutex, Semaphore};

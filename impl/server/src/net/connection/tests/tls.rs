@@ -7,7 +7,7 @@ use super::*;
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../security/tests/data");
 
-fn settings() -> Settings {
+pub(in crate::net) fn settings() -> Settings {
     let mut settings = Settings::default();
     for (key, value) in [
         ("ssl.keystore.type", "PEM"),

@@ -1,0 +1,70 @@
+//! The number of bytes that a socket has to receive before its reader is woken (`SO_RCVLOWAT`).
+//!
+//! A client with TLS sends a large request in many small writes. Waking a thread for each of them costs more than the decryption.
+
+use std::os::fd::AsRawFd;
+use std::pin::Pin;
+use std::task::Context;
+use std::time::Duration;
+
+use tokio::net::TcpStream;
+use tokio::time::{Sleep, sleep};
+
+/// The highest mark. It is well below the default size of a receive buffer.
+const MAX_BYTES: usize = 64 << 10;
+/// Time after which any byte wakes the reader. A slow client must not appear to stall, and a small receive buffer may never hold enough.
+const MAX_DELAY: Duration = Duration::from_millis(10);
+
+/// The low-water mark of a socket.
+#[derive(Debug, Default)]
+pub(super) struct LowWater {
+    /// The mark, or `None` for the default of one byte.
+    bytes: Option<usize>,
+    /// The end of the current wait.
+    deadline: Option<Pin<Box<Sleep>>>,
+}
+
+impl LowWater {
+    /// Delays the next wakeup of the task until there are `expected_bytes`, which the client has to send before it gets a response.
+    pub(super) fn wait_for(
+        &mut self,
+        socket: &TcpStream,
+        expected_bytes: usize,
+        context: &mut Context<'_>,
+    ) {
+        let deadline = self.deadline.get_or_insert_with(|| Box::pin(sleep(MAX_DELAY)));
+        let is_in_time = deadline.as_mut().poll(context).is_pending();
+        self.set(socket, is_in_time.then_some(expected_bytes.min(MAX_BYTES)));
+    }
+
+    /// Ends the current wait, because bytes have arrived.
+    pub(super) fn received(&mut self) {
+        self.deadline = None;
+    }
+
+    /// Lets any byte wake the task again.
+    pub(super) fn reset(&mut self, socket: &TcpStream) {
+        self.received();
+        self.set(socket, None);
+    }
+
+    /// If the socket already has that many bytes, the system wakes the task.
+    fn set(&mut self, socket: &TcpStream, bytes: Option<usize>) {
+        if std::mem::replace(&mut self.bytes, bytes) == bytes {
+            return;
+        }
+        let value = bytes.unwrap_or(1) as libc::c_int;
+        #[allow(unsafe_code, reason = "neither socket2 nor rustix has this option")]
+        // SAFETY: the socket is open, and the system reads `value` only during the call. Where the option is not supported, the mark
+        // stays at one byte.
+        unsafe {
+            libc::setsockopt(
+                socket.as_raw_fd(),
+                libc::SOL_SOCKET,
+                libc::SO_RCVLOWAT,
+                (&raw const value).cast(),
+                size_of_val(&value) as libc::socklen_t,
+            );
+        }
+    }
+}
