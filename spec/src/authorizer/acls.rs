@@ -96,14 +96,39 @@ impl<'a, 'q> PatternAcls<'a, 'q> {
     }
 }
 
+/// Builds the index in the order of its keys. For many ACLs this is several times as fast as [`Acls::insert`], which misses the
+/// processor's caches at each level of a tree.
+impl FromIterator<Arc<Acl>> for Acls {
+    fn from_iter<I: IntoIterator<Item = Arc<Acl>>>(acls: I) -> Self {
+        let mut index = Self::default();
+        let mut entries = Vec::new();
+        for acl in acls {
+            index.add_prefix(&acl);
+            entries.push((ListKey::of(&acl), acl));
+        }
+        let mut patterns: Vec<u128> = entries.iter().map(|(key, _)| key.pattern).collect();
+        patterns.sort_unstable();
+        for same in patterns.chunk_by(u128::eq) {
+            index.patterns.insert(same[0], same.len() as u32);
+        }
+        entries.sort_unstable();
+        let mut entries = entries.into_iter().peekable();
+        while let Some((key, first)) = entries.next() {
+            let mut list = Vector::unit(first);
+            while let Some((_, acl)) = entries.next_if(|(next, _)| *next == key) {
+                list.push_back(acl);
+            }
+            index.lists.insert(key, list);
+        }
+        index
+    }
+}
+
 #[mutable]
 impl Acls {
     /// Adds an ACL.
     pub fn insert(&mut self, acl: Arc<Acl>) {
-        if acl.pattern_type == PREFIXED {
-            let length = (acl.resource_type, acl.resource_name.len());
-            *Arc::make_mut(&mut self.prefix_lengths).entry(length).or_default() += 1;
-        }
+        self.add_prefix(&acl);
         let key = ListKey::of(&acl);
         // Each of these is a search. `entry` needs up to four.
         match self.patterns.get_mut(&key.pattern) {
@@ -133,6 +158,13 @@ impl Acls {
         }
         if acl.pattern_type == PREFIXED {
             self.remove_prefix((acl.resource_type, acl.resource_name.len()));
+        }
+    }
+
+    fn add_prefix(&mut self, acl: &Acl) {
+        if acl.pattern_type == PREFIXED {
+            let length = (acl.resource_type, acl.resource_name.len());
+            *Arc::make_mut(&mut self.prefix_lengths).entry(length).or_default() += 1;
         }
     }
 

@@ -52,6 +52,8 @@ pub struct Image {
     pub acls: OrdMap<Uuid, Arc<Acl>>,
     /// The same access control entries, for decisions of the authorizer.
     pub acl_index: Acls,
+    /// Whether `acl_index` is still empty: see [`Metadata::loading`](super::Metadata::loading).
+    pub(super) is_loading: bool,
     /// The SCRAM credentials by mechanism (1 SCRAM-SHA-256, 2 SCRAM-SHA-512) and user.
     pub scram_credentials: OrdMap<(i8, Arc<str>), Arc<ScramCredential>>,
     /// The delegation tokens by id.

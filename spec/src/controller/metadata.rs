@@ -29,6 +29,22 @@ impl From<Image> for Metadata {
 }
 
 impl Metadata {
+    /// Returns empty metadata for replaying a snapshot or a whole log. It does not index its ACLs until [`Self::finish_loading`], so its
+    /// image must not be used for decisions before.
+    pub fn loading() -> Self {
+        Image { is_loading: true, ..Image::default() }.into()
+    }
+
+    /// Indexes the ACLs, unless that is done.
+    pub fn finish_loading(&mut self) {
+        let open = self.transaction.as_mut().map(|transaction| &mut transaction.image);
+        for image in open.into_iter().chain([&mut self.image]) {
+            if std::mem::take(&mut image.is_loading) {
+                image.acl_index = image.acls.values().cloned().collect();
+            }
+        }
+    }
+
     /// Returns the image without the records of an open transaction.
     pub fn image(&self) -> &Image {
         &self.image

@@ -154,7 +154,9 @@ impl Image {
                 if let Some(replaced) = self.acls.insert(*id, acl.clone()) {
                     self.acl_index.remove(&replaced);
                 }
-                self.acl_index.insert(acl);
+                if !self.is_loading {
+                    self.acl_index.insert(acl);
+                }
             }
             Record::RemoveAccessControlEntry { id } => {
                 if let Some(acl) = self.acls.remove(id) {

@@ -50,7 +50,7 @@ impl Loader {
         replayed: Arc<Replayed>,
     ) -> Self {
         Self {
-            committed: Metadata::default(),
+            committed: Metadata::loading(),
             end: Offset::ZERO,
             decoder: Decoder::default(),
             voters: None,
@@ -109,7 +109,7 @@ impl Loader {
         id: SnapshotId,
         file: &SnapshotFile,
     ) -> Result<(), ControllerFailure> {
-        let mut committed = Metadata::default();
+        let mut committed = Metadata::loading();
         let offset = id.end.plus(-1);
         let (header, batches) = file.contents()?;
         for batch in batches {
@@ -123,6 +123,9 @@ impl Loader {
                     record.map_err(|source| ControllerFailure::Record { offset, source })?;
                 replay(&mut committed, record, offset, id.epoch, &self.replayed);
             }
+        }
+        if self.is_loaded {
+            committed.finish_loading();
         }
         (self.committed, self.end) = (committed, id.end);
         self.replayed.set_last_timestamp(header.last_contained_log_timestamp);
@@ -159,7 +162,8 @@ impl Loader {
         }
     }
 
-    fn publish(&self) {
+    fn publish(&mut self) {
+        self.committed.finish_loading();
         // A broker opens its partitions before it reports its registration here. Its controller may be active earlier.
         let is_open = match &self.begins {
             Begins::Known => true,

@@ -164,3 +164,34 @@ fn a_request_changes_a_limited_number_of_entries() {
         "Cannot remove more than 10000 acls in a single delete operation."
     );
 }
+
+#[test]
+fn loaded_metadata_equals_replayed_metadata() {
+    let add = |id, acl| Record::AccessControlEntry { id: Uuid([id; 16]), acl };
+    let remove = |id| Record::RemoveAccessControlEntry { id: Uuid([id; 16]) };
+    let records = [
+        add(1, acl(2, "orders", 3)),
+        add(2, Acl { operation: 4, ..acl(2, "orders", 3) }),
+        add(3, acl(2, "orders", 3)),
+        add(4, acl(2, "ord", 4)),
+        add(4, acl(3, "read", 4)),
+        remove(1),
+        Record::BeginTransaction { name: None },
+        add(5, acl(2, "a", 4)),
+        remove(4),
+        Record::EndTransaction,
+        remove(2),
+    ];
+    for loaded_records in 0..records.len() {
+        let (mut replayed, mut loaded) = (Metadata::default(), Metadata::loading());
+        for (index, record) in records.iter().enumerate() {
+            if index == loaded_records {
+                loaded.finish_loading();
+            }
+            for metadata in [&mut replayed, &mut loaded] {
+                metadata.replay(record, Offset(index as i64), Epoch(1)).unwrap();
+            }
+            assert!(index < loaded_records || loaded == replayed, "{loaded_records}, {index}");
+        }
+    }
+}
