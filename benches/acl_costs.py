@@ -79,7 +79,7 @@ def measure(base: Path, messages: int) -> list[dict]:
     create(node.port, of_others(10_000))
     node.stop()
     # All clients are ANONYMOUS, so from now on none is a super user. A node without other nodes needs none, but CLUSTER_ACTION, which ALL includes.
-    node.configure(super_users="User:nobody")
+    node.configure(super_users="User:outsider")
     node.start()
     with_acls = load(node, port, messages, base / "with.json")
     ratio = max(with_acls[key] / without[key] for key in without)

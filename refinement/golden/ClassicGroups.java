@@ -61,13 +61,13 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
     }
 
     private static final String GROUP = "g";
-    private static final String NOBODY = "";
+    private static final String NO_ID = "";
     private static final int MAX_SIZE = 4;
     private static final Ids IDS = new Ids();
     private static final GroupCoordinatorMetrics METRICS = new GroupCoordinatorMetrics();
 
     private final Random random;
-    /** Whether members have a group.instance.id: then nobody is removed for not having synced (KAFKA-8220). */
+    /** Whether members have a group.instance.id: then no member is removed for a missing SyncGroup (KAFKA-8220). */
     private final boolean isStatic;
     private final List<CoordinatorRecord> records = new ArrayList<>();
     private final Map<String, TimeoutOperation<Void, CoordinatorRecord>> timers = new LinkedHashMap<>();
@@ -83,7 +83,7 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
     private DescribedGroup group;
     private boolean isFirstRebalance = false;
     private int generation = 0;
-    private String leader = NOBODY;
+    private String leader = NO_ID;
     private int caller = 0;
 
     /** Java's UUIDs, so that a hash map has them in the order of their names: where stock Kafka takes any member, it takes the first. */
@@ -212,8 +212,8 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
             case 0 -> joinAnew();
             case 1 -> {
                 String back = random.nextInt(2) == 0 && !pending.isEmpty() ? one(pending) : member;
-                // A full group that turns away whom it has waited for need not wait longer; stock Kafka does.
-                if (!back.equals(NOBODY) && (members.size() < MAX_SIZE || members.contains(back))) {
+                // A full group that rejects an awaited member need not wait longer; stock Kafka does.
+                if (!back.equals(NO_ID) && (members.size() < MAX_SIZE || members.contains(back))) {
                     join(back, instances.get(back), 5, random.nextInt(3) == 0 ? protocols() : protocols.get(back), "");
                 }
             }
@@ -244,7 +244,7 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
         IDS.prefix = instance == null ? "client" : instance;
         IDS.bucket = bucket;
         int version = (int) one(List.of(3, 5, 9));
-        join(NOBODY, instance, version, wanted, name);
+        join(NO_ID, instance, version, wanted, name);
     }
 
     private String protocols() {
@@ -264,7 +264,7 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
         future.thenAccept(response -> happened.add(asked + " " + tell(response)));
         String fresh = name;
         if (!name.isEmpty()) {
-            ids.put(name, NOBODY);
+            ids.put(name, NO_ID);
             protocols.put(name, wanted);
             if (instance != null) {
                 instances.entrySet().removeIf(entry -> entry.getValue().equals(instance));
@@ -322,11 +322,11 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
 
     private void leave(TreeSet<String> members) {
         TreeSet<String> leaving = new TreeSet<>(List.of(one(members), one(members)));
-        // That somebody leaves who has only an id needs no rebalance, as it does there; before the first one nobody is missed.
+        // A pending member that leaves causes a rebalance only in Kafka; before the first rebalance no member is awaited.
         if (group.groupState().equals("PreparingRebalance") && !isFirstRebalance) {
             leaving.add(one(pending));
         }
-        leaving.remove(NOBODY);
+        leaving.remove(NO_ID);
         leaving.removeIf(instances::containsKey);
         LeaveGroupRequestData request = new LeaveGroupRequestData().setGroupId(GROUP);
         String instance = isStatic && random.nextInt(4) == 0 ? one(List.of("i", "j")) : null;
@@ -360,7 +360,7 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
         String name = key.startsWith("heartbeat-") ? name(key.substring(("heartbeat-" + GROUP + "-").length())) : "";
         boolean isMember = members.contains(name);
         // Of a member that is gone, or of a first rebalance, which stock Kafka then cuts short.
-        if (key.equals(NOBODY) || !name.isEmpty() && (isFirstRebalance || !isMember && !pending.contains(name)) || isStatic && key.startsWith("sync-")) {
+        if (key.equals(NO_ID) || !name.isEmpty() && (isFirstRebalance || !isMember && !pending.contains(name)) || isStatic && key.startsWith("sync-")) {
             return;
         }
         done(timers.remove(key).generateRecords());
@@ -412,9 +412,9 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
         instances.keySet().retainAll(there);
     }
 
-    private String fresh = NOBODY;
+    private String fresh = NO_ID;
 
-    /** The text with names in place of ids. An id that was not seen before is that of whom the event calls new. */
+    /** The text with names in place of ids. An id that was not seen before belongs to the new member of the event. */
     private String named(String text) {
         Matcher matcher = Pattern.compile("(client|i|j)-[0-9a-f-]{36}").matcher(text);
         return matcher.replaceAll(found -> name(found.group()));
@@ -426,7 +426,7 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
                 return entry.getKey();
             }
         }
-        if (ids.containsKey(fresh) && ids.get(fresh).equals(NOBODY)) {
+        if (ids.containsKey(fresh) && ids.get(fresh).equals(NO_ID)) {
             ids.put(fresh, id);
             once.put(id, fresh);
             return fresh;
@@ -478,7 +478,7 @@ public class ClassicGroups implements CoordinatorTimer<Void, CoordinatorRecord> 
     }
 
     private String one(java.util.Set<String> choices) {
-        return choices.isEmpty() ? NOBODY : one(List.copyOf(choices));
+        return choices.isEmpty() ? NO_ID : one(List.copyOf(choices));
     }
 
     private static AuthorizableRequestContext context(int version) {

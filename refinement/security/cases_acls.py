@@ -177,7 +177,7 @@ def _(m):
 
 @case("acl unauthorized requests do not reveal topic names")
 def _(m):
-    with m.login("nobody") as c:
+    with m.login("outsider") as c:
         ask = lambda **t: [(x["ErrorCode"], x["Name"], x["TopicId"]) for x in c.send("Metadata", 12, Topics=t["Topics"], AllowAutoTopicCreation=False)["Topics"]]
         same(ask(Topics=[{"Name": "known"}]), [(29, "known", bytes(16))])
         same(ask(Topics=[{"Name": "unknown"}]), [(29, "unknown", bytes(16))])
@@ -199,7 +199,7 @@ def _(m):
         )
     m.allow("u040", (GROUP, "seen", DESCRIBE))
     m.allow("u041", (CLUSTER, "kafka-cluster", DESCRIBE), settle=True)
-    for user, expected in (("u040", ["seen"]), ("u041", ["hidden", "seen"]), ("nobody", [])):
+    for user, expected in (("u040", ["seen"]), ("u041", ["hidden", "seen"]), ("outsider", [])):
         with m.login(user) as c:
             same(sorted(g["GroupId"] for g in c.send("ListGroups", 4)["Groups"] if g["GroupId"] in ("seen", "hidden")), expected)
             same(c.send("ListTransactions", 0)["TransactionStates"], [])
@@ -214,7 +214,7 @@ def _(m):
         same((found["Topics"][0]["TopicAuthorizedOperations"], found["ClusterAuthorizedOperations"]), (bits(READ, DESCRIBE), bits(DESCRIBE)))
         same(c.send("DescribeCluster", 1, IncludeClusterAuthorizedOperations=True)["ClusterAuthorizedOperations"], bits(DESCRIBE))
         same(c.send("DescribeCluster", 1)["ClusterAuthorizedOperations"], -1 << 31)
-    with m.login("nobody") as c:
+    with m.login("outsider") as c:
         same(c.send("DescribeCluster", 1, IncludeClusterAuthorizedOperations=True)["ClusterAuthorizedOperations"], 0)
     found = m.admin.send("Metadata", 10, Topics=[{"Name": "known"}], IncludeTopicAuthorizedOperations=True, IncludeClusterAuthorizedOperations=True)
     same(found["Topics"][0]["TopicAuthorizedOperations"], bits(READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS))

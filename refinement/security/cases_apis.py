@@ -25,7 +25,7 @@ def register():
     for index, (name, *_) in enumerate(rights.brokers({"known": bytes(16)})):
         CASES.append((f"api {name}", "main", lambda m, index=index: check_row(m, rights.brokers(m.ids(["known"]))[index], f"u{100 + index}")))
     for row in rights.controllers():
-        CASES.append((f"api of controllers {row[0]}", "main", lambda m, row=row: check_row(m, row, "nobody", "CONTROLLER")))
+        CASES.append((f"api of controllers {row[0]}", "main", lambda m, row=row: check_row(m, row, "outsider", "CONTROLLER")))
 
 
 register()

@@ -40,5 +40,5 @@ def _(m):
 
 @case("tool kafka-console-producer reports an authorization error")
 def _(m):
-    output = tool(m, "console-producer", "--topic", "known", stdin="x\n", user="nobody")
+    output = tool(m, "console-producer", "--topic", "known", stdin="x\n", user="outsider")
     assert "TopicAuthorizationException" in output and "Not authorized to access topics: [known]" in output, output[-500:]

@@ -67,7 +67,7 @@ class Main:
                     of_listeners[f"{prefix}{mechanism.lower()}.sasl.jaas.config"] = {**logins, **dict(own_logins)}[mechanism]
             of_listeners.update({prefix + key.replace("_", "."): value for key, value in keys.items()})
 
-        listener("CONTROLLER", {"PLAIN": jaas(PLAIN, **users("node", ["node", "admin", "nobody"]))})
+        listener("CONTROLLER", {"PLAIN": jaas(PLAIN, **users("node", ["node", "admin", "outsider"]))})
         listener(
             "BROKER",
             {"SCRAM-SHA-512": jaas(SCRAM, username="broker", password="broker-secret")},
@@ -226,8 +226,8 @@ class Main:
         """Waits until the broker applies a new ACL, and so all that were created before."""
         self.settled += 1
         name = f"settled-{self.settled}"
-        self.allow("nobody", (TOPIC, name, READ))
-        with self.login("nobody") as c:
+        self.allow("outsider", (TOPIC, name, READ))
+        with self.login("outsider") as c:
             asked = [{"Name": name, "PartitionIndexes": [0]}]
             eventually(lambda: same(c.send("DescribeProducers", 0, Topics=asked)["Topics"][0]["Partitions"][0]["ErrorCode"], 3))
 

@@ -55,7 +55,7 @@ class Cluster:
             "listener.name.internal.scram-sha-512.sasl.jaas.config": jaas(SCRAM, username="internal", password="internal-secret"),
             "listener.name.clients.sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256",
             "listener.name.clients.scram-sha-256.sasl.jaas.config": f"{SCRAM} required;",
-            "listener.name.clients.plain.sasl.jaas.config": jaas(PLAIN, **users("admin", ["admin", "alice", "bob", "nobody"])),
+            "listener.name.clients.plain.sasl.jaas.config": jaas(PLAIN, **users("admin", ["admin", "alice", "bob", "outsider"])),
             "offsets.topic.replication.factor": 1,
             "group.initial.rebalance.delay.ms": 0,
         }

@@ -3,7 +3,7 @@
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule"
 OAUTH = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
-USERS = {"admin": "admin-secret", "node": "node-secret", "alice": "alice-secret", "bob": "bob-secret", "nobody": "nobody-secret", "quoted": 'semi;colon "quoted" = \\'}
+USERS = {"admin": "admin-secret", "node": "node-secret", "alice": "alice-secret", "bob": "bob-secret", "outsider": "outsider-secret", "quoted": 'semi;colon "quoted" = \\'}
 # Each row of rights.py and each case about ACLs has users of its own.
 MANY = [f"u{i:03}" for i in range(260)]
 

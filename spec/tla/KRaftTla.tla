@@ -11,7 +11,7 @@ EXTENDS Integers, FiniteSets, Sequences, TLC
 CONSTANTS
     Servers,       \* All of them vote.
     Values,        \* Each is proposed at most once.
-    Nobody,        \* No server, or no pending request.
+    Nil,           \* No server, or no pending request.
     MaxElections,  \* Maximum total number of candidacies.
     MaxRestarts    \* Maximum total number of restarts.
 
@@ -75,14 +75,14 @@ Stance(role, epoch, leader) == [role |-> role, epoch |-> epoch, leader |-> leade
 
 Now(s) == Stance(server[s].role, server[s].epoch, server[s].leader)
 
-Illegal == Stance("illegal", 0, Nobody)
+Illegal == Stance("illegal", 0, Nil)
 
 \* Whether a received epoch and leader are consistent with the server's state.
 IsConsistent(s, leader, epoch) ==
     IF leader = s
     THEN server[s].role = "leader"
     ELSE \/ epoch # server[s].epoch
-         \/ Nobody \in {leader, server[s].leader}
+         \/ Nil \in {leader, server[s].leader}
          \/ leader = server[s].leader
 
 Follow(s, leader, epoch) ==
@@ -95,10 +95,10 @@ AfterNews(s, leader, epoch) ==
     IF ~IsConsistent(s, leader, epoch)
     THEN Illegal
     ELSE IF epoch > server[s].epoch
-         THEN IF leader = Nobody
-              THEN Stance("unattached", epoch, Nobody)
+         THEN IF leader = Nil
+              THEN Stance("unattached", epoch, Nil)
               ELSE Follow(s, leader, epoch)
-         ELSE IF leader # Nobody /\ server[s].leader = Nobody
+         ELSE IF leader # Nil /\ server[s].leader = Nil
               THEN Follow(s, leader, epoch)
               ELSE Now(s)
 
@@ -106,7 +106,7 @@ AfterNews(s, leader, epoch) ==
 IsPlain(s, response) ==
     /\ response.epoch = server[s].epoch
     /\ response.error = "none"
-    /\ response.leader # Nobody => server[s].leader # Nobody
+    /\ response.leader # Nil => server[s].leader # Nil
 
 AfterResponse(s, response) ==
     IF response.epoch < server[s].epoch
@@ -120,9 +120,9 @@ AfterResponse(s, response) ==
 
 Init ==
     /\ server = [s \in Servers |->
-                    [role |-> "unattached", epoch |-> 1, leader |-> Nobody, voted |-> Nobody,
+                    [role |-> "unattached", epoch |-> 1, leader |-> Nil, voted |-> Nil,
                      votes |-> {}, log |-> <<>>, high |-> 0, ends |-> [other \in Servers |-> 0],
-                     awaited |-> Nobody]]
+                     awaited |-> Nil]]
     /\ sent = <<>>
     /\ progress = [value \in Values |-> "unsent"]
     /\ elections = 0
@@ -132,8 +132,8 @@ Init ==
 Restart(s) ==
     /\ restarts < MaxRestarts
     /\ server' = [server EXCEPT
-                    ![s] = [@ EXCEPT !.role = "follower", !.leader = Nobody, !.votes = {}, !.high = 0,
-                                     !.ends = [other \in Servers |-> 0], !.awaited = Nobody]]
+                    ![s] = [@ EXCEPT !.role = "follower", !.leader = Nil, !.votes = {}, !.high = 0,
+                                     !.ends = [other \in Servers |-> 0], !.awaited = Nil]]
     /\ restarts' = restarts + 1
     /\ UNCHANGED <<sent, progress, elections>>
 
@@ -143,8 +143,8 @@ RequestVotes(s) ==
     /\ LET epoch == server[s].epoch + 1
            log == server[s].log
        IN /\ server' = [server EXCEPT
-                          ![s] = [@ EXCEPT !.role = "candidate", !.epoch = epoch, !.leader = Nobody,
-                                           !.voted = s, !.votes = {s}, !.awaited = Nobody]]
+                          ![s] = [@ EXCEPT !.role = "candidate", !.epoch = epoch, !.leader = Nil,
+                                           !.voted = s, !.votes = {s}, !.awaited = Nil]]
           /\ SendAllOnce({[kind |-> "vote", from |-> s, to |-> other, epoch |-> epoch,
                            offset |-> Len(log), last |-> LastEpoch(log)] : other \in Servers \ {s}})
     /\ elections' = elections + 1
@@ -156,7 +156,7 @@ HandleVoteRequest ==
             me == server[s]
             fenced == request.epoch < me.epoch
             before == IF request.epoch > me.epoch
-                      THEN Stance("unattached", request.epoch, Nobody)
+                      THEN Stance("unattached", request.epoch, Nil)
                       ELSE Now(s)
             free == before.role = "unattached"
             granted == IF fenced
@@ -166,11 +166,11 @@ HandleVoteRequest ==
                             ELSE FALSE
             after == IF fenced
                      THEN Now(s)
-                     ELSE IF granted THEN Stance("voted", before.epoch, Nobody) ELSE before
+                     ELSE IF granted THEN Stance("voted", before.epoch, Nil) ELSE before
         IN /\ server' = [server EXCEPT
                            ![s] = [@ EXCEPT !.role = after.role, !.epoch = after.epoch, !.leader = after.leader,
                                             !.voted = IF granted THEN request.from ELSE @,
-                                            !.awaited = IF after.role = me.role THEN @ ELSE Nobody]]
+                                            !.awaited = IF after.role = me.role THEN @ ELSE Nil]]
            /\ Answer(request, [kind |-> "voted", from |-> s, to |-> request.from, epoch |-> after.epoch,
                                leader |-> after.leader, granted |-> granted,
                                error |-> IF fenced THEN "fenced" ELSE "none"])
@@ -208,7 +208,7 @@ HandleBegin ==
               THEN UNCHANGED server
               ELSE server' = [server EXCEPT
                                 ![s] = [@ EXCEPT !.role = after.role, !.epoch = after.epoch,
-                                                 !.leader = after.leader, !.awaited = Nobody]]
+                                                 !.leader = after.leader, !.awaited = Nil]]
            /\ Answer(request, [kind |-> "begun", from |-> s, to |-> request.from,
                                epoch |-> IF fenced THEN server[s].epoch ELSE request.epoch,
                                error |-> IF fenced THEN "fenced" ELSE "none"])
@@ -223,8 +223,8 @@ Propose(s, value) ==
 
 SendFetch(s) ==
     /\ server[s].role = "follower"
-    /\ server[s].leader \notin {Nobody, s}
-    /\ server[s].awaited = Nobody
+    /\ server[s].leader \notin {Nil, s}
+    /\ server[s].awaited = Nil
     /\ LET request == [kind |-> "fetch", from |-> s, to |-> server[s].leader, epoch |-> server[s].epoch,
                        offset |-> Len(server[s].log), last |-> LastEpoch(server[s].log)]
        IN /\ server' = [server EXCEPT ![s].awaited = request]
@@ -298,7 +298,7 @@ HandleFetched ==
         /\ IsPlain(response.to, response)
         /\ server' = [server EXCEPT
                         ![response.to] = [@ EXCEPT !.high = response.high, !.log = @ \o response.entries,
-                                                   !.awaited = Nobody]]
+                                                   !.awaited = Nil]]
         /\ Handled(response)
         /\ UNCHANGED <<progress, elections, restarts>>
 
@@ -309,7 +309,7 @@ HandleDiverging ==
                                           AtLeast(response.endEpoch, response.end, log[offset].epoch, offset)})
         IN /\ IsPlain(response.to, response)
            /\ server' = [server EXCEPT
-                           ![response.to] = [@ EXCEPT !.log = SubSeq(@, 1, common), !.awaited = Nobody]]
+                           ![response.to] = [@ EXCEPT !.log = SubSeq(@, 1, common), !.awaited = Nil]]
            /\ Handled(response)
            /\ UNCHANGED <<progress, elections, restarts>>
 
@@ -320,7 +320,7 @@ HandleRefused ==
         IN /\ ~IsPlain(response.to, response)
            /\ server' = [server EXCEPT
                            ![response.to] = [@ EXCEPT !.role = after.role, !.epoch = after.epoch,
-                                                      !.leader = after.leader, !.awaited = Nobody]]
+                                                      !.leader = after.leader, !.awaited = Nil]]
            /\ Handled(response)
            /\ UNCHANGED <<progress, elections, restarts>>
 
@@ -358,7 +358,7 @@ NoLogDivergence ==
 NeverTwoLeadersInSameEpoch ==
     \A one, other \in Servers :
         server[one].epoch = server[other].epoch =>
-            \/ Nobody \in {server[one].leader, server[other].leader}
+            \/ Nil \in {server[one].leader, server[other].leader}
             \/ server[one].leader = server[other].leader
 
 \* A leader with the highest epoch has every value whose commit was acknowledged to a client.

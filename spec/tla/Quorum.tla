@@ -35,7 +35,7 @@ CONSTANTS
     Epochs,     \* the last epoch
     Crashes,    \* maximum number; Uncounted: no limit
     Uncounted,
-    Nobody,
+    Nil,
     Assumed,    \* whether a node may get a majority of pre-votes at any time (`--assume-pre-votes`)
     Mutant      \* one of Mutants
 
@@ -80,27 +80,27 @@ EndOfEpoch(log, epoch) ==
 (* log end offsets of other nodes that a leader knows; hw 0 means none.    *)
 
 NoEnds == [node \in Nodes |-> 0]
-Blank == [role |-> "Unattached", epoch |-> 0, leader |-> Nobody, voted |-> Nobody, log |-> <<>>,
+Blank == [role |-> "Unattached", epoch |-> 0, leader |-> Nil, voted |-> Nil, log |-> <<>>,
           flushed |-> 0, hw |-> 0, votes |-> {}, promised |-> FALSE, ends |-> NoEnds]
 
 As(n, role) == [n EXCEPT !.role = role, !.votes = {}, !.promised = FALSE, !.ends = NoEnds]
 In(n, epoch, leader, voted) == [n EXCEPT !.epoch = epoch, !.leader = leader, !.voted = voted]
 AllFlushed(n) == n.flushed = Len(n.log)
 
-Enter(n, epoch) == In(As(n, "Unattached"), epoch, Nobody, Nobody)
-Follow(n, epoch, leader) == In(As(n, "Follower"), epoch, leader, Nobody)
+Enter(n, epoch) == In(As(n, "Unattached"), epoch, Nil, Nil)
+Follow(n, epoch, leader) == In(As(n, "Follower"), epoch, leader, Nil)
 AskAround(n, i) == [As(n, "Prospective") EXCEPT !.votes = {i}]
-GiveUp(n) == As(n, IF n.leader = Nobody THEN "Unattached" ELSE "Follower")
-Campaign(n, i) == [In(As(n, "Candidate"), n.epoch + 1, Nobody, i) EXCEPT !.votes = {i}]
-Lead(n, i) == [In(As(n, "Leader"), n.epoch, i, Nobody) EXCEPT
+GiveUp(n) == As(n, IF n.leader = Nil THEN "Unattached" ELSE "Follower")
+Campaign(n, i) == [In(As(n, "Candidate"), n.epoch + 1, Nil, i) EXCEPT !.votes = {i}]
+Lead(n, i) == [In(As(n, "Leader"), n.epoch, i, Nil) EXCEPT
     !.hw = 0, !.log = Append(@, [epoch |-> n.epoch, holds |-> i])]
 StepDown(n) == [As(n, "Resigned") EXCEPT !.hw = 0]
 
 \* The state after a crash that retains the election state and `kept` entries of the log.
 Restart(i, left, kept) ==
-    LET disk == IF Bug("restart-forgets-vote") THEN In(left, left.epoch, Nobody, Nobody) ELSE left
+    LET disk == IF Bug("restart-forgets-vote") THEN In(left, left.epoch, Nil, Nil) ELSE left
         role == IF disk.leader = i THEN "Resigned" ELSE IF disk.voted = i THEN "Candidate"
-                ELSE IF disk.leader = Nobody THEN "Unattached" ELSE "Follower"
+                ELSE IF disk.leader = Nil THEN "Unattached" ELSE "Follower"
     IN [As(disk, role) EXCEPT !.log = First(@, kept), !.flushed = kept, !.hw = 0,
                               !.votes = IF role = "Candidate" THEN {i} ELSE {}]
 
@@ -115,7 +115,7 @@ Advance(n, i) ==
 
 \* Whether `leader` can be the leader of `epoch`, according to the state of node i.
 CanBe(n, i, epoch, leader) ==
-    /\ ~(epoch = n.epoch /\ n.leader \notin {Nobody, leader})
+    /\ ~(epoch = n.epoch /\ n.leader \notin {Nil, leader})
     /\ leader = i => n.leader = i /\ epoch <= n.epoch
 
 -----------------------------------------------------------------------------
@@ -148,8 +148,8 @@ UpToDate(m, log) ==
 Grants(n, m) ==
     IF m.kind = "PreVote" THEN n.role # "Leader" /\ UpToDate(m, n.log)
     ELSE /\ n.role \in {"Unattached", "Prospective"}
-         /\ n.leader = Nobody
-         /\ IF n.voted = Nobody THEN UpToDate(m, n.log)
+         /\ n.leader = Nil
+         /\ IF n.voted = Nil THEN UpToDate(m, n.log)
             ELSE n.voted = m.from \/ Bug("grants-twice")
 
 AskedForVote(n, m) ==
@@ -157,13 +157,13 @@ AskedForVote(n, m) ==
     IF m.epoch < n.epoch \/ (m.kind = "Vote" /\ m.lastEpoch = m.epoch) THEN Answer(n, FALSE)
     ELSE LET at == IF m.epoch > n.epoch THEN Enter(n, m.epoch) ELSE n
              yes == Grants(at, m)
-             records == yes /\ (m.kind = "Vote" \/ (Bug("records-pre-votes") /\ at.leader = Nobody))
+             records == yes /\ (m.kind = "Vote" \/ (Bug("records-pre-votes") /\ at.leader = Nil))
          IN Answer(IF records THEN [at EXCEPT !.voted = m.from] ELSE at, yes)
 
 ToldOfLeader(n, j, m) ==
     LET heeds == /\ m.epoch >= n.epoch
                  /\ CanBe(n, j, m.epoch, m.from)
-                 /\ m.epoch > n.epoch \/ n.leader = Nobody
+                 /\ m.epoch > n.epoch \/ n.leader = Nil
     IN Answer(IF heeds THEN Follow(n, m.epoch, m.from) ELSE n, FALSE)
 
 AskedForEntries(n, j, m) ==
@@ -202,8 +202,8 @@ Fetched(n, a, taken) ==
          IN [n EXCEPT !.log = log, !.hw = Larger(@, Smaller(a.hw, Len(log)))]
 
 Answered(n, i, j, m, a, taken) ==
-    IF a.epoch < n.epoch \/ (a.leader # Nobody /\ ~CanBe(n, i, a.epoch, a.leader)) THEN n
-    ELSE IF a.leader # Nobody /\ (a.epoch > n.epoch \/ n.leader = Nobody) THEN Follow(n, a.epoch, a.leader)
+    IF a.epoch < n.epoch \/ (a.leader # Nil /\ ~CanBe(n, i, a.epoch, a.leader)) THEN n
+    ELSE IF a.leader # Nil /\ (a.epoch > n.epoch \/ n.leader = Nil) THEN Follow(n, a.epoch, a.leader)
     ELSE IF a.epoch > n.epoch THEN Enter(n, a.epoch)
     ELSE CASE m.kind \in {"PreVote", "Vote"} -> Voted(n, i, j, m, a)
            [] m.kind = "Fetch" -> Fetched(n, a, taken)
@@ -211,7 +211,7 @@ Answered(n, i, j, m, a, taken) ==
 
 \* Whether the response grants a pre-vote, and whether it completes the majority of node n. A repeated one has no effect.
 Favours(n, m, a) ==
-    m.kind = "PreVote" /\ a.yes /\ a.epoch = n.epoch /\ a.leader \in {Nobody, n.leader}
+    m.kind = "PreVote" /\ a.yes /\ a.epoch = n.epoch /\ a.leader \in {Nil, n.leader}
 Completes(n, j, m, a) == Favours(n, m, a) /\ ~Assumed /\ Majority(n.votes \cup {j})
 Tells(n, j, m, a) == ~Completes(n, j, m, a) /\ ~(Favours(n, m, a) /\ Assumed)
 
@@ -335,7 +335,7 @@ Spec == Init /\ [][Next]_vars
 
 ElectionSafety ==
     LET roles == {<<nodes[i].epoch, i>> : i \in {i \in Nodes : nodes[i].role \in {"Leader", "Resigned"}}}
-        beliefs == {<<nodes[i].epoch, nodes[i].leader>> : i \in {i \in Nodes : nodes[i].leader # Nobody}}
+        beliefs == {<<nodes[i].epoch, nodes[i].leader>> : i \in {i \in Nodes : nodes[i].leader # Nil}}
         opened == UNION {{<<nodes[i].log[k].epoch, nodes[i].log[k].holds>> :
                             k \in {k \in 1..Len(nodes[i].log) : nodes[i].log[k].holds \in Nodes}} : i \in Nodes}
         leaders == roles \cup beliefs \cup opened
@@ -359,7 +359,7 @@ CommittedImmutable ==
 
 HighWatermarkWithinLog == \A i \in Nodes : nodes[i].hw <= Len(nodes[i].log)
 
-NoSelfFollower == \A i \in Nodes : nodes[i].role = "Follower" => nodes[i].leader \notin {Nobody, i}
+NoSelfFollower == \A i \in Nodes : nodes[i].role = "Follower" => nodes[i].leader \notin {Nil, i}
 
 CommittedGrows == [][Starts(committed', committed)]_vars
 

@@ -154,7 +154,7 @@ impl ClassicStep<'_> {
         };
         self.group.members.insert(id.clone(), member);
         self.set_timer(Timer::Session(id), FIRST_JOIN_MS);
-        self.rebalance();
+        self.prepare_rebalance();
     }
 
     fn join_again(&mut self, caller: Caller, join: Join) {
@@ -187,7 +187,7 @@ impl ClassicStep<'_> {
             _ => Error::NotCoordinator,
         };
         self.refuse(&id, before, error);
-        self.rebalance();
+        self.prepare_rebalance();
     }
 
     /// Replaces a static member that has restarted without its member id (KIP-345).
@@ -216,7 +216,7 @@ impl ClassicStep<'_> {
             if let Some(member) = self.group.members.get_mut(&id) {
                 member.turn = Turn::Joins { caller, is_new: false };
             }
-            return self.rebalance();
+            return self.prepare_rebalance();
         }
         // Without the record, the next coordinator would fence the member by its former id (KAFKA-10284).
         self.append();

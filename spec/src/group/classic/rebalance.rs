@@ -12,7 +12,7 @@ const MIN_WAIT_MS: i32 = 1000;
 #[mutable]
 impl ClassicStep<'_> {
     /// Starts a rebalance, or continues the one in progress.
-    pub(super) fn rebalance(&mut self) {
+    pub(super) fn prepare_rebalance(&mut self) {
         match self.group.state {
             State::PreparingRebalance(_) => return self.complete_join_if_all_joined(),
             State::Empty => return self.begin_first_rebalance(),
@@ -129,6 +129,6 @@ impl ClassicStep<'_> {
             self.remove(&id, Error::UnknownMemberId);
             self.note_removed(id, "it did not ask for its assignment in time");
         }
-        self.rebalance();
+        self.prepare_rebalance();
     }
 }

@@ -17,7 +17,7 @@ impl Step<'_> {
         let max = usize::try_from(step.context.config.group_max_size).unwrap_or_default();
         if step.group.members.len() > max {
             // The limit was lowered. The first members to rejoin remain.
-            step.rebalance();
+            step.prepare_rebalance();
         }
     }
 
@@ -28,7 +28,7 @@ impl Step<'_> {
         for id in step.group.members.keys().cloned().collect::<Vec<_>>() {
             step.restart_session(&id);
         }
-        step.rebalance();
+        step.prepare_rebalance();
     }
 
     /// Ends a classic group that becomes a consumer group. Members with pending requests have to rejoin.
@@ -121,7 +121,7 @@ impl ClassicStep<'_> {
             members.push((leaving, error));
         }
         if has_fewer {
-            self.rebalance();
+            self.prepare_rebalance();
         } else {
             self.complete_join_if_all_joined();
         }
@@ -173,6 +173,6 @@ impl ClassicStep<'_> {
         }
         self.remove(id, Error::UnknownMemberId);
         self.note_removed(id.clone(), "it was silent for longer than its session timeout");
-        self.rebalance();
+        self.prepare_rebalance();
     }
 }

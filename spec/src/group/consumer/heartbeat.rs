@@ -149,7 +149,7 @@ impl Step<'_> {
             || assignor_changed
             || regex_changed && regex_is_known;
         if is_required || consumer.soft.topics_version != Some(self.context.topics.version()) {
-            self.begin_epoch(is_required);
+            self.maybe_bump_group_epoch(is_required);
         }
         names_changed || regex_changed
     }

@@ -75,6 +75,6 @@ impl Step<'_> {
             has_changed |= resolved.topics != before;
             self.append(Record::Regex(regex, Some(resolved)));
         }
-        self.begin_epoch(has_changed);
+        self.maybe_bump_group_epoch(has_changed);
     }
 }

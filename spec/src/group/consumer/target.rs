@@ -83,7 +83,7 @@ impl Consumer {
 
 impl Step<'_> {
     /// Starts a rebalance: begins a new epoch if `is_required` is set or topics have changed.
-    pub(super) fn begin_epoch(&mut self, is_required: bool) {
+    pub(super) fn maybe_bump_group_epoch(&mut self, is_required: bool) {
         let topics = self.context.topics;
         let consumer = self.consumer();
         let (epoch, had_partition_metadata) = (consumer.epoch, consumer.has_partition_metadata);

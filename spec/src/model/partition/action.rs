@@ -111,7 +111,9 @@ impl fmt::Display for Action {
                 match brings {
                     None => f.write_str("the answer is lost"),
                     Some(Brings::Records(count)) => write!(f, "gets {count} records"),
-                    Some(Brings::Difference) => f.write_str("is told where the logs differ"),
+                    Some(Brings::Difference) => {
+                        f.write_str("gets the offset at which the logs diverge")
+                    }
                 }
             }
             Self::DelayFetch(by) => write!(f, "{} fetches, which is delayed", name(by)),

@@ -225,7 +225,7 @@ impl Controller {
                 let previous = if stopped_cleanly { PROCESS } else { -1 };
                 let request = registration(broker, Uuid([2; 16]), directory(broker), previous);
                 let decided = register_broker(&image, &mut sessions, &request, now, &settings);
-                decided.expect("nobody else has its id").records
+                decided.expect("no other broker has its id").records
             }
             Input::Elect(_) => {
                 let partitions = Some(vec![(NAME.to_owned(), vec![0])]);

@@ -33,7 +33,7 @@ pub(super) fn encode(world: &LiveWorld, to: &mut Vec<u8>) {
     for Member { state, log } in members {
         let State { election, role, high_watermark, .. } = state;
         let who = |node: Option<NodeId>| node.map_or(0, |node| node.0 as u8);
-        let epoch = |epoch: Epoch| u8::try_from(epoch.0).expect("epochs are numbered anew");
+        let epoch = |epoch: Epoch| u8::try_from(epoch.0).expect("epochs are renumbered");
         let voted = who(election.voted.map(|voted| voted.id));
         to.extend([epoch(election.epoch), who(election.leader), voted]);
         to.push(log.len() as u8);

@@ -315,8 +315,9 @@ impl LiveWorld {
         let mut world = self.clone();
         let fetches = |world: &mut Self, from: usize, to: usize| {
             let asked = requests(&world.members[from].state).into_iter();
-            let mut fetches = asked
-                .filter(|(whom, request)| *whom == id(to) && matches!(request, Request::Fetch(_)));
+            let mut fetches = asked.filter(|(receiver, request)| {
+                *receiver == id(to) && matches!(request, Request::Fetch(_))
+            });
             fetches.next().filter(|_| world.linked(from, to)).map(|(_, request)| request)
         };
         match timer {
@@ -516,5 +517,5 @@ pub(super) fn config(nodes: u8, node: u8, wanted: Nodes) -> Arc<Config> {
 }
 
 fn started(config: Arc<Config>, restored: Restored) -> (State, Vec<Effect<u8>>) {
-    start(config, restored).expect("the model's nodes know whom to ask")
+    start(config, restored).expect("the model's nodes have voters or bootstrap servers")
 }
