@@ -121,12 +121,13 @@ fn cluster() {
 }
 
 fn transaction() {
-    for (protocol, producers, epochs, is_exhausted) in [
-        (Protocol::Current, 2, 3, false),
-        (Protocol::Current, 1, 4, true),
-        (Protocol::Older, 1, 3, false),
+    for (protocol, producers, epochs, late, is_exhausted) in [
+        (Protocol::Current, 2, 3, 1, false),
+        (Protocol::Current, 1, 4, 1, true),
+        // With a late request, the older protocol has too many states after it has violated a property.
+        (Protocol::Older, 1, 2, 0, false),
     ] {
-        let (late, faults) = (1, None);
+        let faults = None;
         let bounds =
             transaction::Bounds { protocol, producers, epochs, late, is_exhausted, faults };
         report(&format!("{bounds:?}"), TransactionModel::new(bounds));
