@@ -35,13 +35,18 @@ pub enum Error {
     #[error("No node has the id {0}.")]
     UnknownNode(i32),
     /// The response of the node is an error.
-    #[error("{}", .message.as_ref().map_or_else(|| format!("The node answers {code:?}."), ToString::to_string))]
+    #[error("{}", describe(*.code, .message.as_deref()))]
     Response {
         /// The error code.
         code: ErrorCode,
         /// The message of the node. Never empty.
         message: Option<Str>,
     },
+}
+
+fn describe(code: ErrorCode, message: Option<&str>) -> String {
+    let known = message.or(code.default_message());
+    known.map_or_else(|| format!("The node answers {code:?}."), str::to_owned)
 }
 
 fn list(failures: &[(HostPort, ClientError)]) -> String {

@@ -166,6 +166,11 @@ impl Consumer {
         Ok(changed)
     }
 
+    /// Returns the partitions that the consumer reads.
+    pub fn partitions(&self) -> Vec<Partition> {
+        self.positions.keys().cloned().collect()
+    }
+
     /// Commits the positions if the consumer does so automatically, and leaves the group.
     pub async fn close(mut self) -> Result<(), Error> {
         let committed = match self.options.auto_commit {

@@ -14,6 +14,8 @@ const ATTRIBUTES_AT: usize = 21;
 const PRODUCER_ID_AT: usize = 43;
 const SEQUENCE_END: usize = 57;
 const MAGIC: u8 = 2;
+/// The attribute of a batch in a transaction.
+const TRANSACTIONAL: i16 = 0x10;
 /// Maximum size of an encoded number.
 const MAX_VARINT: usize = 10;
 
@@ -22,11 +24,12 @@ const MAX_VARINT: usize = 10;
 pub(super) struct Identity {
     pub(super) id: i64,
     pub(super) epoch: i16,
+    pub(super) is_transactional: bool,
 }
 
 impl Identity {
     /// A producer without sequence numbers.
-    pub(super) const NONE: Self = Self { id: -1, epoch: -1 };
+    pub(super) const NONE: Self = Self { id: -1, epoch: -1, is_transactional: false };
 
     pub(super) fn is_idempotent(self) -> bool {
         self.id >= 0
@@ -119,7 +122,7 @@ impl<T> Batch<T> {
         header.put_i32(-1);
         header.put_u8(MAGIC);
         header.put_u32(0);
-        header.put_i16(0);
+        header.put_i16(if identity.is_transactional { TRANSACTIONAL } else { 0 });
         header.put_i32(count - 1);
         header.put_i64(self.base_timestamp);
         header.put_i64(self.max_timestamp);
@@ -208,8 +211,9 @@ mod tests {
             assert!(max_size(&second) > 1000);
             batch.push(&second, 999, 0, 'b');
             assert_eq!(batch.tags, ['a', 'b']);
-            let bytes = batch.encode((Identity { id: 7, epoch: 1 }, 5), (codec, None));
-            let bytes = renumber(bytes, Identity { id: 7, epoch: 2 }, 0);
+            let identity = Identity { id: 7, epoch: 1, is_transactional: true };
+            let bytes = batch.encode((identity, 5), (codec, None));
+            let bytes = renumber(bytes, Identity { epoch: 2, ..identity }, 0);
             let batch = WireBatch::parse(&bytes).unwrap();
             batch.verify_crc().unwrap();
             batch.validate(10_000).unwrap();
@@ -219,7 +223,7 @@ mod tests {
                 (7, 2, 0)
             );
             assert_eq!((header.base_timestamp, header.max_timestamp), (1000, 1000));
-            assert_eq!(header.compression().unwrap(), codec);
+            assert_eq!((header.compression().unwrap(), header.is_transactional()), (codec, true));
             let records = batch.records(10_000).unwrap();
             let records: Vec<_> = records.iter().map(Result::unwrap).collect();
             assert_eq!((records[0].key, records[0].value), (None, Some(&b"a"[..])));

@@ -5,6 +5,7 @@ mod buffers;
 mod options;
 mod partitioner;
 mod sender;
+mod transaction;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -18,6 +19,7 @@ use crate::{Client, Error};
 use buffers::Buffers;
 pub use options::ProducerOptions;
 use sender::Sender;
+use transaction::Transactions;
 
 /// Writes records to a topic. It sends batches in the background, several at a time, and repeats those that fail for a moment.
 ///
@@ -107,6 +109,7 @@ struct Shared<T> {
     /// Notifies callers that records have been delivered.
     delivered: Notify,
     on_delivery: OnDelivery<T>,
+    transactions: Option<Transactions>,
 }
 
 type OnDelivery<T> = Box<dyn Fn(Delivery<T>) + Send + Sync>;
@@ -119,6 +122,14 @@ impl<T: Send + 'static> Producer<T> {
         options: ProducerOptions,
         on_delivery: impl Fn(Delivery<T>) + Send + Sync + 'static,
     ) -> Result<Self, ProduceError> {
+        let transactions = match &options.transactional_id {
+            Some(id) => {
+                let init =
+                    Transactions::init(client.clone(), id.into(), options.transaction_timeout);
+                Some(init.await?)
+            }
+            None => None,
+        };
         let shared = Arc::new(Shared {
             topic: topic.into(),
             options,
@@ -126,6 +137,7 @@ impl<T: Send + 'static> Producer<T> {
             work: Notify::new(),
             delivered: Notify::new(),
             on_delivery: Box::new(on_delivery),
+            transactions,
         });
         let sender = Sender::start(client, shared.clone()).await?;
         Ok(Self { shared, sender: tokio::spawn(sender.run()) })
@@ -133,6 +145,10 @@ impl<T: Send + 'static> Producer<T> {
 
     /// Adds a record to a batch. Waits for memory if too many records are not delivered yet.
     pub async fn send(&self, record: &NewRecord<'_>, tag: T) -> Result<(), ProduceError> {
+        self.add_when_possible(record, tag).await.inspect_err(|error| self.shared.fail(error))
+    }
+
+    async fn add_when_possible(&self, record: &NewRecord<'_>, tag: T) -> Result<(), ProduceError> {
         let Shared { options, .. } = &*self.shared;
         let size = batch::max_size(record);
         let payload = record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
@@ -189,6 +205,17 @@ impl<T: Send + 'static> Producer<T> {
         }
         self.shared.buffers().is_flushing = false;
     }
+
+    /// Delivers all records, and commits their transaction if the producer has a transactional id. The next record begins a new one.
+    ///
+    /// If a record is not delivered, the transaction is aborted, and the producer commits no further ones.
+    pub async fn commit(&self) -> Result<(), ProduceError> {
+        self.flush().await;
+        match &self.shared.transactions {
+            Some(transactions) => transactions.commit().await,
+            None => Ok(()),
+        }
+    }
 }
 
 impl<T> Drop for Producer<T> {
@@ -202,6 +229,13 @@ impl<T> Shared<T> {
         self.buffers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Prevents the commit of a transaction that lacks a record.
+    fn fail(&self, error: &ProduceError) {
+        if let Some(transactions) = &self.transactions {
+            transactions.fail(error);
+        }
+    }
+
     /// Reports the result for a batch and releases its memory.
     fn deliver(
         &self,
@@ -210,6 +244,9 @@ impl<T> Shared<T> {
         reserved: usize,
         result: Result<i64, ProduceError>,
     ) {
+        if let Err(error) = &result {
+            self.fail(error);
+        }
         (self.on_delivery)(Delivery { partition: partition as i32, result, tags });
         self.buffers().release(reserved);
         self.delivered.notify_waiters();

@@ -38,6 +38,10 @@ pub struct ProducerOptions {
     pub ignores_keys: bool,
     /// Interval at which the producer looks for new partitions: `metadata.max.age.ms`.
     pub metadata_max_age: Duration,
+    /// `transactional.id`. With it, all records belong to transactions, which [`Producer::commit`](super::Producer::commit) ends.
+    pub transactional_id: Option<String>,
+    /// Time after which the coordinator aborts a transaction: `transaction.timeout.ms`.
+    pub transaction_timeout: Duration,
 }
 
 impl Default for ProducerOptions {
@@ -56,6 +60,8 @@ impl Default for ProducerOptions {
             max_in_flight: 5,
             ignores_keys: false,
             metadata_max_age: Duration::from_mins(5),
+            transactional_id: None,
+            transaction_timeout: Duration::from_mins(1),
         }
     }
 }
@@ -77,6 +83,7 @@ impl ProducerOptions {
             ("delivery.timeout.ms", &mut options.delivery_timeout),
             ("max.block.ms", &mut options.max_block),
             ("metadata.max.age.ms", &mut options.metadata_max_age),
+            ("transaction.timeout.ms", &mut options.transaction_timeout),
         ] {
             let ms = |value: &str| u64::try_from(value.parse::<i64>().ok()?).ok();
             let rule = "write a number of milliseconds, such as 5000";
@@ -146,6 +153,9 @@ impl ProducerOptions {
         let idempotence = |value: &str| flag(value).filter(|on| !on || can_be_idempotent);
         options.is_idempotent = parse(properties, "enable.idempotence", rule, idempotence)?
             .unwrap_or(can_be_idempotent);
+        let rule = "write a name, and use a producer with enable.idempotence=true and acks=all";
+        let id = |id: &str| (options.is_idempotent && !id.is_empty()).then(|| id.to_owned());
+        options.transactional_id = parse(properties, "transactional.id", rule, id)?;
         Ok(options)
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Each idempotent batch has the sequence number that follows the previous batch, and the leader rejects any other. After a failure, a
 //! partition therefore waits for all its responses, and then repeats the failed batches in order, one at a time. If a batch is given up, the
-//! following ones start again with sequence number 0 in the producer's next epoch.
+//! following ones start again with sequence number 0 in the producer's next epoch. A transactional producer cannot choose its epoch, so
+//! its following batches fail.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -21,6 +22,7 @@ use kraftig_wire::{ErrorCode, Uuid};
 use tokio::time::{Instant, sleep_until};
 
 use super::batch::{Batch, Identity, renumber};
+use super::transaction::{TransactionalProduce, Transactions, UpTo};
 use super::{ProduceError, Shared};
 use crate::attempts::Attempts;
 use crate::topic::{Topic, Topics};
@@ -100,7 +102,9 @@ impl<T: Send + 'static> Sender<T> {
                 return Err(ProduceError::NoTopic { topic: shared.topic.clone(), after });
             }
         };
-        let identity = if shared.options.is_idempotent {
+        let identity = if let Some(transactions) = &shared.transactions {
+            transactions.identity
+        } else if shared.options.is_idempotent {
             let request = InitProducerIdRequest {
                 transaction_timeout_ms: i32::MAX,
                 transactional_id: None,
@@ -109,7 +113,7 @@ impl<T: Send + 'static> Sender<T> {
             };
             let response = client.send(To::Any, &request, |response| response.error_code).await?;
             check(response.error_code, None)?;
-            Identity { id: response.producer_id, epoch: response.producer_epoch }
+            Identity { id: response.producer_id, epoch: response.producer_epoch, ..Identity::NONE }
         } else {
             Identity::NONE
         };
@@ -168,8 +172,11 @@ impl<T: Send + 'static> Sender<T> {
             let mut buffers = self.shared.buffers();
             for (index, partition) in self.partitions.iter_mut().enumerate() {
                 let Some(leader) = partition.leader else { continue };
-                if partition.in_flight >= partition.max_in_flight(self.shared.options.max_in_flight)
-                {
+                // Further batches could overtake the one that waits until the transaction includes the partition.
+                let transactions = self.shared.transactions.as_ref();
+                let is_ready = transactions.is_none_or(|it| it.includes(index as i32));
+                let limit = if is_ready { self.shared.options.max_in_flight } else { 1 };
+                if partition.in_flight >= partition.max_in_flight(limit) {
                     continue;
                 }
                 if let Some(batch) = partition.next_retry() {
@@ -206,11 +213,10 @@ impl<T: Send + 'static> Sender<T> {
                 group.push(batch);
             }
             let request = self.request(&group);
-            let client = self.client.clone();
+            let (client, shared) = (self.client.clone(), self.shared.clone());
             self.requests.push(async move {
-                let attempts = Attempts::new(client.options());
-                let response = client.send_once(To::Node(leader), &request, &attempts).await;
-                Response::Produced(group, response)
+                let transactions = shared.transactions.as_ref();
+                Response::Produced(group, produce(&client, transactions, leader, request).await)
             });
         }
     }
@@ -221,7 +227,7 @@ impl<T: Send + 'static> Sender<T> {
             records: Some(batch.bytes.clone()),
         };
         ProduceRequest {
-            transactional_id: None,
+            transactional_id: self.shared.transactions.as_ref().map(|it| it.id.clone()),
             acks: if self.shared.options.acks_all { -1 } else { 1 },
             timeout_ms: self.client.options().request_timeout.as_millis() as i32,
             topic_data: vec![TopicProduceData {
@@ -254,7 +260,9 @@ impl<T: Send + 'static> Sender<T> {
         // If an earlier batch has failed, the leader rejects the following ones, too.
         let follows_failure = partition.restarts_sequence
             || partition.retries.iter().any(|earlier| earlier.position < batch.position);
-        let is_rejected = is_sequence_error(&error) && partition.identity.is_idempotent();
+        let may_be_accepted = follows_failure || !partition.identity.is_transactional;
+        let is_rejected =
+            is_sequence_error(&error) && partition.identity.is_idempotent() && may_be_accepted;
         let can_retry = is_rejected || is_retriable(&error);
         if can_retry && batch.attempts <= options.retries {
             if batch.created.elapsed() >= options.delivery_timeout {
@@ -357,7 +365,8 @@ impl<T> Partition<T> {
 
     /// Removes the first failed batch, to send it again. No other batch of the partition is in flight.
     fn next_retry(&mut self) -> Option<Sent<T>> {
-        if std::mem::take(&mut self.restarts_sequence) && self.identity.is_idempotent() {
+        let can_restart = self.identity.is_idempotent() && !self.identity.is_transactional;
+        if std::mem::take(&mut self.restarts_sequence) && can_restart {
             // Without sequence numbers, the partition can continue after its last epoch.
             let next = |epoch| Identity { epoch, ..self.identity };
             self.identity = self.identity.epoch.checked_add(1).map_or(Identity::NONE, next);
@@ -406,6 +415,25 @@ impl<T> Partition<T> {
         self.next_sequence = ((i64::from(sequence) + records as i64) & i64::from(i32::MAX)) as i32;
         sequence
     }
+}
+
+/// Sends a request once, after its partitions have been added to the transaction.
+async fn produce(
+    client: &Client,
+    transactions: Option<&Transactions>,
+    leader: i32,
+    request: ProduceRequest,
+) -> Result<ProduceResponse, Error> {
+    let attempts = Attempts::new(client.options());
+    let Some(transactions) = transactions else {
+        return client.send_once(To::Node(leader), &request, &attempts).await;
+    };
+    for topic in &request.topic_data {
+        let partitions = topic.partition_data.iter().map(|partition| partition.index);
+        transactions.add(&topic.name, partitions.collect()).await?;
+    }
+    let request: TransactionalProduce = UpTo(request);
+    client.send_once(To::Node(leader), &request, &attempts).await
 }
 
 async fn find<T>(client: &Client, shared: &Shared<T>) -> Result<Topic, Error> {
