@@ -10,7 +10,7 @@ use crate::logging;
 use crate::output::{Failure, Output};
 use crate::{
     completions, container, dev, dump_log, features, install_tools, metadata_quorum, names,
-    quickstart, quorum, server, storage, tools,
+    playground, quickstart, quorum, server, storage, tools,
 };
 
 /// An Apache Kafka 4.2 node: broker, controller, or both.
@@ -85,6 +85,16 @@ Example:
 Example:
   kraftig quickstart --dir data --port 9292")]
     Quickstart(quickstart::Quickstart),
+    /// Learn how the metadata log works, step by step, on a temporary cluster
+    ///
+    /// Starts three controllers and three brokers on free ports. The steps show how a snapshot of the metadata is written, how two snapshots
+    /// differ, the records of a broker's failure and of the elections that follow, and how old files are deleted. Each step prints its
+    /// commands, which you can repeat in a second terminal. The last step waits up to a minute. At the end, or after Ctrl-C, the nodes stop
+    /// and their directory is deleted.
+    #[command(after_help = "\
+Example:
+  kraftig playground")]
+    Playground(playground::Playground),
     /// Run a temporary node for a test, on free ports, until its parent process ends
     ///
     /// Prints a line of JSON when the node is ready: `bootstrap_servers` is the address for clients. The node is its own cluster, and its
@@ -156,6 +166,7 @@ impl Cli {
             Command::Completions(command) => command.run(out),
             Command::Quorum(command) => command.run(out),
             Command::Quickstart(command) => command.run(out),
+            Command::Playground(command) => command.run(out),
             Command::Dev(command) => command.run(out),
             Command::Container(command) => command.run(out),
         }

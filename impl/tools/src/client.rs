@@ -3,12 +3,14 @@
 use std::fmt;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
 use clap::Args;
 use kraftig_client::{Client, Error, Options, To, check};
 use kraftig_server::config::{self, HostPort, Properties};
 use kraftig_wire::{Request, Str};
+use tokio::runtime::Builder;
 use tracing::Level;
 
 use crate::logging;
@@ -157,5 +159,13 @@ pub(crate) fn refuse(code: i16, message: Option<&Str>) -> Result<(), Failure> {
 
 /// Runs a future to completion.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
+    run_on(&mut Builder::new_current_thread(), pin!(work))
+}
+
+/// Runs a future to completion on a new runtime. With `dyn`, the runtime's code is not compiled again for each tool.
+pub(crate) fn run_on<T>(
+    runtime: &mut Builder,
+    work: Pin<&mut dyn Future<Output = Result<T, Failure>>>,
+) -> Result<T, Failure> {
+    runtime.enable_all().build()?.block_on(work)
 }

@@ -10,6 +10,7 @@ use kraftig_spec::controller::{FEATURES, METADATA_VERSION, MetadataVersion};
 use kraftig_wire::Str;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::update_features_request::{FeatureUpdateKey, UpdateFeaturesRequest};
+use serde_json::{Value, json};
 
 use crate::client::{Bootstrap, TIMEOUT, block_on, refuse};
 use crate::output::{Failure, Output, fail};
@@ -37,6 +38,9 @@ Example:
         /// The node to query [default: any]
         #[arg(long, value_name = "ID", allow_negative_numbers = true)]
         node_id: Option<i32>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Raise levels
     #[command(after_help = "\
@@ -116,7 +120,7 @@ impl Features {
         self.bootstrap.configure(self.command_config.as_deref())?;
         let bootstrap = &self.bootstrap;
         match self.command {
-            Command::Describe { node_id } => describe(bootstrap, node_id, out)?,
+            Command::Describe { node_id, json } => describe(bootstrap, node_id, json, out)?,
             Command::Upgrade(change) => {
                 update(bootstrap, UPGRADE, &change.levels(UPGRADE, out)?, change.dry_run, out)?;
             }
@@ -182,7 +186,12 @@ fn distinct(
     Ok(levels)
 }
 
-fn describe(bootstrap: &Bootstrap, node_id: Option<i32>, out: &mut Output) -> Result<(), Failure> {
+fn describe(
+    bootstrap: &Bootstrap,
+    node_id: Option<i32>,
+    is_json: bool,
+    out: &mut Output,
+) -> Result<(), Failure> {
     if let Some(id) = node_id.filter(|id| *id < 0) {
         return fail(format!("Invalid node id {id}: must be non-negative."));
     }
@@ -203,14 +212,30 @@ fn describe(bootstrap: &Bootstrap, node_id: Option<i32>, out: &mut Output) -> Re
     };
     let mut supported = response.supported_features;
     supported.sort_by(|one, other| one.name.as_str().cmp(other.name.as_str()));
+    let finalized = |name: &Str| {
+        let found = response.finalized_features.iter().find(|one| one.name == *name);
+        found.map_or(0, |one| one.max_version_level)
+    };
+    if is_json {
+        let features = supported.iter().map(|feature| {
+            json!({
+                "feature": &*feature.name,
+                "supportedMinVersion": feature.min_version,
+                "supportedMaxVersion": feature.max_version,
+                "finalizedVersionLevel": finalized(&feature.name),
+                "epoch": response.finalized_features_epoch,
+            })
+        });
+        out.line(features.collect::<Value>());
+        return Ok(());
+    }
     for feature in supported {
         let name = feature.name.as_str();
-        let finalized = response.finalized_features.iter().find(|one| one.name.as_str() == name);
         out.line(format!(
             "Feature: {name}\tSupportedMinVersion: {}\tSupportedMaxVersion: {}\tFinalizedVersionLevel: {}\tEpoch: {epoch}",
             level(name, feature.min_version),
             level(name, feature.max_version),
-            level(name, finalized.map_or(0, |one| one.max_version_level)),
+            level(name, finalized(&feature.name)),
         ));
     }
     Ok(())

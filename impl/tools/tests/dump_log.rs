@@ -45,6 +45,14 @@ fn a_snapshot() {
     let output = dump(&file, &["--deep-iteration"]);
     let header = r#" SnapshotHeader {"version":0,"lastContainedLogTimestamp":55}"#;
     assert!(text(&output.stdout).lines().nth(3).unwrap().ends_with(header), "{output:?}");
+
+    let output = dump(&file, &["--cluster-metadata-decoder", "--json"]);
+    let objects = text(&output.stdout).lines().map(|line| serde_json::from_str(line).unwrap());
+    let objects: Vec<serde_json::Value> = objects.collect();
+    let types: Vec<_> = objects.iter().map(|object| object["type"].as_str().unwrap()).collect();
+    assert_eq!(types, ["batch", "record", "batch", "record", "record", "batch", "record"]);
+    assert_eq!((&objects[2]["count"], &objects[2]["isValid"]), (&2.into(), &true.into()));
+    assert_eq!(objects[3]["value"]["data"]["featureLevel"], 29);
 }
 
 #[test]

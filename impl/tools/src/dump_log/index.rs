@@ -4,12 +4,10 @@ use std::path::Path;
 
 use kraftig_log::disk::{self, File};
 
-use super::log::Batches;
+use super::log::{Batches, DECOMPRESSED_LIMIT};
+use super::printer::Printer;
 use super::{Findings, absolute, base_offset};
-use crate::output::{Failure, Output};
-
-/// Maximum decompressed size of a batch.
-const DECOMPRESSED_LIMIT: usize = 1 << 30;
+use crate::output::Failure;
 
 /// Reads the entries of an index, `N` bytes each, up to the first invalid one. The index of an active segment is preallocated, with zeros
 /// after its entries.
@@ -41,7 +39,7 @@ pub(super) fn dump_offsets(
     path: &Path,
     verify_only: bool,
     findings: &mut Findings,
-    out: &mut Output,
+    printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let base = base_offset(path)?;
     let log = open_log(path)?;
@@ -50,7 +48,7 @@ pub(super) fn dump_offsets(
         entries.clear();
     }
     if entries.is_empty() {
-        out.line(format!("{} is empty.", path.display()));
+        printer.heading(format!("{} is empty.", path.display()));
     }
     for entry in entries {
         let (offset, position) = offset_entry(base, entry);
@@ -61,7 +59,7 @@ pub(super) fn dump_offsets(
             findings.add(&heading, format!("  Index offset: {offset}, log offset: {found}"));
         }
         if !verify_only {
-            out.line(format!("offset: {offset} position: {position}"));
+            printer.numbers("offsetIndex", &[("offset", offset), ("position", position.into())]);
         }
     }
     Ok(())
@@ -71,7 +69,7 @@ pub(super) fn dump_times(
     path: &Path,
     verify_only: bool,
     findings: &mut Findings,
-    out: &mut Output,
+    printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let base = base_offset(path)?;
     let log = open_log(path)?;
@@ -108,7 +106,7 @@ pub(super) fn dump_times(
             }
         }
         if !verify_only {
-            out.line(format!("timestamp: {timestamp} offset: {offset}"));
+            printer.numbers("timeIndex", &[("timestamp", timestamp), ("offset", offset)]);
         }
         previous = timestamp;
     }
@@ -142,17 +140,17 @@ fn open_log(index: &Path) -> Result<File, Failure> {
 }
 
 /// Prints the aborted transactions of a segment.
-pub(super) fn dump_transactions(path: &Path, out: &mut Output) -> Result<(), Failure> {
+pub(super) fn dump_transactions(path: &Path, printer: &mut Printer<'_>) -> Result<(), Failure> {
     for entry in disk::read(path)?.as_chunks::<34>().0 {
         let number = |at| i64::from_be_bytes(part(entry, at));
-        out.line(format!(
-            "version: {} producerId: {} firstOffset: {} lastOffset: {} lastStableOffset: {}",
-            i16::from_be_bytes(part(entry, 0)),
-            number(2),
-            number(10),
-            number(18),
-            number(26)
-        ));
+        let fields = [
+            ("version", i16::from_be_bytes(part(entry, 0)).into()),
+            ("producerId", number(2)),
+            ("firstOffset", number(10)),
+            ("lastOffset", number(18)),
+            ("lastStableOffset", number(26)),
+        ];
+        printer.numbers("abortedTransaction", &fields);
     }
     Ok(())
 }

@@ -10,9 +10,11 @@ use kraftig_log::snapshot::SnapshotId;
 use kraftig_wire::batch::control::ControlRecord;
 use kraftig_wire::batch::{Batch, BatchHeader, HEADER_SIZE, LOG_OVERHEAD, Record, TimestampType};
 use kraftig_wire::messages::MetadataRecord;
+use serde_json::{Value, json};
 
+use super::printer::Printer;
 use super::{DumpLog, Findings, absolute, base_offset};
-use crate::output::{Failure, Output, fail};
+use crate::output::{Failure, fail};
 
 /// Maximum decompressed size of a batch.
 pub(crate) const DECOMPRESSED_LIMIT: usize = 1 << 30;
@@ -73,16 +75,16 @@ pub(super) fn dump(
     path: &Path,
     options: &DumpLog,
     findings: &mut Findings,
-    out: &mut Output,
+    printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
     if path.extension() == Some(OsStr::new("log")) {
-        out.line(format!("Log starting offset: {}", base_offset(path)?));
+        printer.heading(format!("Log starting offset: {}", base_offset(path)?));
     } else if name == bootstrap::FILE_NAME {
-        out.line("KRaft bootstrap snapshot");
+        printer.heading("KRaft bootstrap snapshot");
     } else {
         let SnapshotId { end, epoch } = name.parse()?;
-        out.line(format!("Snapshot end offset: {end}, epoch: {epoch}"));
+        printer.heading(format!("Snapshot end offset: {end}, epoch: {epoch}"));
     }
     let file = disk::open_to_read(path)?;
     let len = file.len()?;
@@ -94,7 +96,8 @@ pub(super) fn dump(
         let Some(batch) = batches.next()? else {
             break;
         };
-        out.line(describe(&batch, position)?);
+        let line = describe(&batch, position)?;
+        printer.entry("batch", || line, || batch_json(&batch, position));
         if !options.deep_iteration && !options.prints_data() {
             continue;
         }
@@ -107,12 +110,18 @@ pub(super) fn dump(
                 findings.add(&heading, format!("  {last} is followed by {}", record.offset));
             }
             last_offset = Some(record.offset);
-            out.line(record_line(&batch, &record, options));
+            let line = || record_line(&batch, &record, options);
+            printer.entry("record", line, || record_json(&batch, &record, options));
         }
     }
     if batches.position() < end && options.max_bytes.is_none() {
         let invalid = end - batches.position();
-        out.line(format!("Found {invalid} invalid bytes at the end of {name}"));
+        let line = || format!("Found {invalid} invalid bytes at the end of {name}");
+        printer.entry(
+            "invalid",
+            line,
+            || json!({ "position": batches.position(), "size": invalid }),
+        );
     }
     Ok(())
 }
@@ -186,6 +195,48 @@ fn record_line(batch: &Batch, record: &Record, options: &DumpLog) -> String {
         }
     }
     line
+}
+
+fn batch_json(batch: &Batch, position: u64) -> Value {
+    let header = batch.header();
+    json!({
+        "baseOffset": header.base_offset,
+        "lastOffset": header.last_offset(),
+        "count": header.record_count,
+        "baseSequence": header.base_sequence,
+        "producerId": header.producer_id,
+        "producerEpoch": header.producer_epoch,
+        "partitionLeaderEpoch": header.leader_epoch,
+        "isTransactional": header.is_transactional(),
+        "isControl": header.is_control(),
+        "position": position,
+        "timestampType": timestamp_type(header),
+        "maxTimestamp": header.max_timestamp,
+        "size": header.size(),
+        "compression": header.compression().ok().map(|codec| codec.to_string()),
+        "crc": header.crc,
+        "isValid": batch.verify_crc().is_ok(),
+    })
+}
+
+fn record_json(batch: &Batch, record: &Record, options: &DumpLog) -> Value {
+    let text = |bytes: Option<&[u8]>| json!(bytes.map(String::from_utf8_lossy));
+    let mut object = json!({ "offset": record.offset, "timestamp": record.timestamp });
+    if batch.header().is_control() {
+        object["control"] = json!(control(record).trim_start());
+    } else if options.cluster_metadata_decoder {
+        // A record that cannot be decoded has a message instead.
+        let decoded = metadata(record);
+        object["value"] = serde_json::from_str(&decoded).unwrap_or_else(|_| json!(decoded));
+    } else if options.print_data_log {
+        let headers = record.headers.iter();
+        let headers =
+            headers.map(|it| json!({ "key": text(Some(it.key)), "value": text(it.value) }));
+        object["headers"] = headers.collect();
+        object["key"] = text(record.key);
+        object["value"] = text(record.value);
+    }
+    object
 }
 
 /// Describes a control record, with a leading blank.

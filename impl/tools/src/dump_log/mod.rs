@@ -2,6 +2,7 @@
 
 mod index;
 mod log;
+mod printer;
 mod producers;
 
 use std::ffi::OsStr;
@@ -12,6 +13,7 @@ use clap::Args;
 
 use crate::output::{Failure, Output};
 pub(crate) use log::{Batches, DECOMPRESSED_LIMIT};
+use printer::Printer;
 
 #[derive(Args)]
 pub(crate) struct DumpLog {
@@ -36,6 +38,9 @@ pub(crate) struct DumpLog {
     /// Only compare an index with its log, without printing it
     #[arg(long)]
     verify_index_only: bool,
+    /// Print a JSON object for each batch, record or entry, one in a line. Keys and values are read as UTF-8
+    #[arg(long)]
+    json: bool,
 }
 
 /// Inconsistencies to report at the end, by file and in the order of the files.
@@ -64,17 +69,18 @@ impl DumpLog {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
         let mut findings = Findings::default();
         for path in &self.files {
-            out.line(format!("Dumping {}", path.display()));
+            let printer = &mut Printer { out, path, is_json: self.json };
+            printer.heading(format!("Dumping {}", path.display()));
             match path.extension().and_then(OsStr::to_str) {
-                Some("log" | "checkpoint") => log::dump(path, &self, &mut findings, out)?,
+                Some("log" | "checkpoint") => log::dump(path, &self, &mut findings, printer)?,
                 Some("index") => {
-                    index::dump_offsets(path, self.verify_index_only, &mut findings, out)?;
+                    index::dump_offsets(path, self.verify_index_only, &mut findings, printer)?;
                 }
                 Some("timeindex") => {
-                    index::dump_times(path, self.verify_index_only, &mut findings, out)?;
+                    index::dump_times(path, self.verify_index_only, &mut findings, printer)?;
                 }
-                Some("snapshot") => producers::dump(path, out)?,
-                Some("txnindex") => index::dump_transactions(path, out)?,
+                Some("snapshot") => producers::dump(path, printer)?,
+                Some("txnindex") => index::dump_transactions(path, printer)?,
                 _ => out.warn(format!("Ignoring unknown file {}", path.display())),
             }
         }

@@ -4,12 +4,14 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use kraftig_log::{disk, parse_producers};
+use serde_json::json;
 
-use crate::output::{Failure, Output};
+use super::printer::Printer;
+use crate::output::Failure;
 
-pub(super) fn dump(path: &Path, out: &mut Output) -> Result<(), Failure> {
+pub(super) fn dump(path: &Path, printer: &mut Printer<'_>) -> Result<(), Failure> {
     let Some(producers) = parse_producers(&disk::read(path)?) else {
-        out.warn(format!("{} is no snapshot of producers, or is damaged.", path.display()));
+        printer.out.warn(format!("{} is no snapshot of producers, or is damaged.", path.display()));
         return Ok(());
     };
     for (id, producer) in producers {
@@ -32,7 +34,19 @@ pub(super) fn dump(path: &Path, out: &mut Output) -> Result<(), Failure> {
                 batch.timestamp
             );
         }
-        out.line(line);
+        let object = || {
+            let batch = producer.batches.front();
+            json!({
+                "producerId": id,
+                "producerEpoch": producer.epoch,
+                "coordinatorEpoch": producer.coordinator_epoch,
+                "currentTxnFirstOffset": producer.current_transaction_first_offset,
+                "lastTimestamp": producer.last_timestamp,
+                "lastSequence": batch.map(|batch| batch.last_sequence),
+                "lastOffset": batch.map(|batch| batch.last_offset),
+            })
+        };
+        printer.entry("producer", || line, object);
     }
     Ok(())
 }

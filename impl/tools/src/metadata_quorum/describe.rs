@@ -9,7 +9,7 @@ use kraftig_wire::messages::describe_quorum_request::{
 };
 use kraftig_wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 use kraftig_wire::{Str, Uuid};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::client::{Bootstrap, TIMEOUT, block_on, refuse};
 use crate::output::{Failure, Output, fail};
@@ -27,6 +27,9 @@ pub(super) struct Describe {
     /// Print relative times, with --replication
     #[arg(long, requires = "replication")]
     human_readable: bool,
+    /// Print the summary and all replicas as JSON
+    #[arg(long, conflicts_with = "human_readable")]
+    json: bool,
 }
 
 /// The state of the quorum, as reported by its leader.
@@ -39,7 +42,10 @@ struct Description {
 impl Describe {
     pub(super) fn run(&self, bootstrap: &Bootstrap, out: &mut Output) -> Result<(), Failure> {
         let description = block_on(describe(bootstrap))?;
-        if self.status {
+        if self.json {
+            out.line(description.to_json());
+            Ok(())
+        } else if self.status {
             description.print_status(out)
         } else {
             description.print_replication(out, self.human_readable)
@@ -71,6 +77,34 @@ impl Description {
         leader.map_or_else(|| fail("The leader is not among the voters."), Ok)
     }
 
+    /// Returns the listeners of a replica, as `NAME://HOST:PORT`.
+    fn endpoints(&self, replica: &ReplicaState) -> Vec<Value> {
+        let nodes = self.nodes.iter().filter(|node| node.node_id == replica.replica_id);
+        let listeners = nodes.flat_map(|node| &node.listeners);
+        listeners.map(|at| json!(format!("{}://{}:{}", at.name, at.host, at.port))).collect()
+    }
+
+    fn to_json(&self) -> Value {
+        let replica = |replica: &ReplicaState| {
+            json!({
+                "id": replica.replica_id,
+                "directoryId": replica.replica_directory_id.to_string(),
+                "endpoints": self.endpoints(replica),
+                "logEndOffset": replica.log_end_offset,
+                "lastFetchTimestamp": replica.last_fetch_timestamp,
+                "lastCaughtUpTimestamp": replica.last_caught_up_timestamp,
+            })
+        };
+        json!({
+            "clusterId": &*self.cluster_id,
+            "leaderId": self.log.leader_id,
+            "leaderEpoch": self.log.leader_epoch,
+            "highWatermark": self.log.high_watermark,
+            "voters": self.log.current_voters.iter().map(replica).collect::<Value>(),
+            "observers": self.log.observers.iter().map(replica).collect::<Value>(),
+        })
+    }
+
     fn print_status(&self, out: &mut Output) -> Result<(), Failure> {
         let leader = self.leader()?;
         let slowest = self.log.current_voters.iter().min_by_key(|voter| voter.log_end_offset);
@@ -82,8 +116,8 @@ impl Description {
         } else {
             leader.last_caught_up_timestamp - slowest.last_caught_up_timestamp
         };
-        let voters = self.log.current_voters.iter().map(|voter| self.json(voter));
-        let observers = self.log.observers.iter().map(|observer| self.json(observer));
+        let voters = self.log.current_voters.iter().map(|voter| self.show(voter));
+        let observers = self.log.observers.iter().map(|observer| self.show(observer));
         let list = |items: Vec<String>| format!("[{}]", items.join(", "));
         for (name, value) in [
             ("ClusterId", self.cluster_id.to_string()),
@@ -101,16 +135,12 @@ impl Description {
     }
 
     /// Formats a replica with the field order and the blanks of Kafka.
-    fn json(&self, replica: &ReplicaState) -> String {
+    fn show(&self, replica: &ReplicaState) -> String {
         let mut fields = vec![format!("\"id\": {}", replica.replica_id)];
         if replica.replica_directory_id != Uuid::ZERO {
             fields.push(format!("\"directoryId\": \"{}\"", replica.replica_directory_id));
         }
-        let listeners = self.nodes.iter().filter(|node| node.node_id == replica.replica_id);
-        let endpoints: Vec<String> = listeners
-            .flat_map(|node| &node.listeners)
-            .map(|at| json!(format!("{}://{}:{}", at.name, at.host, at.port)).to_string())
-            .collect();
+        let endpoints: Vec<_> = self.endpoints(replica).iter().map(Value::to_string).collect();
         if !endpoints.is_empty() {
             fields.push(format!("\"endpoints\": [{}]", endpoints.join(", ")));
         }

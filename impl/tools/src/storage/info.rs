@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 use kraftig_log::meta_properties::{FILE_NAME, MetaProperties, Version};
+use serde_json::json;
 
 use super::{directories, load};
 use crate::output::{Failure, Output};
@@ -14,6 +15,9 @@ pub(crate) struct Info {
     /// The node's server.properties
     #[arg(short, long, value_name = "FILE")]
     config: PathBuf,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 impl Info {
@@ -54,6 +58,16 @@ impl Info {
             } else if first.node_id != properties.node_id {
                 problems.push("Mismatched node IDs between storage directories.".to_owned());
             }
+        }
+        if self.json {
+            let directories: Vec<_> = found.iter().map(|path| path.to_string_lossy()).collect();
+            out.line(json!({
+                "directories": directories,
+                "clusterId": first.as_ref().and_then(|it| it.cluster_id.as_ref()),
+                "nodeId": first.as_ref().and_then(|it| it.node_id).map(|id| id.0),
+                "problems": problems,
+            }));
+            return Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
         if !found.is_empty() {
             out.line(match found.len() {

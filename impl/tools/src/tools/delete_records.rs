@@ -7,12 +7,14 @@ use std::process::ExitCode;
 
 use clap::Args;
 use kraftig_client::{Error, Partition, check};
+use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
 use kraftig_wire::messages::delete_records_response::DeleteRecordsResponse;
 use serde_json::{Value, json};
 
+use super::exceptions::exception;
 use crate::client::{Brokers, block_on};
 use crate::output::{Failure, Output, fail};
 
@@ -89,7 +91,10 @@ impl DeleteRecords {
         for ((topic, index), result) in results {
             out.line(match result {
                 Ok(offset) => format!("partition: {topic}-{index}\tlow_watermark: {offset}"),
-                Err(why) => format!("partition: {topic}-{index}\terror: {why}"),
+                Err(why) => {
+                    let exception = exception(why.code().unwrap_or(ErrorCode::REQUEST_TIMED_OUT));
+                    format!("partition: {topic}-{index}\terror: {exception}: {why}")
+                }
             });
         }
         Ok(())

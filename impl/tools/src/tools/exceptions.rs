@@ -6,6 +6,7 @@ use kraftig_wire::ErrorCode;
 pub(super) fn exception(code: ErrorCode) -> String {
     let name = match code {
         ErrorCode::REQUEST_TIMED_OUT => "TIMEOUT",
+        ErrorCode::NON_EMPTY_GROUP => "GROUP_NOT_EMPTY",
         code => code.name().unwrap_or("UNKNOWN_SERVER"),
     };
     let suffixes = ["_ERROR", "_EXCEPTION", "_FAILED"];

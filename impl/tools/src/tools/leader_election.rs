@@ -8,6 +8,7 @@ use clap::{ArgGroup, Args, ValueEnum};
 use kraftig_client::{Bootstrap, Client, Error, HostPort, Partition, To, check};
 use kraftig_wire::messages::elect_leaders_request::{ElectLeadersRequest, TopicPartitions};
 use kraftig_wire::{ErrorCode, Str};
+use serde_json::{Value, json};
 
 use super::exceptions::exception;
 use super::partition_file;
@@ -61,6 +62,9 @@ pub(crate) struct LeaderElection {
     /// A JSON file with partitions
     #[arg(long, value_name = "FILE")]
     path_to_json_file: Option<PathBuf>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -81,7 +85,7 @@ impl ElectionType {
 impl LeaderElection {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
         let partitions = self.partitions()?;
-        if self.admin_config.is_some() {
+        if self.admin_config.is_some() && !self.json {
             out.line(
                 "Option --admin.config has been deprecated and will be removed in a future version. Use --command-config instead.",
             );
@@ -102,12 +106,21 @@ impl LeaderElection {
                     }
                     _ => return Err(error.into()),
                 };
-                out.line(what);
+                if !self.json {
+                    out.line(what);
+                }
                 return fail(what);
             }
         };
-        report(self.election_type, &results, out)?;
-        Ok(ExitCode::SUCCESS)
+        if self.json {
+            out.line(results.iter().map(to_json).collect::<Value>());
+        } else {
+            report(self.election_type, &results, out);
+        }
+        match results.values().filter_map(failure).count() {
+            0 => Ok(ExitCode::SUCCESS),
+            failed => fail(format!("{failed} replica(s) could not be elected")),
+        }
     }
 
     /// Returns the selected partitions, or `None` for all.
@@ -170,21 +183,29 @@ async fn elect(
     Ok(results.collect())
 }
 
-/// Prints the results. Fails if an election has failed.
+/// Returns the error of an election that was needed and has failed.
+fn failure(result: &Result<(), Error>) -> Option<&Error> {
+    result.as_ref().err().filter(|error| error.code() != Some(ErrorCode::ELECTION_NOT_NEEDED))
+}
+
+fn to_json(((topic, partition), result): (&Partition, &Result<(), Error>)) -> Value {
+    let error = failure(result).map(ToString::to_string);
+    json!({ "topic": &**topic, "partition": partition, "elected": result.is_ok(), "error": error })
+}
+
+/// Prints the results.
 fn report(
     election_type: ElectionType,
     results: &BTreeMap<Partition, Result<(), Error>>,
     out: &mut Output,
-) -> Result<(), Failure> {
+) {
     let name = election_type.name();
     let (mut elected, mut unchanged, mut failed) = (Vec::new(), Vec::new(), Vec::new());
     for (partition, result) in results {
-        match result {
-            Ok(()) => elected.push(partition),
-            Err(error) if error.code() == Some(ErrorCode::ELECTION_NOT_NEEDED) => {
-                unchanged.push(partition);
-            }
-            Err(error) => failed.push((partition, error)),
+        match failure(result) {
+            None if result.is_ok() => elected.push(partition),
+            None => unchanged.push(partition),
+            Some(error) => failed.push((partition, error)),
         }
     }
     if !elected.is_empty() {
@@ -205,8 +226,4 @@ fn report(
             "Error completing leader election ({name}) for partition: {topic}-{index}: {exception}: {error}"
         ));
     }
-    if failed.is_empty() {
-        return Ok(());
-    }
-    fail(format!("{} replica(s) could not be elected", failed.len()))
 }

@@ -2,13 +2,15 @@
 
 use std::future::pending;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 
 use clap::Args;
-use kraftig_client::{Bootstrap, HostPort, Options, Properties};
+use kraftig_client::{Bootstrap, HostPort, Options, ProducerOptions, Properties};
+use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::client::{address, client_properties};
-use crate::output::{Failure, Output};
+use crate::client::{address, client_properties, run_on};
+use crate::output::{Failure, Output, fail};
 
 /// The brokers to contact, and the configuration of the client.
 #[derive(Args)]
@@ -83,14 +85,23 @@ pub(super) fn warn_of_old_flags(out: &mut Output, prefix: &str, flags: &[(bool, 
     }
 }
 
+/// Returns the configuration of a producer for a tool that never commits a transaction.
+pub(super) fn producer_options(properties: &Properties) -> Result<ProducerOptions, Failure> {
+    if properties.contains_key("transactional.id") {
+        return fail(
+            "transactional.id: this tool writes without transactions. Remove the property.",
+        );
+    }
+    Ok(ProducerOptions::from_properties(properties)?)
+}
+
 /// Runs a future to completion. Connections are served by another thread, so the future may block.
-pub(super) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    let mut runtime = tokio::runtime::Builder::new_multi_thread();
-    runtime.worker_threads(1).enable_all().build()?.block_on(work)
+pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    run_on(Builder::new_multi_thread().worker_threads(1), pin!(work))
 }
 
 /// Waits for SIGINT or SIGTERM, and returns the exit status of a process that is ended by this signal.
-pub(super) async fn interrupted() -> u8 {
+pub(crate) async fn interrupted() -> u8 {
     let wait = async |kind: SignalKind, status: u8| match signal(kind) {
         Ok(mut signals) => {
             signals.recv().await;

@@ -134,7 +134,11 @@ impl VerifiableConsumer {
                 None => {}
             }
         }
+        let partitions = consumer.partitions();
         consumer.close().await?;
+        if !partitions.is_empty() {
+            print_event("partitions_revoked", &json!({ "partitions": list(&partitions) }));
+        }
         print_event("shutdown_complete", &json!({}));
         Ok(status)
     }

@@ -10,11 +10,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
-use kraftig_client::{Client, Delivery, NewRecord, Producer, ProducerOptions, Properties};
+use kraftig_client::{Client, Delivery, NewRecord, Producer, Properties};
 use serde_json::{Value, json};
 
 use super::pace::Pace;
-use super::records::{Connection, block_on, client_options, interrupted, merge};
+use super::records::{Connection, block_on, client_options, interrupted, merge, producer_options};
 use crate::output::{Failure, Output};
 
 const EXAMPLES: &str = "\
@@ -77,7 +77,7 @@ impl VerifiableProducer {
 
     async fn write(&self, properties: &Properties) -> Result<ExitCode, Failure> {
         let started_ms = now_ms();
-        let options = ProducerOptions::from_properties(properties)?;
+        let options = producer_options(properties)?;
         let client = Client::new(self.connection.bootstrap(), client_options(properties)?);
         let acknowledged = Arc::new(AtomicU64::new(0));
         let (topic, count) = (self.topic.clone(), acknowledged.clone());

@@ -6,6 +6,7 @@ mod client_metrics;
 mod configs;
 mod console;
 mod consumer_groups;
+mod json;
 mod metadata_shell;
 mod performance;
 mod reassign_partitions;

@@ -54,3 +54,32 @@ fn every_record_has_an_event() {
     let values: Vec<_> = values.map(|event| event["value"].as_str().unwrap()).collect();
     assert_eq!((values[0], values[39]), ("7.60", "7.99"));
 }
+
+#[test]
+fn transactions_are_committed() {
+    let node = Node::start();
+    assert_eq!(node.run("topics --create --topic t --partitions 3").1, 0);
+    let write = "producer-perf-test --topic t --num-records 3000 --record-size 100 --throughput 30000 --transactional-id payments";
+    for flags in ["--transaction-duration-ms 5", "--command-property compression.type=lz4"] {
+        let (text, status) = node.run(&format!("{write} {flags}"));
+        assert!(text.contains("3000 records sent, ") && status == 0, "{text}");
+    }
+    let read = "consumer-perf-test --topic t --num-records 6000 --timeout 60000 --command-property isolation.level=read_committed --print-metrics";
+    let (text, _) = node.run(read);
+    assert!(
+        text.ends_with("records-consumed-total:{client-id=perf-consumer-client} : 6000.000\n"),
+        "{text}"
+    );
+    let (text, _) = node.run("transactions describe --transactional-id payments");
+    assert!(text.contains("Commit"), "{text}");
+}
+
+#[test]
+fn a_transaction_with_a_lost_record_is_aborted() {
+    let node = Node::start();
+    assert_eq!(node.run("topics --create --topic t --config max.message.bytes=500").1, 0);
+    let write = "producer-perf-test --topic t --num-records 3 --record-size 1000 --throughput -1 --transactional-id payments";
+    assert_eq!(node.run(write), (String::new(), 1));
+    let (text, _) = node.run("transactions describe --transactional-id payments");
+    assert!(text.contains("Abort"), "{text}");
+}

@@ -13,7 +13,8 @@ use kraftig_server::config;
 use tracing::Level;
 
 use super::records::{
-    Connection, block_on, client_options, interrupted, merge, property, warn_of_old_flags,
+    Connection, block_on, client_options, interrupted, merge, producer_options, property,
+    warn_of_old_flags,
 };
 use crate::logging;
 use crate::output::{Failure, Output, fail};
@@ -160,7 +161,7 @@ impl ConsoleProducer {
     }
 
     async fn write_lines(&self, format: &Format, properties: &Properties) -> Result<(), Failure> {
-        let options = ProducerOptions::from_properties(properties)?;
+        let options = producer_options(properties)?;
         let client = Client::new(self.connection.bootstrap(), client_options(properties)?);
         let client = Arc::new(client);
         let failure = Arc::new(OnceLock::new());

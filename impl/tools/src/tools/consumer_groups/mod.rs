@@ -22,6 +22,7 @@ use regex::Regex;
 use self::list::{States, Types};
 use self::topics::Topic;
 use super::cluster_groups::{self, is_consumer_group};
+use super::exceptions::exception;
 use crate::client::{address, block_on, client};
 use crate::output::{Failure, Output, fail};
 
@@ -176,24 +177,9 @@ fn validate(regex: &str, out: &mut Output) {
 
 /// Returns Kafka's description of an error that has no message, which scripts may parse.
 fn reason(code: ErrorCode) -> String {
-    let (exception, message) = match code {
-        ErrorCode::INVALID_GROUP_ID => ("InvalidGroupId", "The configured groupId is invalid."),
-        ErrorCode::GROUP_AUTHORIZATION_FAILED => {
-            ("GroupAuthorization", "Group authorization failed.")
-        }
-        ErrorCode::TOPIC_AUTHORIZATION_FAILED => {
-            ("TopicAuthorization", "Topic authorization failed.")
-        }
-        ErrorCode::GROUP_ID_NOT_FOUND => ("GroupIdNotFound", "The group id does not exist."),
-        ErrorCode::NON_EMPTY_GROUP => ("GroupNotEmpty", "The group is not empty."),
-        ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC => (
-            "GroupSubscribedToTopic",
-            "Deleting offsets of a topic is forbidden while the consumer group is actively subscribed to it.",
-        ),
-        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION => {
-            ("UnknownTopicOrPartition", "This server does not host this topic-partition.")
-        }
-        _ => return code.to_string(),
+    let message = match code {
+        ErrorCode::INVALID_GROUP_ID => Some("The configured groupId is invalid."),
+        code => code.default_message(),
     };
-    format!("org.apache.kafka.common.errors.{exception}Exception: {message}")
+    message.map_or_else(|| code.to_string(), |message| format!("{}: {message}", exception(code)))
 }

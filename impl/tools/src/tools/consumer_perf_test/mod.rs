@@ -10,8 +10,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use clap::{ArgGroup, Args};
 use kraftig_client::{Consumer, ConsumerOptions, Event, Properties, Source};
 use kraftig_wire::Str;
+use serde_json::{Value, json};
 
 use super::filter::TopicFilter;
+use super::perf_metrics;
 use super::records::{Connection, block_on, client_options, merge, property};
 use super::time;
 use crate::output::{Failure, Output};
@@ -80,6 +82,12 @@ pub(crate) struct ConsumerPerfTest {
     /// Omit the header
     #[arg(long)]
     hide_header: bool,
+    /// Print the numbers of records and bytes at the end, as metrics of Kafka's consumer
+    #[arg(long, conflicts_with = "json")]
+    print_metrics: bool,
+    /// Print only the summary, as a JSON object
+    #[arg(long, conflicts_with = "show_detailed_stats")]
+    json: bool,
 }
 
 /// What has been read until a time.
@@ -111,6 +119,37 @@ impl Progress {
             rate(records as f64, fetch_ms)
         )
     }
+
+    /// Returns the records and the bytes per second since the start.
+    fn rates(&self, start: &Self) -> (f64, f64) {
+        let seconds = (self.at_ms - start.at_ms) as f64 / 1000.0;
+        (self.records as f64 / seconds, self.bytes as f64 / seconds)
+    }
+
+    /// Returns the summary as an object.
+    fn json(&self, start: &Self) -> Value {
+        let (records, bytes) = self.rates(start);
+        json!({
+            "startTimeMs": start.at_ms,
+            "endTimeMs": self.at_ms,
+            "rebalanceTimeMs": self.rebalance_ms,
+            "records": self.records,
+            "bytes": self.bytes,
+            "recordsPerSecond": records,
+            "mibPerSecond": bytes / (1024.0 * 1024.0),
+        })
+    }
+
+    /// Returns metrics of Kafka's consumer.
+    fn metrics(&self, start: &Self) -> [(&'static str, f64); 4] {
+        let (records, bytes) = self.rates(start);
+        [
+            ("bytes-consumed-rate", bytes),
+            ("bytes-consumed-total", self.bytes as f64),
+            ("records-consumed-rate", records),
+            ("records-consumed-total", self.records as f64),
+        ]
+    }
 }
 
 impl ConsumerPerfTest {
@@ -119,7 +158,7 @@ impl ConsumerPerfTest {
             (self.messages.is_some(), "--messages", "--num-records"),
             (self.consumer_config.is_some(), "--consumer.config", "--command-config"),
         ] {
-            if is_used {
+            if is_used && !self.json {
                 out.line(format!("Warning: {old} is deprecated. Use {new} instead."));
             }
         }
@@ -135,7 +174,7 @@ impl ConsumerPerfTest {
         ] {
             properties.insert(key.to_owned(), value);
         }
-        if !self.hide_header {
+        if !self.hide_header && !self.json {
             let time =
                 if self.show_detailed_stats { "time, threadId" } else { "start.time, end.time" };
             out.line(format!("{time}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"));
@@ -197,6 +236,10 @@ impl ConsumerPerfTest {
                 reported = now;
             }
         }
+        if self.json {
+            out.line(now.json(&start));
+            return Ok(consumer.close().await?);
+        }
         if now.records < count {
             out.line(format!("WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use the --timeout option to increase the timeout.", self.timeout));
         }
@@ -204,6 +247,10 @@ impl ConsumerPerfTest {
             let time = |ms: i64| time::format(&self.date_format, ms);
             let (start_time, end_time) = (time(start.at_ms), time(now.at_ms));
             out.line(format!("{start_time}, {end_time}, {}", now.columns(&start)));
+        }
+        if self.print_metrics {
+            let group = "consumer-fetch-manager-metrics";
+            out.line(perf_metrics::table(group, &properties["client.id"], &now.metrics(&start)));
         }
         Ok(consumer.close().await?)
     }

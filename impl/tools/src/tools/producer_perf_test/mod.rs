@@ -4,7 +4,7 @@ mod stats;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::{ArgGroup, Args};
@@ -12,9 +12,11 @@ use kraftig_client::{
     Bootstrap, Client, Delivery, HostPort, NewRecord, ProduceError, Producer, ProducerOptions,
     Properties,
 };
+use kraftig_log::meta_properties::random_uuid;
 use tracing::Level;
 
 use super::pace::Pace;
+use super::perf_metrics;
 use super::records::{block_on, client_config, client_options, merge, property};
 use crate::client::address;
 use crate::logging;
@@ -79,7 +81,21 @@ pub(crate) struct ProducerPerfTest {
     /// Interval between progress lines
     #[arg(long, value_name = "MS", default_value_t = 5000, value_parser = clap::value_parser!(u64).range(1..))]
     reporting_interval: u64,
+    /// Write in transactions with this id [default: transactional.id in the configuration, or a random id with --transaction-duration-ms]
+    #[arg(long, value_name = "ID")]
+    transactional_id: Option<String>,
+    /// Write in transactions, and commit each after this time [default: 3000 with a transactional id]
+    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(1..))]
+    transaction_duration_ms: Option<i64>,
+    /// Print the numbers of records and errors at the end, as metrics of Kafka's producer
+    #[arg(long, conflicts_with = "json")]
+    print_metrics: bool,
+    /// Print only the summaries, each as a JSON object
+    #[arg(long)]
+    json: bool,
 }
+
+const DEFAULT_TRANSACTION_MS: i64 = 3000;
 
 /// The time at which a record was added in ms, and the size of its value.
 #[derive(Clone, Copy, Debug)]
@@ -108,27 +124,46 @@ impl ProducerPerfTest {
             (self.producer_config.is_some(), "--producer.config", "--command-config"),
         ];
         for (_, old, new) in old.iter().filter(|(is_used, _, _)| *is_used) {
-            out.line(format!("Option {old} has been deprecated and will be removed in a future version. Use {new} instead."));
+            self.note(out, &format!("Option {old} has been deprecated and will be removed in a future version. Use {new} instead."));
         }
         let set = [&*self.command_property, &self.producer_props].concat();
         let file = self.command_config.as_deref().or(self.producer_config.as_deref());
         let mut properties = client_config(file, &set)?;
-        if properties.contains_key("transactional.id") {
-            return fail(
-                "transactional.id: this tool writes without transactions. Remove the property.",
-            );
+        if self.transactional_id.is_some() || self.transaction_duration_ms.is_some() {
+            let random = format!("performance-producer-{}", random_uuid()?);
+            merge(&mut properties, "transactional.id", self.transactional_id.as_ref(), &random);
         }
         merge(&mut properties, "client.id", None::<String>, "perf-producer-client");
         if warmup > 0 {
-            out.line(format!("Warmup first {warmup} records. Steady state results will print after the complete test summary."));
+            self.note(out, &format!("Warmup first {warmup} records. Steady state results will print after the complete test summary."));
         }
-        block_on(self.write(&mut payloads, &properties, warmup)).map(|()| ExitCode::SUCCESS)
+        let summaries = block_on(self.write(&mut payloads, &properties, warmup))?;
+        let Summaries { total, steady } = &mut *lock(&summaries);
+        let now = now_ms();
+        for stats in std::iter::once(&mut *total).chain(steady) {
+            out.line(if self.json { stats.json(now).to_string() } else { stats.summary(now) });
+        }
+        if self.print_metrics {
+            let metrics = total.metrics(self.num_records, now);
+            out.line(perf_metrics::table("producer-metrics", &properties["client.id"], &metrics));
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+
+    /// Prints a line that the output as JSON omits.
+    fn note(&self, out: &mut Output, text: &str) {
+        if !self.json {
+            out.line(text);
+        }
     }
 
     fn payloads(&self, out: &mut Output) -> Result<Payloads, Failure> {
         let mut values = Vec::new();
         if let Some(file) = &self.payload_file {
-            out.line(format!("Reading payloads from: {}", std::path::absolute(file)?.display()));
+            self.note(
+                out,
+                &format!("Reading payloads from: {}", std::path::absolute(file)?.display()),
+            );
             let delimiter = self.payload_delimiter.replace("\\n", "\n");
             let text = std::fs::read_to_string(file).unwrap_or_default();
             if text.is_empty() {
@@ -136,7 +171,7 @@ impl ProducerPerfTest {
             }
             let text = text.strip_suffix(&delimiter).unwrap_or(&text);
             values.extend(text.split(&delimiter).map(|value| value.as_bytes().to_vec()));
-            out.line(format!("Number of records read: {}", values.len()));
+            self.note(out, &format!("Number of records read: {}", values.len()));
         }
         let value = vec![0; self.record_size.unwrap_or_default() as usize];
         Ok(Payloads { values, value, random: Random(1) })
@@ -163,18 +198,20 @@ impl ProducerPerfTest {
         payloads: &mut Payloads,
         properties: &Properties,
         warmup: u64,
-    ) -> Result<(), Failure> {
+    ) -> Result<Arc<Mutex<Summaries>>, Failure> {
         let options = ProducerOptions::from_properties(properties)?;
+        let is_transactional = options.transactional_id.is_some();
+        let transaction_ms = self.transaction_duration_ms.unwrap_or(DEFAULT_TRANSACTION_MS);
         let client =
             Arc::new(Client::new(self.bootstrap(properties)?, client_options(properties)?));
-        let interval = self.reporting_interval as i64;
+        let interval = if self.json { i64::MAX } else { self.reporting_interval as i64 };
         let total = Stats::new(self.num_records, interval, false);
         let summaries = Arc::new(Mutex::new(Summaries { total, steady: None }));
         let delivered = summaries.clone();
         let on_delivery = move |delivery: Delivery<Sent>| match delivery.result {
             Ok(_) => {
                 let now = now_ms();
-                let mut summaries = delivered.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut summaries = lock(&delivered);
                 for sent in delivery.tags {
                     summaries.total.record(now - sent.at_ms, sent.size, now);
                     if let Some(steady) = &mut summaries.steady {
@@ -186,9 +223,10 @@ impl ProducerPerfTest {
         };
         let producer = Producer::open(client, &self.topic, options, on_delivery).await?;
         let pace = Pace::new(self.throughput);
+        let mut transaction_began_ms = None;
         for number in 0..self.num_records {
             if warmup > 0 && number == warmup {
-                let mut summaries = summaries.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut summaries = lock(&summaries);
                 summaries.steady = Some(Stats::new(self.num_records - warmup, interval, true));
                 summaries.total.is_silent = true;
             }
@@ -205,16 +243,21 @@ impl ProducerPerfTest {
             if let Err(error) = producer.send(&record, Sent { at_ms, size: value.len() }).await {
                 report(1, &error);
             }
+            if is_transactional
+                && now_ms() - *transaction_began_ms.get_or_insert(at_ms) >= transaction_ms
+            {
+                producer.commit().await?;
+                transaction_began_ms = None;
+            }
             pace.wait(number + 1).await;
         }
-        producer.flush().await;
-        let mut summaries = summaries.lock().unwrap_or_else(PoisonError::into_inner);
-        summaries.total.print_total();
-        if let Some(steady) = &mut summaries.steady {
-            steady.print_total();
-        }
-        Ok(())
+        producer.commit().await?;
+        Ok(summaries)
     }
+}
+
+fn lock(summaries: &Mutex<Summaries>) -> MutexGuard<'_, Summaries> {
+    summaries.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn report(records: usize, error: &ProduceError) {

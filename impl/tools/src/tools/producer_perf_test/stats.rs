@@ -2,6 +2,8 @@
 
 #![expect(clippy::cast_precision_loss, reason = "rates are approximate")]
 
+use serde_json::{Value, json};
+
 use super::now_ms;
 
 /// Maximum number of latencies that are stored for the percentiles.
@@ -95,28 +97,54 @@ impl Stats {
         )
     }
 
-    pub(super) fn print_total(&mut self) {
-        println!("{}", self.summary(now_ms()));
-    }
-
-    fn summary(&mut self, now: i64) -> String {
-        let (records, mib) = self.total.rates(now - self.started_ms);
+    /// Returns the 50th, 95th, 99th and 99.9th percentile of the latencies.
+    fn percentiles(&mut self) -> [i64; 4] {
         self.latencies.sort_unstable();
-        let percentile = |part: f64| {
+        [0.5, 0.95, 0.99, 0.999].map(|part| {
             let index = (part * self.latencies.len() as f64) as usize;
             self.latencies.get(index).copied().unwrap_or_default()
-        };
+        })
+    }
+
+    pub(super) fn summary(&mut self, now: i64) -> String {
+        let (records, mib) = self.total.rates(now - self.started_ms);
+        let [p50, p95, p99, p999] = self.percentiles();
         format!(
-            "{}{} records sent, {records:.6} records/sec ({mib:.2} MB/sec), {:.2} ms avg latency, {:.2} ms max latency, {} ms 50th, {} ms 95th, {} ms 99th, {} ms 99.9th.",
+            "{}{} records sent, {records:.6} records/sec ({mib:.2} MB/sec), {:.2} ms avg latency, {:.2} ms max latency, {p50} ms 50th, {p95} ms 95th, {p99} ms 99th, {p999} ms 99.9th.",
             self.total.count,
             if self.is_steady { " steady state" } else { "" },
             self.total.average_latency(),
             self.total.max_latency_ms as f64,
-            percentile(0.5),
-            percentile(0.95),
-            percentile(0.99),
-            percentile(0.999)
         )
+    }
+
+    /// Returns the summary as an object.
+    pub(super) fn json(&mut self, now: i64) -> Value {
+        let (records, mib) = self.total.rates(now - self.started_ms);
+        let [p50, p95, p99, p999] = self.percentiles();
+        json!({
+            "steadyState": self.is_steady,
+            "records": self.total.count,
+            "recordsPerSecond": records,
+            "mibPerSecond": mib,
+            "latencyMs": {
+                "average": self.total.average_latency(),
+                "max": self.total.max_latency_ms,
+                "p50": p50,
+                "p95": p95,
+                "p99": p99,
+                "p999": p999,
+            },
+        })
+    }
+
+    /// Returns metrics of Kafka's producer, after an attempt to write `records`.
+    pub(super) fn metrics(&self, records: u64, now: i64) -> [(&'static str, f64); 3] {
+        [
+            ("record-error-total", (records - self.total.count) as f64),
+            ("record-send-rate", self.total.rates(now - self.started_ms).0),
+            ("record-send-total", self.total.count as f64),
+        ]
     }
 }
 

@@ -1,0 +1,33 @@
+//! `kraftig`: a Kafka node and its tools in one binary.
+
+mod cli;
+mod client;
+mod completions;
+mod container;
+mod dev;
+#[cfg(test)]
+mod documentation;
+mod dump_log;
+mod features;
+mod first_start;
+mod install_tools;
+mod logging;
+mod metadata_quorum;
+mod names;
+mod output;
+mod playground;
+mod quickstart;
+mod quorum;
+mod server;
+mod storage;
+#[allow(clippy::doc_markdown, reason = "many comments are help texts, which are not Markdown")]
+mod tools;
+
+use std::process::ExitCode;
+
+/// Runs the command of this process's arguments.
+pub fn main() -> ExitCode {
+    let mut out = output::Output::new();
+    let result = cli::Cli::read().run(&mut out);
+    out.finish(result)
+}
