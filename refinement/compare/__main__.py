@@ -2,8 +2,7 @@
 
     python refinement/compare [--only WORD ...] [--recorded | --record] [--break]
 
-The cases are in the tables of cases_*.py. A group of cases has a line in the output; the last line has the number of cases. Commands that this build of
-kraftig does not have are listed as missing, and not counted.
+The cases are in the tables of cases_*.py. A group of cases has a line in the output; the last line has the number of cases.
 """
 
 import sys
@@ -96,19 +95,11 @@ def run_group(group: Group, setup: Setup, sides: Sequence[Side], totals: Totals)
 
 
 def run_setup(setup: Setup, groups: Sequence[Group], totals: Totals) -> None:
-    ready = []
-    for group in groups:
-        if why := setup.missing(group):
-            print(f"missing {group.name}: {len(group.cases)}: {why}", flush=True)
-        else:
-            ready.append(group)
-    if not ready:
-        return
     began = time.monotonic()
     try:
         sides = setup.start()
         print(f"   {setup.name}: started in {time.monotonic() - began:.1f} s", flush=True)
-        for group in ready:
+        for group in groups:
             if not setup.broken or setup.plant(group, sides):
                 run_group(group, setup, sides, totals)
         setup.stop()

@@ -1,16 +1,32 @@
 """The command line tools of kraftig, and those of Kafka: the same calls, with the same cluster.
 
-A tool that this build of kraftig does not have is listed as missing. `$MY` is a name for each tool, for what a call creates.
+`$MY` is a name for each tool, for what a call creates.
 """
 
 import json
+from dataclasses import replace
 
 from table import Case, Row
 
 
 def wrong(command: str, named: str) -> Case:
-    """A call that must fail with a message that names the problem. Its text and status are those of kraftig: Kafka prints a stack trace or all flags."""
+    """A call that must fail with a message that names the problem. Its text is that of kraftig: Kafka prints a stack trace or all flags."""
     return Case(command, named, own_message=True)
+
+
+def unnoticed(case: Case) -> Case:
+    """A failure after which Kafka's tool exits with 0, and ours with 1."""
+    return replace(case, statuses=(0, 1))
+
+
+def wrong_usage(command: str, named: str) -> Case:
+    """A wrong call of `features` or `metadata-quorum`. They exit with 2, as in earlier releases of kraftig, and Kafka's with 1."""
+    return replace(wrong(command, named), statuses=(1, 2))
+
+
+def refused(command: str, reason: str) -> Case:
+    """A call that the cluster refuses. Kafka's tool also prints the exceptions of Java to its standard error."""
+    return Case(command, reason, own_stderr=True)
 
 
 DOWN = "--bootstrap-server 127.0.0.1:$PORT3 --command-config $IMPATIENT"
@@ -20,7 +36,7 @@ def down(command: str) -> Case:
     """The only known broker does not run. Kafka's tool repeats its connections until a timeout, and reports only that."""
     tool, *args = command.split(" ", 1)
     command = " ".join([tool, *args, DOWN] if tool == "cluster" else [tool, DOWN, *args])
-    return Case(command, "(?i)time(d ?)?out|refused|failed to find brokers|failed on brokers", own_message=True)
+    return Case(command, "(?i)time(d ?)?out|refused|failed to find brokers|failed on brokers|not present in metadata", own_message=True)
 
 
 def offsets(topic: str, offset: int) -> str:
@@ -50,10 +66,10 @@ TOPICS: list[Row] = [
     ("topics --alter --topic $MY --partitions 2", "would not be an increase"),
     ("topics --describe --topic $MY", "PartitionCount: 3"),
     ("topics --create --topic $MY.placed --replica-assignment 2:1,1:2", "Created topic"),
-    ("topics --create --topic $MY.placed --replica-assignment 2:2", "uplicate"),
+    wrong("topics --create --topic $MY --replica-assignment 2:2", "duplicate|two replicas"),
     ("topics --create --topic $MY.many --replication-factor 9", "replication factor"),
-    ("topics --create --topic $MY.config --config retention.ms=pear", "pear"),
-    ("topics --create --topic $MY.config --config no.such=1", "no.such"),
+    ("topics --create --topic $MY-config --config retention.ms=pear", "pear"),
+    ("topics --create --topic $MY-config --config no.such=1", "no.such"),
     ("topics --create --topic 'a name'", "a name"),
     ("topics --create --topic $MY_placed", "collides"),
     "topics --delete --topic $MY",
@@ -78,7 +94,7 @@ CONFIGS: list[Row] = [
     "configs --describe --topic orders",
     "configs --describe --entity-type topics",
     ("configs --alter --entity-type topics --entity-name orders --add-config flush.ms=9,cleanup.policy=[compact,delete]", "Completed updating config"),
-    ("configs --alter --entity-type topics --entity-name orders --add-config flush.ms=pear", "pear"),
+    refused("configs --alter --entity-type topics --entity-name orders --add-config flush.ms=pear", "Invalid value pear"),
     ("configs --alter --entity-type topics --entity-name orders --delete-config no.such", "no.such"),
     "configs --describe --entity-type brokers --entity-name 1",
     "configs --describe --entity-type brokers --entity-name 1 --all",
@@ -91,7 +107,7 @@ CONFIGS: list[Row] = [
     "configs --alter --entity-type users --entity-name alice --add-config producer_byte_rate=1024",
     "configs --describe --entity-type users --entity-name alice",
     "configs --describe --entity-type users",
-    "configs --alter --entity-type topics --entity-name nope --add-config flush.ms=1",
+    wrong("configs --alter --entity-type topics --entity-name nope --add-config flush.ms=1", "UnknownTopic|does not host"),
     "configs --describe --entity-type topics --entity-name nope",
     wrong("configs --describe", "entity.type"),
     wrong("configs --entity-type topics", "--alter"),
@@ -130,16 +146,16 @@ CONSUMER_GROUPS: list[Row] = [
     ("consumer-groups --delete --group $MY", "was successful"),
     ("consumer-groups --reset-offsets --group live --topic orders --to-latest --execute", "inactive"),
     "consumer-groups --delete --group live",
-    ("consumer-groups --describe --group nope", "nope"),
+    refused("consumer-groups --describe --group nope", "Group nope not found"),
     "consumer-groups --delete --group nope",
-    "consumer-groups --reset-offsets --group readers --topic nope --to-latest --dry-run",
+    wrong("consumer-groups --reset-offsets --group readers --topic nope --to-latest --dry-run", "does not host|do not exist"),
     wrong("consumer-groups", "--list"),
     wrong("consumer-groups --describe", "--group"),
     wrong("consumer-groups --list --nope", "nope"),
     wrong("consumer-groups --list --state pear", "pear"),
     wrong("consumer-groups --reset-offsets --group readers --to-latest", "--topic"),
     wrong("unaddressed consumer-groups --list", "bootstrap-server"),
-    down("consumer-groups --describe --group readers"),
+    down("consumer-groups --list --timeout 2000"),
 ]
 
 GET_OFFSETS: list[Row] = [
@@ -173,7 +189,7 @@ DELETE_RECORDS: list[Row] = [
     wrong("delete-records --offset-json-file $DIR/nope", "nope"),
     wrong("delete-records --offset-json-file '{\"pear\": 1}'", "partitions"),
     wrong("delete-records --nope", "nope"),
-    down(offsets("old", 1)),
+    unnoticed(down(offsets("old", 1))),
 ]
 
 LOG_DIRS: list[Row] = [
@@ -201,7 +217,7 @@ CLUSTER: list[Row] = [
     ("cluster list-endpoints --include-fenced-brokers", "$PORT3"),
     ("controller cluster cluster-id", "Cluster ID: "),
     ("controller cluster list-endpoints", "$CONTROLLER_PORT1"),
-    ("cluster unregister --id 9", "9"),
+    refused("cluster unregister --id 9", "Broker ID 9 is not currently registered"),
     wrong("cluster", "cluster-id"),
     wrong("cluster nope", "nope"),
     wrong("cluster cluster-id --nope", "nope"),
@@ -230,8 +246,8 @@ LEADER_ELECTION: list[Row] = [
     (f"{ELECT} --topic elect-$MY --partition 0", "Valid replica already elected"),
     f"{ELECT} --path-to-json-file '" + json.dumps({"partitions": [{"topic": "orders", "partition": 0}, {"topic": "orders", "partition": 1}]}) + "'",
     ("leader-election --election-type unclean --topic orders --partition 0", "Valid replica already elected"),
-    (f"{ELECT} --topic lost --partition 0 --command-config $IMPATIENT", "lost-0"),
-    (f"{ELECT} --topic nope --partition 0 --command-config $IMPATIENT", "nope-0"),
+    refused(f"{ELECT} --topic lost --partition 0 --command-config $IMPATIENT", "lost-0"),
+    refused(f"{ELECT} --topic nope --partition 0 --command-config $IMPATIENT", "nope-0"),
     wrong(f"{ELECT}", "all-topic-partitions"),
     wrong(f"{ELECT} --topic orders", "partition"),
     wrong("leader-election --election-type pear --all-topic-partitions", "pear"),
@@ -247,10 +263,10 @@ FEATURES: list[Row] = [
     "features downgrade --feature transaction.version=1 --dry-run",
     ("features upgrade --feature no.such=1", "no.such"),
     ("features disable --feature metadata.version", "metadata.version"),
-    wrong("features", "describe"),
-    wrong("features nope", "nope"),
-    wrong("features describe --nope", "nope"),
-    wrong("unaddressed features describe", "bootstrap-server"),
+    wrong_usage("features", "describe"),
+    wrong_usage("features nope", "nope"),
+    wrong_usage("features describe --nope", "nope"),
+    wrong_usage("unaddressed features describe", "bootstrap-server"),
     down("features describe"),
 ]
 

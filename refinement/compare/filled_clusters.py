@@ -1,23 +1,35 @@
 """Clusters with topics and groups, for the calls of `cases_tools.py`: both tools with the same cluster, and Kafka's tools with two clusters."""
 
 import json
+import shutil
 import time
+from dataclasses import replace
 from pathlib import Path
 
+from cases_more_tools import ON_FILLED_CLUSTER, ON_SECURED_NODE
 from cases_servers import cluster_side
 from cases_tools import TOOLS
 from cluster import Cluster
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from node import KRAFTIG, LIMIT_S, run, until
-from sides import OwnTools, Setup, Side
+from node import KRAFTIG, LIMIT_S, Node, free_ports, run, until
+from sides import OwnTools, Setup, Side, stock_tools
 from table import Case, Difference, Group
 
 ALLOWED = (
     Difference("each tool creates its own topics and groups", r"\$MY|my-[ab]", "my"),
-    Difference("random ids", r"(?<=Topic: my\tTopicId: )\S+", "ID"),
+    Difference("random ids", r"(Topic: my(?:\.moved)?\tTopicId: )\S+", r"\1ID"),
+    Difference("Kafka's tool writes these warnings to its log, which is off", r"^(New offset \(|Cannot read \S+ yet).*"),
     Difference("replicas are placed from a random broker on", r"(Topic: (?:my.sized|__consumer_offsets)\s+)(TopicId: \S+|Partition: \d+\s.*)", r"\1"),
     Difference("Kafka's tool also lists a release that is not published yet", ", 4.3-IV0"),
 )
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
+
+
+def impatient(base: Path) -> str:
+    """Returns the configuration of a client with short timeouts."""
+    file = base / "impatient.properties"
+    file.write_text("default.api.timeout.ms=2000\nrequest.timeout.ms=2000\n")
+    return str(file)
 
 
 def commit(consumer: Consumer, *offsets: TopicPartition) -> None:
@@ -38,9 +50,7 @@ class Filled:
 
     def __init__(self, cluster: Cluster, base: Path):
         self.cluster, self.side = cluster, cluster_side("Kafka's tool", cluster)
-        impatient = base / "impatient.properties"
-        impatient.write_text("default.api.timeout.ms=2000\nrequest.timeout.ms=2000\n")
-        self.side.values |= {"$IMPATIENT": str(impatient), "$MY": "my-a"}
+        self.side.values |= {"$IMPATIENT": impatient(base), "$MY": "my-a"}
         self.create_topics()
         self.produce()
         self.create_groups()
@@ -85,15 +95,12 @@ class Filled:
 class Tools(OwnTools):
     name = "a cluster of kraftig for both tools"
     patience_s = 3.0
-    groups = [Group(f"kraftig {tool}", rows) for tool, rows in TOOLS.items()]
+    groups = [*(Group(f"kraftig {tool}", rows) for tool, rows in TOOLS.items()), *ON_FILLED_CLUSTER]
+    nodes = "k"
     allowed = ALLOWED
 
-    def missing(self, group: Group) -> str:
-        tool = group.name.removeprefix("kraftig ")
-        return "" if self.ours == "s" or f"\n  {tool} " in run(KRAFTIG, "--help").stdout else "not in this build"
-
     def start(self) -> list[Side]:
-        cluster = Cluster(self.base / "cluster", combined="k", brokers="kk", offsets_topic_replication_factor=3)
+        cluster = Cluster(self.base / "cluster", combined=self.nodes, brokers=self.nodes * 2, offsets_topic_replication_factor=3, auto_create_topics_enable="false")
         self.running.append(cluster)
         cluster.start()
         self.filled = Filled(cluster, self.base)
@@ -103,6 +110,52 @@ class Tools(OwnTools):
     def stop(self) -> None:
         self.filled.consumer.close()
         super().stop()
+
+
+class ToolsWithKafka(Tools):
+    name = "a cluster of Kafka for both tools"
+    groups = [replace(group, name=group.name.replace("kraftig ", "our tools with Kafka: ")) for group in Tools.groups]
+    nodes = "s"
+
+
+class SecuredTools(OwnTools):
+    name = "a node of kraftig with users, for both tools"
+    patience_s = 3.0
+    groups = ON_SECURED_NODE
+    allowed = ALLOWED
+
+    def start(self) -> list[Side]:
+        node = Node("kraftig", self.base / "node")
+        sasl_port, closed_port = free_ports(2)
+        node.configure(
+            listeners=f"{node.properties['listeners']},USERS://127.0.0.1:{sasl_port}",
+            advertised_listeners=f"{node.properties['advertised.listeners']},USERS://127.0.0.1:{sasl_port}",
+            listener_security_protocol_map="CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,USERS:SASL_PLAINTEXT",
+            sasl_enabled_mechanisms="PLAIN",
+            listener_name_users_plain_sasl_jaas_config=f'{PLAIN} required user_admin="admin" user_guest="guest";',
+            authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            super_users="User:ANONYMOUS;User:admin",
+            delegation_token_secret_key="secret",
+            metadata_log_max_record_bytes_between_snapshots=1,
+        )
+        self.running.append(node)
+        node.format()
+        node.start()
+        values = {"$BROKER": f"127.0.0.1:{sasl_port}", "$PORT3": str(closed_port), "$IMPATIENT": impatient(self.base), "$SNAPSHOT": self.snapshot(node)}
+        for user in ("admin", "guest"):
+            file = self.base / f"{user}.properties"
+            file.write_text(f'security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config={PLAIN} required username="{user}" password="{user}";\n')
+            values[f"${user.upper()}"] = str(file)
+        return [Side("Kafka's tool", stock_tools, self.base, values | {"$MY": "my-a"}), Side("kraftig", self.own_tool(), self.base, values | {"$MY": "my-b"})]
+
+    def snapshot(self, node: Node) -> str:
+        """Returns the copy of a snapshot with a topic. Kafka's tool does not read the directory of a running node."""
+        run(KRAFTIG, "topics", "--bootstrap-server", node.bootstrap, "--create", "--topic", "orders", "--config", "retention.ms=777000")
+        files = node.dirs[0] / "__cluster_metadata-0"
+        found = until("a snapshot has the topic", lambda: next((file for file in files.glob("*.checkpoint") if b"orders" in file.read_bytes()), None))
+        copies = self.base / "copy" / files.name
+        copies.mkdir(parents=True)
+        return str(shutil.copy(found, copies))
 
 
 class Servers(Setup):
@@ -142,4 +195,4 @@ class Servers(Setup):
         super().stop()
 
 
-SETUPS = (Tools, Servers)
+SETUPS = (Tools, ToolsWithKafka, SecuredTools, Servers)

@@ -22,7 +22,10 @@ Runner = Callable[[str, str, Sequence[str]], tuple[str, str, int]]
 
 
 class StockTools:
-    """Kafka's tools, in one JVM."""
+    """Kafka's tools, in one JVM if that is possible."""
+
+    # These print when their JVM ends, or use its terminal.
+    WITH_OWN_JVM = ("verifiable-producer", "verifiable-consumer", "metadata-shell", "console-consumer")
 
     def __init__(self) -> None:
         self._process: subprocess.Popen[str] | None = None
@@ -30,6 +33,9 @@ class StockTools:
         atexit.register(self.stop)
 
     def __call__(self, tool: str, stdin: str, args: Sequence[str]) -> tuple[str, str, int]:
+        if tool in self.WITH_OWN_JVM:
+            result = run("env", "KAFKA_LOG_LEVEL=OFF", KAFKA, tool, *args, stdin=stdin, ok=False)
+            return result.stdout, result.stderr, result.returncode
         if not self._process:
             env = {**os.environ, "KAFKA_LOG_LEVEL": "OFF", "KAFKA_HEAP_OPTS": "-Xmx512M"}
             self._process = subprocess.Popen([str(KAFKA), "tools"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, text=True, env=env)
@@ -91,7 +97,7 @@ class Side:
         try:
             if not isinstance(case.action, str):
                 return json.loads(json.dumps(case.action(self)))
-            out, err, status = self.run(case.action)
+            out, err, status = self.run(case.action, case.stdin)
             return Result(*(lines(self.named(text), [*common, *group.allowed], group.ordered) for text in (out, err, f"status {status}")))
         finally:
             self.seconds += time.monotonic() - began
@@ -109,12 +115,12 @@ class Side:
 
     def word(self, word: str) -> str:
         """Returns a word as the tool gets it: see `Case`."""
+        for name, value in self.values.items():
+            word = word.replace(name, value)
         if word.startswith("{"):
             file = self.base / f"{abs(hash(word)):x}.json"
             file.write_text(word)
             return str(file)
-        for name, value in self.values.items():
-            word = word.replace(name, value)
         if "*" in word and word.startswith("/"):
             found = [path for pattern in word.split(",") for path in sorted(glob(pattern))]
             assert found, f"no files {word}"
@@ -158,10 +164,6 @@ class Setup:
         """Stops the nodes; each of them must exit by itself."""
         while self.running:
             self.running.pop().stop()
-
-    def missing(self, group: Group) -> str:
-        """Returns what the group needs and this build does not have."""
-        return ""
 
     def plant(self, group: Group, sides: list[Side]) -> bool:
         """Makes the last side differ in a group. Returns whether that is possible."""

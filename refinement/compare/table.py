@@ -30,7 +30,10 @@ class Case:
     action: str | Callable[[Any], Any]
     has: str = ""
     name: str = ""
-    own_message: bool = False  # each tool must fail with a message that matches the pattern `has`; the rest of the message is its own
+    own_message: bool = False  # each tool must fail with the same status, and a message of its own that matches the pattern `has`
+    own_stderr: bool = False  # the standard error need not be equal, if it or the standard output contains `has`
+    statuses: tuple[int, int] | None = None  # with `own_message`: those of Kafka's tool and of ours, if they may differ
+    stdin: str = ""
 
     @property
     def label(self) -> str:
@@ -120,7 +123,11 @@ def difference(found: dict[str, Any], wanted: Case) -> str:
     (reference, first), *others = found.items()
     if wanted.own_message:
         failures = (f"{name} must fail with {wanted.has!r}: {shown(result)}" for name, result in found.items() if not (result.failed and re.search(wanted.has, str(result))))
-        return next(failures, "")
+        statuses = tuple(int(result.status[0].split()[1]) for result in found.values())
+        return next(failures, "") or ("" if len(set(statuses)) == 1 or statuses == wanted.statuses else f"the statuses are {statuses}")
+    if wanted.own_stderr:
+        found = {name: result._replace(err=[wanted.has]) if wanted.has in str(result) else result for name, result in found.items()}
+        (reference, first), *others = found.items()
     for name, result in others:
         if result == first:
             continue
