@@ -6,11 +6,18 @@
 parts=(gate code clients groups aged stock models load) # each is a function part_NAME
 clients=refinement/clients
 
-# ---------- the gate: at most 30 minutes on two cores, from a fresh clone
+# ---------- the gate: at most 25 minutes on two cores, from a fresh clone
 part_gate() {
     step 'system packages' packages
-    beside downloads binaries
+    beside downloads gate_binaries
     beside gate_clients gate_code
+}
+
+gate_binaries() { # the simulator needs a second build of the server, with known bugs and a simulated disk; the gate hardly runs it
+    step 'toolchain' toolchain
+    step 'build the server alone' cargo build --release -p kraftig
+    step 'build the checker and the simulator' cargo build --release -p kraftig-checker -p kraftig-refinement \
+        --config=profile.release.package.kraftig-{server,security,refinement}.opt-level=0
 }
 
 gate_clients() { # these steps mostly wait
@@ -20,11 +27,13 @@ gate_clients() { # these steps mostly wait
     step 'the example cluster' python $clients/example_cluster.py
     step 'responses that stock has given' python refinement/compare --recorded
     step 'the commands of documents about Kafka' python $clients/documents.py
+    step 'the playground' python $clients/playground.py
     step 'two crashes and their traces' python $clients/crash.py --rounds 2
     step 'two failovers' failover kill 2
     step 'replication' python $clients/replication.py --quick
     step_with_stock 'transactions' python $clients/transactions.py --quick
     step_with_stock 'kcat and stock tools' python $clients/tools.py
+    step_with_stock 'some tools beside those of stock' python refinement/compare --only 'kraftig topics' 'kraftig configs' 'kraftig console-producer'
     step_with_stock 'a directory that stock aged' python $clients/aged.py --quick
     step_with_stock 'a majority that is lost' python $clients/recover.py
     step_with_stock 'a quorum of processes' python $clients/quorum.py --rounds 2
@@ -80,7 +89,8 @@ needs() {
 part_code() {
     needs
     step 'power lost at every change' env POWER_LOSS_TIMES=5 cargo test -p kraftig-log -p kraftig-server --test power_loss
-    step 'an earlier release remains compatible' python $clients/promises.py
+    step 'the first release remains compatible' python $clients/promises.py
+    step 'a later release remains compatible' python $clients/promises.py --since 2934795
     step 'public items stay' public_items
     step 'incompatibilities are detected' promises_can_fail
     step 'other codecs agree' cargo test --manifest-path impl/wire/judges/Cargo.toml --target-dir "$target/judges"
@@ -206,7 +216,7 @@ part_stock() {
     needs
     step_with_stock 'kcat and stock tools' python $clients/tools.py
     step_with_stock 'comparison of servers' python refinement/compare --only administration: configs: features: kafka- 'metadata log'
-    step_with_stock 'comparison of tools' python refinement/compare --only storage: dump-log: 'kraftig '
+    step_with_stock 'comparison of tools' python refinement/compare --only storage: dump-log: 'kraftig ' 'our tools with Kafka:'
     step_with_stock 'comparison of responses' python refinement/compare --only 'fetch sessions:' 'uneven cluster:'
     step_with_stock 'comparisons find differences' python refinement/compare --break --only 'configs: topics' 'features: as 3.9' 'uneven cluster:' 'kraftig '
     step_with_stock 'every metadata record of stock' python $clients/metadata_records.py
