@@ -155,7 +155,7 @@ impl Drop for Yielded {
     }
 }
 
-/// Whether A disk blocks a thread.
+/// Whether a disk blocks a thread.
 fn is_stalled() -> bool {
     MONITOR.stalls.load(Ordering::SeqCst) > 0
 }
@@ -290,7 +290,7 @@ impl Monitor {
         }
     }
 
-    /// Waits until A disk blocks a thread, or until the stop.
+    /// Waits until a disk blocks a thread, or until the stop.
     fn wait_for_stall(&self, is_stopped: &AtomicBool) {
         let mut before = Vec::new();
         let mut sleep = lock(&self.sleep);

@@ -280,15 +280,15 @@ The configuration of the node is {}. Ctrl-C stops it; the same command starts it
     }
     format!(
         "
-Clients connect to {at}. In another terminal, with kcat:
+Clients connect to {at}. In another terminal:
+  kraftig topics --bootstrap-server {at} --create --topic greetings --partitions 1
+  echo hello | kraftig console-producer --bootstrap-server {at} --topic greetings
+  kraftig console-consumer --bootstrap-server {at} --topic greetings --from-beginning
+
+Apache Kafka's own tools have the same flags. Or with kcat:
   echo hello | kcat -b {at} -P -t greetings
   kcat -b {at} -C -t greetings -e
   kcat -b {at} -G readers -X auto.offset.reset=earliest -e greetings
-
-or with Apache Kafka's own tools:
-  kafka-topics.sh --bootstrap-server {at} --create --topic greetings --partitions 1
-  kafka-console-producer.sh --bootstrap-server {at} --topic greetings
-  kafka-console-consumer.sh --bootstrap-server {at} --topic greetings --from-beginning
 
 Its configuration is {}. Ctrl-C stops it; the same command starts it again.
 ",
