@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use imbl::{OrdMap, Vector};
+use imbl::OrdMap;
 use kraftig_mutable::mutable;
 use twox_hash::{XxHash3_64, XxHash3_128};
 
+use super::list::List;
 use super::{Client, LITERAL, PREFIXED, WILDCARD, WILDCARD_PRINCIPAL};
 use crate::controller::record::Acl;
 
@@ -16,7 +17,7 @@ use crate::controller::record::Acl;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acls {
     /// The ACLs in sorted lists. Lists contain few ACLs, because a principal rarely has several for the same pattern.
-    lists: OrdMap<ListKey, Vector<Arc<Acl>>>,
+    lists: OrdMap<ListKey, List>,
     /// The number of ACLs by the hash of their pattern.
     patterns: OrdMap<u128, u32>,
     /// The number of prefixed ACLs by resource type and length of the prefix.
@@ -85,9 +86,7 @@ impl<'a, 'q> PatternAcls<'a, 'q> {
             let resource_type = pattern.resource_type;
             let key =
                 ListKey { resource_type, principal: hash_principal(principal), pattern: hash };
-            let list = acls.lists.get(&key).into_iter();
-            let found = list.flat_map(|list| (0..).map_while(|index| list.get(index)));
-            found.map(Arc::as_ref).filter(move |acl| {
+            acls.lists.get(&key).into_iter().flat_map(List::iter).filter(move |acl| {
                 Pattern::of(acl) == pattern
                     && acl.principal == principal
                     && [client.host, WILDCARD].contains(&acl.host.as_str())
@@ -111,12 +110,12 @@ impl FromIterator<Arc<Acl>> for Acls {
         for same in patterns.chunk_by(u128::eq) {
             index.patterns.insert(same[0], same.len() as u32);
         }
-        entries.sort_unstable();
+        entries.sort_unstable_by_key(|(key, _)| *key);
         let mut entries = entries.into_iter().peekable();
         while let Some((key, first)) = entries.next() {
-            let mut list = Vector::unit(first);
+            let mut list = List::One(first);
             while let Some((_, acl)) = entries.next_if(|(next, _)| *next == key) {
-                list.push_back(acl);
+                list.insert(acl);
             }
             index.lists.insert(key, list);
         }
@@ -136,19 +135,19 @@ impl Acls {
             None => drop(self.patterns.insert(key.pattern, 1)),
         }
         match self.lists.get_mut(&key) {
-            Some(list) => list.insert_ord(acl),
-            None => drop(self.lists.insert(key, Vector::unit(acl))),
+            Some(list) => list.insert(acl),
+            None => drop(self.lists.insert(key, List::One(acl))),
         }
     }
 
     /// Removes one ACL that is equal to this one.
     pub fn remove(&mut self, acl: &Arc<Acl>) {
         let key = ListKey::of(acl);
-        let Some(list) = self.lists.get_mut(&key) else { return };
-        let Ok(index) = list.binary_search(acl) else { return };
-        list.remove(index);
-        if list.is_empty() {
-            self.lists.remove(&key);
+        let Some(position) = self.lists.get(&key).and_then(|list| list.position(acl)) else {
+            return;
+        };
+        if let Some(rest) = self.lists.remove(&key).and_then(|list| list.without(position)) {
+            self.lists.insert(key, rest);
         }
         if let Some(count) = self.patterns.get_mut(&key.pattern) {
             *count -= 1;
@@ -181,7 +180,7 @@ impl Acls {
     /// Whether there is an ACL that is equal to this one.
     pub fn contains(&self, acl: &Acl) -> bool {
         let list = self.lists.get(&ListKey::of(acl));
-        list.is_some_and(|list| list.binary_search_by(|other| other.as_ref().cmp(acl)).is_ok())
+        list.is_some_and(|list| list.position(acl).is_some())
     }
 
     /// Returns the patterns that match a resource, the most specific one first.
@@ -239,7 +238,7 @@ impl Acls {
             let key = |pattern| ListKey { resource_type, principal, pattern };
             self.lists.range(key(0)..=key(u128::MAX))
         });
-        let acls = lists.into_iter().flatten().flat_map(|(_, list)| list).map(Arc::as_ref);
+        let acls = lists.into_iter().flatten().flat_map(|(_, list)| list.iter());
         acls.filter(move |acl| super::is_for(acl, client))
     }
 }

@@ -2,6 +2,7 @@
 
 mod acls;
 mod decision;
+mod list;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 mod names;
