@@ -173,8 +173,8 @@ impl ProducerPerfTest {
             values.extend(text.split(&delimiter).map(|value| value.as_bytes().to_vec()));
             self.note(out, &format!("Number of records read: {}", values.len()));
         }
-        let value = vec![0; self.record_size.unwrap_or_default() as usize];
-        Ok(Payloads { values, value, random: Random(1) })
+        let size = self.record_size.unwrap_or_default() as usize;
+        Ok(Payloads { values, words: vec![[0; 8]; size.div_ceil(8)], size, random: Random(1) })
     }
 
     fn bootstrap(&self, properties: &Properties) -> Result<Bootstrap, Failure> {
@@ -272,21 +272,21 @@ fn now_ms() -> i64 {
 struct Payloads {
     /// The values from the file.
     values: Vec<Vec<u8>>,
-    /// The buffer of a random value.
-    value: Vec<u8>,
+    /// The buffer of a random value, with an element for each random number.
+    words: Vec<[u8; 8]>,
+    /// The size of a random value in bytes.
+    size: usize,
     random: Random,
 }
 
 impl Payloads {
     fn next(&mut self) -> &[u8] {
         if self.values.is_empty() {
-            for bytes in self.value.chunks_mut(8) {
-                for (byte, random) in bytes.iter_mut().zip(self.random.next().to_le_bytes()) {
-                    // A letter from A to Z.
-                    *byte = b'A' + ((u16::from(random) * 26) >> 8) as u8;
-                }
+            let letter = |random: u8| b'A' + ((u16::from(random) * 26) >> 8) as u8;
+            for word in &mut self.words {
+                *word = self.random.next().to_le_bytes().map(letter);
             }
-            return &self.value;
+            return &self.words.as_flattened()[..self.size];
         }
         let index = self.random.next() % self.values.len() as u64;
         &self.values[index as usize]
