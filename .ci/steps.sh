@@ -13,9 +13,11 @@ part_gate() {
     beside gate_clients gate_code
 }
 
-gate_binaries() { # the simulator needs a second build of the server, with known bugs and a simulated disk; the gate hardly runs it
+gate_binaries() { # the gate measures nothing, so it takes programs that are slower and compile in two thirds of the time
+    local -x CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=4
     step 'toolchain' toolchain
     step 'build the server alone' cargo build --release -p kraftig
+    # The simulator needs a second build of the server, with known bugs and a simulated disk.
     step 'build the checker and the simulator' cargo build --release -p kraftig-checker -p kraftig-refinement \
         --config=profile.release.package.kraftig-{server,security,refinement}.opt-level=0
 }
