@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use imbl::OrdMap;
 use kraftig_mutable::mutable;
 use twox_hash::{XxHash3_64, XxHash3_128};
 
-use super::list::List;
+use super::sorted::Sorted;
 use super::{Client, LITERAL, PREFIXED, WILDCARD, WILDCARD_PRINCIPAL};
 use crate::controller::record::Acl;
 
@@ -16,22 +15,21 @@ use crate::controller::record::Acl;
 /// An index depends only on its ACLs, not on the order in which they were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acls {
-    /// The ACLs in sorted lists. Lists contain few ACLs, because a principal rarely has several for the same pattern.
-    lists: OrdMap<ListKey, List>,
-    /// The number of ACLs by the hash of their pattern.
-    patterns: OrdMap<u128, u32>,
+    /// The ACLs by their keys. Few have the same key, because a principal rarely has several ACLs for a pattern.
+    entries: Sorted<(Key, Arc<Acl>)>,
+    /// The hash of each ACL's pattern.
+    patterns: Sorted<u128>,
     /// The number of prefixed ACLs by resource type and length of the prefix.
     prefix_lengths: Arc<BTreeMap<(i8, usize), usize>>,
 }
 
-/// The ACLs of a list have the same values. If two hashes are equal by chance, the list also contains others.
+/// The position of an ACL in the index. Hashes can be equal by chance, so a search also compares the ACLs that it finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct ListKey {
-    resource_type: i8,
-    /// The hash of the principal.
+struct Key {
+    /// The hash of the resource type and the principal.
     principal: u64,
-    /// The hash of the pattern.
-    pattern: u128,
+    /// The lower half of the hash of the pattern.
+    pattern: u64,
 }
 
 /// The resource that an ACL names, or the set of resources.
@@ -56,17 +54,19 @@ impl<'a> Pattern<'a> {
     }
 }
 
-fn hash_principal(principal: &str) -> u64 {
-    XxHash3_64::oneshot(principal.as_bytes())
+fn hash_principal(resource_type: i8, principal: &str) -> u64 {
+    XxHash3_64::oneshot_with_seed(resource_type.cast_unsigned().into(), principal.as_bytes())
 }
 
-impl ListKey {
-    fn of(acl: &Acl) -> Self {
-        Self {
-            resource_type: acl.resource_type,
-            principal: hash_principal(&acl.principal),
-            pattern: Pattern::of(acl).hash(),
-        }
+impl Key {
+    fn new(resource_type: i8, principal: &str, pattern_hash: u128) -> Self {
+        Self { principal: hash_principal(resource_type, principal), pattern: pattern_hash as u64 }
+    }
+
+    /// Returns the key of an ACL, and the hash of its pattern.
+    fn of(acl: &Acl) -> (Self, u128) {
+        let pattern_hash = Pattern::of(acl).hash();
+        (Self::new(acl.resource_type, &acl.principal, pattern_hash), pattern_hash)
     }
 }
 
@@ -83,10 +83,8 @@ impl<'a, 'q> PatternAcls<'a, 'q> {
     pub(super) fn of_client(self, client: Client<'q>) -> impl Iterator<Item = &'a Acl> {
         let Self { acls, pattern, hash } = self;
         [client.principal, WILDCARD_PRINCIPAL].into_iter().flat_map(move |principal| {
-            let resource_type = pattern.resource_type;
-            let key =
-                ListKey { resource_type, principal: hash_principal(principal), pattern: hash };
-            acls.lists.get(&key).into_iter().flat_map(List::iter).filter(move |acl| {
+            let key = Key::new(pattern.resource_type, principal, hash);
+            acls.in_range(key, key).filter(move |acl| {
                 Pattern::of(acl) == pattern
                     && acl.principal == principal
                     && [client.host, WILDCARD].contains(&acl.host.as_str())
@@ -95,31 +93,18 @@ impl<'a, 'q> PatternAcls<'a, 'q> {
     }
 }
 
-/// Builds the index in the order of its keys. For many ACLs this is several times as fast as [`Acls::insert`], which misses the
-/// processor's caches at each level of a tree.
+/// For many ACLs this is several times as fast as [`Acls::insert`].
 impl FromIterator<Arc<Acl>> for Acls {
     fn from_iter<I: IntoIterator<Item = Arc<Acl>>>(acls: I) -> Self {
         let mut index = Self::default();
-        let mut entries = Vec::new();
+        let (mut entries, mut patterns) = (Vec::new(), Vec::new());
         for acl in acls {
             index.add_prefix(&acl);
-            entries.push((ListKey::of(&acl), acl));
+            let (key, pattern_hash) = Key::of(&acl);
+            entries.push((key, acl));
+            patterns.push(pattern_hash);
         }
-        let mut patterns: Vec<u128> = entries.iter().map(|(key, _)| key.pattern).collect();
-        patterns.sort_unstable();
-        for same in patterns.chunk_by(u128::eq) {
-            index.patterns.insert(same[0], same.len() as u32);
-        }
-        entries.sort_unstable_by_key(|(key, _)| *key);
-        let mut entries = entries.into_iter().peekable();
-        while let Some((key, first)) = entries.next() {
-            let mut list = List::One(first);
-            while let Some((_, acl)) = entries.next_if(|(next, _)| *next == key) {
-                list.insert(acl);
-            }
-            index.lists.insert(key, list);
-        }
-        index
+        Self { entries: entries.into(), patterns: patterns.into(), ..index }
     }
 }
 
@@ -128,33 +113,18 @@ impl Acls {
     /// Adds an ACL.
     pub fn insert(&mut self, acl: Arc<Acl>) {
         self.add_prefix(&acl);
-        let key = ListKey::of(&acl);
-        // Each of these is a search. `entry` needs up to four.
-        match self.patterns.get_mut(&key.pattern) {
-            Some(count) => *count += 1,
-            None => drop(self.patterns.insert(key.pattern, 1)),
-        }
-        match self.lists.get_mut(&key) {
-            Some(list) => list.insert(acl),
-            None => drop(self.lists.insert(key, List::One(acl))),
-        }
+        let (key, pattern_hash) = Key::of(&acl);
+        self.entries.insert((key, acl));
+        self.patterns.insert(pattern_hash);
     }
 
     /// Removes one ACL that is equal to this one.
     pub fn remove(&mut self, acl: &Arc<Acl>) {
-        let key = ListKey::of(acl);
-        let Some(position) = self.lists.get(&key).and_then(|list| list.position(acl)) else {
+        let (key, pattern_hash) = Key::of(acl);
+        if !self.entries.remove(&(key, acl.clone())) {
             return;
-        };
-        if let Some(rest) = self.lists.remove(&key).and_then(|list| list.without(position)) {
-            self.lists.insert(key, rest);
         }
-        if let Some(count) = self.patterns.get_mut(&key.pattern) {
-            *count -= 1;
-            if *count == 0 {
-                self.patterns.remove(&key.pattern);
-            }
-        }
+        self.patterns.remove(&pattern_hash);
         if acl.pattern_type == PREFIXED {
             self.remove_prefix((acl.resource_type, acl.resource_name.len()));
         }
@@ -179,8 +149,15 @@ impl Acls {
 
     /// Whether there is an ACL that is equal to this one.
     pub fn contains(&self, acl: &Acl) -> bool {
-        let list = self.lists.get(&ListKey::of(acl));
-        list.is_some_and(|list| list.position(acl).is_some())
+        let (key, _) = Key::of(acl);
+        let mut rest = self.entries.starting_at(|entry| (entry.0, &*entry.1) < (key, acl));
+        rest.next().is_some_and(|(_, first)| **first == *acl)
+    }
+
+    /// Returns the ACLs with the keys from `first` to `last`.
+    fn in_range(&self, first: Key, last: Key) -> impl Iterator<Item = &Acl> {
+        let entries = self.entries.starting_at(move |(key, _)| *key < first);
+        entries.take_while(move |(key, _)| *key <= last).map(|(_, acl)| &**acl)
     }
 
     /// Returns the patterns that match a resource, the most specific one first.
@@ -225,7 +202,7 @@ impl Acls {
 
     fn with_pattern<'q>(&self, pattern: Pattern<'q>) -> Option<PatternAcls<'_, 'q>> {
         let hash = pattern.hash();
-        self.patterns.contains_key(&hash).then_some(PatternAcls { acls: self, pattern, hash })
+        self.patterns.contains(&hash).then_some(PatternAcls { acls: self, pattern, hash })
     }
 
     /// Returns the ACLs for a client's principal and host, including wildcards, and any resource of a type.
@@ -234,11 +211,11 @@ impl Acls {
         resource_type: i8,
         client: Client<'_>,
     ) -> impl Iterator<Item = &'a Acl> {
-        let lists = [client.principal, WILDCARD_PRINCIPAL].map(hash_principal).map(|principal| {
-            let key = |pattern| ListKey { resource_type, principal, pattern };
-            self.lists.range(key(0)..=key(u128::MAX))
+        let acls = [client.principal, WILDCARD_PRINCIPAL].map(|principal| {
+            let key = |pattern_hash| Key::new(resource_type, principal, pattern_hash);
+            self.in_range(key(0), key(u128::MAX))
         });
-        let acls = lists.into_iter().flatten().flat_map(|(_, list)| list.iter());
-        acls.filter(move |acl| super::is_for(acl, client))
+        let acls = acls.into_iter().flatten();
+        acls.filter(move |acl| acl.resource_type == resource_type && super::is_for(acl, client))
     }
 }

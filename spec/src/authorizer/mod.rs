@@ -2,11 +2,11 @@
 
 mod acls;
 mod decision;
-mod list;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 mod names;
 pub mod properties;
+mod sorted;
 #[cfg(test)]
 mod tests;
 

@@ -11,6 +11,7 @@ use super::access::{Acl, DelegationToken, QuotaEntity, QuotaValue, ScramCredenti
 use super::features::{ELR_VERSION, METADATA_VERSION, MetadataVersion};
 use super::record::{BROKER_RESOURCE, Endpoint, SupportedFeature, TOPIC_RESOURCE};
 use super::replay::ReplayError;
+use super::replay_acls::AclChange;
 use crate::authorizer::Acls;
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, TopicId, Uuid};
 
@@ -52,8 +53,8 @@ pub struct Image {
     pub acls: OrdMap<Uuid, Arc<Acl>>,
     /// The same access control entries, for decisions of the authorizer.
     pub acl_index: Acls,
-    /// Whether `acl_index` is still empty: see [`Metadata::loading`](super::Metadata::loading).
-    pub(super) is_loading: bool,
+    /// While the image is [loading](super::Metadata::loading): the changes that `acls` and `acl_index` lack.
+    pub(super) deferred_acls: Option<Vec<AclChange>>,
     /// The SCRAM credentials by mechanism (1 SCRAM-SHA-256, 2 SCRAM-SHA-512) and user.
     pub scram_credentials: OrdMap<(i8, Arc<str>), Arc<ScramCredential>>,
     /// The delegation tokens by id.

@@ -29,19 +29,17 @@ impl From<Image> for Metadata {
 }
 
 impl Metadata {
-    /// Returns empty metadata for replaying a snapshot or a whole log. It does not index its ACLs until [`Self::finish_loading`], so its
-    /// image must not be used for decisions before.
+    /// Returns empty metadata for replaying a snapshot or a whole log. Its image has no ACLs until [`Self::finish_loading`], so it must
+    /// not be used for decisions or snapshots before.
     pub fn loading() -> Self {
-        Image { is_loading: true, ..Image::default() }.into()
+        Image { deferred_acls: Some(Vec::new()), ..Image::default() }.into()
     }
 
-    /// Indexes the ACLs, unless that is done.
+    /// Adds the replayed ACLs to the image, unless that is done.
     pub fn finish_loading(&mut self) {
-        let open = self.transaction.as_mut().map(|transaction| &mut transaction.image);
-        for image in open.into_iter().chain([&mut self.image]) {
-            if std::mem::take(&mut image.is_loading) {
-                image.acl_index = image.acls.values().cloned().collect();
-            }
+        self.image.apply_deferred_acls();
+        if let Some(open) = &mut self.transaction {
+            open.image.apply_deferred_acls();
         }
     }
 

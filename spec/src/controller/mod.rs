@@ -43,6 +43,7 @@ mod reassignments;
 pub mod record;
 mod registration;
 mod replay;
+mod replay_acls;
 mod settings;
 mod snapshot;
 mod step;

@@ -150,19 +150,9 @@ impl Image {
             }
             Record::ClearElr { topic_name } => self.clear_elr(topic_name, alike)?,
             Record::AccessControlEntry { id, acl } => {
-                let acl = Arc::new(acl.clone());
-                if let Some(replaced) = self.acls.insert(*id, acl.clone()) {
-                    self.acl_index.remove(&replaced);
-                }
-                if !self.is_loading {
-                    self.acl_index.insert(acl);
-                }
+                self.change_acl(*id, Some(Arc::new(acl.clone())));
             }
-            Record::RemoveAccessControlEntry { id } => {
-                if let Some(acl) = self.acls.remove(id) {
-                    self.acl_index.remove(&acl);
-                }
-            }
+            Record::RemoveAccessControlEntry { id } => self.change_acl(*id, None),
             Record::UserScramCredential { name, mechanism, credential } => {
                 let key = (*mechanism, name.as_str().into());
                 self.scram_credentials.insert(key, Arc::new(credential.clone()));
