@@ -239,6 +239,7 @@ impl<'a> Cursor<'a> {
         Ok(taken)
     }
 
+    #[inline]
     fn nullable(&mut self) -> Result<Option<&'a [u8]>, &'static str> {
         match self.varint()? {
             -1 => Ok(None),
@@ -251,22 +252,38 @@ impl<'a> Cursor<'a> {
         Ok(Header { key: self.take(length)?, value: self.nullable()? })
     }
 
+    #[inline]
     fn varint(&mut self) -> Result<i32, &'static str> {
         i32::try_from(self.varlong()?).map_err(|_| "a varint is more than 32 bits")
     }
 
+    #[inline]
     fn varlong(&mut self) -> Result<i64, &'static str> {
-        let mut value = 0u64;
-        for (index, byte) in self.0.iter().take(10).enumerate() {
-            if index == 9 && *byte > 1 {
-                break;
+        // Most fields of a record have one or two bytes.
+        let (value, rest) = match self.0 {
+            [only @ ..0x80, rest @ ..] => (u64::from(*only), rest),
+            [low, high @ ..0x80, rest @ ..] => {
+                (u64::from(low & 0x7f) | u64::from(*high) << 7, rest)
             }
-            value |= u64::from(byte & 0x7f) << (7 * index);
-            if byte & 0x80 == 0 {
-                self.0 = &self.0[index + 1..];
-                return Ok((value >> 1) as i64 ^ -((value & 1) as i64));
-            }
-        }
-        Err("a varint does not end")
+            longer => unsigned_varlong(longer).ok_or("a varint does not end")?,
+        };
+        self.0 = rest;
+        Ok((value >> 1) as i64 ^ -((value & 1) as i64))
     }
+}
+
+/// Returns the unsigned varint at the beginning, and the bytes after it.
+#[cold]
+fn unsigned_varlong(bytes: &[u8]) -> Option<(u64, &[u8])> {
+    let mut value = 0u64;
+    for (index, byte) in bytes.iter().take(10).enumerate() {
+        if index == 9 && *byte > 1 {
+            break;
+        }
+        value |= u64::from(byte & 0x7f) << (7 * index);
+        if byte & 0x80 == 0 {
+            return Some((value, &bytes[index + 1..]));
+        }
+    }
+    None
 }
