@@ -118,7 +118,7 @@ impl Answer {
         let in_files: usize = slices.iter().map(|(_, slice)| slice.len()).sum();
         let transfer = slot.transfer(frame.len() + in_files);
         let stream = match stream {
-            ClientStream::Plain(stream) => &*stream,
+            ClientStream::Plain(stream) => &stream.socket,
             ClientStream::Tls(stream) => {
                 let mut peer = EncryptedPeer { stream: &mut stream.tls, slot, transfer };
                 // On the heap, because connections without TLS do not need it.
@@ -224,6 +224,7 @@ mod tests {
     use tokio::io::AsyncReadExt;
 
     use super::super::limits::tests::{admit, limits};
+    use super::super::stream::Unencrypted;
     use super::*;
 
     /// A response with some partitions, whose records are present or null.
@@ -259,7 +260,7 @@ mod tests {
             .collect();
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
-        let mut server = ClientStream::Plain(listener.accept().await.unwrap().0);
+        let mut server = ClientStream::Plain(Unencrypted::new(listener.accept().await.unwrap().0));
         let slot = admit(&limits(8, 8 << 20, &[]), 1).await.expect("a slot");
         for version in FetchResponse::MIN_VERSION..=FetchResponse::MAX_VERSION {
             let read = |index: usize| Some(slices[index].read().unwrap());

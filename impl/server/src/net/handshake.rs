@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::security::SecuredListener;
 use super::slot::ConnectionSlot;
-use super::stream::{ClientStream, Encrypted};
+use super::stream::{ClientStream, Encrypted, Unencrypted};
 use super::{Principal, RequestContext};
 
 /// Timeout of a handshake. Without it, a client that sends nothing would occupy a connection until `connections.max.idle.ms`.
@@ -24,7 +24,9 @@ pub(super) async fn accept(
     listener: &Arc<SecuredListener>,
     slot: &ConnectionSlot,
 ) -> Option<ClientStream> {
-    let Some(tls) = &listener.tls else { return Some(ClientStream::Plain(stream)) };
+    let Some(tls) = &listener.tls else {
+        return Some(ClientStream::Plain(Unencrypted::new(stream)));
+    };
     let local = stream.local_addr().ok();
     let tls = tls.load_full();
     // On the heap, as connections do not need it afterwards.

@@ -1,6 +1,6 @@
 //! The number of bytes that a socket has to receive before its reader is woken (`SO_RCVLOWAT`).
 //!
-//! A client with TLS sends a large request in many small writes. Waking a thread for each of them costs more than the decryption.
+//! A large request arrives in many parts. Waking a thread for each of them costs more than its decryption.
 
 use std::os::fd::AsRawFd;
 use std::pin::Pin;
@@ -10,8 +10,10 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Sleep, sleep};
 
-/// The highest mark. It is well below the default size of a receive buffer.
-const MAX_BYTES: usize = 64 << 10;
+/// The highest mark: the default size of the largest batch.
+const MAX_BYTES: usize = 1 << 20;
+/// Number of large requests for which a receive buffer has space. The client can send further ones while the first is processed.
+const BUFFERED_REQUESTS: usize = 4;
 /// Time after which any byte wakes the reader. A slow client must not appear to stall, and a small receive buffer may never hold enough.
 const MAX_DELAY: Duration = Duration::from_millis(10);
 
@@ -20,6 +22,8 @@ const MAX_DELAY: Duration = Duration::from_millis(10);
 pub(super) struct LowWater {
     /// The mark, or `None` for the default of one byte.
     bytes: Option<usize>,
+    /// The size of requests for which the receive buffer has been enlarged.
+    request_bytes: usize,
     /// The end of the current wait.
     deadline: Option<Pin<Box<Sleep>>>,
 }
@@ -34,7 +38,18 @@ impl LowWater {
     ) {
         let deadline = self.deadline.get_or_insert_with(|| Box::pin(sleep(MAX_DELAY)));
         let is_in_time = deadline.as_mut().poll(context).is_pending();
-        self.set(socket, is_in_time.then_some(expected_bytes.min(MAX_BYTES)));
+        let bytes = expected_bytes.min(MAX_BYTES);
+        self.enlarge_buffer(socket, bytes);
+        self.set(socket, is_in_time.then_some(bytes));
+    }
+
+    /// Linux enlarges the receive buffer to the highest mark so far, unless `socket.receive.buffer.bytes` has set its size. Setting the
+    /// size here would end that growth, and is limited to 208 KiB on many systems.
+    fn enlarge_buffer(&mut self, socket: &TcpStream, request_bytes: usize) {
+        if request_bytes > self.request_bytes {
+            self.request_bytes = request_bytes.next_power_of_two();
+            self.set(socket, Some(BUFFERED_REQUESTS * self.request_bytes));
+        }
     }
 
     /// Ends the current wait, because bytes have arrived.

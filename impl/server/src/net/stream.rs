@@ -15,12 +15,14 @@ use super::low_water::LowWater;
 const MAX_RECORD_BYTES: usize = (16 << 10) + (2 << 10) + 5;
 /// Maximum number of encrypted bytes that are read by one system call.
 const MAX_READ_BYTES: usize = 96 << 10;
+/// Minimum size of a read that waits for more than the first bytes.
+const LARGE_READ_BYTES: usize = 2 * MAX_RECORD_BYTES;
 
 /// The connection of a client.
 #[derive(Debug)]
 pub(super) enum ClientStream {
     /// Without TLS.
-    Plain(TcpStream),
+    Plain(Unencrypted),
     /// With TLS. On the heap, because its state is large.
     Tls(Box<Encrypted>),
 }
@@ -29,13 +31,13 @@ impl ClientStream {
     /// Returns the socket.
     pub(super) fn tcp(&self) -> &TcpStream {
         match self {
-            Self::Plain(stream) => stream,
+            Self::Plain(stream) => &stream.socket,
             Self::Tls(stream) => stream.tls.get_ref().0,
         }
     }
 }
 
-/// A reader must offer space for several TLS records only if that many bytes have to follow, as in the body of a frame.
+/// A reader must offer space for [`LARGE_READ_BYTES`] or more only if the client has to send them, as in the body of a frame.
 impl AsyncRead for ClientStream {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -43,12 +45,41 @@ impl AsyncRead for ClientStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         match self.get_mut() {
-            Self::Plain(stream) => Pin::new(stream).poll_read(context, buffer),
+            Self::Plain(stream) => stream.poll_read(context, buffer),
             Self::Tls(stream) if stream.has_space_for_records(buffer) => {
                 stream.poll_read_records(context, buffer)
             }
             Self::Tls(stream) => stream.poll_read_record(context, buffer),
         }
+    }
+}
+
+/// A connection without TLS.
+#[derive(Debug)]
+pub(super) struct Unencrypted {
+    pub(super) socket: TcpStream,
+    low_water: LowWater,
+}
+
+impl Unencrypted {
+    pub(super) fn new(socket: TcpStream) -> Self {
+        Self { socket, low_water: LowWater::default() }
+    }
+
+    fn poll_read(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let read = Pin::new(&mut self.socket).poll_read(context, buffer);
+        if read.is_ready() {
+            self.low_water.received();
+        } else if buffer.remaining() >= LARGE_READ_BYTES {
+            self.low_water.wait_for(&self.socket, buffer.remaining(), context);
+        } else {
+            self.low_water.reset(&self.socket);
+        }
+        read
     }
 }
 
@@ -81,7 +112,7 @@ impl Encrypted {
 
     /// Returns whether the next bytes have to come from the socket, and `buffer` can hold several records.
     fn has_space_for_records(&self, buffer: &ReadBuf<'_>) -> bool {
-        buffer.remaining() >= 2 * MAX_RECORD_BYTES && self.tls.get_ref().1.wants_read()
+        buffer.remaining() >= LARGE_READ_BYTES && self.tls.get_ref().1.wants_read()
     }
 
     /// Reads and decrypts several records with one system call. rustls by itself needs one for every 4 KiB.
@@ -186,7 +217,7 @@ mod tests {
             };
             let read = async {
                 let mut received = Vec::new();
-                for size in [2 * MAX_RECORD_BYTES, 7, 200_000, 200_000].into_iter().cycle() {
+                for size in [LARGE_READ_BYTES, 7, 200_000, 200_000].into_iter().cycle() {
                     let mut buffer = vec![0; size];
                     match stream.read(&mut buffer).await.unwrap() {
                         0 => break,
@@ -212,6 +243,26 @@ mod tests {
             // The read begins first, so it has to wait.
             let (read, ()) = tokio::join!(biased; stream.read(&mut buffer), write);
             assert_eq!(read.unwrap(), 1);
+        }
+    }
+
+    #[tokio::test]
+    async fn bytes_of_a_slow_client_without_tls_are_returned() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let mut stream = ClientStream::Plain(Unencrypted::new(listener.accept().await.unwrap().0));
+        // The second request is complete, and leaves a high mark for the third.
+        for (size, sent) in [(100_000, 1), (40_000, 40_000), (1, 1)] {
+            let (mut buffer, bytes) = (vec![0; size], vec![7; sent]);
+            let read = async {
+                let mut received = 0;
+                while received < sent {
+                    received += stream.read(&mut buffer[received..]).await.unwrap();
+                }
+            };
+            let ((), written) = tokio::join!(biased; read, client.write_all(&bytes));
+            written.unwrap();
+            assert!(buffer[..sent] == bytes);
         }
     }
 

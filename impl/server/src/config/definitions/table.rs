@@ -452,7 +452,7 @@ pub(super) static SECTIONS: &[Section] = &[
             key("socket.send.buffer.bytes", Int, Value("102400"), Any, ReadOnly,
                 TakesEffect("Size of a connection's send buffer. If the file does not set it, the operating system chooses.")),
             key("socket.receive.buffer.bytes", Int, Value("102400"), Any, ReadOnly,
-                TakesEffect("Size of a connection's receive buffer. -1: the operating system chooses.")),
+                TakesEffect("Size of a connection's receive buffer. If the file does not set it, the operating system chooses.")),
             key("socket.listen.backlog.size", Int, Value("50"), AtLeast(1), ReadOnly,
                 TakesEffect("Maximum number of connections that wait to be accepted.")),
             key("fetch.max.bytes", Int, Value("57671680"), AtLeast(1024), ReadOnly,
