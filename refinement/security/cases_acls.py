@@ -165,6 +165,20 @@ def _(m):
     eventually(lambda: same(names(), [(2, "x", 4)]))
 
 
+@case("acl changes apply to open connections")
+def _(m):
+    m.allow("u039", (TOPIC, "known", WRITE), settle=True)
+    with m.login("u039") as c:
+
+        def produce():
+            return errors(c.send("Produce", 12, Acks=1, TopicData=[{"Name": "known", "PartitionData": [{"Index": 0, "Records": batch()}]}]))
+
+        same([produce(), produce()], [[], []])
+        m.admin.send("DeleteAcls", 3, Filters=[acl_filter(PrincipalFilter="User:u039")])
+        m.settle()
+        same(produce(), [29])
+
+
 @case("acl invalid creations fail individually")
 def _(m):
     good = {"ResourceType": 2, "ResourceName": "t", "Principal": "User:u031", "Host": "*", "Operation": 3, "PermissionType": 3}

@@ -15,6 +15,7 @@ use kraftig_wire::{EncodeError, Message, Reader, Str};
 use tokio::sync::mpsc::error::SendError;
 use tokio::sync::{Mutex, Notify, mpsc};
 
+use super::allowed_topics::AllowedTopics;
 use super::java_address;
 
 /// The origin of a request.
@@ -56,6 +57,7 @@ impl RequestContext {
             ip,
             name,
             host: java_address(ip),
+            allowed_topics: AllowedTopics::default(),
         });
         identity.store(Some(new.clone()));
         new
@@ -71,6 +73,8 @@ pub struct Identity {
     name: String,
     /// The address as Java writes it.
     host: String,
+    /// Recent decisions of the authorizer.
+    pub(crate) allowed_topics: AllowedTopics,
 }
 
 impl Identity {

@@ -4,6 +4,7 @@
 //! responses are in order, and pipelined requests wait in the socket. Only requests that [may overlap](Service::may_overlap) are processed
 //! concurrently. An invalid request can close only its own connection.
 
+mod allowed_topics;
 mod answer;
 mod authentication;
 mod buffers;

@@ -1,5 +1,6 @@
 //! The decisions about one request.
 
+use std::cell::OnceCell;
 use std::sync::Arc;
 
 use arc_swap::Guard;
@@ -10,7 +11,7 @@ use kraftig_spec::controller::Image;
 use kraftig_spec::types::{Offset, TopicId};
 use kraftig_wire::{ErrorCode, Uuid};
 
-use super::audit::{Purpose, log};
+use super::audit::{Purpose, log, logs_allowed_requests};
 use crate::broker::Broker;
 use crate::net::{Identity, Principal, RequestContext};
 
@@ -35,7 +36,8 @@ pub(in crate::api) struct Access<'a> {
     context: &'a RequestContext,
     /// The metadata with the ACLs.
     pub(super) image: Guard<Arc<Image>>,
-    identity: Arc<Identity>,
+    /// Loaded by the first decision.
+    identity: OnceCell<Arc<Identity>>,
     /// The API key of the request.
     key: i16,
     /// The version of the request.
@@ -56,7 +58,7 @@ impl<'a> Access<'a> {
             broker,
             context,
             image: broker.metadata.load(),
-            identity: context.identity(),
+            identity: OnceCell::new(),
             key,
             version,
         })
@@ -79,7 +81,15 @@ impl<'a> Access<'a> {
 
     /// Checks an operation on a topic.
     pub(in crate::api) fn topic(&self, operation: Operation, name: &str) -> Result<(), ErrorCode> {
-        self.check(operation, ResourceType::Topic, name)
+        if logs_allowed_requests() {
+            return self.check(operation, ResourceType::Topic, name);
+        }
+        let (allowed, metadata_end) = (&self.identity().allowed_topics, self.image.end);
+        if !allowed.contains(metadata_end, operation, name) {
+            self.check(operation, ResourceType::Topic, name)?;
+            allowed.insert(metadata_end, operation, name);
+        }
+        Ok(())
     }
 
     /// Checks an operation on a topic that a request identifies by its id, or by its name if the id is zero. An unknown id fails too: the
@@ -199,7 +209,11 @@ impl<'a> Access<'a> {
     }
 
     fn client(&self) -> Client<'_> {
-        self.identity.client()
+        self.identity().client()
+    }
+
+    fn identity(&self) -> &Identity {
+        self.identity.get_or_init(|| self.context.identity())
     }
 
     /// Whether the node has the ACLs. `early.start.listeners` serve requests before.

@@ -38,6 +38,11 @@ pub(super) fn log(
     }
 }
 
+/// Returns whether [`log`] writes a line for an allowed request.
+pub(super) fn logs_allowed_requests() -> bool {
+    tracing::enabled!(target: "kafka.authorizer.logger", tracing::Level::DEBUG)
+}
+
 struct Line<'a> {
     decision: &'a Decision<'a>,
     client: Client<'a>,

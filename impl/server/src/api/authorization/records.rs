@@ -93,11 +93,16 @@ impl Access<'_> {
         topics: &mut dyn Iterator<Item = &Arc<str>>,
         is_follower: bool,
     ) -> HashSet<Arc<str>> {
-        let is_allowed = is_follower && self.cluster(ClusterAction).is_ok();
-        let is_unreadable = |topic: &&Arc<str>| {
-            if is_follower { !is_allowed } else { self.topic(Read, topic).is_err() }
-        };
-        topics.filter(is_unreadable).cloned().collect()
+        let may_replicate = is_follower && self.cluster(ClusterAction).is_ok();
+        let mut unreadable = HashSet::new();
+        for topic in topics {
+            let may_read =
+                if is_follower { may_replicate } else { self.topic(Read, topic).is_ok() };
+            if !may_read {
+                unreadable.insert(topic.clone());
+            }
+        }
+        unreadable
     }
 }
 
