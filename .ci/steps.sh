@@ -14,9 +14,9 @@ part_gate() {
 }
 
 gate_binaries() { # the gate measures nothing, so it takes programs that are slower and compile in two thirds of the time
-    local -x CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_CODEGEN_UNITS=4
+    local -x CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=4
     step 'toolchain' toolchain
-    step 'build the server alone' cargo build --release -p kraftig
+    step 'build the server alone' cargo build --release -p kraftig --config=profile.release.package.kraftig.opt-level=0
     # The simulator needs a second build of the server, with known bugs and a simulated disk.
     step 'build the checker and the simulator' cargo build --release -p kraftig-checker -p kraftig-refinement \
         --config=profile.release.package.kraftig-{server,security,refinement}.opt-level=0

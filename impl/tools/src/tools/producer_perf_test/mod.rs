@@ -282,9 +282,11 @@ struct Payloads {
 impl Payloads {
     fn next(&mut self) -> &[u8] {
         if self.values.is_empty() {
-            let letter = |random: u8| b'A' + ((u16::from(random) * 26) >> 8) as u8;
             for word in &mut self.words {
-                *word = self.random.next().to_le_bytes().map(letter);
+                *word = self.random.next().to_le_bytes();
+            }
+            for byte in self.words.as_flattened_mut() {
+                *byte = b'A' + ((u16::from(*byte) * 26) >> 8) as u8;
             }
             return &self.words.as_flattened()[..self.size];
         }
