@@ -179,7 +179,14 @@ impl Change<'_> {
             let counts = counted(self.is).is_subset(&granting);
             return self.explanation.require(BECOME_LEADER, MAJORITY_VOTED, counts);
         }
-        let voters = voters(self.was, &self.was.log);
+        // An only voter is elected when it restarts, and the same step may have appended or lost a change of the voters before. A node
+        // that crashed after its election does not lead any more.
+        let (candidate, log) = if self.is.state.is_leader() {
+            (self.is, &self.is.log[..self.is.log.partition_point(|entry| entry.epoch < epoch)])
+        } else {
+            (self.was, &self.was.log[..])
+        };
+        let voters = voters(candidate, log);
         let local = self.is.state.config.local;
         let granting = voters.ids().filter(|voter| granting.contains(voter));
         let count = granting.filter(|voter| *voter != id || voters.contains(local)).count();
@@ -188,7 +195,7 @@ impl Change<'_> {
             &[
                 ("the candidate is not in a later epoch", epoch >= former.epoch),
                 ("the epoch has no leader yet", !stays || former.leader.is_none()),
-                ("the voters are those in its log", *self.was.state.voters() == voters),
+                ("the voters are those in its log", *candidate.state.voters() == voters),
                 (MAJORITY_VOTED, 2 * count > voters.len()),
                 ("its first record follows its log", true),
             ],

@@ -372,6 +372,9 @@ fn the_rules_are_those_of_the_proof() {
         bounds(2, 2, 1, Some(1), true),
         bounds(3, 2, 0, Some(0), true),
         changing(2, 1, (1, 1, 1)),
+        // A crash keeps or loses a change of the voters, and the only voter is elected again.
+        Bounds { epochs: 2, ..changing(2, 2, (0, 1, 0)) },
+        Bounds { epochs: 2, ..changing(2, 1, (1, 0, 0)) },
         Bounds { snapshots: Snapshots::Deferred, ..bounds(3, 1, 0, None, true) },
     ] {
         let model = QuorumModel::new(bounds).unwrap().only_rules();
