@@ -181,7 +181,12 @@ impl Replica {
         if !self.is_leader() {
             return Err(NotWritable::NotLeader);
         }
-        if acks_all && self.known.is_under_min_isr() {
+        if acks_all { self.check_min_insync_replicas() } else { Ok(()) }
+    }
+
+    /// Rejects records that could not be committed, because the ISR is smaller than `min.insync.replicas`.
+    fn check_min_insync_replicas(&self) -> Result<(), NotWritable> {
+        if self.known.is_under_min_isr() {
             let (in_sync, required) = (self.known.isr.len(), self.known.effective_min_isr());
             return Err(NotWritable::NotEnoughReplicas { in_sync, required });
         }

@@ -18,14 +18,14 @@ use kraftig_wire::messages::produce_response::{
 use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 use super::leaders::Leaders;
 use super::transactions::{Support, Transaction, Transactions};
 use crate::net::half_of_cores;
 use crate::storage::{
-    Appended, MAX_DECOMPRESSED, Partition, Refusal, ReplicaManager, Source, TopicRef, flush,
-    now_ms, prepare,
+    Appended, Commit, MAX_DECOMPRESSED, Partition, Refusal, ReplicaManager, Source, TopicRef,
+    flush, now_ms, prepare,
 };
 
 /// The first version that identifies topics by id.
@@ -159,14 +159,9 @@ pub async fn handle(
     }
     if !commits.is_empty() {
         let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or_default());
-        let deadline = tokio::time::Instant::now() + timeout;
+        let deadline = Instant::now() + timeout;
         for ((topic, partition), commit) in commits {
-            let error = match timeout_at(deadline, commit).await {
-                Ok(Ok(Ok(()))) => continue,
-                Ok(Ok(Err(error))) => error,
-                Ok(Err(_)) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
-                Err(_) => ErrorCode::REQUEST_TIMED_OUT,
-            };
+            let Err(error) = wait_for_replication(commit, deadline).await else { continue };
             let TopicProduceResponse { name, topic_id, partition_responses } =
                 &mut responses[topic];
             let response = &mut partition_responses[partition];
@@ -309,6 +304,15 @@ async fn append(
         tokio::spawn(flush(partition.clone(), appended.end_offset));
     }
     Ok(appended)
+}
+
+/// Waits until all in-sync replicas have the records of a request with `acks=all`.
+async fn wait_for_replication(commit: Commit, deadline: Instant) -> Result<(), ErrorCode> {
+    match timeout_at(deadline, commit).await {
+        Ok(Ok(result)) => result,
+        Ok(Err(_)) => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+        Err(_) => Err(ErrorCode::REQUEST_TIMED_OUT),
+    }
 }
 
 fn accepted(index: i32, appended: &Appended) -> PartitionProduceResponse {

@@ -54,13 +54,13 @@ impl Partition {
         let mut guard = self.lock();
         let state = &mut *guard;
         let epoch = state.epoch();
-        let is_refused = state.replica.writable(acks == ALL).is_err();
+        let lacks_in_sync_replicas = state.replica.writable(acks == ALL).is_err();
         let lacked_room = state.lacked_room;
         let log = self.leader_log(state)?;
         if matches!(source, Source::Owner(known, _) if known != epoch) {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
         }
-        if is_refused {
+        if lacks_in_sync_replicas {
             return Err(ErrorCode::NOT_ENOUGH_REPLICAS.into());
         }
         let with_start = |refusal| match refusal {
