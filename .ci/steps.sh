@@ -13,7 +13,7 @@ part_gate() {
     beside gate_clients gate_code
 }
 
-gate_binaries() { # the gate measures nothing, so it takes programs that are slower and compile in two thirds of the time
+gate_binaries() { # the gate measures nothing, so it takes programs that are slower and compile faster
     local -x CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=4
     step 'toolchain' toolchain
     step 'build the server alone' cargo build --release -p kraftig --config=profile.release.package.kraftig.opt-level=0

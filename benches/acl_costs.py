@@ -56,7 +56,7 @@ def of_others(count: int) -> Iterator[tuple[int, str, str, int]]:
 
 
 def full_batch() -> bytes:
-    """Returns a full batch of records without keys."""
+    """Returns a full batch of records without keys. Its timestamp is old, so the nodes have no retention time."""
     bodies = (b"\0\0" + wire.varint(delta) + wire.varint(-1) + wire.varint(100) + bytes(100) + b"\0" for delta in range(RECORDS))
     return wire.batch(b"".join(wire.varint(len(body)) + body for body in bodies), records=RECORDS)
 

@@ -172,7 +172,7 @@ pub struct SocketConfig {
     /// `socket.send.buffer.bytes`. The default, -1, uses the operating system's buffers, which grow with the connection: a consumer needs a
     /// third less CPU time than with Kafka's default of 100 KiB.
     pub send_buffer_bytes: i32,
-    /// `socket.receive.buffer.bytes`, with the same default: large batches need a fifth less CPU time.
+    /// `socket.receive.buffer.bytes`, with the same default: a large request then needs fewer reads.
     pub receive_buffer_bytes: i32,
     /// `socket.listen.backlog.size`.
     pub listen_backlog_size: i32,
