@@ -16,10 +16,8 @@ part_gate() {
 gate_binaries() { # the gate measures nothing, so it takes programs that are slower and compile faster
     local -x CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=4
     step 'toolchain' toolchain
-    step 'build the server alone' cargo build --release -p kraftig --config=profile.release.package.kraftig.opt-level=0
-    # The simulator needs a second build of the server, with known bugs and a simulated disk.
-    step 'build the checker and the simulator' cargo build --release -p kraftig-checker -p kraftig-refinement \
-        --config=profile.release.package.kraftig-{server,security,refinement}.opt-level=0
+    step 'build' cargo build --release --workspace \
+        --config=profile.release.package.kraftig{,-server-instrumented,-security-instrumented,-refinement}.opt-level=0
 }
 
 gate_clients() { # these steps mostly wait
@@ -77,8 +75,7 @@ downloads() {
 
 binaries() {
     step 'toolchain' toolchain
-    step 'build the server alone' cargo build --release -p kraftig
-    step 'build the checker and the simulator' cargo build --release -p kraftig-checker -p kraftig-refinement
+    step 'build' cargo build --release --workspace
 }
 
 needs() {
@@ -144,7 +141,7 @@ part_models() {
     step 'mutants of SASL' mutants sasl
     step 'mutants of quotas' mutants quota
     step 'mutants can survive' mutants_can_survive
-    step 'long searches of the tests' cargo test -p kraftig-spec --features model --lib -- --ignored
+    step 'long searches of the tests' cargo test -p kraftig-spec-instrumented -- --ignored model::
     step 'promises' promises
     step 'promises can break' promises_can_break
     step 'promises of groups' group_promises

@@ -44,7 +44,7 @@ def counts(profile):
     for record in pathlib.Path(profile).read_text().splitlines():
         kind, _, value = record.partition(":")
         if kind == "SF":
-            path = pathlib.Path(value)
+            path = pathlib.Path(value).resolve()
         elif kind == "DA" and path.is_relative_to(SOURCE):
             line, count = value.split(",")[:2]
             found[str(path.relative_to(SOURCE))][int(line)] = int(count)

@@ -55,8 +55,15 @@ scripts() { # lints scripts, which are found by name or first line; the rules ar
     mypy --cache-dir /dev/null "${python[@]}"
 }
 
-nothing_else_in_server() { # this binary must be built separately, as cargo unifies the features of crates that are built together
-    if cargo tree -q -p kraftig -e normal --prefix none | grep -i stateright; then
+nothing_else_in_server() { # a build of the workspace gives the same server as `-p kraftig`: without models, known bugs and simulated disk
+    packages_of() { # prints each package with its features. Stateright adds features to serde and rand_core, which only add items.
+        cargo tree -q "$@" -e normal --prefix none -f '{p} {f}' | sed 's/ (\*)$//' | grep -vE '^(serde|serde_core|rand_core) ' | sort -u
+    }
+    if comm -23 <(packages_of -p kraftig) <(packages_of --workspace) | grep .; then
+        echo "these packages have other features in a build of the workspace"
+        return 1
+    fi
+    if packages_of -p kraftig | grep -i stateright; then
         echo "kraftig depends on stateright"
         return 1
     fi
@@ -68,16 +75,15 @@ nothing_else_in_server() { # this binary must be built separately, as cargo unif
             return 1
         fi
     }
-    for name in stateright kraftig_spec5model; do absent "$name" "$KRAFTIG_CHECK"; done
+    for name in stateright kraftig_spec_instrumented; do absent "$name" "$KRAFTIG_CHECK"; done
     mapfile -t bugs < <(for name in quorum group; do "$KRAFTIG_CHECK" mutants $name --list; done | grep -v '^ ')
     [ "${#bugs[@]}" -gt 20 ]
     for name in "${bugs[@]}"; do absent "$name" "$KRAFTIG_CHECK"; done
     absent 'the power of the simulated disk is off' "$KRAFTIG_SIMULATE" # the simulated disk
     ls -l "$KRAFTIG"
-    echo "$((${#bugs[@]} + 4)) passed, 0 failed"
+    echo "$((${#bugs[@]} + 5)) passed, 0 failed"
 }
 
-# libFuzzer's own flags on the pinned toolchain, so that neither cargo-fuzz nor nightly is needed
 public_items() { # compares the public items of the libraries with those of the earlier releases whose programs must keep working
     local tools=$CARGO_TARGET_DIR/tools
     cargo install -q --locked --debug --root "$tools" --target-dir "$tools/build" cargo-semver-checks

@@ -5,9 +5,9 @@ use std::hint::black_box;
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use kraftig_checker::engine::{Fingerprint, Limits, Visited, fingerprint, search};
-use kraftig_spec::model::Explorable;
-use kraftig_spec::model::kraft_tla::{self, KraftTla};
-use kraftig_spec::model::quorum::{self, QuorumModel};
+use kraftig_spec_instrumented::model::Explorable;
+use kraftig_spec_instrumented::model::kraft_tla::{self, KraftTla};
+use kraftig_spec_instrumented::model::quorum::{self, QuorumModel};
 
 const SAMPLES: usize = 1000;
 /// The number of states that are in the visited set before the measurement: more than fit into the caches of a processor.

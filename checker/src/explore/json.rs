@@ -44,7 +44,7 @@ where
 fn status<M: Walk>(model: &M, standing: &Standing) -> Value {
     json!({
         "done": standing.verdict != "searching",
-        "model": std::any::type_name::<M>(),
+        "model": std::any::type_name::<M>().replace("kraftig_spec_instrumented", "kraftig_spec"),
         "state_count": standing.generated,
         "unique_state_count": standing.unique,
         "max_depth": standing.levels,

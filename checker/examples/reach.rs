@@ -1,6 +1,6 @@
 //! Explores small worlds of a model and prints how many states each has: `checker/coverage` counts which lines of the core that runs.
 //!
-//!     cargo run --release -p kraftig-spec --features model --example reach -- quorum
+//!     cargo run --release -p kraftig-checker --example reach -- quorum
 
 use std::collections::HashSet;
 
