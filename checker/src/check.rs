@@ -184,21 +184,21 @@ where
 /// Prints the progress to standard error once a second.
 struct ProgressReporter {
     started: Instant,
-    told: Instant,
+    last_report: Instant,
     terminal: bool,
 }
 
 impl ProgressReporter {
     fn new() -> Self {
         let started = Instant::now();
-        Self { started, told: started, terminal: std::io::stderr().is_terminal() }
+        Self { started, last_report: started, terminal: std::io::stderr().is_terminal() }
     }
 
-    fn tell(&mut self, line: impl FnOnce(f64) -> String) {
-        if self.told.elapsed() < Duration::from_secs(1) {
+    fn report(&mut self, line: impl FnOnce(f64) -> String) {
+        if self.last_report.elapsed() < Duration::from_secs(1) {
             return;
         }
-        self.told = Instant::now();
+        self.last_report = Instant::now();
         let line = line(self.started.elapsed().as_secs_f64());
         let mut stderr = std::io::stderr();
         let _ = if self.terminal {
@@ -229,9 +229,9 @@ fn searched<M: Explorable>(
         every: Duration::from_secs_f64(args.checkpoint_every.max(0.0)),
     });
     let limits = Limits { threads: args.threads, max_depth: args.max_depth, memory, checkpoint };
-    let mut teller = ProgressReporter::new();
+    let mut reporter = ProgressReporter::new();
     let found = search(model, &limits, |progress| {
-        teller.tell(|seconds| {
+        reporter.report(|seconds| {
             format!(
                 "depth {}: {} states, {} left in this level, {}/s",
                 progress.level,
@@ -242,7 +242,7 @@ fn searched<M: Explorable>(
         });
     });
     let found = found.map_err(|error| error.to_string())?;
-    let seconds = found.before.as_secs_f64() + teller.done();
+    let seconds = found.before.as_secs_f64() + reporter.done();
     let Verdict(verdict, sentence, code) = Verdict::of(model, &found, memory);
     let counterexamples = found.violations.iter().map(|violation| {
         let path = path(model, violation);
@@ -283,18 +283,18 @@ fn sampled<M: Explorable>(
     args: &RunArgs,
     seeds: Range<u64>,
 ) -> Result<(Report, u8), String> {
-    let mut teller = ProgressReporter::new();
+    let mut reporter = ProgressReporter::new();
     let Shard { number, of } = args.shard.unwrap_or(Shard { number: 1, of: 1 });
     let mine = |seed| seed % of == number - 1;
     let all = seeds.clone().filter(|seed| mine(*seed)).count();
     let walked = swarm(model, args.threads, args.depth, seeds.clone(), mine, |walked| {
-        teller.tell(|seconds| {
+        reporter.report(|seconds| {
             let rate = grouped(per_second(walked.steps, seconds));
             format!("{} of {all} walks, {} steps, {rate}/s", walked.walks, grouped(walked.steps))
         });
     });
     let walked = walked.map_err(|error| error.to_string())?;
-    let seconds = teller.done();
+    let seconds = reporter.done();
     let broken = |name: &str| walked.violations.iter().any(|(property, ..)| *property == name);
     let counterexamples = walked.violations.iter().map(|(property, seed, path)| {
         let title = format!("{property} is violated in {} steps (seed {seed})", path.len() - 1);
@@ -333,14 +333,14 @@ where
     M::State: Hash + Debug,
     M::Action: PartialEq + Debug,
 {
-    let teller = ProgressReporter::new();
+    let reporter = ProgressReporter::new();
     let mut builder = model.checker().threads(args.threads);
     if let Some(depth) = args.max_depth {
         // Stateright's limit counts states, not steps.
         builder = builder.target_max_depth(depth + 1);
     }
     let checker = builder.spawn_bfs().join();
-    let seconds = teller.done();
+    let seconds = reporter.done();
     let discoveries = checker.discoveries();
     let broken = |name: &str| discoveries.contains_key(name);
     let verdict = match (discoveries.is_empty(), args.max_depth) {

@@ -126,11 +126,11 @@ pub(crate) fn run(args: &LiveArgs) -> Result<ExitCode, String> {
     let subject = report::subject(model.bounds(), mutants, left_out);
     let promises = LivePromise::ALL.map(LivePromise::name);
     let report = LiveReport::of(subject, &promises, |path| model.tell(path), &judged, cost);
-    say(&report, args.json, page)
+    print_report(&report, args.json, page)
 }
 
 /// Writes the report in the requested formats.
-pub(crate) fn say(
+pub(crate) fn print_report(
     report: &LiveReport,
     as_json: bool,
     page: Option<html::Page>,
@@ -158,10 +158,10 @@ fn table(threads: usize, memory: usize, as_json: bool) -> Result<ExitCode, Strin
         let broken = judged.promises.iter().filter_map(|it| Some((it.name, it.broken.as_ref()?)));
         let names: Vec<_> = broken.clone().map(|(name, _)| name).collect();
         let right = judged.complete && expected == names;
-        let told = broken.map(|(name, lasso)| {
+        let summary = broken.map(|(name, lasso)| {
             format!("{name} ({} steps, loop of {})", lasso.stem.len() - 1, lasso.around.len())
         });
-        let mut text = told.collect::<Vec<_>>().join(", ");
+        let mut text = summary.collect::<Vec<_>>().join(", ");
         if text.is_empty() {
             text.push_str(if judged.complete { "nothing" } else { "not judged" });
         }

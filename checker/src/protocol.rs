@@ -17,8 +17,8 @@ use crate::LiveModelName;
 use crate::check::{self, RunArgs};
 use crate::explore::{self, ExploreArgs, guide::Guide};
 use crate::html;
+use crate::live::print_report;
 use crate::live::report::LiveReport;
-use crate::live::say;
 use crate::mutants::{self, Protocol, Search};
 use crate::report::{Cost, Subject, grouped};
 
@@ -214,7 +214,7 @@ pub(crate) fn live<P: Promising>(
     let subject = named::<P>(P::subject(bounds), mutants);
     let promises: Vec<_> = P::PROMISES.iter().map(|promise| P::promise(*promise)).collect();
     let report = LiveReport::of(subject, &promises, |path| P::tell(&model, path), &judged, cost);
-    say(&report, run.json, page)
+    print_report(&report, run.json, page)
 }
 
 /// Returns the commands that show violated liveness properties, with their mutants.
@@ -244,15 +244,15 @@ pub(crate) fn live_mutants<P: Promising>(run: &LiveRunArgs) -> Result<ExitCode, 
         *(if as_expected { &mut right } else { &mut wrong }) += 1;
         let name = mutants.first().map_or("no mutant", |mutant| P::about(*mutant).0);
         let world = P::live_column(row.bounds);
-        let mut told = json!({ "mutant": name, "states": judged.states, "breaks": broken, "as_expected": as_expected });
+        let mut summary = json!({ "mutant": name, "states": judged.states, "breaks": broken, "as_expected": as_expected });
         if let Some((column, text)) = &world {
-            told[*column] = json!(text);
+            summary[*column] = json!(text);
         }
-        lines.push(told);
-        let told = if broken.is_empty() { "nothing".to_owned() } else { broken.join(", ") };
+        lines.push(summary);
+        let summary = if broken.is_empty() { "nothing".to_owned() } else { broken.join(", ") };
         let (states, mark) = (grouped(judged.states), if as_expected { "" } else { "  WRONG" });
         let world = column(world.map(|(_, text)| text));
-        crate::print(&format!("{name:<33}{world}  {states:>9}  {told}{mark}\n"))
+        crate::print(&format!("{name:<33}{world}  {states:>9}  {summary}{mark}\n"))
     };
     for row in &rows {
         line(row, &[row.mutant], &row.breaks)?;

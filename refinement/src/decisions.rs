@@ -100,8 +100,8 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
                     // After a gap, the metadata for the next decisions is unknown.
                     let Some((epoch, term)) = term else { continue };
                     done.records += taken.records.len() as u64;
-                    let is_asked = taken.asked.is_some();
-                    let count = if is_asked { &mut done.decisions } else { &mut done.believed };
+                    let is_decision = taken.asked.is_some();
+                    let count = if is_decision { &mut done.decisions } else { &mut done.believed };
                     *count += 1;
                     term.decide(epoch, &taken).map_err(refused)?;
                 }

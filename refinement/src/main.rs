@@ -87,11 +87,11 @@ fn simulate(cli: &Cli) -> Result<ExitCode, String> {
     let started = Instant::now();
     let options = Options { nodes: cli.nodes as usize, fault: cli.fault };
     let terminal = std::io::stderr().is_terminal();
-    let told = Mutex::new(started);
+    let last_report = Mutex::new(started);
     let progress = |done: u64| {
-        let Ok(mut told) = told.lock() else { return };
-        if told.elapsed() >= Duration::from_secs(if terminal { 1 } else { 10 }) {
-            *told = Instant::now();
+        let Ok(mut last_report) = last_report.lock() else { return };
+        if last_report.elapsed() >= Duration::from_secs(if terminal { 1 } else { 10 }) {
+            *last_report = Instant::now();
             let left = started.elapsed().as_secs() * (cli.seeds - done) / done;
             let line = format!("{done} of {} seeds, about {left} s left", cli.seeds);
             let mut stderr = std::io::stderr();

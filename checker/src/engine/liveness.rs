@@ -213,10 +213,10 @@ fn explore<M: Live>(
                 let bytes = graph.state(*id);
                 let mut found = Vec::new();
                 model.successors(&model.decode(bytes), &mut found);
-                let told = found.iter().map(|(action, next)| {
+                let successors = found.iter().map(|(action, next)| {
                     (model.fairness_of(action), encode(next), facts(model, promises, next))
                 });
-                told.filter(|(_, next, _)| next != bytes).collect()
+                successors.filter(|(_, next, _)| next != bytes).collect()
             };
             ids.iter().map(next).collect()
         };

@@ -80,7 +80,7 @@ pub fn search_each<M: Explorable>(
             waiting: now.states(),
         });
         search.block()?;
-        search.make_room()?;
+        search.reserve_memory()?;
         if let Some(checkpoint) = &mut checkpoint {
             checkpoint.write_if_due(&mut search.tally)?;
         }
@@ -308,7 +308,7 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
     }
 
     /// Moves waiting states to the disk if the memory limit is exceeded. The model may use the remaining memory.
-    fn make_room(&mut self) -> Result<(), SearchError> {
+    fn reserve_memory(&mut self) -> Result<(), SearchError> {
         let SearchState { visited, now, next, spilled, .. } = &mut self.tally;
         let waiting = now.bytes() + next.iter().map(Queue::bytes).sum::<usize>();
         let taken = visited.bytes() + waiting;

@@ -70,7 +70,7 @@ impl Places {
     }
 
     /// Grows the table if it has too few free slots for another entry.
-    pub(super) fn make_room(&mut self, list: &Pages<Fingerprint>) {
+    pub(super) fn reserve(&mut self, list: &Pages<Fingerprint>) {
         let slots = self.slots.len();
         if 4 * (list.len() + 1) <= 3 * slots {
             return;

@@ -95,7 +95,7 @@ impl Shard {
         parent: Option<Id>,
         faults: u8,
     ) -> Option<Id> {
-        self.places.make_room(&self.fingerprints);
+        self.places.reserve(&self.fingerprints);
         let free = match self.places.find(fingerprint, &self.fingerprints) {
             Err(free) => free,
             Ok(place) => {

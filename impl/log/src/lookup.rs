@@ -60,12 +60,12 @@ impl Segment {
     fn fetch(
         &mut self,
         directory: &Path,
-        asked: &SegmentQuery,
+        query: &SegmentQuery,
     ) -> Result<Option<Fetched>, LogError> {
-        let Some((position, header)) = self.find(directory, asked.offset)? else {
+        let Some((position, header)) = self.find(directory, query.offset)? else {
             return Ok(None);
         };
-        let limit = match asked.up_to {
+        let limit = match query.up_to {
             Some(up_to) => self.find(directory, up_to)?.map(|(position, _)| position),
             None => None,
         };
@@ -74,12 +74,12 @@ impl Segment {
         };
         let available = limit.map_or(whole.len(), |limit| limit.saturating_sub(position) as usize);
         let wanted =
-            if asked.min_one_batch { asked.max_bytes.max(header.size()) } else { asked.max_bytes };
+            if query.min_one_batch { query.max_bytes.max(header.size()) } else { query.max_bytes };
         let len = available.min(wanted);
         Ok(Some(Fetched {
             slice: if len < header.size() { None } else { whole.first(len) },
             available,
-            continues: asked.continues,
+            continues: query.continues,
             end: Some((self.base, position + len as u32)),
         }))
     }
@@ -122,9 +122,9 @@ impl Log {
             return Ok(Fetched::default());
         }
         for index in self.segment_at(offset)..self.segments.len() {
-            let asked = self.segment_query(index, offset, max_bytes, min_one_batch, up_to);
+            let query = self.segment_query(index, offset, max_bytes, min_one_batch, up_to);
             // Compaction may have removed the last records of a segment. Then the offset is in the next one.
-            if let Some(found) = self.segments[index].fetch(&self.directory, &asked)? {
+            if let Some(found) = self.segments[index].fetch(&self.directory, &query)? {
                 return Ok(found);
             }
         }

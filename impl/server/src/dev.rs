@@ -49,7 +49,7 @@ const MIN_MEMORY_BYTES: u64 = 256 << 20;
 /// Returns the parent directory for test nodes.
 fn place() -> PathBuf {
     let is_chosen = std::env::var_os("TMPDIR").is_some();
-    if !is_chosen && disk::room(Path::new(MEMORY)).is_ok_and(|room| room >= MIN_MEMORY_BYTES) {
+    if !is_chosen && disk::room(Path::new(MEMORY)).is_ok_and(|free| free >= MIN_MEMORY_BYTES) {
         return PathBuf::from(MEMORY);
     }
     std::env::temp_dir()

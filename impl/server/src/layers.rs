@@ -54,19 +54,19 @@ fn read(dir: &Path, depth: usize, each: &mut impl FnMut(&Path, usize, &str)) {
 #[test]
 fn modules_have_no_circular_dependencies() {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let room = |path: &Path| {
+    let module_of = |path: &Path| {
         let first = path.strip_prefix(&src).unwrap().iter().next().unwrap();
         Path::new(first).file_stem().unwrap().to_string_lossy().into_owned()
     };
     let mut modules = BTreeSet::new();
     read(&src, 0, &mut |path, _, _| {
-        modules.insert(room(path));
+        modules.insert(module_of(path));
     });
     modules.remove("lib");
     // The dependencies between modules, each with an example file.
     let mut arrows = BTreeMap::new();
     read(&src, 0, &mut |path, depth, source| {
-        let from = room(path);
+        let from = module_of(path);
         for to in imported(source, depth, &modules).into_iter().filter(|to| *to != from) {
             arrows.insert((from.clone(), to.to_owned()), path.to_owned());
         }

@@ -139,7 +139,7 @@ impl Node {
                     () = tokio::time::sleep(DISK_SPACE_RETRY) => {}
                 }
                 // If the free disk space is unknown, the next attempt reports the error.
-                if disk::room(directory).map_or(true, |room| room >= MIN_START_BYTES) {
+                if disk::room(directory).map_or(true, |free| free >= MIN_START_BYTES) {
                     break;
                 }
             }

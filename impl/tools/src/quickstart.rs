@@ -311,15 +311,15 @@ mod tests {
 
     #[test]
     fn advertised_addresses_are_reachable() {
-        let told = |host: &str| {
+        let advertised = |host: &str| {
             let config =
                 new_config(Path::new("/data"), &properties("/data", host, 9092, None)).unwrap();
             config.listeners.advertised_broker[0].to_string()
         };
-        assert_eq!(told("192.0.2.7"), "PLAINTEXT://192.0.2.7:9092");
-        assert_eq!(told("::1"), "PLAINTEXT://[::1]:9092");
+        assert_eq!(advertised("192.0.2.7"), "PLAINTEXT://192.0.2.7:9092");
+        assert_eq!(advertised("::1"), "PLAINTEXT://[::1]:9092");
         for everywhere in ["0.0.0.0", "::", ""] {
-            assert_eq!(told(everywhere), "PLAINTEXT://:9092");
+            assert_eq!(advertised(everywhere), "PLAINTEXT://:9092");
         }
     }
 }

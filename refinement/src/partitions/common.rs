@@ -11,13 +11,13 @@ use super::log::ReplicaLog;
 use super::replica::{Change, Running};
 
 /// A follower's fetch: its leader epoch, its log end offset, and the epoch of its last record.
-type Ask = (Epoch, Offset, Option<Epoch>);
+type FetchPosition = (Epoch, Offset, Option<Epoch>);
 
 /// The state of a partition across all nodes.
 #[derive(Default)]
 pub(super) struct Common {
     /// All fetches that each replica could have sent.
-    asks: HashMap<NodeId, BTreeSet<Ask>>,
+    fetch_positions: HashMap<NodeId, BTreeSet<FetchPosition>>,
     /// The leaders by epoch.
     terms: BTreeMap<Epoch, Term>,
     /// The leader, leader epoch and ISR at each partition epoch.
@@ -55,14 +55,16 @@ impl Common {
                 if !step.effects.iter().any(counts) || !is_traced(fetch.from) {
                     return None;
                 }
-                let asked = self.asks.get(&fetch.from).is_some_and(|asks| {
+                let was_sent = self.fetch_positions.get(&fetch.from).is_some_and(|positions| {
                     let first = (epoch, fetch.offset, None);
                     let last = (epoch, fetch.offset, Some(Epoch(i32::MAX)));
                     // A log whose records are all deleted has no last epoch.
-                    let is_it = |ask: &Ask| fetch.last_epoch.is_none() || ask.2 == fetch.last_epoch;
-                    asks.range(first..=last).any(is_it)
+                    let is_it = |position: &FetchPosition| {
+                        fetch.last_epoch.is_none() || position.2 == fetch.last_epoch
+                    };
+                    positions.range(first..=last).any(is_it)
                 });
-                (!asked).then(|| {
+                (!was_sent).then(|| {
                     format!(
                         "node {} has never fetched from offset {} after epoch {:?} in leader epoch {epoch}",
                         fetch.from, fetch.offset, fetch.last_epoch
@@ -127,11 +129,12 @@ impl Common {
                 term.end = term.end.max(log.end);
                 term.high_watermark = term.high_watermark.max(high_watermark);
                 if let Some(Event::Fetch(fetch)) = step.map(|step| &step.event) {
-                    let told = effects.iter().find_map(|effect| match effect {
+                    let diverging = effects.iter().find_map(|effect| match effect {
                         Effect::Answer(Answer::Diverging(agreed)) => Some((fetch.from, *agreed)),
                         _ => None,
                     });
-                    term.diverging.extend(told.filter(|told| !term.diverging.contains(told)));
+                    term.diverging
+                        .extend(diverging.filter(|diverging| !term.diverging.contains(diverging)));
                 }
             }
         }
@@ -141,7 +144,7 @@ impl Common {
             // The new records are checked once they are in the log.
             Some(Change::Append(_)) => {}
         }
-        self.asks.entry(node).or_default().extend(running.asks());
+        self.fetch_positions.entry(node).or_default().extend(running.fetch_position());
         Ok(())
     }
 

@@ -147,7 +147,7 @@ impl Running {
     }
 
     /// Returns the fetch that the replica can send: its leader epoch, its log end offset, and the epoch of its last record.
-    pub(super) fn asks(&self) -> Option<(Epoch, Offset, Option<Epoch>)> {
+    pub(super) fn fetch_position(&self) -> Option<(Epoch, Offset, Option<Epoch>)> {
         let log = self.log.as_ref().filter(|_| *self.replica.role() == Role::Follower)?;
         Some((self.epoch(), log.end, log.last_epoch()))
     }
@@ -169,9 +169,9 @@ fn follows(
         None => (before.end, before.end),
     };
     if !(least..=most).contains(&now.end) {
-        let asked = pending.map_or("nothing".to_owned(), |change| format!("{change:?}"));
+        let requested = pending.map_or("nothing".to_owned(), |change| format!("{change:?}"));
         return Err(format!(
-            "the log ends at {}, and it ended at {} before; what was asked for since: {asked}",
+            "the log ends at {}, and it ended at {} before; what was asked for since: {requested}",
             now.end, before.end
         ));
     }

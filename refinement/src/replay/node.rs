@@ -33,9 +33,9 @@ struct Running {
     /// The effects of the step that are not in the trace yet.
     expected: VecDeque<Effect<u32>>,
     timers: BTreeSet<Timer>,
-    flush_asked: bool,
+    is_flush_pending: bool,
     /// The request that this step processes.
-    asked: Option<Request>,
+    received: Option<Request>,
     /// The requests of the node after the last step.
     sent_requests: Vec<(NodeId, Request)>,
 }
@@ -300,8 +300,8 @@ impl Node {
             before: None,
             expected: effects.into(),
             timers: BTreeSet::new(),
-            flush_asked: false,
-            asked: None,
+            is_flush_pending: false,
+            received: None,
             sent_requests: Vec::new(),
         });
         Ok(true)
@@ -375,12 +375,12 @@ impl Running {
             return Err(format!("before this event the model does {missing:?}"));
         }
         self.before = None;
-        self.asked = None;
+        self.received = None;
         match event {
             Event::TimerFired { timer } if !self.timers.remove(timer) => {
                 return Err(format!("timer {timer:?} was not set"));
             }
-            Event::Flushed { .. } if !self.flush_asked => {
+            Event::Flushed { .. } if !self.is_flush_pending => {
                 return Err("a flush completed that nothing asked for".to_owned());
             }
             Event::Flushed { end } if *end > self.disk.end() => {
@@ -390,13 +390,13 @@ impl Running {
                 ));
             }
             Event::Flushed { end } => {
-                self.flush_asked = false;
+                self.is_flush_pending = false;
                 self.disk.flushed = self.disk.flushed.max(*end);
             }
             Event::Requested { request } => {
                 if let Some(messages) = &mut shared.messages {
                     messages.received += 1;
-                    self.asked = Some(request.clone());
+                    self.received = Some(request.clone());
                 }
             }
             Event::Answered { from, request, response } => {
@@ -437,7 +437,7 @@ impl Running {
             Effect::CancelTimer { timer } => {
                 self.timers.remove(timer);
             }
-            Effect::Flush => self.flush_asked = true,
+            Effect::Flush => self.is_flush_pending = true,
             Effect::AdvanceHighWatermark { to } => {
                 let agrees = properties::commit(&mut shared.committed, &self.disk.log, *to);
                 if !agrees || !shared.commit_voters(&self.disk.voters, *to) {
@@ -453,7 +453,7 @@ impl Running {
                 }
             }
             Effect::Respond { response } => {
-                if let (Some(messages), Some(request)) = (&mut shared.messages, &self.asked) {
+                if let (Some(messages), Some(request)) = (&mut shared.messages, &self.received) {
                     messages.give(self.config.local.id, request, response, &self.disk.log);
                 }
             }

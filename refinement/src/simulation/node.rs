@@ -59,7 +59,7 @@ impl World for SimulatedWorld {
         self.answers.push((reply, response, chunk));
     }
 
-    fn tell(&mut self, event: QuorumEvent) {
+    fn notify_controller(&mut self, event: QuorumEvent) {
         self.delivered.push(event);
     }
 

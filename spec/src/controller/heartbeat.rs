@@ -476,7 +476,7 @@ impl Sessions {
     }
 
     /// Whether a broker with that registration was allowed to shut down.
-    pub(crate) fn was_told_to_stop(&self, broker: NodeId, epoch: i64) -> bool {
+    pub(crate) fn has_allowed_shutdown(&self, broker: NodeId, epoch: i64) -> bool {
         self.stopped.get(&broker) == Some(&epoch)
     }
 }

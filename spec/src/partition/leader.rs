@@ -119,7 +119,7 @@ impl Replica {
     /// Returns the other members of the ISR, and of each ISR that the controller may have accepted (KIP-497).
     fn maximal_isr(&self, leader: &Leader) -> Vec<NodeId> {
         let current = self.known.isr.iter().copied();
-        let requested = leader.asked.iter().flat_map(Asked::members);
+        let requested = leader.pending_isr.iter().flat_map(Asked::members);
         current.chain(requested).filter(|id| *id != self.id).collect()
     }
 
@@ -132,7 +132,7 @@ impl Replica {
         // The high watermark of a new leader may be behind the committed records, all of which are from before its epoch
         // (KAFKA-7128).
         let has_caught_up = peer.end >= self.high_watermark && peer.end >= leader.start;
-        if leader.asked.is_none() && is_candidate && has_caught_up {
+        if leader.pending_isr.is_none() && is_candidate && has_caught_up {
             let isr = known.isr.iter().copied().chain([id]);
             leader.request_isr(isr, known.partition_epoch);
         }
@@ -143,7 +143,7 @@ impl Replica {
         let Role::Leader(leader) = &mut self.role else { return };
         let known = &self.known;
         let remains = |id: &NodeId| *id == self.id || !ids.contains(id);
-        if leader.asked.is_none() && !known.isr.iter().all(remains) {
+        if leader.pending_isr.is_none() && !known.isr.iter().all(remains) {
             let isr = known.isr.iter().copied().filter(remains);
             leader.request_isr(isr, known.partition_epoch);
         }
@@ -154,7 +154,7 @@ impl Replica {
         outcome: Result<Altered, AlterFailure>,
     ) {
         let Role::Leader(leader) = &mut self.role else { return };
-        let Some(asked) = &mut leader.asked else { return };
+        let Some(pending) = &mut leader.pending_isr else { return };
         match outcome {
             Ok(altered) => {
                 // The response may be for a former leader epoch, or older than the metadata.
@@ -163,13 +163,13 @@ impl Replica {
                 {
                     self.known.partition_epoch = altered.partition_epoch;
                     self.known.isr = altered.isr;
-                    leader.asked = None;
+                    leader.pending_isr = None;
                 }
             }
             // The controller may have accepted the request, or may still do so.
-            Err(AlterFailure::Unanswered | AlterFailure::Outdated) => asked.in_doubt = true,
+            Err(AlterFailure::Unanswered | AlterFailure::Outdated) => pending.in_doubt = true,
             // If the controller accepted a copy of the request, it will reject the next one as outdated.
-            Err(AlterFailure::Expired) => asked.in_doubt = false,
+            Err(AlterFailure::Expired) => pending.in_doubt = false,
             Err(AlterFailure::Ineligible) => self.handle_ineligible_replica(),
         }
     }
@@ -182,16 +182,16 @@ impl Replica {
     fn handle_ineligible_replica(&mut self) {
         let known = &self.known;
         let Role::Leader(leader) = &mut self.role else { return };
-        let Some(asked) = &leader.asked else { return };
-        let added: Vec<NodeId> = asked.members().filter(|id| !known.isr.contains(id)).collect();
-        if !asked.in_doubt || added.is_empty() {
-            leader.asked = None;
+        let Some(pending) = &leader.pending_isr else { return };
+        let added: Vec<NodeId> = pending.members().filter(|id| !known.isr.contains(id)).collect();
+        if !pending.in_doubt || added.is_empty() {
+            leader.pending_isr = None;
         } else if known.isr.len() > 1 {
             let mut isr = known.isr.clone();
             isr.rotate_left(1);
             leader.request_isr(isr.into_iter(), known.partition_epoch);
-            if let Some(asked) = &mut leader.asked {
-                asked.maybe_added = added;
+            if let Some(pending) = &mut leader.pending_isr {
+                pending.maybe_added = added;
             }
         }
     }
@@ -200,7 +200,7 @@ impl Replica {
     pub(super) fn discard_outdated_state(&mut self) {
         let known = &self.known;
         if let Role::Leader(leader) = &mut self.role {
-            leader.asked.take_if(|asked| asked.partition_epoch < known.partition_epoch);
+            leader.pending_isr.take_if(|pending| pending.partition_epoch < known.partition_epoch);
             leader.peers.retain(|id, _| known.replicas.contains(id));
         }
     }
@@ -215,25 +215,25 @@ impl Asked {
 
 impl Leader {
     pub(super) fn new(start: Offset) -> Self {
-        Self { start, peers: BTreeMap::new(), asked: None }
+        Self { start, peers: BTreeMap::new(), pending_isr: None }
     }
 
     fn request_isr(&mut self, isr: impl Iterator<Item = NodeId>, partition_epoch: i32) {
         let epoch_of = |id: NodeId| self.peers.get(&id).map_or(UNKNOWN, |peer| peer.broker_epoch);
         let isr = isr.map(|id| (id, epoch_of(id))).collect();
         let (in_doubt, maybe_added) = (false, Vec::new());
-        self.asked = Some(Asked { isr, partition_epoch, in_doubt, maybe_added });
+        self.pending_isr = Some(Asked { isr, partition_epoch, in_doubt, maybe_added });
     }
 
     pub(super) fn alter_partition_request(&self, replica: &Replica) -> Option<Request> {
-        let asked = self.asked.as_ref()?;
-        let isr = asked
+        let pending = self.pending_isr.as_ref()?;
+        let isr = pending
             .isr
             .iter()
             .map(|(id, broker_epoch)| IsrMember { id: *id, broker_epoch: *broker_epoch });
         Some(Request::AlterPartition {
             leader_epoch: replica.known.leader_epoch,
-            partition_epoch: asked.partition_epoch,
+            partition_epoch: pending.partition_epoch,
             isr: isr.collect(),
         })
     }

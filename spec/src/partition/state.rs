@@ -86,7 +86,7 @@ pub struct Leader {
     /// The replicas that have fetched in this epoch.
     pub(crate) peers: BTreeMap<NodeId, Peer>,
     /// The pending change of the ISR.
-    pub(crate) asked: Option<Asked>,
+    pub(crate) pending_isr: Option<Asked>,
 }
 
 /// The state of a follower, as known from its fetches in this leader epoch.
@@ -228,6 +228,6 @@ impl Leader {
 
     /// Returns the pending change of the ISR.
     pub fn asked(&self) -> Option<&Asked> {
-        self.asked.as_ref()
+        self.pending_isr.as_ref()
     }
 }

@@ -334,12 +334,12 @@ pub fn snapshot_equals_prefix<V: PartialEq>(
 /// Checks [`Property::CampaignHasPreVotes`] for the step of a node. Counts the granted pre-votes itself, independently of the protocol.
 pub fn campaign_has_pre_votes<P>(before: &State, event: &Event<P>, after: &State) -> bool {
     let (old, new) = (before.election.epoch, after.election.epoch);
-    let told = match event {
+    let reported = match event {
         Event::Requested { request } => Some(request.epoch()),
         Event::Answered { response, .. } => Some(response.epoch),
         _ => None,
     };
-    if new == old || told == Some(new) {
+    if new == old || reported == Some(new) {
         return true;
     }
     if old.next() != Some(new) {

@@ -79,7 +79,7 @@ impl NewSegment {
         if !self.buffer.is_empty() {
             keep_pace(pace, self.buffer.len())?;
             let written = self.written + self.buffer.len() as u64;
-            self.check_room(written)?;
+            self.check_disk_space(written)?;
             self.file.write_at(&self.buffer, self.written)?;
             self.written = written;
             self.buffer.clear();
@@ -89,13 +89,13 @@ impl NewSegment {
 
     /// Fails if the disk has too little space for the segment to grow to `size` bytes. The old segments are removed only after the new one
     /// is complete, and other writes must not fail because of a full disk until then.
-    fn check_room(&self, size: u64) -> Result<(), DiskError> {
+    fn check_disk_space(&self, size: u64) -> Result<(), DiskError> {
         let path = self.file.path();
-        let room = disk::room(path)?;
-        if room >= size - self.written + size.min(MIN_FREE_BYTES) {
+        let free = disk::room(path)?;
+        if free >= size - self.written + size.min(MIN_FREE_BYTES) {
             return Ok(());
         }
-        let problem = format!("{room} bytes are free, too few for this compaction");
+        let problem = format!("{free} bytes are free, too few for this compaction");
         let source = io::Error::new(io::ErrorKind::StorageFull, problem);
         Err(DiskError { action: "write", path: path.to_path_buf(), source })
     }

@@ -127,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn where_no_size_is_told_there_is_room() {
+    fn a_file_system_without_a_size_has_free_space() {
         assert_eq!(room(Path::new("/proc")).unwrap(), u64::MAX);
         let here = room(&std::env::temp_dir()).unwrap();
         assert!(here < u64::MAX, "{here}");

@@ -91,11 +91,11 @@ impl Encoder {
 
     /// Adds a record. Returns the batch of the previous records if that is full.
     pub(crate) fn push(&mut self, record: &[u8], now: i64) -> Result<Option<Bytes>, SnapshotFault> {
-        let room = MAX_BATCH.saturating_sub(record.len() + RECORD_OVERHEAD);
-        if room < HEADER_SIZE {
+        let max_size = MAX_BATCH.saturating_sub(record.len() + RECORD_OVERHEAD);
+        if max_size < HEADER_SIZE {
             return Err(SnapshotFault::TooLarge(record.len()));
         }
-        let is_full = |data: &BatchBuilder| data.size() > room || data.count() == MAX_RECORDS;
+        let is_full = |data: &BatchBuilder| data.size() > max_size || data.count() == MAX_RECORDS;
         let full = if self.data.as_ref().is_some_and(is_full) { self.flush() } else { None };
         let (base, epoch) = (self.next_offset, self.epoch);
         let data = self.data.get_or_insert_with(|| BatchBuilder::new(base, epoch, now));

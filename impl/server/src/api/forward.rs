@@ -34,7 +34,7 @@ pub(super) async fn forward<'a>(
         }
     };
     let forward = Forward { handle, envelope };
-    Ok(match broker.to_controller.ask(&forward, broker.request_timeout()).await {
+    Ok(match broker.to_controller.send_request(&forward, broker.request_timeout()).await {
         Ok(Ok(frame)) => Ok(frame),
         // The active controller has changed since the client requested the API versions. The client requests them again when it reconnects.
         Ok(Err(ErrorCode::UNSUPPORTED_VERSION)) => {

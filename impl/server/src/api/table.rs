@@ -247,7 +247,7 @@ static APIS: &[Row] = &[
         back-references)",
     ),
     node!(Brokers, wire::describe_log_dirs_request::DescribeLogDirsRequest, |call, request| {
-        let _turn = DESCRIBING_LOG_DIRS.acquire().await;
+        let _permit = DESCRIBING_LOG_DIRS.acquire().await;
         block_in_place(|| describe_log_dirs::handle(&call.broker.replicas, &request))
     })
     .reading()

@@ -49,7 +49,7 @@ pub(crate) fn create(
     let broker = broker.clone();
     let client = client.cloned();
     Some(tokio::spawn(async move {
-        if let Err(error) = ask(&broker, &new, client).await {
+        if let Err(error) = send_create_topics(&broker, &new, client).await {
             tracing::warn!("Cannot create topics automatically: {error}");
         }
         let mut creating = creating(&broker);
@@ -153,7 +153,7 @@ impl Question for Creation {
 static LOGGED: [Once; 2] = [Once::new(), Once::new()];
 
 /// Sends the request to the active controller.
-async fn ask(
+async fn send_create_topics(
     broker: &Broker,
     names: &[String],
     client: Option<RequestContext>,
@@ -164,7 +164,7 @@ async fn ask(
         validate_only: false,
     };
     let creation = Creation { request, client };
-    let response = broker.to_controller.ask(&creation, broker.request_timeout()).await?;
+    let response = broker.to_controller.send_request(&creation, broker.request_timeout()).await?;
     for created in response.topics {
         let error = ErrorCode(created.error_code);
         // The topic may exist before this broker has received its metadata.
@@ -182,10 +182,10 @@ async fn ask(
                 )),
                 _ => None,
             };
-            if let Some((told, what, keys)) =
+            if let Some((once, what, keys)) =
                 coordinated.filter(|_| error == ErrorCode::INVALID_REPLICATION_FACTOR)
             {
-                told.call_once(|| {
+                once.call_once(|| {
                     tracing::error!(
                         "Cannot create {name}, so {what} do not work: its replication factor exceeds the number of brokers. Set {keys} on each broker and restart them: {why}"
                     );

@@ -27,14 +27,14 @@ pub async fn handle(
     let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or_default());
     let deadline = Instant::now() + timeout;
     // If a partition occurs more than once, the last offset applies, as in Kafka.
-    let mut asked: BTreeMap<Str, BTreeMap<i32, i64>> = BTreeMap::new();
+    let mut offsets_by_topic: BTreeMap<Str, BTreeMap<i32, i64>> = BTreeMap::new();
     for topic in request.topics {
         let partitions = topic.partitions.iter().map(|one| (one.partition_index, one.offset));
-        asked.entry(topic.name.detach()).or_default().extend(partitions);
+        offsets_by_topic.entry(topic.name.detach()).or_default().extend(partitions);
     }
     // All partitions are flushed concurrently.
-    let mut begun = Vec::with_capacity(asked.len());
-    for (name, partitions) in asked {
+    let mut begun = Vec::with_capacity(offsets_by_topic.len());
+    for (name, partitions) in offsets_by_topic {
         let mut deletions = Vec::with_capacity(partitions.len());
         for (index, offset) in partitions {
             deletions.push((index, begin(replicas, &name, index, offset).await));

@@ -80,14 +80,14 @@ pub fn handle(
     }
 }
 
-fn mismatch(version: i16, asked: i8, served: i8) -> DescribeClusterResponse {
+fn mismatch(version: i16, requested: i8, served: i8) -> DescribeClusterResponse {
     let name = |endpoint_type| match endpoint_type {
         BROKERS => "BROKER",
         CONTROLLERS => "CONTROLLER",
         _ => "UNKNOWN",
     };
-    let (error, message) = if name(asked) == "UNKNOWN" {
-        (ErrorCode::UNSUPPORTED_ENDPOINT_TYPE, format!("Unsupported endpoint type {asked}"))
+    let (error, message) = if name(requested) == "UNKNOWN" {
+        (ErrorCode::UNSUPPORTED_ENDPOINT_TYPE, format!("Unsupported endpoint type {requested}"))
     } else {
         (
             // Version 0 can only request brokers, and does not know the error.
@@ -99,7 +99,7 @@ fn mismatch(version: i16, asked: i8, served: i8) -> DescribeClusterResponse {
             format!(
                 "The request was sent to an endpoint of type {}, but we wanted an endpoint of type {}",
                 name(served),
-                name(asked)
+                name(requested)
             ),
         )
     };

@@ -23,17 +23,17 @@ pub fn handle(
     replicas: &ReplicaManager,
     request: &DescribeLogDirsRequest,
 ) -> DescribeLogDirsResponse {
-    let asked: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
+    let requested: Option<HashSet<(&str, i32)>> = request.topics.as_ref().map(|topics| {
         let partitions = topics.iter().flat_map(|topic| {
             topic.partitions.iter().map(move |partition| (topic.topic.as_str(), *partition))
         });
         partitions.collect()
     });
-    let is_asked =
-        |topic: &str, index| asked.as_ref().is_none_or(|it| it.contains(&(topic, index)));
+    let is_requested =
+        |topic: &str, index| requested.as_ref().is_none_or(|it| it.contains(&(topic, index)));
     let mut by_directory: BTreeMap<&Path, Topics> = BTreeMap::new();
     let partitions = replicas.partitions();
-    for partition in partitions.iter().filter(|one| is_asked(&one.topic, one.index)) {
+    for partition in partitions.iter().filter(|one| is_requested(&one.topic, one.index)) {
         if let Some((size, offset_lag)) = partition.size_and_lag() {
             let topics = by_directory.entry(&partition.directory.path).or_default();
             topics.entry(partition.topic.clone()).or_default().push(DescribeLogDirsPartition {
@@ -45,7 +45,7 @@ pub fn handle(
         }
     }
     replicas.each_unused(|topic, index, directory| {
-        if is_asked(topic, index) {
+        if is_requested(topic, index) {
             let topics = by_directory.entry(&replicas.directories()[directory].path).or_default();
             topics.entry(topic.clone()).or_default().push(DescribeLogDirsPartition {
                 partition_index: index,
@@ -59,7 +59,7 @@ pub fn handle(
         let log_dir = Str::from(log_dir.to_string_lossy().as_ref());
         let topics = by_directory.remove(path).unwrap_or_default();
         let described =
-            if directory.is_offline() { None } else { describe(path, topics, is_asked) };
+            if directory.is_offline() { None } else { describe(path, topics, is_requested) };
         let error_code = ErrorCode::KAFKA_STORAGE_ERROR.0;
         let offline = DescribeLogDirsResult { error_code, ..DescribeLogDirsResult::default() };
         DescribeLogDirsResult { log_dir, ..described.unwrap_or(offline) }
@@ -73,7 +73,7 @@ type Topics = BTreeMap<Arc<str>, Vec<DescribeLogDirsPartition>>;
 fn describe(
     path: &Path,
     mut topics: Topics,
-    is_asked: impl Fn(&str, i32) -> bool,
+    is_requested: impl Fn(&str, i32) -> bool,
 ) -> Option<DescribeLogDirsResult> {
     let warn = |error: &dyn std::fmt::Display| {
         tracing::warn!("Cannot describe log directory {}: {error}", path.display());
@@ -81,7 +81,7 @@ fn describe(
     let volume = rustix::fs::statvfs(path).inspect_err(|error| warn(error)).ok()?;
     let futures = futures(path).inspect_err(|error| warn(error)).ok()?;
     for (topic, future) in futures {
-        if is_asked(&topic, future.partition_index) {
+        if is_requested(&topic, future.partition_index) {
             topics.entry(topic.into()).or_default().push(future);
         }
     }

@@ -23,10 +23,10 @@ pub fn handle(
     request: DescribeProducersRequest,
 ) -> DescribeProducersResponse {
     let mut seen = HashSet::new();
-    let topics = request.topics.into_iter().map(|asked| {
-        let name = asked.name.detach();
+    let topics = request.topics.into_iter().map(|requested| {
+        let name = requested.name.detach();
         let wrong = wrong_topic(replicas, &name);
-        let indexes = asked.partition_indexes.into_iter();
+        let indexes = requested.partition_indexes.into_iter();
         let indexes = indexes.filter(|index| seen.insert((name.clone(), *index)));
         let partitions = indexes.map(|index| match &wrong {
             Some(error) => PartitionResponse {

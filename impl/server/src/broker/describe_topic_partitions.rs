@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kraftig_spec::controller::{Partition, Topic};
 use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::describe_topic_partitions_request::{
-    Cursor as AskedCursor, DescribeTopicPartitionsRequest, TopicRequest,
+    Cursor as RequestCursor, DescribeTopicPartitionsRequest, TopicRequest,
 };
 use kraftig_wire::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
@@ -35,7 +35,7 @@ pub fn handle(
     if cursor.is_some_and(|at| !is_valid(at, request)) {
         return refuse(request);
     }
-    let asked: BTreeSet<&str> = if request.topics.is_empty() {
+    let requested: BTreeSet<&str> = if request.topics.is_empty() {
         image.topic_ids.keys().map(AsRef::as_ref).collect()
     } else {
         request.topics.iter().map(|topic| topic.name.as_str()).collect()
@@ -44,7 +44,7 @@ pub fn handle(
     let mut left = most.min(request.response_partition_limit).max(1) as usize;
     let mut response = DescribeTopicPartitionsResponse::default();
     for name in
-        asked.into_iter().filter(|name| cursor.is_none_or(|at| *name >= at.topic_name.as_str()))
+        requested.into_iter().filter(|name| cursor.is_none_or(|at| *name >= at.topic_name.as_str()))
     {
         let from =
             cursor.filter(|at| at.topic_name.as_str() == name).map_or(0, |at| at.partition_index);
@@ -73,9 +73,9 @@ pub fn handle(
 }
 
 /// Whether the cursor is valid: it has to be at a partition of a requested topic.
-fn is_valid(cursor: &AskedCursor, request: &DescribeTopicPartitionsRequest) -> bool {
-    let is_asked = request.topics.iter().any(|topic| topic.name == cursor.topic_name);
-    cursor.partition_index >= 0 && (is_asked || request.topics.is_empty())
+fn is_valid(cursor: &RequestCursor, request: &DescribeTopicPartitionsRequest) -> bool {
+    let is_requested = request.topics.iter().any(|topic| topic.name == cursor.topic_name);
+    cursor.partition_index >= 0 && (is_requested || request.topics.is_empty())
 }
 
 fn refuse(request: &DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsResponse {

@@ -48,7 +48,8 @@ pub(crate) async fn register_again(broker: Arc<Broker>, registration: BrokerRegi
     let mut retry = FIRST_RETRY;
     // An error means that the node is shutting down.
     while shown.wait_for(|_| needed()).await.is_ok() {
-        let answer = broker.to_controller_alone.ask(&registration, broker.request_timeout()).await;
+        let answer =
+            broker.to_controller_alone.send_request(&registration, broker.request_timeout()).await;
         let refused = match answer {
             Ok(answer) if answer.error_code == ErrorCode::NONE.0 => {
                 retry = FIRST_RETRY;
@@ -67,7 +68,7 @@ pub(crate) async fn register_again(broker: Arc<Broker>, registration: BrokerRegi
 /// Sends assignments. Returns those that the controller has not accepted.
 async fn send(broker: &Broker, assignments: Vec<Assignment>) -> Vec<Assignment> {
     let request = request(broker, &assignments);
-    let answer = broker.to_controller.ask(&request, broker.request_timeout()).await;
+    let answer = broker.to_controller.send_request(&request, broker.request_timeout()).await;
     let Some(response) = answer.ok().filter(|answer| answer.error_code == ErrorCode::NONE.0) else {
         return assignments;
     };

@@ -51,8 +51,8 @@ impl Blocks {
     /// Whether the caller has to request a block: there is none after the current one, and no request is pending.
     fn start_fetching(&mut self) -> bool {
         let due = self.current.start > self.prefetch_at || self.current.is_empty();
-        let may_ask = self.backoff_until.is_none_or(|until| until <= Instant::now());
-        let starts = due && may_ask && !self.fetching && self.next.is_none();
+        let may_request = self.backoff_until.is_none_or(|until| until <= Instant::now());
+        let starts = due && may_request && !self.fetching && self.next.is_none();
         self.fetching |= starts;
         starts
     }
@@ -178,19 +178,19 @@ mod tests {
     async fn the_next_block_is_fetched_ahead() {
         let ids = ProducerIds::default();
         init(&ids, async { Ok::<_, ()>(0..1000) }).await;
-        let (ask, asked) = tokio::sync::oneshot::channel();
-        let mut ask = Some(ask);
+        let (requester, requests) = tokio::sync::oneshot::channel();
+        let mut requester = Some(requester);
         for expected in 1..1000 {
             // The controller does not respond, which delays no producer while there are ids.
-            let ask = if expected == 900 { ask.take() } else { None };
+            let requester = if expected == 900 { requester.take() } else { None };
             let allocate = async move {
                 let (answer, block) = tokio::sync::oneshot::channel();
-                ask.expect("asked for once, at 90 %").send(answer).expect("the test waits");
+                requester.expect("asked for once, at 90 %").send(answer).expect("the test waits");
                 block.await
             };
             assert_eq!(init(&ids, allocate).await, (0, expected));
         }
-        asked.await.unwrap().send(7000..8000).unwrap();
+        requests.await.unwrap().send(7000..8000).unwrap();
         assert_eq!(init(&ids, away()).await, (0, 7000));
     }
 

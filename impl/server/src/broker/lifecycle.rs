@@ -55,19 +55,19 @@ impl From<&Failure> for Answer {
 /// Logs a recurring error once, and its end.
 #[derive(Default)]
 struct Trouble {
-    said: Option<String>,
+    last_error: Option<String>,
 }
 
 impl Trouble {
     fn report(&mut self, text: String) {
-        if self.said.as_ref() != Some(&text) {
+        if self.last_error.as_ref() != Some(&text) {
             tracing::warn!("{text}");
-            self.said = Some(text);
+            self.last_error = Some(text);
         }
     }
 
     fn resolved(&mut self, text: &str) {
-        if self.said.take().is_some() {
+        if self.last_error.take().is_some() {
             tracing::info!("{text}");
         }
     }
@@ -98,7 +98,7 @@ pub(crate) async fn register(
     let mut trouble = Trouble::default();
     loop {
         let left = until.saturating_duration_since(Instant::now());
-        let refused = match ask_to_register(broker, &registration, left).await {
+        let refused = match send_registration(broker, &registration, left).await {
             Ok(response) if response.error_code == ErrorCode::NONE.0 => {
                 broker.set_epoch(response.broker_epoch);
                 trouble.resolved("this broker is registered");
@@ -129,12 +129,12 @@ pub(crate) async fn register(
 
 /// Sends the registration to the active controller. Without a response, logs the controllers and the reason why each has not
 /// responded.
-async fn ask_to_register(
+async fn send_registration(
     broker: &Broker,
     registration: &BrokerRegistrationRequest,
     within: Duration,
 ) -> Result<BrokerRegistrationResponse, NoAnswer> {
-    let mut answer = pin!(broker.to_controller_alone.ask(registration, within));
+    let mut answer = pin!(broker.to_controller_alone.send_request(registration, within));
     let (mut silence, between) = SILENCE;
     loop {
         if let Ok(answer) = tokio::time::timeout(silence, answer.as_mut()).await {
@@ -156,7 +156,7 @@ fn described(contacts: &[(Peer, Contact)], leader: Option<NodeId>) -> String {
             _ if leader == Some(peer.id) => "it leads, and has not registered this broker yet",
             Contact::Answered if leader.is_none() => "it knows no leader",
             Contact::Answered => "it responds, but does not lead",
-            Contact::NotAsked => "not asked yet",
+            Contact::NotContacted => "not asked yet",
         };
         format!("{peer}: {what}")
     });
@@ -201,7 +201,7 @@ pub(crate) async fn keep_alive(broker: Arc<Broker>) {
     loop {
         // Created before the heartbeat that reports the failed directories, so that no failure is missed.
         let failed = broker.replicas.directory_offline();
-        let told = broker.metadata.load().end;
+        let reported = broker.metadata.load().end;
         match heartbeat(&broker, Stage::Serving, session(&broker)).await {
             Ok(_) => trouble.resolved("this broker's heartbeats are taken again"),
             Err(error) => {
@@ -212,14 +212,14 @@ pub(crate) async fn keep_alive(broker: Arc<Broker>) {
             () = tokio::time::sleep(interval) => {}
             () = channel.moved(&mut seen) => {}
             () = failed => {}
-            () = needed(&broker, told) => {}
+            () = needed(&broker, reported) => {}
         }
     }
 }
 
-/// Returns when metadata after `told` requires a heartbeat: another broker waits until this one has replayed it, or this broker is
+/// Returns when metadata after `reported` requires a heartbeat: another broker waits until this one has replayed it, or this broker is
 /// fenced although it is running.
-async fn needed(broker: &Broker, told: Offset) {
+async fn needed(broker: &Broker, reported: Offset) {
     // Limits the rate of heartbeats while the metadata changes continuously.
     tokio::time::sleep(HEARTBEAT_RETRY).await;
     let is_fenced = |image: &Image| {
@@ -228,7 +228,7 @@ async fn needed(broker: &Broker, told: Offset) {
     };
     let is_news = |end: &Offset| {
         let image = broker.metadata.load();
-        *end > told && (is_waited_for(&image, broker.id()) || is_fenced(&image))
+        *end > reported && (is_waited_for(&image, broker.id()) || is_fenced(&image))
     };
     if broker.controller.shown().wait_for(is_news).await.is_err() {
         // The node is shutting down.
@@ -294,7 +294,7 @@ async fn heartbeat(
         offline_log_dirs: broker.replicas.failed_directories(),
     };
     let request = request(stage.heartbeat(&process));
-    let response = broker.to_controller_alone.ask(&request, within).await?;
+    let response = broker.to_controller_alone.send_request(&request, within).await?;
     tracing::debug!("Sent {request:?} and received {response:?}");
     match ErrorCode(response.error_code) {
         ErrorCode::NONE => Ok(HeartbeatReply {
@@ -326,7 +326,7 @@ mod tests {
     fn each_unavailable_controller_has_a_reason() {
         let peer = |id, port| Peer { id: NodeId(id), host: "host".to_owned(), port };
         let contacts = [
-            (peer(-2, 9090), Contact::NotAsked),
+            (peer(-2, 9090), Contact::NotContacted),
             (peer(1, 9091), Contact::Failed("connection refused".to_owned())),
             (peer(2, 9092), Contact::Answered),
         ];

@@ -48,16 +48,16 @@ pub fn handle(
         let ListOffsetsTopic { name, partitions } = topic;
         // The number of requests per partition, or 0 after the response has an entry for it.
         let mut times: HashMap<i32, usize> = HashMap::with_capacity(partitions.len());
-        for asked in &partitions {
-            *times.entry(asked.partition_index).or_default() += 1;
+        for requested in &partitions {
+            *times.entry(requested.partition_index).or_default() += 1;
         }
-        let responses = partitions.iter().filter_map(|asked| {
-            let found = match times.insert(asked.partition_index, 0) {
-                Some(1) => find(replicas, version, reader, &name, asked),
+        let responses = partitions.iter().filter_map(|requested| {
+            let found = match times.insert(requested.partition_index, 0) {
+                Some(1) => find(replicas, version, reader, &name, requested),
                 Some(2..) => Err(ErrorCode::INVALID_REQUEST),
                 _ => return None,
             };
-            Some(response(version, asked.partition_index, found))
+            Some(response(version, requested.partition_index, found))
         });
         ListOffsetsTopicResponse { partitions: responses.collect(), name: name.detach() }
     });
@@ -71,18 +71,20 @@ fn find(
     version: i16,
     reader: Reader,
     topic: &str,
-    asked: &ListOffsetsPartition,
+    requested: &ListOffsetsPartition,
 ) -> Result<Found, ErrorCode> {
-    let wanted = if asked.timestamp >= 0 {
-        Wanted::Timestamp(asked.timestamp)
+    let wanted = if requested.timestamp >= 0 {
+        Wanted::Timestamp(requested.timestamp)
     } else {
         let special = SPECIAL
             .iter()
-            .find(|(timestamp, since, _)| *timestamp == asked.timestamp && *since <= version);
+            .find(|(timestamp, since, _)| *timestamp == requested.timestamp && *since <= version);
         special.ok_or(ErrorCode::UNSUPPORTED_VERSION)?.2
     };
-    let partition = replicas.find(TopicRef::Name(topic), asked.partition_index)?;
-    partition.directory.try_access(|| partition.find(wanted, asked.current_leader_epoch, reader))?
+    let partition = replicas.find(TopicRef::Name(topic), requested.partition_index)?;
+    partition
+        .directory
+        .try_access(|| partition.find(wanted, requested.current_leader_epoch, reader))?
 }
 
 fn response(

@@ -218,8 +218,9 @@ impl Broker {
     pub async fn allocate_producer_ids(&self) -> Result<Range<i64>, ErrorCode> {
         let request =
             AllocateProducerIdsRequest { broker_id: self.id().0, broker_epoch: self.epoch() };
-        let asked = self.to_controller_for_ids.ask(&request, self.request_timeout()).await;
-        let response = asked.map_err(|_| ErrorCode::REQUEST_TIMED_OUT)?;
+        let result =
+            self.to_controller_for_ids.send_request(&request, self.request_timeout()).await;
+        let response = result.map_err(|_| ErrorCode::REQUEST_TIMED_OUT)?;
         match ErrorCode(response.error_code) {
             ErrorCode::NONE => {}
             error => return Err(error),

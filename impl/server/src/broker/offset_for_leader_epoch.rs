@@ -17,9 +17,10 @@ pub fn handle(
     request: OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
     let topics = request.topics.into_iter().map(|OffsetForLeaderTopic { topic, partitions }| {
-        let partitions = partitions.iter().map(|asked| {
-            let end = EpochEndOffset { partition: asked.partition, ..EpochEndOffset::default() };
-            match find(replicas, &topic, asked) {
+        let partitions = partitions.iter().map(|requested| {
+            let end =
+                EpochEndOffset { partition: requested.partition, ..EpochEndOffset::default() };
+            match find(replicas, &topic, requested) {
                 Ok(Some((leader_epoch, end_offset))) => {
                     EpochEndOffset { leader_epoch, end_offset, ..end }
                 }
@@ -35,9 +36,9 @@ pub fn handle(
 fn find(
     replicas: &ReplicaManager,
     topic: &str,
-    asked: &OffsetForLeaderPartition,
+    requested: &OffsetForLeaderPartition,
 ) -> Result<Option<(i32, i64)>, ErrorCode> {
-    let partition = replicas.find(TopicRef::Name(topic), asked.partition)?;
-    let find = || partition.end_of_epoch(asked.leader_epoch, asked.current_leader_epoch);
+    let partition = replicas.find(TopicRef::Name(topic), requested.partition)?;
+    let find = || partition.end_of_epoch(requested.leader_epoch, requested.current_leader_epoch);
     partition.directory.try_access(find)?
 }

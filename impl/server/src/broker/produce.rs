@@ -287,7 +287,7 @@ async fn append(
     let mut batch = match prepared(DECOMPRESSED) {
         Err(refusal) if refusal.expands => {
             // Limited, and without blocking the connections that share this thread.
-            let _turn = EXPANDING.acquire().await.map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+            let _permit = EXPANDING.acquire().await.map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
             block_in_place(|| prepared(MAX_DECOMPRESSED))
         }
         prepared => prepared,

@@ -51,16 +51,16 @@ pub async fn handle(
     let deadline = Instant::now() + patience;
     let mut results = BTreeMap::<i64, BTreeMap<Str, BTreeMap<i32, ErrorCode>>>::new();
     let mut written = Vec::new();
-    for asked in request.markers {
+    for requested in request.markers {
         let marker = Marker {
-            producer_id: asked.producer_id,
-            epoch: asked.producer_epoch,
-            aborts: !asked.transaction_result,
-            coordinator_epoch: asked.coordinator_epoch,
+            producer_id: requested.producer_id,
+            epoch: requested.producer_epoch,
+            aborts: !requested.transaction_result,
+            coordinator_epoch: requested.coordinator_epoch,
             timestamp: now_ms(),
         };
         let results = results.entry(marker.producer_id).or_default();
-        for topic in asked.topics {
+        for topic in requested.topics {
             let partitions: BTreeSet<i32> = topic.partition_indexes.into_iter().collect();
             let results = results.entry(topic.name.clone()).or_default();
             for index in partitions {
@@ -69,7 +69,7 @@ pub async fn handle(
                 let appended = match found {
                     Some(partition) => {
                         let append =
-                            async { append(&partition, marker, asked.transaction_version) };
+                            async { append(&partition, marker, requested.transaction_version) };
                         partition.directory.access(append).await
                     }
                     None => Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
@@ -86,16 +86,16 @@ pub async fn handle(
     for Written { marker, topic, index, appended } in written {
         let Appended { offset, flush, commit } = appended;
         let offsets = transactions.offsets().filter(|_| *topic == *GROUPS_TOPIC);
-        let told =
+        let notify_groups =
             move || offsets.iter().for_each(|to| to.transaction_ended(index, &marker, offset));
         if flush.is_none() && commit.is_none() {
-            told();
+            notify_groups();
             continue;
         }
         waiting.spawn(async move {
             let outcome = committed(flush, commit, deadline).await;
             if outcome.is_ok() {
-                told();
+                notify_groups();
             }
             (marker.producer_id, topic, index, outcome)
         });

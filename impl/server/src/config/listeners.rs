@@ -103,16 +103,16 @@ impl Listeners {
         let protocols = protocols(values, &controller_names)?;
         let all = endpoints("listeners", values, &protocols)?;
         check_ports(values.list("listeners"), &all)?;
-        let told = match values.list(ADVERTISED) {
+        let configured = match values.list(ADVERTISED) {
             [] => None,
             _ => Some(endpoints(ADVERTISED, values, &protocols)?),
         };
         let inter_broker_name = inter_broker_name(values, &protocols)?;
         let advertised_controller = controller_names
             .iter()
-            .filter_map(|name| advertised_controller(name, &all, told.as_deref()))
+            .filter_map(|name| advertised_controller(name, &all, configured.as_deref()))
             .collect();
-        let mut advertised_broker = told.unwrap_or_else(|| all.clone());
+        let mut advertised_broker = configured.unwrap_or_else(|| all.clone());
         advertised_broker.retain(|listener| !controller_names.contains(&listener.name));
         Ok(Self {
             all,
@@ -134,10 +134,10 @@ impl Listeners {
 fn advertised_controller(
     name: &str,
     all: &[Listener],
-    told: Option<&[Listener]>,
+    configured: Option<&[Listener]>,
 ) -> Option<Listener> {
     let of_name = |listeners: &[Listener]| listeners.iter().find(|one| one.name == name).cloned();
-    told.and_then(of_name).or_else(|| {
+    configured.and_then(of_name).or_else(|| {
         let mut listener = of_name(all)?;
         if listener.host == "0.0.0.0" {
             listener.host.clear();

@@ -316,12 +316,12 @@ mod tests {
                 ("config.providers.env.class".to_owned(), format!("{PACKAGE}EnvVarConfigProvider")),
                 (key.to_owned(), value.to_owned()),
             ]);
-            let mut said = Vec::new();
-            if let Err(error) = resolve(&mut properties, &|_| None, &mut said) {
-                said.push(error.to_string());
+            let mut messages = Vec::new();
+            if let Err(error) = resolve(&mut properties, &|_| None, &mut messages) {
+                messages.push(error.to_string());
             }
-            assert_eq!(said.len(), 1, "{said:?}");
-            assert!(said[0].contains(words) && !said[0].contains("secret"), "{said:?}");
+            assert_eq!(messages.len(), 1, "{messages:?}");
+            assert!(messages[0].contains(words) && !messages[0].contains("secret"), "{messages:?}");
         }
     }
 

@@ -211,12 +211,12 @@ fn own_port(config: &Config, warnings: &mut Vec<String>) {
     }
     let Some(listener) = advertised_controller.first() else { return };
     let mapped = Listener { host: voter.address.host.clone(), port, ..listener.clone() };
-    let told: Vec<String> =
+    let suggested: Vec<String> =
         advertised_broker.iter().chain([&mapped]).map(ToString::to_string).collect();
     let (id, host, listens) = (voter.id, &voter.address.host, listener.port);
     warnings.push(format!(
         "{VOTERS} has this node at port {port}, but its controller listener is on port {listens}, so others will not find it: write {id}@{host}:{listens} there on every node, or, if port {port} leads to this one, set {ADVERTISED}={}",
-        told.join(",")
+        suggested.join(",")
     ));
 }
 

@@ -131,7 +131,7 @@ impl ControllerChannel {
 
     /// Sends a request until an active controller responds. After a lost connection the request is repeated, so it may have been executed
     /// before, as in Kafka.
-    pub async fn ask<Q: Question>(
+    pub async fn send_request<Q: Question>(
         &self,
         question: &Q,
         within: Duration,
@@ -199,11 +199,11 @@ impl ControllerChannel {
             return answer;
         }
         // A missing or closed connection does not mean that the controller failed.
-        let asked = async {
+        let attempts = async {
             let connection = self.connect(leader).await?;
             self.over(seen, connection, question).await
         };
-        asked.await.unwrap_or_else(|error| {
+        attempts.await.unwrap_or_else(|error| {
             tracing::debug!("controller {leader} does not answer: {error}");
             None
         })
@@ -272,17 +272,18 @@ mod tests {
             ..QuorumStatus::default()
         };
         let seen = leadership(&status(1, Some(2)));
-        let (tell, told) = watch::channel(status(1, Some(2)));
-        let mut waits = pin!(until_superseded(told.clone(), seen, Duration::from_hours(1)));
+        let (status_sender, status_receiver) = watch::channel(status(1, Some(2)));
+        let mut waits =
+            pin!(until_superseded(status_receiver.clone(), seen, Duration::from_hours(1)));
         for next in [status(2, None), status(3, Some(2))] {
-            tell.send_replace(next);
+            status_sender.send_replace(next);
             assert!(timeout(2 * GRACE, &mut waits).await.is_err(), "{next:?}");
         }
-        tell.send_replace(status(4, Some(3)));
+        status_sender.send_replace(status(4, Some(3)));
         waits.await;
 
         // It is elected again, and may be a new process.
-        tell.send_replace(status(5, Some(2)));
-        until_superseded(told, seen, Duration::ZERO).await;
+        status_sender.send_replace(status(5, Some(2)));
+        until_superseded(status_receiver, seen, Duration::ZERO).await;
     }
 }

@@ -40,8 +40,8 @@ pub(crate) async fn send(
 /// Returns the response in an envelope if its correlation id matches the request.
 fn unwrapped(request: &Bytes, response: Option<Bytes>) -> Result<Bytes, ErrorCode> {
     // The correlation id follows the key and the version in the request. It is the first field of the response.
-    let asked = request.get(4..8);
-    response.filter(|data| data.get(..4) == asked).ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)
+    let correlation_id = request.get(4..8);
+    response.filter(|data| data.get(..4) == correlation_id).ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)
 }
 
 #[cfg(test)]

@@ -19,10 +19,10 @@ pub fn handle(
     if !controller.is_active() {
         return Err(ControllerError::not_controller());
     }
-    let topics = if let Some(asked) = &request.topics {
-        let topics = asked.iter().filter_map(|asked| {
-            let topic = image.topic(&asked.name)?;
-            let numbers = asked.partition_indexes.iter();
+    let topics = if let Some(requested) = &request.topics {
+        let topics = requested.iter().filter_map(|requested| {
+            let topic = image.topic(&requested.name)?;
+            let numbers = requested.partition_indexes.iter();
             let partitions =
                 numbers.filter_map(|number| Some((number, topic.partitions.get(number)?)));
             Some(ongoing(topic, partitions.map(|(number, partition)| (*number, &**partition))))

@@ -29,7 +29,7 @@ pub(crate) async fn maintain(
     let request = controller_registration(&registration);
     // An error means that the node stops.
     while shown.wait_for(|_| needed()).await.is_ok() {
-        match channel.ask(&request, MAX_WAIT).await {
+        match channel.send_request(&request, MAX_WAIT).await {
             Ok(response) if response.error_code == ErrorCode::NONE.0 => {
                 // The committed record is about to be replayed.
                 let _ = shown.wait_for(|_| !needed()).await;

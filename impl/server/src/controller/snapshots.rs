@@ -18,7 +18,7 @@ use crate::quorum::Voters;
 
 /// Free disk space, in bytes, that a snapshot must leave. A node whose disk was full needs as much before it takes part in the quorum
 /// again, plus a batch that is about to be written.
-const ROOM: u64 = (32 << 20) + MAX_BATCH as u64;
+const MIN_FREE_BYTES: u64 = (32 << 20) + MAX_BATCH as u64;
 /// Number of bytes between two checks of the free disk space.
 const CHECK_INTERVAL_BYTES: usize = 1 << 20;
 
@@ -46,10 +46,10 @@ enum SnapshotFailure {
     #[error(transparent)]
     Disk(#[from] DiskError),
     #[error(
-        "{left} bytes are left on the disk of {}, and {ROOM} must be; delete or move other files of that file system, or make it larger",
+        "{left} bytes are left on the disk of {}, and {MIN_FREE_BYTES} must be; delete or move other files of that file system, or make it larger",
         .directory.display()
     )]
-    NoRoom { directory: PathBuf, left: u64 },
+    DiskFull { directory: PathBuf, left: u64 },
 }
 
 /// Takes snapshots of the applied metadata.
@@ -136,37 +136,37 @@ fn write(
 ) -> Result<Option<SealedSnapshot>, SnapshotFailure> {
     // Without any records there is no metadata version to write in.
     let Some(version) = image.metadata_version() else { return Ok(None) };
-    let mut room = Room { directory, seen: 0 };
-    room.is_for(0)?;
+    let mut space = SpaceCheck { directory, seen: 0 };
+    space.before_write(0)?;
     let timestamp = header.last_contained_log_timestamp;
     let Some(mut writer) = SnapshotWriter::create(directory, id, header, timestamp)? else {
         return Ok(None);
     };
     for record in snapshot_records(image) {
         let record = records::encode(&record, version)?;
-        room.is_for(record.len())?;
+        space.before_write(record.len())?;
         writer.append(&record, timestamp)?;
     }
     Ok(Some(writer.seal(timestamp)?))
 }
 
 /// The free disk space, which is checked at intervals.
-struct Room<'a> {
+struct SpaceCheck<'a> {
     directory: &'a Path,
     /// Number of bytes until the next check.
     seen: usize,
 }
 
-impl Room<'_> {
+impl SpaceCheck<'_> {
     /// Returns an error if there is not enough disk space for `bytes`.
-    fn is_for(&mut self, bytes: usize) -> Result<(), SnapshotFailure> {
+    fn before_write(&mut self, bytes: usize) -> Result<(), SnapshotFailure> {
         if let Some(seen) = self.seen.checked_sub(bytes).filter(|seen| *seen > 0) {
             self.seen = seen;
             return Ok(());
         }
         let left = disk::room(self.directory)?;
-        if left < ROOM {
-            return Err(SnapshotFailure::NoRoom { directory: self.directory.to_owned(), left });
+        if left < MIN_FREE_BYTES {
+            return Err(SnapshotFailure::DiskFull { directory: self.directory.to_owned(), left });
         }
         self.seen = CHECK_INTERVAL_BYTES;
         Ok(())
@@ -242,8 +242,8 @@ mod tests {
             SnapshotOptions { directory: directory.clone(), between_bytes: 1, interval: None };
         let publish: Publish = Arc::new(|snapshot| snapshot.publish().unwrap());
         let mut snapshots = Snapshots::new(options, publish, Instant::now(), Arc::default());
-        for (room, taken) in [(ROOM - 1, false), (ROOM, true)] {
-            disk.set_room(room);
+        for (free, taken) in [(MIN_FREE_BYTES - 1, false), (MIN_FREE_BYTES, true)] {
+            disk.set_room(free);
             snapshots.applied(1);
             let id = SnapshotId { end: Offset(1), epoch: Epoch(1) };
             snapshots.take_if_due(Instant::now(), &image(), id, 0, None);
@@ -253,11 +253,11 @@ mod tests {
         }
 
         // The disk space is checked while a snapshot is written.
-        let mut room = Room { directory: &directory, seen: 0 };
-        room.is_for(0).unwrap();
-        disk.set_room(ROOM - 1);
-        room.is_for(CHECK_INTERVAL_BYTES / 2).unwrap();
-        let error = room.is_for(CHECK_INTERVAL_BYTES).unwrap_err().to_string();
+        let mut space = SpaceCheck { directory: &directory, seen: 0 };
+        space.before_write(0).unwrap();
+        disk.set_room(MIN_FREE_BYTES - 1);
+        space.before_write(CHECK_INTERVAL_BYTES / 2).unwrap();
+        let error = space.before_write(CHECK_INTERVAL_BYTES).unwrap_err().to_string();
         assert!(error.starts_with("41943039 bytes are left on the disk of "), "{error}");
     }
 }

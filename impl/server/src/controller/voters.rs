@@ -323,7 +323,7 @@ impl VoterChanges {
         key: ReplicaKey,
         at: &add_raft_voter_request::Listener,
     ) -> Result<(i16, i16), ControllerError> {
-        let asked = async {
+        let change_done = async {
             let connection = Connection::open(&at.host, at.port, &self.client).await?;
             let request = ApiVersionsRequest {
                 client_software_name: Str::from_static("kraftig"),
@@ -331,7 +331,7 @@ impl VoterChanges {
             };
             connection.send(&request).await
         };
-        let answer = tokio::time::timeout(self.change_timeout(), asked).await;
+        let answer = tokio::time::timeout(self.change_timeout(), change_done).await;
         let answer = answer.unwrap_or(Err(ClientError::ConnectTimeout(self.change_timeout())));
         let answer = answer.and_then(|answer| match ErrorCode(answer.error_code) {
             ErrorCode::NONE => Ok(answer),
@@ -523,13 +523,13 @@ mod tests {
 
     #[test]
     fn listeners_of_a_voter_are_limited() {
-        let said = |count: usize, name: usize, host: usize| {
+        let accepted = |count: usize, name: usize, host: usize| {
             let (name, host) = (Str::from("n".repeat(name)), Str::from("h".repeat(host)));
             endpoints(vec![(&name, &host, 9093); count].into_iter()).map(|all| all.len())
         };
-        assert_eq!(said(32, 255, 255), Some(32));
-        assert_eq!(said(33, 1, 1), None);
-        assert_eq!(said(1, 256, 1), None);
-        assert_eq!(said(1, 1, 256), None);
+        assert_eq!(accepted(32, 255, 255), Some(32));
+        assert_eq!(accepted(33, 1, 1), None);
+        assert_eq!(accepted(1, 256, 1), None);
+        assert_eq!(accepted(1, 1, 256), None);
     }
 }

@@ -30,8 +30,8 @@ use crate::config::SocketConfig;
 use crate::threads::yield_now;
 
 /// Time after which a connection with further requests yields to others.
-const TURN: Duration = Duration::from_micros(100);
-/// Maximum number of requests that are processed together with the first one. They take about as long as `TURN`.
+const TIME_SLICE: Duration = Duration::from_micros(100);
+/// Maximum number of requests that are processed together with the first one. They take about as long as `TIME_SLICE`.
 const MAX_AHEAD: usize = 31;
 /// Interval of TCP probes to a client that has closed its sending side while its request is pending.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
@@ -109,7 +109,7 @@ async fn answer_all<S: Service>(
 ) -> Result<(), CloseReason> {
     let max_bytes = usize::try_from(service.sockets().request_max_bytes).unwrap_or_default();
     let mut frames = Frames::new(max_bytes);
-    let mut turn = Instant::now();
+    let mut slice_start = Instant::now();
     let connection = context.connection.clone();
     let has_sasl = listener.config.sasl.is_some();
     let mut authentication = has_sasl.then(|| Box::new(Authentication::new(listener.clone())));
@@ -137,7 +137,7 @@ async fn answer_all<S: Service>(
                 Receipt::Request(request) => frame = request,
                 Receipt::Answer(answer) => {
                     send(answer, &mut stream, service, slot).await?;
-                    rest(slot, &mut turn).await?;
+                    between_requests(slot, &mut slice_start).await?;
                     continue;
                 }
                 Receipt::Refuse { answer, delay, reason } => {
@@ -155,7 +155,7 @@ async fn answer_all<S: Service>(
             }
         }
         if slot.is_disconnected() && service.only_reads(key) {
-            rest(slot, &mut turn).await?;
+            between_requests(slot, &mut slice_start).await?;
             continue;
         }
         let (ahead, memory) = if service.may_overlap(key) {
@@ -169,7 +169,7 @@ async fn answer_all<S: Service>(
             let requests = requests.map(|frame| (context.clone(), frame)).collect();
             // On the heap, as idle connections do not need it.
             Box::pin(answer_together(requests, memory, &mut stream, service, slot)).await?;
-            rest(slot, &mut turn).await?;
+            between_requests(slot, &mut slice_start).await?;
             continue;
         }
         let answer = {
@@ -202,7 +202,7 @@ async fn answer_all<S: Service>(
             slot.holds(answer.held(&stream));
             send(answer, &mut stream, service, slot).await?;
         }
-        rest(slot, &mut turn).await?;
+        between_requests(slot, &mut slice_start).await?;
     }
 }
 
@@ -311,16 +311,16 @@ async fn pause(
 }
 
 /// Yields to other connections between two requests, and ends this one if its slot is needed.
-async fn rest(slot: &ConnectionSlot, turn: &mut Instant) -> Result<(), GaveUp> {
+async fn between_requests(slot: &ConnectionSlot, slice_start: &mut Instant) -> Result<(), GaveUp> {
     slot.served();
     slot.holds(0);
     if slot.entry().is_leaving() {
         // `guard` does not notice it while further requests are there.
         return Err(GaveUp::Displaced);
     }
-    if turn.elapsed() > TURN {
+    if slice_start.elapsed() > TIME_SLICE {
         yield_now().await;
-        *turn = Instant::now();
+        *slice_start = Instant::now();
     }
     Ok(())
 }

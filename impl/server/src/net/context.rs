@@ -88,7 +88,7 @@ impl Identity {
 #[derive(Debug, Default)]
 pub struct ConnectionContext {
     /// Held by the request that sends a message. See [`send`](Self::send).
-    turn: Mutex<()>,
+    sending: Mutex<()>,
     /// Whether the current request has to stop waiting for other clients.
     is_cancelled: AtomicBool,
     /// The receive buffer that the current request no longer needs.
@@ -162,7 +162,7 @@ impl ConnectionContext {
         message: T,
     ) -> Result<(), SendError<T>> {
         // When a full queue has capacity again, a new sender could overtake one that has not been woken yet.
-        let _turn = self.turn.lock().await;
+        let _guard = self.sending.lock().await;
         queue.send(message).await
     }
 }

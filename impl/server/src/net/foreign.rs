@@ -48,8 +48,8 @@ mod tests {
             (*b"\x16\x04\x01\x02", "a request claims a size of 369361154 bytes"),
             (*b"\xff\xff\xff\xff", "a request claims a size of -1 bytes"),
         ] {
-            let said = refused_request(i32::from_be_bytes(bytes), 1000);
-            assert!(said.starts_with(protocol), "{said}");
+            let message = refused_request(i32::from_be_bytes(bytes), 1000);
+            assert!(message.starts_with(protocol), "{message}");
         }
         let alert = i32::from_be_bytes(*b"\x15\x03\x03\x00");
         assert!(refused_answer(alert, 1000).starts_with("it speaks TLS, "));

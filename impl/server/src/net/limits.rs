@@ -225,7 +225,7 @@ impl Limits {
             let freed = self.freed.notified();
             let pause = {
                 let mut open = self.lock();
-                if self.has_room(&open, listener) {
+                if self.has_capacity(&open, listener) {
                     if open.leaving <= self.descriptors / 8 {
                         return self.open_slot(&mut open, listener, peer);
                     }
@@ -239,7 +239,7 @@ impl Limits {
         }
     }
 
-    fn has_room(&self, open: &Open, listener: usize) -> bool {
+    fn has_capacity(&self, open: &Open, listener: usize) -> bool {
         open.by_listener[listener] < open.caps.by_listener[listener]
             && (self.listeners[listener].is_protected || open.connections.len() < open.caps.all)
     }

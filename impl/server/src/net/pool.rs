@@ -50,8 +50,8 @@ pub(super) struct Pool {
     /// Time of the last attempt to free memory for responses, in ms since the limits were created.
     shrunk: AtomicU64,
     /// Maximum number of large requests that are processed at the same time. The remaining processors serve other requests.
-    max_turns: usize,
-    turns: Semaphore,
+    max_permits: usize,
+    permits: Semaphore,
     /// Held while a TLS handshake computes.
     handshakes: Semaphore,
     /// Memory for requests that wait for the controller, as much again as `memory`. Other requests are not blocked while the controller is
@@ -72,8 +72,8 @@ pub(super) struct Cost {
     pub(super) held: usize,
     /// Whether the request can keep a processor busy. A fetch does not, and may wait for long.
     is_large: bool,
-    /// Number of `Pool::turns` permits: the same share of them as of the memory, because the request is decoded while it holds them.
-    turns: u32,
+    /// Number of `Pool::permits`: the same share of them as of the memory, because the request is decoded while it holds them.
+    permits: u32,
     /// Bytes of `Pool::waiting` while the request waits for the controller.
     waiting: usize,
     waits_for: WaitsFor,
@@ -81,10 +81,10 @@ pub(super) struct Cost {
 
 impl Pool {
     pub(super) fn new(memory: usize) -> Self {
-        Self::with_turns(memory, half_of_cores())
+        Self::with_permits(memory, half_of_cores())
     }
 
-    fn with_turns(memory: usize, max_turns: usize) -> Self {
+    fn with_permits(memory: usize, max_permits: usize) -> Self {
         Self {
             memory,
             held: AtomicUsize::new(0),
@@ -92,9 +92,9 @@ impl Pool {
             queue: Mutex::new(()),
             freed: Notify::new(),
             shrunk: AtomicU64::new(0),
-            max_turns,
-            turns: Semaphore::new(max_turns),
-            handshakes: Semaphore::new(max_turns),
+            max_permits,
+            permits: Semaphore::new(max_permits),
+            handshakes: Semaphore::new(max_permits),
             waiting: Semaphore::new((memory / UNIT).min(Semaphore::MAX_PERMITS)),
         }
     }
@@ -111,8 +111,8 @@ impl Pool {
         held <= self.memory
     }
 
-    /// Reserves memory in the order of the calls, and waits until enough is free. The first waiting call runs `make_room` periodically.
-    pub(super) async fn take(&self, bytes: usize, make_room: impl Fn()) {
+    /// Reserves memory in the order of the calls, and waits until enough is free. The first waiting call runs `reclaim_memory` periodically.
+    pub(super) async fn take(&self, bytes: usize, reclaim_memory: impl Fn()) {
         let _next = self.queue.lock().await;
         let mut look = Instant::now();
         loop {
@@ -122,7 +122,7 @@ impl Pool {
             }
             let now = Instant::now();
             if now >= look {
-                make_room();
+                reclaim_memory();
                 look = now + LOOK;
             }
             tokio::select! {
@@ -168,10 +168,10 @@ impl Pool {
     }
 
     /// Returns the resources for a request of this API and size, or `None` if the request is too large. A large request that waits for
-    /// nothing is decoded while it holds permits of `turns`, so only its own size is reserved.
+    /// nothing is decoded while it holds `permits`, so only its own size is reserved.
     pub(super) fn cost(&self, key: i16, size: usize, waits_for: WaitsFor) -> Option<Cost> {
         if key == ProduceRequest::KEY {
-            return Some(Cost { held: size, is_large: false, turns: 0, waiting: 0, waits_for });
+            return Some(Cost { held: size, is_large: false, permits: 0, waiting: 0, waits_for });
         }
         let unfolded = if key == AlterPartitionRequest::KEY { UNFOLDED_ISRS } else { UNFOLDED };
         let most = size.saturating_mul(unfolded);
@@ -187,14 +187,14 @@ impl Pool {
                 WaitsFor::Nothing => most,
             },
             is_large,
-            turns: u32::try_from((most * self.max_turns).div_ceil(self.memory)).unwrap_or(1),
+            permits: u32::try_from((most * self.max_permits).div_ceil(self.memory)).unwrap_or(1),
             waiting: if waits_for == WaitsFor::Controller { most } else { 0 },
             waits_for,
         })
     }
 
     /// Runs the work of a request, with memory reserved while it waits for the controller. A large request is polled only while it holds
-    /// permits of `turns`, and does not block other connections on its thread. It returns the permits whenever it waits.
+    /// `permits`, and does not block other connections on its thread. It returns the permits whenever it waits.
     pub(super) async fn work<T>(
         &self,
         slot: &ConnectionSlot,
@@ -205,10 +205,10 @@ impl Pool {
             0 => None,
             units => Some(slot.guard(self.waiting.acquire_many(units)).await?),
         };
-        let mut turn = None;
+        let mut permit = None;
         if cost.is_large {
             slot.queues();
-            turn = Some(slot.guard(self.turn(cost)).await?);
+            permit = Some(slot.guard(self.permit(cost)).await?);
         }
         // A request that waits for other clients can be closed when the slot is needed.
         if cost.waits_for == WaitsFor::Others {
@@ -216,7 +216,7 @@ impl Pool {
         } else {
             slot.works();
         }
-        if turn.is_none() {
+        if permit.is_none() {
             return Ok(work.await);
         }
         let mut work = pin!(work);
@@ -227,9 +227,9 @@ impl Pool {
             if let Poll::Ready(done) = polled.await {
                 return Ok(done);
             }
-            drop(turn);
+            drop(permit);
             woken().await;
-            turn = Some(self.turn(cost).await);
+            permit = Some(self.permit(cost).await);
         }
     }
 
@@ -249,9 +249,9 @@ impl Pool {
         }
     }
 
-    async fn turn(&self, cost: Cost) -> SemaphorePermit<'_> {
-        match self.turns.acquire_many(cost.turns).await {
-            Ok(turn) => turn,
+    async fn permit(&self, cost: Cost) -> SemaphorePermit<'_> {
+        match self.permits.acquire_many(cost.permits).await {
+            Ok(permit) => permit,
             // The semaphore is never closed.
             Err(_) => std::future::pending().await,
         }
@@ -295,10 +295,10 @@ mod tests {
 
     #[test]
     fn large_requests_share_the_memory_that_they_unfold_to() {
-        let pool = Pool::with_turns(64 << 20, 8);
-        for (size, turns) in [(LARGE, 1), (128 << 10, 1), (256 << 10, 2), (1 << 20, 8)] {
+        let pool = Pool::with_permits(64 << 20, 8);
+        for (size, permits) in [(LARGE, 1), (128 << 10, 1), (256 << 10, 2), (1 << 20, 8)] {
             let cost = pool.cost(METADATA, size, WaitsFor::Nothing).unwrap();
-            assert_eq!(cost.turns, turns, "{size} bytes");
+            assert_eq!(cost.permits, permits, "{size} bytes");
         }
     }
 
@@ -326,7 +326,7 @@ mod tests {
         }
     }
 
-    /// The controller does not respond. The sizes cover requests that need permits of `turns` and requests that do not.
+    /// The controller does not respond. The sizes cover requests that need `permits` and requests that do not.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn requests_for_the_controller_do_not_block_others() {
         let limits = limits(100, 16 << 20, &[]);

@@ -232,7 +232,7 @@ impl ConnectionSlot {
         let pool = self.pool();
         self.queues();
         tokio::select! {
-            () = pool.take(bytes, || self.limits.make_room(pool, bytes)) => {}
+            () = pool.take(bytes, || self.limits.reclaim_memory(pool, bytes)) => {}
             () = self.displaced() => return Err(GaveUp::Displaced),
         }
         self.entry.held.store(bytes, Ordering::Relaxed);
@@ -244,11 +244,11 @@ impl ConnectionSlot {
     pub(super) fn hold_more(&self, bytes: usize) -> bool {
         let held = self.entry.held();
         let more = bytes.saturating_sub(SMALL).saturating_sub(held);
-        let has_room = more == 0 || self.pool().take_if_free(more);
-        if has_room {
+        let is_reserved = more == 0 || self.pool().take_if_free(more);
+        if is_reserved {
             self.entry.held.store(held + more, Ordering::Relaxed);
         }
-        has_room
+        is_reserved
     }
 }
 

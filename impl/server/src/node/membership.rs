@@ -47,7 +47,7 @@ pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
     let (mut voters, mut status) = (quorum.watch_voters(), quorum.watch());
     let mut last_message = String::new();
     // The last epoch whose leader received this controller's endpoints while voters are static.
-    let mut told = None;
+    let mut notified_epoch = None;
     loop {
         let known = status.wait_for(|status| status.local.is_some() && status.leader.is_some());
         let Ok(Some(replica)) = known.await.map(|status| status.local) else { return };
@@ -60,7 +60,7 @@ pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
         let now = voters.borrow_and_update().clone();
         let may_join = broker.config.quorum.auto_join_enable && !quorum.status().was_voter;
         let QuorumStatus { epoch, leader, .. } = quorum.status();
-        let is_notified = told == Some(epoch) || leader == Some(replica.id);
+        let is_notified = notified_epoch == Some(epoch) || leader == Some(replica.id);
         let Some(change) = needed(&now, me, is_notified, may_join) else {
             if let Some(leader) = leader.and_then(|id| quorum.address(id))
                 && now.kraft_version > 0
@@ -86,7 +86,7 @@ pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
             continue;
         };
         match request_change(&broker, &change).await {
-            Ok(()) if now.kraft_version == 0 => told = Some(epoch),
+            Ok(()) if now.kraft_version == 0 => notified_epoch = Some(epoch),
             Ok(()) => tracing::info!("{}", describe_completed(&change)),
             Err(why) => {
                 let text = format!("{}. Waiting for the leader: {why}", describe_pending(&change));
@@ -159,8 +159,8 @@ async fn request_change(broker: &Broker, change: &ChangeVoters) -> Result<(), Un
             broker.controller.change_voters(change.clone(), Acknowledge::Appended, MAX_WAIT);
         return change.await.map_err(|_| Unchanged::NoLeader);
     }
-    let asked = tokio::time::timeout(MAX_WAIT, request_change_from(broker, leader, change));
-    asked.await.map_err(|_| Unchanged::NoAnswer)?
+    let change_done = tokio::time::timeout(MAX_WAIT, request_change_from(broker, leader, change));
+    change_done.await.map_err(|_| Unchanged::NoAnswer)?
 }
 
 async fn request_change_from(

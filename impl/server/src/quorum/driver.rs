@@ -1,9 +1,9 @@
 //! The protocol's state machine with its log, timers and pending requests, without the thread.
 
 mod disk_space;
+mod notifications;
 mod requests;
 mod snapshots;
-mod told;
 mod voters;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -53,7 +53,7 @@ pub trait World {
     fn answer(&mut self, reply: Self::Reply, response: Response<Bytes>, chunk: Bytes);
 
     /// Sends an event to the controller.
-    fn tell(&mut self, event: QuorumEvent);
+    fn notify_controller(&mut self, event: QuorumEvent);
 
     /// Publishes the status of the quorum.
     fn status(&mut self, status: QuorumStatus);
@@ -308,7 +308,7 @@ impl<W: World> Driver<W> {
                 self.parked.push_back(parked);
             } else {
                 let fetch = Fetch { may_park: false, ..parked.fetch };
-                self.ask(Request::Fetch(fetch), Duration::ZERO, parked.reply)?;
+                self.step_request(Request::Fetch(fetch), Duration::ZERO, parked.reply)?;
             }
         }
         self.peers.expire(now);
@@ -411,12 +411,12 @@ impl<W: World> Driver<W> {
                 Effect::BecameLeader { epoch, epoch_start } => {
                     self.replicas.clear();
                     tracing::info!("Leading the quorum in epoch {epoch} from offset {epoch_start}");
-                    self.world.tell(QuorumEvent::BecameLeader { epoch, epoch_start });
+                    self.world.notify_controller(QuorumEvent::BecameLeader { epoch, epoch_start });
                 }
                 Effect::LostLeader { epoch } => {
                     self.fail_changes();
                     tracing::info!("No longer leading the quorum in epoch {epoch}");
-                    self.world.tell(QuorumEvent::LostLeader { epoch });
+                    self.world.notify_controller(QuorumEvent::LostLeader { epoch });
                 }
                 Effect::AdvanceHighWatermark { to } => {
                     self.storage.mark_former_voter(to)?;

@@ -25,7 +25,7 @@ pub(super) const RETRY: Duration = Duration::from_secs(5);
 pub(super) async fn cluster(connection: &Connection, limit: Duration) -> Option<Str> {
     let request =
         DescribeClusterRequest { endpoint_type: CONTROLLERS, ..DescribeClusterRequest::default() };
-    let answer = ask(connection, &request, limit).await?;
+    let answer = send_within(connection, &request, limit).await?;
     // The id may be present even if the response has an error.
     Some(answer.cluster_id).filter(|id| !id.is_empty())
 }
@@ -34,17 +34,17 @@ pub(super) async fn cluster(connection: &Connection, limit: Duration) -> Option<
 pub(super) async fn node(connection: &Connection, limit: Duration) -> Option<ReplicaKey> {
     let partitions = vec![PartitionData { partition_index: PARTITION }];
     let topics = vec![TopicData { topic_name: Str::from_static(TOPIC), partitions }];
-    let answer = ask(connection, &DescribeQuorumRequest { topics }, limit).await?;
+    let answer = send_within(connection, &DescribeQuorumRequest { topics }, limit).await?;
     let standing = &answer.topics.first()?.partitions.first()?.standing;
     // The field has its default value if the node did not set it.
-    let told = !standing.role.is_empty();
-    told.then_some(ReplicaKey {
+    let is_reported = !standing.role.is_empty();
+    is_reported.then_some(ReplicaKey {
         id: NodeId(standing.node_id),
         directory: DirectoryId(standing.directory_id),
     })
 }
 
-async fn ask<R: Request>(
+async fn send_within<R: Request>(
     connection: &Connection,
     request: &R,
     limit: Duration,

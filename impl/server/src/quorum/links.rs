@@ -18,7 +18,7 @@ use super::recovery::LARGEST_BATCH;
 use super::voters::{Voter, Voters};
 use super::{Command, identity};
 use crate::net::client::{ClientOptions, SharedSecurity};
-use link::{Asked, Link, Shared, lock};
+use link::{Link, PendingRequest, Shared, lock};
 
 /// Maximum size of a response without its records.
 const MAX_OVERHEAD_BYTES: usize = 64 << 10;
@@ -72,7 +72,7 @@ pub(super) struct Links {
     runtime: Handle,
     addresses: Addresses,
     shared: Arc<Shared>,
-    asked: BTreeMap<NodeId, watch::Sender<Option<Asked>>>,
+    pending: BTreeMap<NodeId, watch::Sender<Option<PendingRequest>>>,
     /// The current or last known leader.
     leader: Option<NodeId>,
     /// A leader that is no voter in this node's log. Its address comes from other controllers.
@@ -120,7 +120,7 @@ impl Links {
             runtime: Handle::current(),
             addresses,
             shared: Arc::new(shared),
-            asked: BTreeMap::new(),
+            pending: BTreeMap::new(),
             leader: None,
             unlisted_leader: None,
             checks_own_address: false,
@@ -160,7 +160,7 @@ impl Links {
         // The links to bootstrap servers stay open.
         let is_useless =
             |id: &NodeId| id.0 >= 0 && voters.get(*id).is_none() && !leads.contains(&Some(*id));
-        for id in self.asked.keys().copied().filter(is_useless).collect::<Vec<_>>() {
+        for id in self.pending.keys().copied().filter(is_useless).collect::<Vec<_>>() {
             self.close(id);
         }
     }
@@ -168,15 +168,15 @@ impl Links {
     fn close(&mut self, id: NodeId) {
         lock(&self.addresses).remove(&id);
         self.shared.forget(id);
-        if let Some(asked) = self.asked.remove(&id) {
-            self.end(id, &asked);
+        if let Some(pending) = self.pending.remove(&id) {
+            self.end(id, &pending);
         }
     }
 
     /// Fails the pending request of a closed link.
-    fn end(&self, id: NodeId, asked: &watch::Sender<Option<Asked>>) {
-        let asked = asked.borrow().as_ref().map(|(correlation, _)| *correlation);
-        if let (Some(correlation), Some(commands)) = (asked, self.shared.commands.upgrade()) {
+    fn end(&self, id: NodeId, pending: &watch::Sender<Option<PendingRequest>>) {
+        let pending = pending.borrow().as_ref().map(|(correlation, _)| *correlation);
+        if let (Some(correlation), Some(commands)) = (pending, self.shared.commands.upgrade()) {
             // With a full queue, the request ends by its timeout.
             let _ = commands.try_send(Command::Failed { to: id, correlation });
         }
@@ -219,14 +219,14 @@ impl Links {
         if known.as_ref() == Some(&peer) {
             return;
         }
-        let (to, asked) = watch::channel(None);
+        let (to, pending) = watch::channel(None);
         let id = peer.id;
         // Earlier results are about the former address.
         self.shared.forget(id);
-        let link = Link::new(peer, self.shared.clone(), asked);
+        let link = Link::new(peer, self.shared.clone(), pending);
         self.runtime.spawn(link.run());
         // Close the link to the former address.
-        if let Some(before) = self.asked.insert(id, to) {
+        if let Some(before) = self.pending.insert(id, to) {
             self.end(id, &before);
         }
     }
@@ -244,8 +244,8 @@ impl Links {
 
     /// Sends a request. It replaces a pending one to the same node.
     pub(super) fn send(&self, to: NodeId, correlation: u32, request: Request) {
-        if let Some(asked) = self.asked.get(&to) {
-            asked.send_replace(Some((correlation, request)));
+        if let Some(pending) = self.pending.get(&to) {
+            pending.send_replace(Some((correlation, request)));
         } else if let Some(commands) = self.shared.commands.upgrade() {
             // The address is unknown. With a full queue, the request ends by its timeout.
             let _ = commands.try_send(Command::Failed { to, correlation });
@@ -317,7 +317,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_leader_that_moved_is_found_by_the_addresses_in_responses() {
-        let (commands, told) = mpsc::sync_channel(16);
+        let (commands, received) = mpsc::sync_channel(16);
         let commands = Arc::new(commands);
         let mut links = links(&commands);
         links.voters(&logged([(2, CLOSED)]));
@@ -327,16 +327,16 @@ mod tests {
         assert_eq!(at(), CLOSED, "it may be there");
 
         links.send(NodeId(2), 7, Request::Fetch(fetch()));
-        let heard = tokio::task::spawn_blocking(move || {
-            let heard = (told.recv().unwrap(), told.recv().unwrap());
-            (told, heard)
+        let first_two = tokio::task::spawn_blocking(move || {
+            let first_two = (received.recv().unwrap(), received.recv().unwrap());
+            (received, first_two)
         });
-        let (told, heard) = heard.await.unwrap();
-        assert!(matches!(heard.0, Command::Unreachable { node: NodeId(2) }));
-        assert!(matches!(heard.1, Command::Failed { to: NodeId(2), correlation: 7 }));
+        let (received, first_two) = first_two.await.unwrap();
+        assert!(matches!(first_two.0, Command::Unreachable { node: NodeId(2) }));
+        assert!(matches!(first_two.1, Command::Failed { to: NodeId(2), correlation: 7 }));
         links.located(peer(9002), false);
         assert_eq!(at(), 9002);
-        let ended = told.try_recv().unwrap();
+        let ended = received.try_recv().unwrap();
         assert!(matches!(ended, Command::Failed { to: NodeId(2), correlation: 7 }));
         links.located(peer(9003), false);
         assert_eq!(at(), 9002, "it may be there");
@@ -353,11 +353,11 @@ mod tests {
 
     #[tokio::test]
     async fn links_to_former_voters_are_closed() {
-        let (commands, told) = mpsc::sync_channel(16);
+        let (commands, received) = mpsc::sync_channel(16);
         let commands = Arc::new(commands);
         let mut links = links(&commands);
         links.reach(Peer { id: NodeId(-2), ..peer(9000) });
-        let known = |links: &Links| links.asked.keys().map(|id| id.0).collect::<Vec<_>>();
+        let known = |links: &Links| links.pending.keys().map(|id| id.0).collect::<Vec<_>>();
         links.voters(&logged([(2, 9002), (3, 9003), (4, 9004)]));
         links.leads(Some(NodeId(3)));
         links.voters(&logged([(2, 9002)]));
@@ -376,7 +376,7 @@ mod tests {
         links.send(NodeId(5), 7, Request::Fetch(fetch()));
         links.leads(Some(NodeId(2)));
         assert_eq!(known(&links), [-2, 2]);
-        let ended = told.try_recv().unwrap();
+        let ended = received.try_recv().unwrap();
         assert!(matches!(ended, Command::Failed { to: NodeId(5), correlation: 7 }));
         // A task for each that is left.
         while Arc::strong_count(&links.shared) > 3 {

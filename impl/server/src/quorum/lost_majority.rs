@@ -115,16 +115,16 @@ pub fn look(
 pub fn plan(
     options: &QuorumOptions,
     restored: Restored,
-    heard: Epoch,
+    highest_epoch: Epoch,
 ) -> Result<Plan, RecoveryError> {
-    quorum::recover(options.config.clone(), restored, heard)
+    quorum::recover(options.config.clone(), restored, highest_epoch)
 }
 
 /// Makes the node of this directory the only voter, and flushes the changes. The caller must hold the lock of the directory.
-pub fn recover(options: &QuorumOptions, heard: Epoch) -> Result<Plan, NotRecovered> {
+pub fn recover(options: &QuorumOptions, highest_epoch: Epoch) -> Result<Plan, NotRecovered> {
     let (directory, replica) = (&options.directory, options.config.local);
     let (storage, restored) = open(options, directory, replica)?;
-    let recovery = plan(options, restored, heard)?;
+    let recovery = plan(options, restored, highest_epoch)?;
     // This file must be written first: if a crash interrupts the recovery, the node must not accept requests of the lost voters.
     lost_voters::write(directory, &recovery.outside).map_err(QuorumError::from)?;
     carry_out(options, &recovery, storage).map_err(NotRecovered::HalfWay)?;

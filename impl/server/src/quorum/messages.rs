@@ -242,16 +242,19 @@ pub(super) fn fetch_answer(
 
 /// Returns the response with the bytes of the chunk.
 pub(super) fn snapshot_answer(
-    asked: &FetchSnapshot,
+    requested: &FetchSnapshot,
     response: fetch_snapshot_response::FetchSnapshotResponse,
 ) -> Result<(Response<Bytes>, Bytes), AnswerError> {
     if ErrorCode(response.error_code) == ErrorCode::UNKNOWN_SERVER_ERROR {
         // Kafka 4.2.0 sends only an error code if it does not have the snapshot or is not the leader.
-        let FetchSnapshot { snapshot, position, .. } = *asked;
+        let FetchSnapshot { snapshot, position, .. } = *requested;
         let answer =
             Answer::FetchSnapshot(SnapshotAnswer { snapshot, position, voters: None, chunk: None });
         let error = Error::SnapshotNotFound;
-        return Ok((Response { epoch: asked.epoch, leader: None, error, answer }, Bytes::new()));
+        return Ok((
+            Response { epoch: requested.epoch, leader: None, error, answer },
+            Bytes::new(),
+        ));
     }
     whole(response.error_code)?;
     let part = only(response.topics)
@@ -409,7 +412,7 @@ mod tests {
     fn snapshot_responses_are_converted() {
         use fetch_snapshot_response::{FetchSnapshotResponse, PartitionSnapshot, TopicSnapshot};
         let id = SnapshotId { end: Offset(50), epoch: Epoch(3) };
-        let asked = FetchSnapshot {
+        let requested = FetchSnapshot {
             epoch: Epoch(7),
             replica: ReplicaKey { id: NodeId(1), directory: DirectoryId::ABSENT },
             snapshot: id,
@@ -425,7 +428,7 @@ mod tests {
         let topic = TopicSnapshot { name: Str::from_static(TOPIC), partitions: vec![part] };
         let good =
             FetchSnapshotResponse { topics: vec![topic], ..FetchSnapshotResponse::default() };
-        let (answer, bytes) = snapshot_answer(&asked, good.clone()).unwrap();
+        let (answer, bytes) = snapshot_answer(&requested, good.clone()).unwrap();
         let chunk = Some(Chunk { size: 14, bytes: 4 });
         let brought = SnapshotAnswer { snapshot: id, position: 10, voters: None, chunk };
         assert_eq!(answer.answer, Answer::FetchSnapshot(brought));
@@ -433,13 +436,13 @@ mod tests {
 
         let mut gone = good.clone();
         gone.topics[0].partitions[0].error_code = ErrorCode::SNAPSHOT_NOT_FOUND.0;
-        assert_eq!(snapshot_answer(&asked, gone).unwrap().0.error, Error::SnapshotNotFound);
+        assert_eq!(snapshot_answer(&requested, gone).unwrap().0.error, Error::SnapshotNotFound);
         // The response of Apache Kafka to this request.
         let failed = FetchSnapshotResponse { error_code: -1, ..FetchSnapshotResponse::default() };
-        let (answer, _) = snapshot_answer(&asked, failed).unwrap();
+        let (answer, _) = snapshot_answer(&requested, failed).unwrap();
         assert_eq!((answer.error, answer.epoch), (Error::SnapshotNotFound, Epoch(7)));
         let mut other = good;
         other.topics[0].partitions[0].index = 1;
-        assert_eq!(snapshot_answer(&asked, other).unwrap_err(), AnswerError::Topic);
+        assert_eq!(snapshot_answer(&requested, other).unwrap_err(), AnswerError::Topic);
     }
 }

@@ -166,7 +166,7 @@ pub struct QuorumStatus {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Contact {
     /// There was no request yet.
-    NotAsked,
+    NotContacted,
     Answered,
     /// There was no response, for this reason.
     Failed(String),
@@ -340,7 +340,7 @@ impl QuorumHandle {
         let peers = self.addresses.lock().expect("not poisoned").clone();
         let outcomes = self.outcomes.lock().expect("not poisoned").clone();
         let contact = |id: NodeId| match outcomes.get(&id) {
-            None => Contact::NotAsked,
+            None => Contact::NotContacted,
             Some(None) => Contact::Answered,
             Some(Some(why)) => Contact::Failed(why.clone()),
         };

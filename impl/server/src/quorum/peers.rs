@@ -16,7 +16,7 @@ pub(super) struct Peers {
 
 struct Slot {
     /// The pending request with its correlation id, or `None` after a failure.
-    asked: Option<(u32, Request)>,
+    pending: Option<(u32, Request)>,
     /// The timeout of the pending request, or the end of the delay after a failure.
     until: Duration,
 }
@@ -35,12 +35,12 @@ impl Peers {
         let mut sent = Vec::new();
         for (to, request) in requests {
             let free =
-                self.slots.get(&to).is_none_or(|slot| slot.asked.is_none() && slot.until <= now);
+                self.slots.get(&to).is_none_or(|slot| slot.pending.is_none() && slot.until <= now);
             if free {
                 self.last_correlation = self.last_correlation.wrapping_add(1);
                 let correlation = self.last_correlation;
-                let asked = Some((correlation, request.clone()));
-                self.slots.insert(to, Slot { asked, until: now + self.timeout });
+                let pending = Some((correlation, request.clone()));
+                self.slots.insert(to, Slot { pending, until: now + self.timeout });
                 sent.push((to, correlation, request));
             }
         }
@@ -50,9 +50,9 @@ impl Peers {
     /// Removes and returns the request of a response. Returns `None` for late and duplicate responses.
     pub(super) fn answered(&mut self, from: NodeId, correlation: u32) -> Option<Request> {
         let slot = self.slots.get(&from)?;
-        let current = slot.asked.as_ref().is_some_and(|(asked, _)| *asked == correlation);
+        let current = slot.pending.as_ref().is_some_and(|(pending, _)| *pending == correlation);
         let slot = if current { self.slots.remove(&from) } else { None };
-        slot?.asked.map(|(_, request)| request)
+        slot?.pending.map(|(_, request)| request)
     }
 
     /// Delays further requests to a voter after a failure.
@@ -62,14 +62,14 @@ impl Peers {
 
     /// Delays further requests to a voter until the given time.
     pub(super) fn back_off_until(&mut self, voter: NodeId, until: Duration) {
-        self.slots.insert(voter, Slot { asked: None, until });
+        self.slots.insert(voter, Slot { pending: None, until });
     }
 
     /// Fails the requests whose timeout has expired.
     pub(super) fn expire(&mut self, now: Duration) {
         for slot in self.slots.values_mut() {
-            if slot.asked.is_some() && slot.until <= now {
-                *slot = Slot { asked: None, until: now + self.backoff };
+            if slot.pending.is_some() && slot.until <= now {
+                *slot = Slot { pending: None, until: now + self.backoff };
             }
         }
     }
@@ -78,7 +78,7 @@ impl Peers {
     pub(super) fn deadline(&self, requests: &[(NodeId, Request)]) -> Option<Duration> {
         let wanted = |id: &NodeId| requests.iter().any(|(to, _)| to == id);
         let due = |(id, slot): (&NodeId, &Slot)| {
-            (slot.asked.is_some() || wanted(id)).then_some(slot.until)
+            (slot.pending.is_some() || wanted(id)).then_some(slot.until)
         };
         self.slots.iter().filter_map(due).min()
     }

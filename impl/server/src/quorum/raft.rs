@@ -73,22 +73,22 @@ impl Peers {
         if !self.is_cluster(request.cluster_id.as_ref()) {
             return refused(ErrorCode::INCONSISTENT_CLUSTER_ID);
         }
-        let asked = only(&request.topics)
+        let requested = only(&request.topics)
             .filter(|topic| *topic.topic_name == *TOPIC)
             .and_then(|topic| only(&topic.partitions))
             .filter(|partition| partition.partition_index == PARTITION);
-        let Some(asked) = asked else {
+        let Some(requested) = requested else {
             return refused(ErrorCode::INVALID_REQUEST);
         };
         let vote = Vote {
-            pre_vote: asked.pre_vote,
-            epoch: Epoch(asked.replica_epoch),
-            candidate: replica(asked.replica_id, asked.replica_directory_id),
-            voter: self.voter(request.voter_id, asked.voter_directory_id),
-            last_epoch: Epoch(asked.last_offset_epoch),
-            last_end: Offset(asked.last_offset),
+            pre_vote: requested.pre_vote,
+            epoch: Epoch(requested.replica_epoch),
+            candidate: replica(requested.replica_id, requested.replica_directory_id),
+            voter: self.voter(request.voter_id, requested.voter_directory_id),
+            last_epoch: Epoch(requested.last_offset_epoch),
+            last_end: Offset(requested.last_offset),
         };
-        let Some(response) = self.ask(Request::Vote(vote)).await else {
+        let Some(response) = self.send_to_driver(Request::Vote(vote)).await else {
             return refused(ErrorCode::BROKER_NOT_AVAILABLE);
         };
         let node_endpoint = |id: NodeId| {
@@ -129,17 +129,17 @@ impl Peers {
         if !self.is_cluster(request.cluster_id.as_ref()) {
             return refused(ErrorCode::INCONSISTENT_CLUSTER_ID);
         }
-        let asked = only(&request.topics)
+        let requested = only(&request.topics)
             .filter(|topic| *topic.topic_name == *TOPIC)
             .and_then(|topic| only(&topic.partitions))
             .filter(|partition| partition.partition_index == PARTITION);
-        let Some(asked) = asked else {
+        let Some(requested) = requested else {
             return refused(ErrorCode::INVALID_REQUEST);
         };
-        let (epoch, leader) = (Epoch(asked.leader_epoch), NodeId(asked.leader_id));
-        let voter = self.voter(request.voter_id, asked.voter_directory_id);
+        let (epoch, leader) = (Epoch(requested.leader_epoch), NodeId(requested.leader_id));
+        let voter = self.voter(request.voter_id, requested.voter_directory_id);
         let begin = BeginQuorumEpoch { epoch, leader, voter };
-        let Some(response) = self.ask(Request::BeginQuorumEpoch(begin)).await else {
+        let Some(response) = self.send_to_driver(Request::BeginQuorumEpoch(begin)).await else {
             return refused(ErrorCode::BROKER_NOT_AVAILABLE);
         };
         // Use the address that the leader announces for itself.
@@ -187,24 +187,24 @@ impl Peers {
         if !self.is_cluster(request.cluster_id.as_ref()) {
             return refused(ErrorCode::INCONSISTENT_CLUSTER_ID);
         }
-        let asked = only(&request.topics)
+        let requested = only(&request.topics)
             .filter(|topic| *topic.topic_name == *TOPIC)
             .and_then(|topic| only(&topic.partitions))
             .filter(|partition| partition.partition_index == PARTITION);
-        let Some(asked) = asked else {
+        let Some(requested) = requested else {
             return refused(ErrorCode::INVALID_REQUEST);
         };
         let successors = if version > 0 {
-            asked.preferred_candidates.iter().map(|one| NodeId(one.candidate_id)).collect()
+            requested.preferred_candidates.iter().map(|one| NodeId(one.candidate_id)).collect()
         } else {
-            asked.preferred_successors.iter().map(|id| NodeId(*id)).collect()
+            requested.preferred_successors.iter().map(|id| NodeId(*id)).collect()
         };
         let end = EndQuorumEpoch {
-            epoch: Epoch(asked.leader_epoch),
-            leader: NodeId(asked.leader_id),
+            epoch: Epoch(requested.leader_epoch),
+            leader: NodeId(requested.leader_id),
             successors,
         };
-        let Some(response) = self.ask(Request::EndQuorumEpoch(end)).await else {
+        let Some(response) = self.send_to_driver(Request::EndQuorumEpoch(end)).await else {
             return refused(ErrorCode::BROKER_NOT_AVAILABLE);
         };
         let node_endpoint = |id: NodeId| {
@@ -243,11 +243,11 @@ impl Peers {
         if !self.is_cluster(request.cluster_id.as_ref()) {
             return refused(ErrorCode::INCONSISTENT_CLUSTER_ID);
         }
-        let asked = only(&request.topics)
+        let requested = only(&request.topics)
             .filter(|topic| topic.topic_id == TopicId::METADATA.0)
             .and_then(|topic| only(&topic.partitions))
             .filter(|partition| partition.partition == PARTITION);
-        let Some(asked) = asked else {
+        let Some(requested) = requested else {
             return refused(ErrorCode::INVALID_REQUEST);
         };
         let id = if version < REPLICA_STATE_VERSION {
@@ -258,11 +258,11 @@ impl Peers {
         let permit =
             if request.max_wait_ms > 0 { self.fetch_permits.try_acquire().ok() } else { None };
         let fetch = Request::Fetch(Fetch {
-            epoch: Epoch(asked.current_leader_epoch),
-            replica: replica(id, asked.replica_directory_id),
-            offset: Offset(asked.fetch_offset),
-            last_fetched_epoch: Epoch(asked.last_fetched_epoch),
-            high_watermark: Offset(asked.high_watermark),
+            epoch: Epoch(requested.current_leader_epoch),
+            replica: replica(id, requested.replica_directory_id),
+            offset: Offset(requested.fetch_offset),
+            last_fetched_epoch: Epoch(requested.last_fetched_epoch),
+            high_watermark: Offset(requested.high_watermark),
             may_park: permit.is_some(),
         });
         let wait = Duration::from_millis(u64::try_from(request.max_wait_ms).unwrap_or_default());
@@ -271,7 +271,7 @@ impl Peers {
         } else if permit.is_some() {
             self.quorum.request(fetch, wait).await.ok()
         } else {
-            self.ask(fetch).await
+            self.send_to_driver(fetch).await
         };
         let Some(response) = response else {
             return refused(ErrorCode::BROKER_NOT_AVAILABLE);
@@ -311,7 +311,7 @@ impl Peers {
     }
 
     /// Submits a request. Returns `None` if the quorum has stopped.
-    async fn ask(&self, request: Request) -> Option<Response<Bytes>> {
+    async fn send_to_driver(&self, request: Request) -> Option<Response<Bytes>> {
         let _permit = self.request_permits.acquire().await.ok()?;
         self.quorum.request(request, Duration::ZERO).await.ok()
     }

@@ -49,7 +49,7 @@ pub(super) struct Replicas {
 #[derive(Clone, Copy)]
 struct Known {
     at_ms: i64,
-    told: Fetched,
+    progress: Fetched,
     caught_up_ms: Option<i64>,
 }
 
@@ -61,23 +61,23 @@ impl Replicas {
 
     /// Returns the position of a replica.
     pub(super) fn get(&self, replica: ReplicaKey) -> Option<Fetched> {
-        self.known.get(&replica).map(|known| known.told)
+        self.known.get(&replica).map(|known| known.progress)
     }
 
     /// Updates the position of a replica after a fetch.
-    pub(super) fn fetched(&mut self, replica: ReplicaKey, told: Fetched, now_ms: i64) {
+    pub(super) fn fetched(&mut self, replica: ReplicaKey, progress: Fetched, now_ms: i64) {
         let before = self.known.get(&replica).copied();
         if before.is_none() && self.known.len() >= MAX_REPLICAS {
             return;
         }
         let caught_up_ms = match before {
-            _ if told.caught_up == Some(told.leader_end) => Some(now_ms),
+            _ if progress.caught_up == Some(progress.leader_end) => Some(now_ms),
             // It now has everything that the leader had at the previous fetch.
-            Some(before) if told.caught_up != before.told.caught_up => Some(before.at_ms),
+            Some(before) if progress.caught_up != before.progress.caught_up => Some(before.at_ms),
             Some(before) => before.caught_up_ms,
             None => None,
         };
-        self.known.insert(replica, Known { at_ms: now_ms, told, caught_up_ms });
+        self.known.insert(replica, Known { at_ms: now_ms, progress, caught_up_ms });
     }
 
     /// Returns the voters and the active observers. `leader` describes this node.
@@ -89,7 +89,7 @@ impl Replicas {
     ) -> (Vec<ReplicaDescription>, Vec<ReplicaDescription>) {
         let describe = |replica, known: Option<&Known>| ReplicaDescription {
             replica,
-            end: known.map(|known| known.told.end),
+            end: known.map(|known| known.progress.end),
             last_fetch_ms: known.map(|known| known.at_ms),
             last_caught_up_ms: known.and_then(|known| known.caught_up_ms),
         };
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn replicas_are_caught_up_or_lag_or_are_removed() {
         let mut replicas = Replicas::default();
-        let told = |replicas: &mut Replicas, now_ms| {
+        let progress = |replicas: &mut Replicas, now_ms| {
             let leader = ReplicaDescription {
                 replica: replica(1),
                 end: None,
@@ -153,23 +153,26 @@ mod tests {
         replicas.fetched(replica(7), fetched(0, 10, None), 1000);
         let two = (2, Some(Offset(10)), Some(1000), Some(1000));
         let three = (3, None, None, None);
-        assert_eq!(told(&mut replicas, 1001), [two, three, (7, Some(Offset(0)), Some(1000), None)]);
+        assert_eq!(
+            progress(&mut replicas, 1001),
+            [two, three, (7, Some(Offset(0)), Some(1000), None)]
+        );
         // The observer catches up with the previous fetch, then falls behind.
         replicas.fetched(replica(7), fetched(10, 12, Some(10)), 1100);
         let seven = (7, Some(Offset(10)), Some(1100), Some(1000));
-        assert_eq!(told(&mut replicas, 1101), [two, three, seven]);
+        assert_eq!(progress(&mut replicas, 1101), [two, three, seven]);
         replicas.fetched(replica(7), fetched(11, 13, Some(10)), 1200);
         let seven = (7, Some(Offset(11)), Some(1200), Some(1000));
-        assert_eq!(told(&mut replicas, 1200 + OBSERVER_SILENCE_MS - 1), [two, three, seven]);
-        assert_eq!(told(&mut replicas, 1200 + OBSERVER_SILENCE_MS), [two, three]);
+        assert_eq!(progress(&mut replicas, 1200 + OBSERVER_SILENCE_MS - 1), [two, three, seven]);
+        assert_eq!(progress(&mut replicas, 1200 + OBSERVER_SILENCE_MS), [two, three]);
     }
 
     #[test]
     fn the_number_of_replicas_is_limited() {
         let mut replicas = Replicas::default();
         for id in 0..2 * MAX_REPLICAS as i32 {
-            let told = Fetched { end: Offset(0), leader_end: Offset(1), caught_up: None };
-            replicas.fetched(replica(id), told, 0);
+            let progress = Fetched { end: Offset(0), leader_end: Offset(1), caught_up: None };
+            replicas.fetched(replica(id), progress, 0);
         }
         assert_eq!(replicas.known.len(), MAX_REPLICAS);
     }

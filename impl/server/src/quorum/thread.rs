@@ -61,7 +61,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
     };
     let (commands, queue) = mpsc::sync_channel(QUEUE);
     let commands = Arc::new(commands);
-    let (events, told) = channel(EVENTS);
+    let (events, event_receiver) = channel(EVENTS);
     let (status, watched) = watch::channel(QuorumStatus::default());
     let fixed = Arc::new(Voters::at(&peers, &listener));
     let (voters, watched_voters) = watch::channel(fixed.clone());
@@ -91,7 +91,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         places: Arc::new(Semaphore::new(PLACES)),
         thread: Arc::default(),
     };
-    Ok(Recovered { driver, queue, handle, told })
+    Ok(Recovered { driver, queue, handle, event_receiver })
 }
 
 /// A quorum whose log is open, but whose thread has not started.
@@ -99,7 +99,7 @@ pub struct Recovered {
     driver: Driver<Node>,
     queue: mpsc::Receiver<Command>,
     handle: QuorumHandle,
-    told: Receiver<QuorumEvent>,
+    event_receiver: Receiver<QuorumEvent>,
 }
 
 impl Recovered {
@@ -120,14 +120,14 @@ impl Recovered {
 
     /// Starts the thread.
     pub fn start(self) -> Result<(QuorumHandle, Receiver<QuorumEvent>), QuorumError> {
-        let Self { driver, queue, handle, told } = self;
+        let Self { driver, queue, handle, event_receiver } = self;
         let thread = std::thread::Builder::new()
             .name("quorum".into())
             .stack_size(512 << 10)
             .spawn(move || run(driver, &queue))
             .map_err(QuorumError::Thread)?;
         *handle.thread.lock().expect("not poisoned") = Some(thread);
-        Ok((handle, told))
+        Ok((handle, event_receiver))
     }
 }
 
@@ -185,7 +185,7 @@ impl World for Node {
         }
     }
 
-    fn tell(&mut self, event: QuorumEvent) {
+    fn notify_controller(&mut self, event: QuorumEvent) {
         let _ = self.events.blocking_send(event);
     }
 
@@ -213,7 +213,7 @@ fn run(mut driver: Driver<Node>, queue: &mpsc::Receiver<Command>) {
         }
         Err(error) => {
             tracing::error!("The quorum stops: {error}");
-            driver.world().tell(QuorumEvent::Stopped(error));
+            driver.world().notify_controller(QuorumEvent::Stopped(error));
         }
     }
 }

@@ -20,7 +20,7 @@ use super::session::Session;
 use super::starts::Starts;
 use crate::broker::{Broker, endpoint};
 use crate::net::client::{ClientError, ClientOptions, Connection};
-use crate::storage::{Ask, Key, Next, Partition, flush};
+use crate::storage::{FetchPosition, Key, Next, Partition, flush};
 
 /// The first version that identifies topics by id.
 const TOPIC_ID_VERSION: i16 = 13;
@@ -57,9 +57,9 @@ impl Inbox {
 struct Followed {
     partition: Arc<Partition>,
     /// The position of the next fetch. `None` while the partition is paused or has another leader.
-    wanted: Option<Ask>,
+    wanted: Option<FetchPosition>,
     /// The position in the leader's fetch session.
-    asked: Option<Ask>,
+    requested: Option<FetchPosition>,
     /// The delay after the next failure.
     backoff: Duration,
     /// The last known high watermark of the leader. Only replicas that lag behind it are throttled.
@@ -161,7 +161,7 @@ impl Fetcher {
     /// Starts a new fetch session.
     fn restart(&mut self) {
         self.session.restart();
-        self.partitions.values_mut().for_each(|followed| followed.asked = None);
+        self.partitions.values_mut().for_each(|followed| followed.requested = None);
     }
 
     /// Waits before a retry after the leader has not responded. By then other brokers usually lead its partitions.
@@ -181,7 +181,7 @@ impl Fetcher {
             let new = Followed {
                 partition: partition.clone(),
                 wanted: None,
-                asked: None,
+                requested: None,
                 backoff,
                 high_watermark: i64::MAX,
             };
@@ -199,13 +199,13 @@ impl Fetcher {
             let Some(followed) = self.partitions.get_mut(&key) else { continue };
             followed.wanted = None;
             match followed.partition.next_fetch(self.leader) {
-                Next::Fetch(ask) => {
-                    let lags = ask.offset < followed.high_watermark;
+                Next::Fetch(position) => {
+                    let lags = position.offset < followed.high_watermark;
                     match Some(followed.partition.fetch_delay())
                         .filter(|rest| lags && !rest.is_zero())
                     {
                         Some(rest) => drop(self.paused.insert((now + rest, key))),
-                        None => followed.wanted = Some(ask),
+                        None => followed.wanted = Some(position),
                     }
                 }
                 Next::Flush(end) => {
@@ -219,7 +219,7 @@ impl Fetcher {
                         inbox.add(partition);
                     });
                 }
-                Next::Nothing if followed.asked.is_none() => drop(self.partitions.remove(&key)),
+                Next::Nothing if followed.requested.is_none() => drop(self.partitions.remove(&key)),
                 // The partition has to be removed from the leader's session first.
                 Next::Nothing => drop(self.changed.insert(key)),
             }
@@ -264,12 +264,12 @@ impl Fetcher {
         let version = self.connect().await?.version::<FetchRequest>()?;
         let request = self.request(version);
         self.connect().await?;
-        self.ask(version, &request).await
+        self.send_request(version, &request).await
     }
 
     /// Sends a request and waits for the response while the metadata has this leader process. A host that has vanished closes no
     /// connection.
-    async fn ask<R: Request>(
+    async fn send_request<R: Request>(
         &self,
         version: i16,
         request: &R,
@@ -291,7 +291,7 @@ impl Fetcher {
             let leader = self.broker.metadata.load().brokers.get(&self.leader).cloned();
             let is_it = leader.is_some_and(|leader| leader.epoch == self.process);
             let follows = |one: &Followed| {
-                one.asked.is_some() && one.partition.follows() == Some(self.leader)
+                one.requested.is_some() && one.partition.follows() == Some(self.leader)
             };
             if !is_it || !self.partitions.values().any(follows) {
                 return;
@@ -310,7 +310,7 @@ impl Fetcher {
         let mut topics: Vec<FetchTopic> = Vec::new();
         let mut forgotten: Vec<ForgottenTopic> = Vec::new();
         for ((topic_id, index), followed) in &mut self.partitions {
-            if followed.wanted == followed.asked && !is_full {
+            if followed.wanted == followed.requested && !is_full {
                 continue;
             }
             let (id, name) = if by_id {
@@ -319,7 +319,7 @@ impl Fetcher {
                 (Uuid::ZERO, Str::from(&*followed.partition.topic))
             };
             match followed.wanted {
-                Some(ask) => {
+                Some(position) => {
                     if topics.last().is_none_or(|last| (last.topic_id, &last.topic) != (id, &name))
                     {
                         topics.push(FetchTopic { topic: name, topic_id: id, partitions: vec![] });
@@ -327,10 +327,10 @@ impl Fetcher {
                     let partitions = &mut topics.last_mut().expect("it has the topic").partitions;
                     partitions.push(FetchPartition {
                         partition: *index,
-                        current_leader_epoch: ask.leader_epoch,
-                        fetch_offset: ask.offset,
-                        last_fetched_epoch: ask.last_epoch,
-                        log_start_offset: ask.log_start,
+                        current_leader_epoch: position.leader_epoch,
+                        fetch_offset: position.offset,
+                        last_fetched_epoch: position.last_epoch,
+                        log_start_offset: position.log_start,
                         partition_max_bytes: config.fetch_max_bytes,
                         ..FetchPartition::default()
                     });
@@ -345,7 +345,7 @@ impl Fetcher {
                     forgotten.last_mut().expect("it has the topic").partitions.push(*index);
                 }
             }
-            followed.asked = followed.wanted;
+            followed.requested = followed.wanted;
         }
         let until = self.paused.first().map(|(at, _)| at.saturating_duration_since(Instant::now()));
         let mut wait = until.map_or(config.fetch_wait, |until| until.min(config.fetch_wait));

@@ -32,12 +32,12 @@ const MAX_AT_ONCE: usize = 10_000;
 
 /// A request and the number of times it was sent. After a retry, the controller may process an earlier copy later than the one that
 /// it has answered.
-struct Ask {
+struct CountedRequest {
     request: AlterPartitionRequest,
     sent: AtomicUsize,
 }
 
-impl Question for Ask {
+impl Question for CountedRequest {
     type Answer = AlterPartitionResponse;
 
     async fn here(&self, controller: &ControllerHandle) -> Option<AlterPartitionResponse> {
@@ -73,7 +73,7 @@ fn is_active(response: AlterPartitionResponse) -> Option<AlterPartitionResponse>
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Undecided {
     /// The last request, and the time of its next retry.
-    asked: Option<(IsrRequest, Instant)>,
+    last_sent: Option<(IsrRequest, Instant)>,
     /// All requests since this time had a response, so no copies of them are pending.
     answered_since: Instant,
     /// The delay before the next request.
@@ -82,13 +82,15 @@ struct Undecided {
 
 impl Undecided {
     fn new(now: Instant) -> Self {
-        Self { asked: None, answered_since: now, pause: RETRY }
+        Self { last_sent: None, answered_since: now, pause: RETRY }
     }
 
     /// Whether the same request was sent recently. Otherwise each fetch of a replica that may join would send it, regardless of the
     /// delay.
     fn is_delayed(&self, wanted: &IsrRequest, now: Instant) -> bool {
-        self.asked.as_ref().is_some_and(|(asked, again)| asked == wanted && now < *again)
+        self.last_sent
+            .as_ref()
+            .is_some_and(|(last_sent, again)| last_sent == wanted && now < *again)
     }
 
     /// Whether the `lifetime` of all pending copies has expired.
@@ -131,11 +133,12 @@ pub(super) async fn alter(broker: &Arc<Broker>) {
                 partition.handle_isr_response(Err(AlterFailure::Expired));
             }
         }
-        let ask = Ask { request: request(broker, &wanted), sent: AtomicUsize::new(0) };
-        let answer = broker.to_controller_for_isrs.ask(&ask, lifetime).await;
+        let counted =
+            CountedRequest { request: request(broker, &wanted), sent: AtomicUsize::new(0) };
+        let answer = broker.to_controller_for_isrs.send_request(&counted, lifetime).await;
         let answer = answer.ok().filter(|answer| answer.error_code == ErrorCode::NONE.0);
         let answers = by_partition(answer);
-        let is_in_doubt = ask.sent.load(Ordering::Relaxed) > 1;
+        let is_in_doubt = counted.sent.load(Ordering::Relaxed) > 1;
         let mut changed: Option<(&Partition, usize)> = None;
         for (wanted, partition) in &wanted {
             let outcome = outcome(answers.get(&partition.key()));
@@ -153,7 +156,7 @@ pub(super) async fn alter(broker: &Arc<Broker>) {
                 Err(AlterFailure::Outdated) => RETRY_OUTDATED,
                 Err(_) => known.next_pause(),
             };
-            known.asked = Some((wanted.clone(), now + retry));
+            known.last_sent = Some((wanted.clone(), now + retry));
             let (has_changed, has_more) = partition.handle_isr_response(outcome);
             if has_changed {
                 changed = Some(changed.map_or((partition, 1), |(first, count)| (first, count + 1)));
@@ -288,12 +291,15 @@ mod tests {
     #[test]
     fn only_a_different_request_is_sent_immediately() {
         let (now, pause) = (Instant::now(), Duration::from_secs(1));
-        let ask = |partition_epoch| IsrRequest { leader_epoch: 1, partition_epoch, isr: vec![] };
+        let request_at =
+            |partition_epoch| IsrRequest { leader_epoch: 1, partition_epoch, isr: vec![] };
         let mut undecided = Undecided::new(now);
-        assert!(!undecided.is_delayed(&ask(1), now));
-        undecided.asked = Some((ask(1), now + pause));
-        assert!(undecided.is_delayed(&ask(1), now) && !undecided.is_delayed(&ask(2), now));
-        assert!(!undecided.is_delayed(&ask(1), now + pause));
+        assert!(!undecided.is_delayed(&request_at(1), now));
+        undecided.last_sent = Some((request_at(1), now + pause));
+        assert!(
+            undecided.is_delayed(&request_at(1), now) && !undecided.is_delayed(&request_at(2), now)
+        );
+        assert!(!undecided.is_delayed(&request_at(1), now + pause));
     }
 
     #[test]

@@ -51,8 +51,8 @@ pub(crate) use flush::flush;
 #[cfg(test)]
 pub(crate) use partition::Taken;
 pub(crate) use partition::{
-    Appended, Ask, Commit, Isolation, IsrRequest, Next, Partition, Readable, Reader, ReplicaFetch,
-    Source, Wanted,
+    Appended, Commit, FetchPosition, Isolation, IsrRequest, Next, Partition, Readable, Reader,
+    ReplicaFetch, Source, Wanted,
 };
 pub use recovery::OpenError;
 pub(crate) use tracer::Tracer;

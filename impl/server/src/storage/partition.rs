@@ -31,7 +31,7 @@ pub(crate) use delayed_produce::Commit;
 use delayed_produce::DelayedProduces;
 #[cfg(test)]
 pub(crate) use follow::Taken;
-pub(crate) use follow::{Ask, Next};
+pub(crate) use follow::{FetchPosition, Next};
 use lead::Follower;
 pub(crate) use lead::{IsrRequest, ReplicaFetch};
 pub(crate) use read::{Isolation, Readable, Reader, Wanted};
@@ -76,7 +76,7 @@ struct State {
     delayed: DelayedProduces,
     waiters: Arc<Waiters>,
     /// Whether the last append failed with a disk error, such as a lack of disk space.
-    lacked_room: bool,
+    was_disk_full: bool,
     /// Whether the log was truncated. A concurrent reader of the removed records may find other records, or none.
     was_truncated: bool,
     /// Traces the steps of the replica, if enabled.
@@ -183,7 +183,7 @@ impl Partition {
             followers: Vec::new(),
             delayed: DelayedProduces::default(),
             waiters: waiters.clone(),
-            lacked_room: false,
+            was_disk_full: false,
             was_truncated: false,
             traced,
         };

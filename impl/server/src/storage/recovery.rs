@@ -305,7 +305,7 @@ pub(super) fn open(
         is_complete &= matches!(opened, Some(None | Some(Ok(_))));
         let Some(Some(opened)) = opened else { continue };
         let mut log = opened.map(|(log, recovery)| {
-            tell(replica, &log, &recovery);
+            log_recovery(replica, &log, &recovery);
             log
         });
         let found = found.entry(replica.topic.clone()).or_default();
@@ -346,7 +346,7 @@ fn correct(directory: &LogDirectory, name: &str, ends: &Ends<'_>) {
     }
 }
 
-fn tell(replica: &Replica, log: &Log, recovery: &kraftig_log::Recovery) {
+fn log_recovery(replica: &Replica, log: &Log, recovery: &kraftig_log::Recovery) {
     let Replica { topic, index, .. } = replica;
     if let Some(damage) = &recovery.damage_kept {
         tracing::warn!(

@@ -5,7 +5,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use clap::{ArgGroup, Args};
 use kraftig_client::To;
 use kraftig_wire::messages::describe_quorum_request::{
-    DescribeQuorumRequest, PartitionData as Asked, TopicData,
+    DescribeQuorumRequest, PartitionData as RequestPartition, TopicData,
 };
 use kraftig_wire::messages::describe_quorum_response::{Node, PartitionData, ReplicaState};
 use kraftig_wire::{Str, Uuid};
@@ -58,7 +58,7 @@ async fn describe(bootstrap: &Bootstrap) -> Result<Description, Failure> {
     let cluster = client.cluster().await.map_err(|error| bootstrap.failure(&error))?;
     let log = TopicData {
         topic_name: Str::from_static("__cluster_metadata"),
-        partitions: vec![Asked { partition_index: 0 }],
+        partitions: vec![RequestPartition { partition_index: 0 }],
     };
     let request = DescribeQuorumRequest { topics: vec![log] };
     let quorum = client.send(To::Controller, &request, |quorum| quorum.error_code).await;

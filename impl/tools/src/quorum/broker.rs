@@ -43,7 +43,7 @@ pub(super) fn silent() -> String {
 }
 
 /// Queries the controller addresses in the configuration of a broker.
-pub(super) async fn ask(connection: &Connection) -> Option<Broker> {
+pub(super) async fn query(connection: &Connection) -> Option<Broker> {
     let cluster = connection.send(&DescribeClusterRequest::default()).await.ok()?;
     // A broker does not report its id, and describes only its own configuration.
     let resource = |id: i32| DescribeConfigsResource {

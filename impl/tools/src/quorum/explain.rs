@@ -9,8 +9,8 @@ use kraftig_client::Options;
 use kraftig_server::config::HostPort;
 use serde_json::{Value, json};
 
-use super::ask;
-use super::reason::{Answer, Controller, Finding, Heard, Vote, reason};
+use super::query;
+use super::reason::{Answer, Controller, Finding, Outcome, Vote, reason};
 use crate::client::{address, client_properties};
 use crate::output::{Failure, Output};
 
@@ -32,7 +32,7 @@ impl Explain {
         let properties = self.command_config.as_deref().map(client_properties).transpose()?;
         let security = Options::from_properties(&properties.unwrap_or_default())?.security;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let (survey, notes) = runtime.block_on(ask::all(&self.bootstrap_controller, &security));
+        let (survey, notes) = runtime.block_on(query::all(&self.bootstrap_controller, &security));
         // Do not wait for pending DNS lookups.
         runtime.shutdown_background();
         for note in notes {
@@ -52,14 +52,14 @@ impl Explain {
 }
 
 /// Returns a word that says whether a controller is reachable.
-fn reachable(heard: &Heard) -> &'static str {
-    match heard {
-        Heard::Refused => "refuses",
-        Heard::Silent => "silent",
-        Heard::Unreachable(_) => "unreachable",
-        Heard::Broken(_) => "broken",
-        Heard::Broker(_) => "broker",
-        Heard::Answer(_) => "answers",
+fn reachable(outcome: &Outcome) -> &'static str {
+    match outcome {
+        Outcome::Refused => "refuses",
+        Outcome::Silent => "silent",
+        Outcome::Unreachable(_) => "unreachable",
+        Outcome::Broken(_) => "broken",
+        Outcome::Broker(_) => "broker",
+        Outcome::Answer(_) => "answers",
     }
 }
 
@@ -75,10 +75,10 @@ fn object(controllers: &[Controller], finding: &Finding) -> Value {
             "id": one.id.or(it.node_id),
             "address": one.address,
             "voter": one.is_voter,
-            "reachable": reachable(&one.heard),
-            "error": match &one.heard {
-                Heard::Unreachable(why) | Heard::Broken(why) => Some(why.clone()),
-                Heard::Broker(broker) => Some(broker.to_string()),
+            "reachable": reachable(&one.outcome),
+            "error": match &one.outcome {
+                Outcome::Unreachable(why) | Outcome::Broken(why) => Some(why.clone()),
+                Outcome::Broker(broker) => Some(broker.to_string()),
                 _ => None,
             },
             "clusterId": one.answer().map(|it| &it.cluster_id),
@@ -152,7 +152,7 @@ pub(super) fn escaped(text: &str) -> String {
 fn row(one: &Controller) -> Vec<String> {
     let id = text(one.id);
     let name = if one.is_voter { id } else { format!("{id} (no voter)") };
-    let mut row = vec![name, one.address.clone(), reachable(&one.heard).to_owned()];
+    let mut row = vec![name, one.address.clone(), reachable(&one.outcome).to_owned()];
     if let Some(it) = one.answer() {
         row.extend([
             text(it.role.as_deref()),
@@ -189,7 +189,7 @@ fn absent() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::quorum::reason::{Survey, Told};
+    use crate::quorum::reason::{Survey, VoterSource};
 
     #[test]
     fn control_characters_are_escaped() {
@@ -203,10 +203,13 @@ mod tests {
             address: "a\nb:9093".to_owned(),
             is_voter: true,
             directory: None,
-            heard: Heard::Answer(Box::new(answer)),
+            outcome: Outcome::Answer(Box::new(answer)),
         };
-        let survey =
-            Survey { cluster_id: Some("A".to_owned()), told: Told::Voters, controllers: vec![one] };
+        let survey = Survey {
+            cluster_id: Some("A".to_owned()),
+            voter_source: VoterSource::Voters,
+            controllers: vec![one],
+        };
         let finding = reason(&survey);
         let table = table(&survey.controllers).concat();
         assert!(table.contains("\\u001b[2J\\u007f") && table.contains("a\\u000ab:9093"), "{table}");
@@ -223,9 +226,9 @@ mod tests {
     #[test]
     fn a_text_of_any_length() {
         let role = Some("r".repeat(100_000));
-        let heard = Heard::Answer(Box::new(Answer { role, ..Answer::default() }));
+        let outcome = Outcome::Answer(Box::new(Answer { role, ..Answer::default() }));
         let address = "h:1".to_owned();
-        let one = Controller { id: Some(1), address, is_voter: true, directory: None, heard };
+        let one = Controller { id: Some(1), address, is_voter: true, directory: None, outcome };
         assert!(table(&[one])[0].len() < 400);
     }
 }

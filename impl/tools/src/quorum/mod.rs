@@ -1,8 +1,8 @@
 //! `kraftig quorum`: tools for the metadata quorum that Kafka does not have.
 
-mod ask;
 mod broker;
 mod explain;
+mod query;
 mod reason;
 mod recover;
 

@@ -17,14 +17,14 @@ const WITH_LEADER_MS: i64 = 3000;
 pub(super) struct Survey {
     /// The cluster id, or `None` if no node answers.
     pub(super) cluster_id: Option<String>,
-    pub(super) told: Told,
+    pub(super) voter_source: VoterSource,
     /// Without duplicates.
     pub(super) controllers: Vec<Controller>,
 }
 
 /// How reliably the voters are known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Told {
+pub(super) enum VoterSource {
     /// Reported by a leader, or by a kraftig node.
     Voters,
     /// Followers of Apache Kafka report only the registered controllers, which are voters or observers.
@@ -40,16 +40,16 @@ pub(super) struct Controller {
     pub(super) id: Option<i32>,
     /// `HOST:PORT`.
     pub(super) address: String,
-    /// Whether it is a voter, or may be one: see [`Told`].
+    /// Whether it is a voter, or may be one: see [`VoterSource`].
     pub(super) is_voter: bool,
     /// The directory id of the voter in a dynamic quorum.
     pub(super) directory: Option<Uuid>,
-    pub(super) heard: Heard,
+    pub(super) outcome: Outcome,
 }
 
 /// The result of contacting a node.
 #[derive(Clone, Debug)]
-pub(super) enum Heard {
+pub(super) enum Outcome {
     /// The connection was refused.
     Refused,
     /// The request timed out.
@@ -136,21 +136,21 @@ impl Controller {
     }
 
     pub(super) fn answer(&self) -> Option<&Answer> {
-        match &self.heard {
-            Heard::Answer(answer) => Some(answer),
+        match &self.outcome {
+            Outcome::Answer(answer) => Some(answer),
             _ => None,
         }
     }
 
     /// Returns the reason why the controller cannot take part in the quorum of a cluster, as far as it can be seen from here.
     fn trouble(&self, cluster_id: &str) -> Option<String> {
-        let answer = match &self.heard {
-            Heard::Refused => return Some("refuses connections".to_owned()),
-            Heard::Silent => return Some("does not answer".to_owned()),
-            Heard::Unreachable(why) => return Some(format!("cannot be reached: {why}")),
-            Heard::Broken(why) => return Some(format!("cannot be queried: {why}")),
-            Heard::Broker(broker) => return Some(format!("cannot be queried: {broker}")),
-            Heard::Answer(answer) => answer,
+        let answer = match &self.outcome {
+            Outcome::Refused => return Some("refuses connections".to_owned()),
+            Outcome::Silent => return Some("does not answer".to_owned()),
+            Outcome::Unreachable(why) => return Some(format!("cannot be reached: {why}")),
+            Outcome::Broken(why) => return Some(format!("cannot be queried: {why}")),
+            Outcome::Broker(broker) => return Some(format!("cannot be queried: {broker}")),
+            Outcome::Answer(answer) => answer,
         };
         if answer.cluster_id != cluster_id {
             return Some(format!("is of another cluster, {}", answer.cluster_id));
@@ -198,7 +198,7 @@ pub(super) fn reason(survey: &Survey) -> Finding {
             troubles.join(", ")
         ));
     };
-    let finding = of_voters(&voters, survey.told, cluster_id);
+    let finding = of_voters(&voters, survey.voter_source, cluster_id);
     let others = || survey.controllers.iter().filter(|one| !one.is_voter);
     let leads_others = |one: &&Controller| one.leads_other_voters(cluster_id, &voters);
     let place = |one: &Controller| format!("{} at {}", one.name(), one.address);
@@ -222,7 +222,7 @@ pub(super) fn reason(survey: &Survey) -> Finding {
     }
 }
 
-fn of_voters(voters: &[&Controller], told: Told, cluster_id: &str) -> Finding {
+fn of_voters(voters: &[&Controller], voter_source: VoterSource, cluster_id: &str) -> Finding {
     let majority = voters.len() / 2 + 1;
     let troubles: Vec<String> =
         voters.iter().filter_map(|voter| named(voter, cluster_id)).collect();
@@ -233,8 +233,14 @@ fn of_voters(voters: &[&Controller], told: Told, cluster_id: &str) -> Finding {
         .collect();
     let epoch = present.iter().filter_map(|(_, answer)| answer.epoch).max();
 
-    if told != Told::Voters {
-        return none(without_known_voters(voters, &present, &troubles, (told, cluster_id), epoch));
+    if voter_source != VoterSource::Voters {
+        return none(without_known_voters(
+            voters,
+            &present,
+            &troubles,
+            (voter_source, cluster_id),
+            epoch,
+        ));
     }
     let leading = present.iter().filter(|(voter, answer)| voter.is_leading(answer));
     if let Some((leader, answer)) = leading.max_by_key(|(_, answer)| answer.epoch) {
@@ -296,12 +302,12 @@ fn led(
     }
     let follows = |voter: &Controller| {
         // A controller with a full disk does not fetch.
-        let says = voter
+        let names_leader = voter
             .answer()
             .is_some_and(|it| it.leader == id && it.epoch == Some(epoch) && !it.disk_full);
         let fetched = voter.id.and_then(|id| answer.followers.get(&id)?.silent_ms);
         voter.id == id
-            || says && present.iter().any(|(one, _)| one.id == voter.id)
+            || names_leader && present.iter().any(|(one, _)| one.id == voter.id)
             || fetched.is_some_and(|ago| ago <= WITH_LEADER_MS)
     };
     let with_it = voters.iter().filter(|voter| follows(voter)).count();
@@ -345,11 +351,11 @@ fn disagreement(present: &[(&Controller, &Answer)]) -> Option<String> {
         ids.sort_unstable();
         ids.iter().map(i32::to_string).collect::<Vec<_>>().join(" ")
     };
-    let said = present.iter().filter(|(_, answer)| !answer.voters.is_empty());
-    let said: Vec<(String, String)> =
-        said.map(|(voter, answer)| (voter.name(), ids(answer))).collect();
-    let differ = said.iter().any(|(_, ids)| *ids != said[0].1);
-    let lines = said.iter().map(|(voter, ids)| format!("{voter} reports {ids}"));
+    let reports = present.iter().filter(|(_, answer)| !answer.voters.is_empty());
+    let reports: Vec<(String, String)> =
+        reports.map(|(voter, answer)| (voter.name(), ids(answer))).collect();
+    let differ = reports.iter().any(|(_, ids)| *ids != reports[0].1);
+    let lines = reports.iter().map(|(voter, ids)| format!("{voter} reports {ids}"));
     differ.then(|| lines.collect::<Vec<_>>().join(", "))
 }
 
@@ -359,7 +365,7 @@ fn without_known_voters(
     all: &[&Controller],
     present: &[(&Controller, &Answer)],
     troubles: &[String],
-    (told, cluster_id): (Told, &str),
+    (voter_source, cluster_id): (VoterSource, &str),
     epoch: Option<i32>,
 ) -> String {
     if all.is_empty() {
@@ -382,9 +388,9 @@ fn without_known_voters(
         (_, Some(epoch)) => format!("No leader of epoch {epoch} is reported by {here}"),
         (_, None) => "No leader can be seen".to_owned(),
     };
-    let these = match told {
-        Told::Registered => "registered controllers",
-        Told::Voters | Told::Neither => "queried controllers",
+    let these = match voter_source {
+        VoterSource::Registered => "registered controllers",
+        VoterSource::Voters | VoterSource::Neither => "queried controllers",
     };
     let missing = match troubles {
         [] => String::new(),

@@ -20,7 +20,7 @@ use super::explain::escaped;
 use crate::output::{Failure, Output, fail};
 use crate::storage::load;
 use next::Next;
-use others::{Asked, Compared, Voted};
+use others::{Compared, Queried, Voted};
 use report::{Report, place};
 
 #[derive(Args)]
@@ -69,29 +69,29 @@ impl Recover {
         }
         let compared = others::compare(options, voters, &self.compare)?;
         let epochs = || compared.iter().flat_map(Compared::epochs);
-        let heard = quorum::heard(epochs().chain([found.restored.election.epoch]));
+        let highest_epoch = quorum::heard(epochs().chain([found.restored.election.epoch]));
         let restored = found.restored.clone();
         let next =
             |lost, loses_nothing| Next { options, config: &self.config, lost, loses_nothing };
-        let plan = match lost_majority::plan(options, restored, heard) {
+        let plan = match lost_majority::plan(options, restored, highest_epoch) {
             Err(why @ RecoveryError::Alone(_)) if !found.lost.is_empty() => {
                 return self.again(&next(&found.lost, false), explained(&why), out);
             }
             plan => plan.map_err(|why| explained(&why))?,
         };
         let limit = Duration::from_millis(self.timeout_ms);
-        let asked = others::ask(options, voters, limit)?;
+        let queried = others::query(options, voters, limit)?;
         let mut keys: Vec<ReplicaKey> = Vec::new();
         keys.extend(compared.iter().filter(|other| other.is_whole()).map(|other| other.replica));
         keys.extend(quorum::is_whole(&found.restored.log, found.bytes_lost).then_some(local));
-        let refused = refused(&asked, voters, options, &self.config)
+        let refused = refused(&queried, voters, options, &self.config)
             .or_else(|| behind(&compared, &found.restored.log, voters, &self.config));
         let loses_nothing = refused.is_none() && quorum::loses_nothing(&voters.set(), &keys);
         let report = Report {
             options,
             found: &found,
             compared: &compared,
-            asked: &asked,
+            queried: &queried,
             plan: &plan,
             next: &next(&plan.outside, loses_nothing),
             count: quorum::count_compared(&voters.set(), &keys),
@@ -102,7 +102,7 @@ impl Recover {
             report.describe(out);
         }
         if report.is_done {
-            lost_majority::recover(options, heard)?;
+            lost_majority::recover(options, highest_epoch)?;
         }
         match (&report.refused, self.json) {
             (Some(why), false) => return fail(escaped(why)),
@@ -140,13 +140,13 @@ fn explained(why: &RecoveryError) -> Failure {
 
 /// Returns the reason to refuse the recovery if other old voters respond, or another quorum of this cluster.
 fn refused(
-    asked: &Asked,
+    queried: &Queried,
     voters: &Voters,
     options: &QuorumOptions,
     config: &Path,
 ) -> Option<String> {
     let (set, cluster_id) = (voters.set(), &options.cluster_id);
-    let answered = || asked.voters.iter().filter(|one| one.answers);
+    let answered = || queried.voters.iter().filter(|one| one.answers);
     let keys: Vec<ReplicaKey> = answered().map(|one| one.replica).collect();
     let name = |one: &Voted| format!("node {} ({})", one.replica.id, one.address());
     let names = answered().map(name).collect::<Vec<_>>().join(", ");
@@ -161,13 +161,13 @@ fn refused(
             config.display()
         ));
     }
-    let living = asked.living(&set, cluster_id).join("; ");
+    let living = queried.living(&set, cluster_id).join("; ");
     if !living.is_empty() {
         return Some(format!(
             "A quorum of this cluster lives, or did when this controller was off already: {living}. Let this controller join it: start it, or format it again and start it. If that is just what is left of an old quorum, stop it for good, and run this again."
         ));
     }
-    let unclear = asked.unclear(local.id, cluster_id).join(", ");
+    let unclear = queried.unclear(local.id, cluster_id).join(", ");
     if !unclear.is_empty() {
         return Some(format!(
             "Something answers that may be a controller of this cluster: {unclear}. If it is one, stop it for good, or see why it does not answer this tool (a listener with TLS or SASL, an ACL). If it is not, stop it while this runs, or take its address out of controller.quorum.bootstrap.servers in {}.",

@@ -65,12 +65,12 @@ pub(super) fn metadata_version(
 /// quorum is dynamic, or `None` if the node need not know.
 pub(super) fn resolve(
     version: MetadataVersion,
-    asked: &Levels,
+    requested: &Levels,
     dynamic: Option<bool>,
 ) -> Result<Levels, Failure> {
     let optional = || FEATURES.iter().filter(|feature| feature.name != METADATA_VERSION);
     let known = |name: &str| FEATURES.iter().any(|feature| feature.name == name);
-    if let Some(unknown) = asked.keys().find(|name| !known(name)) {
+    if let Some(unknown) = requested.keys().find(|name| !known(name)) {
         let mut names: Vec<_> = optional().map(|feature| feature.name).collect();
         names.sort_unstable();
         return fail(format!(
@@ -78,10 +78,10 @@ pub(super) fn resolve(
             names.join(", ")
         ));
     }
-    check_kraft_version(asked.get(KRAFT_VERSION).copied(), dynamic)?;
+    check_kraft_version(requested.get(KRAFT_VERSION).copied(), dynamic)?;
     let mut levels = Levels::from([(METADATA_VERSION.to_owned(), version.0)]);
     for feature in optional() {
-        let level = match asked.get(feature.name) {
+        let level = match requested.get(feature.name) {
             Some(level) => *level,
             None if feature.name == KRAFT_VERSION => i16::from(dynamic == Some(true)),
             None if version >= feature.default_from => feature.max,

@@ -125,10 +125,10 @@ impl Format {
         founders: Option<&InitialVoters>,
     ) -> Result<NewNode, Failure> {
         let release = self.release_version.as_deref().map(features::parse_release).transpose()?;
-        let asked = features::parse_levels(&self.features)?;
+        let requested = features::parse_levels(&self.features)?;
         let dynamic = self.dynamic(config, founders.is_some())?;
-        let version = features::metadata_version(release, &asked)?;
-        let levels = features::resolve(version, &asked, dynamic)?;
+        let version = features::metadata_version(release, &requested)?;
+        let levels = features::resolve(version, &requested, dynamic)?;
         Ok(NewNode {
             cluster_id: self.cluster_id.clone(),
             node_id: config.node_id,

@@ -79,12 +79,12 @@ pub(super) struct Member {
     pub(super) protocols: Vec<Protocol>,
     /// The member's assignment, as the leader encoded it. During a rebalance, this is the previous one.
     pub(super) assignment: Bytes,
-    pub(super) turn: Turn,
+    pub(super) awaiting: Awaiting,
 }
 
 /// The member's pending request, or the one that it has to send next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Turn {
+pub(super) enum Awaiting {
     /// No request is pending. In `PreparingRebalance`, the member still has to rejoin.
     #[default]
     Idle,
@@ -107,7 +107,7 @@ impl Member {
     }
 
     fn has_joined(&self) -> bool {
-        matches!(self.turn, Turn::Joins { .. })
+        matches!(self.awaiting, Awaiting::Joins { .. })
     }
 }
 
@@ -306,11 +306,11 @@ impl Classic {
         self.leader.clone_from(&record.leader);
         let mut before = std::mem::take(&mut self.members);
         for member in &record.members {
-            let (turn, known) = before
+            let (awaiting, known) = before
                 .remove(&member.id)
-                .map_or((Turn::Idle, Vec::new()), |before| (before.turn, before.protocols));
+                .map_or((Awaiting::Idle, Vec::new()), |before| (before.awaiting, before.protocols));
             let name = record.protocol.clone().unwrap_or_default();
-            let said = Protocol { name, metadata: member.subscription.clone() };
+            let stored = Protocol { name, metadata: member.subscription.clone() };
             let replayed = Member {
                 instance: member.instance.clone(),
                 client: member.client.clone(),
@@ -321,9 +321,9 @@ impl Classic {
                 } else {
                     member.rebalance_ms
                 },
-                protocols: if known.contains(&said) { known } else { vec![said] },
+                protocols: if known.contains(&stored) { known } else { vec![stored] },
                 assignment: member.assignment.clone(),
-                turn,
+                awaiting,
             };
             self.members.insert(member.id.clone(), replayed);
         }

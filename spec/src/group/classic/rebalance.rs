@@ -2,7 +2,7 @@
 
 use kraftig_mutable::mutable;
 
-use super::{ClassicStep, FirstRebalance, State, Turn};
+use super::{Awaiting, ClassicStep, FirstRebalance, State};
 use crate::group::event::{Error, Timer};
 use crate::group::state::MemberId;
 
@@ -23,12 +23,12 @@ impl ClassicStep<'_> {
         let ids: Vec<MemberId> = self.group.members.keys().cloned().collect();
         for id in ids {
             let Some(member) = self.group.members.get_mut(&id) else { continue };
-            match member.turn {
-                Turn::Idle | Turn::Joins { .. } => {}
-                Turn::MustSync => member.turn = Turn::Idle,
-                turn @ Turn::Syncs(_) => {
-                    member.turn = Turn::Idle;
-                    self.refuse(&id, turn, Error::RebalanceInProgress);
+            match member.awaiting {
+                Awaiting::Idle | Awaiting::Joins { .. } => {}
+                Awaiting::MustSync => member.awaiting = Awaiting::Idle,
+                awaiting @ Awaiting::Syncs(_) => {
+                    member.awaiting = Awaiting::Idle;
+                    self.refuse(&id, awaiting, Error::RebalanceInProgress);
                     self.restart_session(&id);
                 }
             }
@@ -106,8 +106,8 @@ impl ClassicStep<'_> {
             let answer = self.group.joined(&id);
             let Some(member) = self.group.members.get_mut(&id) else { continue };
             // Static members that have not joined need not send `SyncGroup`. Only their session timeout removes them (KAFKA-8220).
-            let turn = std::mem::replace(&mut member.turn, Turn::MustSync);
-            if let Turn::Joins { caller, .. } = turn {
+            let awaiting = std::mem::replace(&mut member.awaiting, Awaiting::MustSync);
+            if let Awaiting::Joins { caller, .. } = awaiting {
                 self.answer_join(caller, answer);
             }
             self.restart_session(&id);
@@ -119,7 +119,7 @@ impl ClassicStep<'_> {
     pub(super) fn sync_timed_out(&mut self) {
         let members = self.group.members.iter();
         let late: Vec<MemberId> = members
-            .filter(|(_, member)| member.turn == Turn::MustSync)
+            .filter(|(_, member)| member.awaiting == Awaiting::MustSync)
             .map(|(id, _)| id.clone())
             .collect();
         if late.is_empty() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use kraftig_mutable::mutable;
 
-use super::{ClassicStep, State, Turn};
+use super::{Awaiting, ClassicStep, State};
 use crate::group::event::{Caller, Error, Sync, SyncAnswer, Timer};
 use crate::group::record::Record;
 use crate::group::state::{MemberId, Text};
@@ -34,12 +34,12 @@ impl ClassicStep<'_> {
             return self.answer_sync(caller, SyncAnswer::refused(Error::TooLarge));
         }
         let Some(member) = self.group.members.get_mut(&sync.member) else { return };
-        let turn = if is_complete { Turn::Idle } else { Turn::Syncs(caller) };
-        let before = std::mem::replace(&mut member.turn, turn);
+        let awaiting = if is_complete { Awaiting::Idle } else { Awaiting::Syncs(caller) };
+        let before = std::mem::replace(&mut member.awaiting, awaiting);
         // Stock 4.2 never responds to the earlier request (KAFKA-20938).
         self.refuse(&sync.member, before, Error::NotCoordinator);
-        if before == Turn::MustSync
-            && self.group.members.values().all(|member| member.turn != Turn::MustSync)
+        if before == Awaiting::MustSync
+            && self.group.members.values().all(|member| member.awaiting != Awaiting::MustSync)
         {
             self.cancel_timer(Timer::Sync);
         }
@@ -52,8 +52,8 @@ impl ClassicStep<'_> {
 
     fn may_sync(&self, sync: &Sync) -> Result<(), Error> {
         self.group.check(&sync.member, sync.instance.as_ref())?;
-        let differs = |said: &Option<Text>, known: &Option<Text>| {
-            said.is_some() && known.is_some() && said != known
+        let differs = |requested: &Option<Text>, known: &Option<Text>| {
+            requested.is_some() && known.is_some() && requested != known
         };
         if sync.generation != self.group.generation {
             Err(Error::IllegalGeneration)
@@ -81,8 +81,8 @@ impl ClassicStep<'_> {
     fn complete_generation(&mut self, generation: Record) {
         self.append_generation(generation);
         let waiting = self.group.members.iter_mut().filter_map(|(id, member)| {
-            let Turn::Syncs(caller) = member.turn else { return None };
-            member.turn = Turn::Idle;
+            let Awaiting::Syncs(caller) = member.awaiting else { return None };
+            member.awaiting = Awaiting::Idle;
             Some((id.clone(), caller))
         });
         for (id, caller) in waiting.collect::<Vec<_>>() {

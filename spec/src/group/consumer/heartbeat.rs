@@ -60,12 +60,12 @@ impl Step<'_> {
         let is_full = heartbeat.rebalance_ms != -1
             && (heartbeat.topics.is_some() || heartbeat.regex.is_some())
             && heartbeat.owned.is_some();
-        let tells = heartbeat.epoch == JOINS || is_full || has_new_partitions;
+        let sends_assignment = heartbeat.epoch == JOINS || is_full || has_new_partitions;
         Ok(ConsumerAnswer {
             member: id.clone(),
             epoch: current.epoch,
             heartbeat_ms: self.context.config.group_consumer_heartbeat_interval_ms,
-            assignment: tells.then(|| current.assigned.clone()),
+            assignment: sends_assignment.then(|| current.assigned.clone()),
         })
     }
 

@@ -73,7 +73,7 @@ pub(super) const CLIENTS: [Client<'static>; 3] = [
 ];
 
 /// The operations that clients perform.
-pub(super) const ASKED: [Operation; 2] = [Operation::Read, Operation::Describe];
+pub(super) const QUERIED_OPERATIONS: [Operation; 2] = [Operation::Read, Operation::Describe];
 
 /// A topic for each set of patterns that can match a name.
 pub(super) const TOPICS: [&str; 4] = ["a", "aa", "ab", "b"];
@@ -93,7 +93,7 @@ pub(super) fn questions() -> impl Iterator<Item = Question> {
     let resources = topics.chain([(ResourceType::Group, "a")]);
     resources.flat_map(|(resource_type, name)| {
         CLIENTS.into_iter().flat_map(move |client| {
-            ASKED.map(|operation| Question { client, operation, resource_type, name })
+            QUERIED_OPERATIONS.map(|operation| Question { client, operation, resource_type, name })
         })
     })
 }

@@ -1,6 +1,6 @@
 //! Checks the properties of a change.
 
-use super::acl::{ASKED, CLIENTS, Question, TOPICS, questions};
+use super::acl::{CLIENTS, QUERIED_OPERATIONS, Question, TOPICS, questions};
 use super::witness::Witness;
 use super::world::Action;
 use crate::authorizer::properties::{Property, Violations, matches, scan};
@@ -97,7 +97,7 @@ impl Judge<'_> {
     fn of_any_topic(&self) -> Violations {
         let (rules, topic) = (Rules::default(), ResourceType::Topic);
         let differs = CLIENTS.into_iter().any(|client| {
-            ASKED.into_iter().any(|operation| {
+            QUERIED_OPERATIONS.into_iter().any(|operation| {
                 let may = |name: &&str| {
                     authorize(self.index, &rules, client, operation, topic, name).is_allowed
                 };

@@ -107,8 +107,8 @@ pub(super) fn settled(mut world: World, bounds: Bounds) -> World {
             *machine = Machine { found: machine.found, lacks: machine.lacks, ..Machine::default() };
         }
         if machine.epoch == Epoch::Present {
-            let asked = waits.with(Set::of(broker_on(at, brokers)));
-            machine.replayed = machine.replayed.and(asked);
+            let relevant = waits.with(Set::of(broker_on(at, brokers)));
+            machine.replayed = machine.replayed.and(relevant);
         } else {
             machine.replayed = Set::NONE;
         }
@@ -125,8 +125,8 @@ pub(super) fn settled(mut world: World, bounds: Bounds) -> World {
         broker.was_stopped &= may_be_unfenced == Some(id);
         let is_counted = !broker.is_fenced;
         if let Some(session) = &mut broker.session {
-            let asked = if is_counted && !session.waits { waits } else { Set::NONE };
-            session.replayed = session.replayed.and(asked.without(Set::of(id)));
+            let relevant = if is_counted && !session.waits { waits } else { Set::NONE };
+            session.replayed = session.replayed.and(relevant.without(Set::of(id)));
         }
     }
     if let Some(Late::Heartbeat { broker, replayed, .. }) = &mut world.late {

@@ -307,7 +307,7 @@ impl Controller {
                 process: process(broker.incarnation_id),
                 is_fenced: broker.fenced,
                 stops: broker.in_controlled_shutdown,
-                was_stopped: sessions.was_told_to_stop(broker.id, broker.epoch),
+                was_stopped: sessions.has_allowed_shutdown(broker.id, broker.epoch),
                 session,
             });
         }

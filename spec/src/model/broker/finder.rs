@@ -128,12 +128,12 @@ impl<'a> Finder<'a> {
     fn process(&mut self, at: u8) {
         let world = *self.world;
         let machine = *world.machine(at);
-        let tells_ends = self.has(Switch::Restarts);
-        if !tells_ends && !world.is_calm {
+        let tracks_ends = self.has(Switch::Restarts);
+        if !tracks_ends && !world.is_calm {
             self.restarts(at);
         }
         let Some(stage) = machine.stage else {
-            if !world.is_calm && tells_ends {
+            if !world.is_calm && tracks_ends {
                 self.change(Action::Start(at), at, |machine| {
                     (machine.stage, machine.run) = (Some(Stage::Registering), NEW_RUN);
                 });
@@ -143,14 +143,19 @@ impl<'a> Finder<'a> {
         for request in self.requests(at, machine, stage) {
             let what = Request::of(request);
             for input in inputs(&world, request, self.bounds) {
-                let heard = |world: &mut World, answer| {
+                let on_response = |world: &mut World, answer| {
                     // The short form derives the stage from the registration.
-                    if tells_ends {
-                        hears(world.machine_mut(at), stage, answer);
+                    if tracks_ends {
+                        receive(world.machine_mut(at), stage, answer);
                     }
                 };
-                self.decided(world, input, Action::Ask { by: at, what, is_answered: true }, heard);
-                if tells_ends && !world.is_calm {
+                self.decided(
+                    world,
+                    input,
+                    Action::Ask { by: at, what, is_answered: true },
+                    on_response,
+                );
+                if tracks_ends && !world.is_calm {
                     let action = Action::Ask { by: at, what, is_answered: false };
                     self.decided(world, input, action, |_, _| {});
                 }
@@ -166,13 +171,13 @@ impl<'a> Finder<'a> {
         if world.is_calm {
             return;
         }
-        if tells_ends {
+        if tracks_ends {
             self.change(Action::Crash(at), at, crashes);
             match stage {
                 // Before it serves, a broker leads no partition that it would have to move.
                 Stage::Registering | Stage::Joining => self.change(Action::Stop(at), at, stops),
                 Stage::Leaving | Stage::Stopping => {
-                    self.change(Action::GiveUp(at), at, |it| hears(it, stage, Answer::Silence));
+                    self.change(Action::GiveUp(at), at, |it| receive(it, stage, Answer::Silence));
                 }
                 Stage::Serving => {
                     self.change(Action::Stop(at), at, |it| it.stage = Some(Stage::Leaving));
@@ -200,7 +205,7 @@ impl<'a> Finder<'a> {
             for input in inputs(&ended, request, self.bounds) {
                 let action = Action::Restart { by: at, cleanly };
                 self.decided(ended, input, action, |world, answer| {
-                    hears(world.machine_mut(at), Stage::Registering, answer);
+                    receive(world.machine_mut(at), Stage::Registering, answer);
                 });
             }
         }
@@ -226,20 +231,20 @@ impl<'a> Finder<'a> {
             _ => &[false],
         };
         let is_former = machine.epoch != Epoch::Present;
-        let says = |replayed| {
+        let heartbeat_with = |replayed| {
             let heartbeat =
                 move |stops: &bool| Late::Heartbeat { broker, replayed, stops: *stops, is_former };
             wishes.iter().map(heartbeat)
         };
         if self.has(Switch::Replays) {
-            return says(machine.replayed).collect();
+            return heartbeat_with(machine.replayed).collect();
         }
         // The process may have replayed any further records since its last heartbeat.
         let session = self.world.registered(broker).and_then(|broker| broker.session);
-        let said = session.map_or(Replayed::NONE, |session| session.replayed);
-        let more = said.with(Set::of(broker));
+        let reported = session.map_or(Replayed::NONE, |session| session.replayed);
+        let more = reported.with(Set::of(broker));
         let more = self.world.waits().without(more).subsets().map(|some| some.with(more));
-        [said].into_iter().chain(more).flat_map(says).collect()
+        [reported].into_iter().chain(more).flat_map(heartbeat_with).collect()
     }
 
     fn late(&mut self) {
@@ -329,7 +334,7 @@ fn inputs(world: &World, request: Late, bounds: Bounds) -> Vec<Input> {
 }
 
 /// A process receives a response.
-fn hears(machine: &mut Machine, stage: Stage, answer: Answer) {
+fn receive(machine: &mut Machine, stage: Stage, answer: Answer) {
     if answer == Answer::Registered {
         machine.epoch = Epoch::Present;
     }

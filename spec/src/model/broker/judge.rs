@@ -114,14 +114,15 @@ pub(super) fn broken_by(
 /// Whether all other online brokers have replayed that a broker leads no partitions. If the state does not contain what they have
 /// replayed, their last heartbeats count.
 fn is_seen(world: &World, by: u8, bounds: Bounds) -> bool {
-    let tells_replays = bounds.has(Switch::Replays);
+    let tracks_replays = bounds.has(Switch::Replays);
     (0..).zip(world.known.brokers).all(|(id, broker)| {
         let Some(broker) = broker.filter(|broker| id != by && broker.is_online()) else {
             return true;
         };
-        let said = || broker.session.map_or(Replayed::NONE, |session| session.replayed);
+        let reported = || broker.session.map_or(Replayed::NONE, |session| session.replayed);
         world.runs(id).is_none_or(|machine| {
-            let replayed = if tells_replays { world.machine(machine).replayed } else { said() };
+            let replayed =
+                if tracks_replays { world.machine(machine).replayed } else { reported() };
             replayed.contains(by)
         })
     })

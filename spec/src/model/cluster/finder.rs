@@ -120,10 +120,10 @@ impl Finder<'_> {
         }
         if let Action::Life(Life::Ask { by, what: Request::Leave, .. }) = action {
             let before = &self.world.lives;
-            let is_told = !before.is_fenced(by) && next.lives.is_fenced(by);
+            let is_newly_fenced = !before.is_fenced(by) && next.lives.is_fenced(by);
             let follows = |id: u8| next.is_online(id) && next.replicas.follows(id, by);
             let mut others = Set::first(self.cluster.bounds.brokers).without(Set::of(by)).iter();
-            if is_told && before.waits_for(by) && others.any(follows) {
+            if is_newly_fenced && before.waits_for(by) && others.any(follows) {
                 broken |= Property::StoppedHasNoFollowers.of_whole();
             }
         }

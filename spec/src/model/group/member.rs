@@ -66,7 +66,7 @@ pub(super) struct Member {
     /// Consumer protocol: the assignment from the last heartbeat response.
     pub(super) target: Mask,
     /// Consumer protocol: the optional fields that its next heartbeat sets.
-    pub(super) says: u8,
+    pub(super) fields_set: u8,
     /// Whether one of its delayed requests has joined the group with its id, without its knowledge.
     pub(super) spoken_for: bool,
     /// As the leader: the assignment to send.
@@ -78,9 +78,10 @@ pub(super) const MEMBER: usize = 7 + 2 * MEMBERS + PARTITIONS;
 
 impl Member {
     pub(super) fn bytes(&self) -> [u8; MEMBER] {
-        let Self { turn, id, epoch, owned, since, began, target, says, spoken_for, shares } = *self;
+        let Self { turn, id, epoch, owned, since, began, target, fields_set, spoken_for, shares } =
+            *self;
         let mut bytes = [0; MEMBER];
-        let says = says | u8::from(spoken_for) << 7;
+        let fields_set = fields_set | u8::from(spoken_for) << 7;
         bytes[..7].copy_from_slice(&[
             turn as u8,
             id.0,
@@ -88,7 +89,7 @@ impl Member {
             owned,
             since as u8,
             target,
-            says,
+            fields_set,
         ]);
         let (rest, last) = bytes[7..].split_at_mut(2 * MEMBERS);
         put_shares(shares, rest);
@@ -104,7 +105,7 @@ impl Member {
             owned: bytes[3],
             since: bytes[4] as i8,
             target: bytes[5],
-            says: bytes[6] & 0x7f,
+            fields_set: bytes[6] & 0x7f,
             spoken_for: bytes[6] >> 7 == 1,
             shares: shares_of(&bytes[7..]),
             began: std::array::from_fn(|at| bytes[7 + 2 * MEMBERS + at] as i8),
@@ -146,7 +147,7 @@ impl Member {
             new_id: Id::NONE,
             epoch: self.epoch,
             owned: self.owned,
-            says: NOTHING,
+            fields_set: NOTHING,
             shares: Shares::default(),
         };
         may.then(|| match kind {
@@ -163,10 +164,10 @@ impl Member {
             Kind::Sync => Request { owned: 0, shares: self.shares, ..request },
             Kind::Heartbeat => Request { owned: 0, ..request },
             Kind::Leave => Request { owned: 0, epoch: 0, ..request },
-            Kind::ConsumerHeartbeat if self.says == NOTHING => {
-                Request { owned: 0, says: NOTHING, ..request }
+            Kind::ConsumerHeartbeat if self.fields_set == NOTHING => {
+                Request { owned: 0, fields_set: NOTHING, ..request }
             }
-            Kind::ConsumerHeartbeat => Request { says: self.says, ..request },
+            Kind::ConsumerHeartbeat => Request { fields_set: self.fields_set, ..request },
         })
     }
 
@@ -185,7 +186,7 @@ impl Member {
             }
             Kind::Leave => *self = Self::default(),
             // Without a response, the next heartbeat has to set all fields again.
-            Kind::ConsumerHeartbeat => self.says = ALL,
+            Kind::ConsumerHeartbeat => self.fields_set = ALL,
             Kind::Heartbeat | Kind::Commit => {}
         }
     }
@@ -226,7 +227,7 @@ impl Member {
     /// The partitions that the member consumes after it has adopted its assignment.
     pub(super) fn reads_in_the_end(&self) -> Mask {
         // Members of the classic protocol adopt it at once.
-        if self.says == NOTHING && self.target == 0 { self.owned } else { self.target }
+        if self.fields_set == NOTHING && self.target == 0 { self.owned } else { self.target }
     }
 
     /// Whether the member waits for a response to `caller`.
@@ -236,7 +237,7 @@ impl Member {
     }
 
     /// Handles a response.
-    pub(super) fn hears(&mut self, answer: &Answer, speaks: Speaks, partitions: u8) {
+    pub(super) fn receive(&mut self, answer: &Answer, speaks: Speaks, partitions: u8) {
         match answer {
             Answer::Join(answer) => self.joined(answer, speaks, partitions),
             Answer::Sync(answer) => self.synced(answer, speaks),
@@ -249,12 +250,12 @@ impl Member {
             },
             Answer::ConsumerHeartbeat(Ok(answer)) => {
                 self.epoch = answer.epoch as i8;
-                self.says = NOTHING;
+                self.fields_set = NOTHING;
                 if let Some(assignment) = &answer.assignment {
                     self.target = mask(assignment);
                     // The member acknowledges its assignment by reporting the partitions that it owns, even if they are unchanged.
                     if self.target == self.owned {
-                        self.says = OWNED;
+                        self.fields_set = OWNED;
                     }
                 }
             }
@@ -264,7 +265,7 @@ impl Member {
                 // The member keeps its id, and joins again after it has stopped consuming.
                 self.epoch = 0;
                 self.target = 0;
-                self.says = ALL;
+                self.fields_set = ALL;
             }
             Answer::ConsumerHeartbeat(Err(_)) => *self = Self::default(),
             Answer::Heartbeat(Ok(()))
@@ -321,8 +322,8 @@ impl Member {
     /// Consumer protocol: revokes partitions that are not in the assignment, and begins to consume new ones. After a heartbeat without
     /// response it only revokes, because the lost response may have withdrawn the new partitions.
     pub(super) fn settles(&mut self) {
-        self.reads(if self.says == ALL { self.owned & self.target } else { self.target });
-        self.says = self.says.max(OWNED);
+        self.reads(if self.fields_set == ALL { self.owned & self.target } else { self.target });
+        self.fields_set = self.fields_set.max(OWNED);
     }
 }
 

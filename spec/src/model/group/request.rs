@@ -134,7 +134,7 @@ pub(super) struct Request {
     /// The partitions that the member owns.
     pub(super) owned: Mask,
     /// The optional fields that a `ConsumerGroupHeartbeat` request sets.
-    pub(super) says: u8,
+    pub(super) fields_set: u8,
     /// The leader's assignment in a `SyncGroup` request, or the offset of each partition in an `OffsetCommit` request.
     pub(super) shares: Shares,
 }
@@ -144,9 +144,17 @@ pub(super) const REQUEST: usize = 7 + 2 * MEMBERS;
 
 impl Request {
     pub(super) fn bytes(&self) -> [u8; REQUEST] {
-        let Self { kind, member, id, new_id, epoch, owned, says, shares } = *self;
+        let Self { kind, member, id, new_id, epoch, owned, fields_set, shares } = *self;
         let mut bytes = [0; REQUEST];
-        bytes[..7].copy_from_slice(&[kind as u8, member, id.0, new_id.0, epoch as u8, owned, says]);
+        bytes[..7].copy_from_slice(&[
+            kind as u8,
+            member,
+            id.0,
+            new_id.0,
+            epoch as u8,
+            owned,
+            fields_set,
+        ]);
         put_shares(shares, &mut bytes[7..]);
         bytes
     }
@@ -159,7 +167,7 @@ impl Request {
             new_id: Id(bytes[3]),
             epoch: bytes[4] as i8,
             owned: bytes[5],
-            says: bytes[6],
+            fields_set: bytes[6],
             shares: shares_of(&bytes[7..]),
         }
     }
@@ -306,7 +314,7 @@ const REBALANCE_MS: i32 = 3_000;
 impl Request {
     /// Converts the request to the event that the group handles. Static members have a `group.instance.id`.
     pub(super) fn event(&self, caller: u8, speaks: Speaks, is_static: bool) -> Event {
-        let Self { kind, member, id, new_id, epoch, owned, says, shares } = *self;
+        let Self { kind, member, id, new_id, epoch, owned, fields_set, shares } = *self;
         let caller = Caller(caller.into());
         let instance = is_static.then(|| Text::from(letter(member.into()).to_string()));
         let (member, generation) = (id.text(), i32::from(epoch));
@@ -372,11 +380,11 @@ impl Request {
                     instance,
                     rack: None,
                     client: Client::default(),
-                    rebalance_ms: if says == ALL { REBALANCE_MS } else { -1 },
-                    topics: (says == ALL).then(|| vec![TOPIC.into()]),
+                    rebalance_ms: if fields_set == ALL { REBALANCE_MS } else { -1 },
+                    topics: (fields_set == ALL).then(|| vec![TOPIC.into()]),
                     regex: None,
                     assignor: None,
-                    owned: (says != NOTHING).then(|| partitions(owned)),
+                    owned: (fields_set != NOTHING).then(|| partitions(owned)),
                 };
                 Event::ConsumerHeartbeat(caller, heartbeat)
             }

@@ -33,7 +33,7 @@ pub(super) enum Input {
     /// A timer fires. Timers are numbered by their bit.
     Fire(u8),
     /// A request arrives. The number identifies the caller that waits for the response.
-    Ask(Request, u8),
+    Request(Request, u8),
     /// Offsets whose retention time has passed expire.
     Expire,
     /// A member stops waiting. The group is not notified: only the caller in its pending request is replaced.
@@ -139,7 +139,7 @@ impl Table {
             Input::Start => start(&mut group, context),
             Input::Expire => step(&mut group, context, Event::Expire),
             Input::Fire(at) => step(&mut group, context, Event::TimerFired(timer_at(at))),
-            Input::Ask(request, caller) => {
+            Input::Request(request, caller) => {
                 let event = request.event(caller, setting.speaks, setting.is_static);
                 step(&mut group, context, event)
             }
@@ -213,7 +213,7 @@ impl Table {
 
 impl Held {
     /// For a group that is replayed from the log: whether it equals the coordinator's `group`.
-    pub(super) fn says(&self, group: &Self) -> bool {
+    pub(super) fn matches(&self, group: &Self) -> bool {
         let mut agrees = lock(&self.agrees);
         *agrees.entry(group.print).or_insert_with(|| log_is_group(&group.group, &self.group))
     }

@@ -220,7 +220,7 @@ impl<'a> Finder<'a> {
     fn started(&self, number: usize) -> Option<Member> {
         if self.bounds.speaks == Speaks::Consumer {
             let id = self.free_id(number)?;
-            return Some(Member { turn: Turn::Reads, id, says: ALL, ..Member::default() });
+            return Some(Member { turn: Turn::Reads, id, fields_set: ALL, ..Member::default() });
         }
         Some(Member { turn: Turn::Joins, ..Member::default() })
     }
@@ -279,14 +279,14 @@ impl<'a> Finder<'a> {
         let mut world = self.world.clone();
         world.members[number] = sent;
         let (kind, by) = (request.kind, number as u8);
-        let ask = |again| move |lost| Action::Asks { kind, by, again, lost };
+        let action_of = |again| move |lost| Action::Asks { kind, by, again, lost };
         let is_fault = kind == Kind::Leave;
-        self.ask(world.clone(), request, caller, is_fault, ask(false));
+        self.handle_request(world.clone(), request, caller, is_fault, action_of(false));
         if kind == Kind::Heartbeat || self.world.late.len() >= usize::from(late) {
             return;
         }
         world.late.push(Request { new_id: Id::NONE, ..request });
-        self.ask(world.clone(), request, caller, true, ask(true));
+        self.handle_request(world.clone(), request, caller, true, action_of(true));
         if is_parked {
             world.members[number].gives_up();
         }
@@ -294,7 +294,7 @@ impl<'a> Finder<'a> {
     }
 
     /// The group handles a request.
-    fn ask(
+    fn handle_request(
         &mut self,
         world: World,
         request: Request,
@@ -302,7 +302,7 @@ impl<'a> Finder<'a> {
         is_fault: bool,
         action: impl Fn(u8) -> Action,
     ) {
-        let input = Input::Ask(request, caller);
+        let input = Input::Request(request, caller);
         let Some(mut stepped) = self.step(world, input, is_fault) else { return };
         if is_of_past(&self.group, &request) {
             stepped.seen |= Witness::PastIsRefused.bit();
@@ -338,7 +338,7 @@ impl<'a> Finder<'a> {
             seen |= Witness::MemberIsRemoved.bit();
         }
         let mut waiting = self.group.callers;
-        if let Input::Ask(_, caller) = input {
+        if let Input::Request(_, caller) = input {
             waiting |= 1 << caller;
         }
         for (caller, _) in answers {
@@ -357,7 +357,7 @@ impl<'a> Finder<'a> {
     fn answer(&mut self, stepped: &Stepped, action: impl Fn(u8) -> Action) {
         let Stepped { world, outcome, seen, is_fault } = stepped;
         let Bounds { speaks, partitions, .. } = self.bounds;
-        let heard: Vec<(usize, &Answer)> = outcome
+        let responses: Vec<(usize, &Answer)> = outcome
             .answers
             .iter()
             .filter_map(|(caller, answer)| {
@@ -365,11 +365,11 @@ impl<'a> Finder<'a> {
                 world.members[number].listens(number, *caller).then_some((number, answer))
             })
             .collect();
-        let hearers = heard.iter().fold(0, |hearers, (number, _)| hearers | 1 << number);
+        let hearers = responses.iter().fold(0, |hearers, (number, _)| hearers | 1 << number);
         for lost in (0..1 << MEMBERS as u8).filter(|lost: &u8| lost & !hearers == 0) {
             let mut next = world.clone();
-            for (number, answer) in heard.iter().filter(|(number, _)| lost >> number & 1 == 0) {
-                next.members[*number].hears(answer, speaks, partitions);
+            for (number, answer) in responses.iter().filter(|(number, _)| lost >> number & 1 == 0) {
+                next.members[*number].receive(answer, speaks, partitions);
             }
             self.push(action(lost), next, *seen, *is_fault || lost != 0);
         }
@@ -391,7 +391,11 @@ impl<'a> Finder<'a> {
                 world.members[by].spoken_for = true;
             }
             let (kind, by) = (request.kind, request.member);
-            self.ask(world, request, caller, false, |lost| Action::Arrives { kind, by, lost });
+            self.handle_request(world, request, caller, false, |lost| Action::Arrives {
+                kind,
+                by,
+                lost,
+            });
         }
     }
 
@@ -489,7 +493,7 @@ impl<'a> Finder<'a> {
             if offsets.any(|(acknowledged, offset)| offset < acknowledged) {
                 next.violations |= Property::CommitsStay.bit();
             }
-            if !log.says(&group) {
+            if !log.matches(&group) {
                 next.violations |= Property::LogIsGroup.bit();
             }
             next.violations &= self.judged;

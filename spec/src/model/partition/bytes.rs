@@ -1,7 +1,7 @@
 //! States as bytes.
 
 use super::controller::Decided;
-use super::node::{Asked, Leading, Node, Peer, Role};
+use super::node::{Leading, Node, Peer, PendingIsr, Role};
 use super::records::Records;
 use super::world::{Long, World};
 use crate::model::bytes::fields;
@@ -47,9 +47,9 @@ impl Bytes for Role {
 
 fields!(Decided { leader, epoch, replicas, adding, removing, isr, elr, last_known });
 fields!(Node { log, flushed, high_watermark, epoch, role });
-fields!(Leading { start, replicas, isr, is_current, peers, asked });
+fields!(Leading { start, replicas, isr, is_current, peers, pending_isr });
 fields!(Peer { end, process });
-fields!(Asked { isr, processes, in_doubt, maybe_added });
+fields!(PendingIsr { isr, processes, in_doubt, maybe_added });
 fields!(Long { fenced, down, starting, before, registered });
 fields!(World {
     partition,

@@ -63,10 +63,10 @@ fn forget(state: &mut World, bounds: Bounds) {
         }
         if let Some(leading) = node.leading_mut()
             && !leading.is_current
-            && let Some(asked) = &mut leading.asked
+            && let Some(pending) = &mut leading.pending_isr
         {
             // The request will be refused, whatever the response to a copy of it was.
-            asked.in_doubt = false;
+            pending.in_doubt = false;
         }
     }
 }
@@ -133,7 +133,7 @@ fn each_process(state: &mut World, id: usize, visit: &mut impl FnMut(&mut u8)) {
     for node in &mut state.nodes {
         if let Some(leading) = node.leading_mut() {
             leading.peers[id].iter_mut().for_each(|peer| visit(&mut peer.process));
-            leading.asked.iter_mut().for_each(|asked| visit(&mut asked.processes[id]));
+            leading.pending_isr.iter_mut().for_each(|pending| visit(&mut pending.processes[id]));
         }
     }
     if let Some(late) = &mut state.late_fetch

@@ -134,7 +134,7 @@ fn rules(bounds: Bounds) -> Rules {
 
 pub(super) fn about(world: &World, id: u8) -> Vec<(&'static str, String)> {
     let node = world.node(id);
-    let (mut role, mut leader, mut isr, mut asks, mut peers) =
+    let (mut role, mut leader, mut isr, mut requested, mut peers) =
         ("Idle", String::new(), String::new(), String::new(), String::new());
     match &node.role {
         _ if world.long.down.contains(id) => role = "down",
@@ -142,7 +142,7 @@ pub(super) fn about(world: &World, id: u8) -> Vec<(&'static str, String)> {
         Role::Follower(of) => (role, leader) = ("Follower", (of + 1).to_string()),
         Role::Leader(leading) => {
             (role, isr) = ("Leader", leading.isr.text());
-            asks = leading.asked.map_or_else(String::new, |asked| asked.isr.text());
+            requested = leading.pending_isr.map_or_else(String::new, |pending| pending.isr.text());
             let known = leading.peers.iter().enumerate();
             let known =
                 known.filter_map(|(id, peer)| Some(format!("{}@{}", id + 1, peer.as_ref()?.end)));
@@ -157,7 +157,7 @@ pub(super) fn about(world: &World, id: u8) -> Vec<(&'static str, String)> {
         ("log", node.log.text()),
         ("high watermark", node.high_watermark.to_string()),
         ("isr", isr),
-        ("asks for", asks),
+        ("asks for", requested),
         ("", peers),
     ]
 }

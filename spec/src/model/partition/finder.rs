@@ -172,12 +172,12 @@ impl<'a> Finder<'a> {
 
     fn controller_acts(&mut self) {
         let World { partition, long, is_calm, .. } = *self.world;
-        let tells_fenced = self.has(Switch::Fencing);
+        let tracks_fencing = self.has(Switch::Fencing);
         for id in 0..self.bounds.brokers {
             let one = Set::of(id);
             let is_fenced =
-                if tells_fenced { long.fenced.contains(id) } else { partition.leader.is_none() };
-            let may_be_fenced = tells_fenced || partition.isr.contains(id);
+                if tracks_fencing { long.fenced.contains(id) } else { partition.leader.is_none() };
+            let may_be_fenced = tracks_fencing || partition.isr.contains(id);
             if is_fenced && !long.down.contains(id) {
                 self.decided(Action::Unfence(id), Input::Unfence(id), |world| {
                     world.long.fenced = world.long.fenced.without(one);
@@ -185,7 +185,7 @@ impl<'a> Finder<'a> {
             }
             if !is_fenced && may_be_fenced && !is_calm {
                 self.decided(Action::Fence(id), Input::Fence(id), |world| {
-                    if tells_fenced {
+                    if tracks_fencing {
                         world.long.fenced = world.long.fenced.with(one);
                     }
                 });

@@ -56,10 +56,11 @@ fn judge(world: &World, rules: Rules, mut report: impl FnMut(Property, Set)) {
         }
         judge(Property::LeaderHasAllCommitted, own, has_all(id));
         let replica = node.replica(id, rules.min_isr);
-        let told = replica.latest().is_none_or(|told| told.0 >= committed.end.into());
-        judge(Property::LatestOffsetNeverGoesBack, own, told);
-        let asked = leading.asked.map_or(Set::NONE, |asked| asked.isr.with(asked.maybe_added));
-        let counted = leading.isr.with(asked);
+        let latest = replica.latest().is_none_or(|latest| latest.0 >= committed.end.into());
+        judge(Property::LatestOffsetNeverGoesBack, own, latest);
+        let pending =
+            leading.pending_isr.map_or(Set::NONE, |pending| pending.isr.with(pending.maybe_added));
+        let counted = leading.isr.with(pending);
         let covers = candidates.without(counted).is_empty();
         judge(Property::QuorumCoversCandidates, own, covers || replica.known().is_under_min_isr());
     }

@@ -45,12 +45,12 @@ pub(super) struct LateAnswer {
     pub(super) to: u8,
     /// The leader epoch in the response.
     pub(super) epoch: i8,
-    pub(super) says: Says,
+    pub(super) content: Content,
 }
 
 /// The content of a delayed response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Says {
+pub(super) enum Content {
     /// Response to a fetch from `offset`: the leader's log up to the end of the fetched records, and the high watermark.
     Records { offset: u8, end: u8, log: Records, high_watermark: u8 },
     /// Response to a fetch from `offset`: where the logs diverge.
@@ -66,13 +66,13 @@ pub(super) enum Says {
 impl LateAnswer {
     /// Whether the controller sent this response.
     pub(super) fn is_of_controller(&self) -> bool {
-        matches!(self.says, Says::Isr { .. } | Says::Refused { .. })
+        matches!(self.content, Content::Isr { .. } | Content::Refused { .. })
     }
 
     /// The log up to the end of the records in this response.
     pub(super) fn records(&self) -> Option<&Records> {
-        match &self.says {
-            Says::Records { log, .. } => Some(log),
+        match &self.content {
+            Content::Records { log, .. } => Some(log),
             _ => None,
         }
     }
@@ -82,8 +82,8 @@ impl LateAnswer {
         let fetched = |offset: u8, outcome| {
             Event::Fetched(FetchAnswer { leader_epoch, offset: Offset(offset.into()), outcome })
         };
-        match self.says {
-            Says::Records { offset, end, high_watermark, .. } => fetched(
+        match self.content {
+            Content::Records { offset, end, high_watermark, .. } => fetched(
                 offset,
                 Fetched::Records {
                     end: Offset(end.into()),
@@ -91,33 +91,35 @@ impl LateAnswer {
                     log_start: Offset::ZERO,
                 },
             ),
-            Says::Differs { offset, epoch, end } => {
+            Content::Differs { offset, epoch, end } => {
                 let agreed = EpochEnd { epoch: Epoch(epoch.into()), end: Offset(end.into()) };
                 fetched(offset, Fetched::Diverging(agreed))
             }
-            Says::EndsAt { offset, end } => {
+            Content::EndsAt { offset, end } => {
                 let (start, end) = (Offset::ZERO, Offset(end.into()));
                 fetched(offset, Fetched::OutOfRange { start, end })
             }
-            Says::Isr { isr, partition_epoch } => Event::Altered(Ok(Altered {
+            Content::Isr { isr, partition_epoch } => Event::Altered(Ok(Altered {
                 leader_epoch,
                 partition_epoch: partition_epoch.into(),
                 isr: isr.ids(),
             })),
-            Says::Refused { is_outdated: true } => Event::Altered(Err(AlterFailure::Outdated)),
-            Says::Refused { is_outdated: false } => Event::Altered(Err(AlterFailure::Ineligible)),
+            Content::Refused { is_outdated: true } => Event::Altered(Err(AlterFailure::Outdated)),
+            Content::Refused { is_outdated: false } => {
+                Event::Altered(Err(AlterFailure::Ineligible))
+            }
         }
     }
 
     /// Calls `visit` for each leader epoch in the response.
     pub(super) fn each_epoch(&mut self, visit: &mut impl FnMut(&mut i8)) {
         visit(&mut self.epoch);
-        match &mut self.says {
-            Says::Records { log, .. } => {
+        match &mut self.content {
+            Content::Records { log, .. } => {
                 log.epochs[..usize::from(log.end)].iter_mut().for_each(visit);
             }
-            Says::Differs { epoch, .. } => visit(epoch),
-            Says::EndsAt { .. } | Says::Isr { .. } | Says::Refused { .. } => {}
+            Content::Differs { epoch, .. } => visit(epoch),
+            Content::EndsAt { .. } | Content::Isr { .. } | Content::Refused { .. } => {}
         }
     }
 }
@@ -129,7 +131,7 @@ impl World {
             late.is_current = false;
             late.leads &= !is_new_epoch;
         }
-        if let Some(LateAnswer { says: Says::Isr { partition_epoch, .. }, .. }) =
+        if let Some(LateAnswer { content: Content::Isr { partition_epoch, .. }, .. }) =
             &mut self.late_answer
             && i32::from(*partition_epoch) == NEWEST
         {
@@ -139,7 +141,7 @@ impl World {
 
     /// A broker has replayed all metadata: an older partition epoch in a delayed response is now older than the one it knows.
     pub(super) fn overtakes_answer(&mut self, id: u8) {
-        if let Some(LateAnswer { to, says: Says::Isr { partition_epoch, .. }, .. }) =
+        if let Some(LateAnswer { to, content: Content::Isr { partition_epoch, .. }, .. }) =
             &mut self.late_answer
             && *to == id
             && i32::from(*partition_epoch) != NEWEST
@@ -191,7 +193,7 @@ impl Finder<'_> {
     }
 }
 
-impl Says {
+impl Content {
     /// The controller's response; `isr` is the current one.
     pub(super) fn of(answer: Answer, isr: Set) -> Self {
         match answer {
@@ -222,17 +224,17 @@ impl Renamed for LateAlter {
 
 impl Renamed for LateAnswer {
     fn renamed(self, names: Names) -> Self {
-        let says = match self.says {
-            Says::Isr { isr, partition_epoch } => {
-                Says::Isr { isr: isr.renamed(names), partition_epoch }
+        let content = match self.content {
+            Content::Isr { isr, partition_epoch } => {
+                Content::Isr { isr: isr.renamed(names), partition_epoch }
             }
-            says => says,
+            content => content,
         };
-        Self { to: names[usize::from(self.to)], says, ..self }
+        Self { to: names[usize::from(self.to)], content, ..self }
     }
 }
 
-impl Bytes for Says {
+impl Bytes for Content {
     fn put(&self, to: &mut Vec<u8>) {
         match self {
             Self::Records { offset, end, log, high_watermark } => {
@@ -267,4 +269,4 @@ impl Bytes for Says {
 
 fields!(LateFetch { by, process, leader, epoch, offset, last_epoch });
 fields!(LateAlter { leader, leads, is_current, isr, processes, reorders });
-fields!(LateAnswer { to, epoch, says });
+fields!(LateAnswer { to, epoch, content });

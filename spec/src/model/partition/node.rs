@@ -40,7 +40,7 @@ pub(super) struct Leading {
     /// Whether the known partition epoch is the newest.
     pub(super) is_current: bool,
     pub(super) peers: [Option<Peer>; BROKERS],
-    pub(super) asked: Option<Asked>,
+    pub(super) pending_isr: Option<PendingIsr>,
 }
 
 /// A leader's view of a follower. Processes are counted from 1.
@@ -51,7 +51,7 @@ pub(super) struct Peer {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Asked {
+pub(super) struct PendingIsr {
     pub(super) isr: Set,
     /// The process of each member; 0 for other brokers.
     pub(super) processes: [u8; BROKERS],
@@ -124,10 +124,10 @@ impl Node {
                 leading.replicas = leading.replicas.renamed(names);
                 leading.isr = leading.isr.renamed(names);
                 leading.peers = moved(leading.peers, names);
-                if let Some(asked) = &mut leading.asked {
-                    asked.isr = asked.isr.renamed(names);
-                    asked.processes = moved(asked.processes, names);
-                    asked.maybe_added = asked.maybe_added.renamed(names);
+                if let Some(pending) = &mut leading.pending_isr {
+                    pending.isr = pending.isr.renamed(names);
+                    pending.processes = moved(pending.processes, names);
+                    pending.maybe_added = pending.maybe_added.renamed(names);
                 }
             }
         }
@@ -143,21 +143,21 @@ impl Leading {
         };
         let peers = self.peers.iter().enumerate();
         let peers = peers.filter_map(|(id, it)| Some((node(id as u8), peer(it.as_ref()?))));
-        let asked = self.asked.map(|asked| {
-            let mut members = asked.isr.ids();
-            if asked.isr == self.isr {
+        let pending_isr = self.pending_isr.map(|pending| {
+            let mut members = pending.isr.ids();
+            if pending.isr == self.isr {
                 // The request changes only the order of the ISR.
                 members.rotate_left(1);
             }
-            let process = |id| asked.processes[usize::from(number(id))].into();
+            let process = |id| pending.processes[usize::from(number(id))].into();
             partition::Asked {
                 isr: members.into_iter().map(|id| (id, process(id))).collect(),
                 partition_epoch: known.partition_epoch,
-                in_doubt: asked.in_doubt,
-                maybe_added: asked.maybe_added.ids(),
+                in_doubt: pending.in_doubt,
+                maybe_added: pending.maybe_added.ids(),
             }
         });
-        partition::Leader { start: Offset(self.start.into()), peers: peers.collect(), asked }
+        partition::Leader { start: Offset(self.start.into()), peers: peers.collect(), pending_isr }
     }
 
     fn of(leader: &partition::Leader, known: &Known, processes: [u8; BROKERS]) -> Self {
@@ -166,18 +166,18 @@ impl Leading {
             let process = peer.broker_epoch as u8;
             peers[usize::from(number(*id))] = Some(Peer { end: peer.end.0 as u8, process });
         }
-        let asked = leader.asked.as_ref().map(|asked| {
+        let pending_isr = leader.pending_isr.as_ref().map(|pending| {
             let mut named = [0; BROKERS];
-            for (id, process) in &asked.isr {
+            for (id, process) in &pending.isr {
                 let id = usize::from(number(*id));
                 // A member that has not fetched in this epoch was in the ISR before, so that its process is the registered one.
                 named[id] = if *process < 0 { processes[id] } else { *process as u8 };
             }
-            Asked {
-                isr: asked.isr.iter().map(|(id, _)| *id).collect(),
+            PendingIsr {
+                isr: pending.isr.iter().map(|(id, _)| *id).collect(),
                 processes: named,
-                in_doubt: asked.in_doubt,
-                maybe_added: asked.maybe_added.iter().copied().collect(),
+                in_doubt: pending.in_doubt,
+                maybe_added: pending.maybe_added.iter().copied().collect(),
             }
         });
         Self {
@@ -186,7 +186,7 @@ impl Leading {
             isr: known.isr.iter().copied().collect(),
             is_current: known.partition_epoch == NEWEST,
             peers,
-            asked,
+            pending_isr,
         }
     }
 }

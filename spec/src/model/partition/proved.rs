@@ -73,8 +73,9 @@ fn awaited(bounds: Bounds, leading: &Leading) -> Set {
     if leading.isr.len() < bounds.min_isr.min(leading.replicas.len()) {
         return Set::first(bounds.brokers);
     }
-    let asked = leading.asked.map_or(Set::NONE, |asked| asked.isr.with(asked.maybe_added));
-    leading.isr.with(asked)
+    let pending =
+        leading.pending_isr.map_or(Set::NONE, |pending| pending.isr.with(pending.maybe_added));
+    leading.isr.with(pending)
 }
 
 /// A step of the model, and its explanation so far.

@@ -6,7 +6,7 @@ use super::action::{Action, Brings};
 use super::bounds::Switch;
 use super::controller::{Alter, Answer, Decided, Input};
 use super::finder::Finder;
-use super::late::{LateAlter, LateAnswer, LateFetch, Says};
+use super::late::{Content, LateAlter, LateAnswer, LateFetch};
 use super::node::{NEWEST, Node, Role};
 use super::records::Records;
 use super::set::{BROKERS, Set, node, number};
@@ -120,20 +120,20 @@ impl Finder<'_> {
             let next = World { late_fetch: Some(late), ..*self.world };
             self.push(Action::DelayFetch(id), next);
         }
-        let mut asked = *self.world;
-        let answer = self.step(&mut asked, leader, Event::Fetch(fetch), None);
+        let mut after_request = *self.world;
+        let answer = self.step(&mut after_request, leader, Event::Fetch(fetch), None);
         if !self.world.is_calm {
-            self.push(Action::Fetch { by: id, brings: None }, asked);
+            self.push(Action::Fetch { by: id, brings: None }, after_request);
         }
         let epoch = own.epoch;
-        let mut arrives = |says: Says, brings: Brings| {
-            let late = LateAnswer { to: id, epoch, says };
-            let mut next = asked;
+        let mut arrives = |content: Content, brings: Brings| {
+            let late = LateAnswer { to: id, epoch, content };
+            let mut next = after_request;
             self.step(&mut next, id, late.event(), late.records());
             self.push(Action::Fetch { by: id, brings: Some(brings) }, next);
-            self.delays(asked, late);
+            self.delays(after_request, late);
         };
-        let leading = asked.node(leader);
+        let leading = after_request.node(leader);
         let offset = offset.0 as u8;
         match answer {
             Some(partition::Answer::Records) => {
@@ -141,16 +141,16 @@ impl Finder<'_> {
                 let first = if log.end > offset { offset + 1 } else { offset };
                 for end in first..=log.end.max(offset) {
                     let log = log.before(end);
-                    let says = Says::Records { offset, end, log, high_watermark };
-                    arrives(says, Brings::Records(end - offset));
+                    let content = Content::Records { offset, end, log, high_watermark };
+                    arrives(content, Brings::Records(end - offset));
                 }
             }
             Some(partition::Answer::Diverging(EpochEnd { epoch, end })) => {
                 let (epoch, end) = (epoch.0 as i8, end.0 as u8);
-                arrives(Says::Differs { offset, epoch, end }, Brings::Difference);
+                arrives(Content::Differs { offset, epoch, end }, Brings::Difference);
             }
             Some(partition::Answer::Error(FetchError::OutOfRange)) => {
-                arrives(Says::EndsAt { offset, end: leading.log.end }, Brings::Difference);
+                arrives(Content::EndsAt { offset, end: leading.log.end }, Brings::Difference);
             }
             Some(partition::Answer::Error(_)) | None => {}
         }
@@ -206,7 +206,7 @@ impl Finder<'_> {
                 self.push(Action::Alter { by: id, is_refused }, next);
             }
             let Decided { epoch, isr, .. } = next.partition;
-            let late = LateAnswer { to: id, epoch, says: Says::of(outcome.answer, isr) };
+            let late = LateAnswer { to: id, epoch, content: Content::of(outcome.answer, isr) };
             self.delays(next, late);
             self.step(&mut next, id, late.event(), None);
             self.push(Action::Alter { by: id, is_refused }, next);

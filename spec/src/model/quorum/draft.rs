@@ -206,7 +206,7 @@ impl Draft {
         if *named.as_ref().unwrap_or(&after.config.voters) != *after.voters() {
             whole.violations |= Property::VotersAreOfLog.bit();
         }
-        actor.promised &= keeps_asking(&actor.state, &after);
+        actor.promised &= keeps_requests(&actor.state, &after);
         if whole.world.snapshots == Snapshots::Deferred {
             actor.remember(&after);
         }
@@ -218,11 +218,11 @@ impl Draft {
 }
 
 /// Whether a prospective node requests the same pre-votes after a step.
-fn keeps_asking(before: &State, after: &State) -> bool {
-    let asks = |state: &State| {
+fn keeps_requests(before: &State, after: &State) -> bool {
+    let requests_of = |state: &State| {
         let State { role, election, log, .. } = state;
         let prospective = matches!(role, Role::Prospective { .. });
         prospective.then(|| (election.epoch, log.last_epoch(), log.end))
     };
-    asks(before) == asks(after)
+    requests_of(before) == requests_of(after)
 }

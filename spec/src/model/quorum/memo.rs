@@ -84,7 +84,7 @@ pub(super) struct Memos {
     /// The caches that no thread is using.
     idle: Mutex<Vec<Memo>>,
     /// Maximum size of each cache in bytes. A larger one is discarded.
-    room: AtomicUsize,
+    max_bytes: AtomicUsize,
 }
 
 /// Minimum size limit of each thread's cache in bytes.
@@ -94,7 +94,7 @@ const GROWS: usize = 3;
 
 impl Default for Memos {
     fn default() -> Self {
-        Self { idle: Mutex::default(), room: LEAST.into() }
+        Self { idle: Mutex::default(), max_bytes: LEAST.into() }
     }
 }
 
@@ -102,8 +102,8 @@ impl Memos {
     /// Runs `work` with a cache that no other thread uses meanwhile.
     pub(super) fn with<T>(&self, model: &QuorumModel, work: impl FnOnce(&mut Memo) -> T) -> T {
         let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
-        let room = self.room.load(Ordering::Relaxed);
-        let taken = idle().pop().filter(|memo| memo.bytes() <= room);
+        let max_bytes = self.max_bytes.load(Ordering::Relaxed);
+        let taken = idle().pop().filter(|memo| memo.bytes() <= max_bytes);
         let mut memo = taken.unwrap_or_else(|| Memo::of(model));
         let done = work(&mut memo);
         idle().push(memo);
@@ -114,7 +114,7 @@ impl Memos {
     pub(super) fn remember_at_most(&self, bytes: usize) {
         let threads = self.idle.lock().unwrap_or_else(PoisonError::into_inner).len();
         let each = bytes / threads.max(1) / GROWS;
-        self.room.store(each.max(LEAST), Ordering::Relaxed);
+        self.max_bytes.store(each.max(LEAST), Ordering::Relaxed);
     }
 }
 
@@ -134,15 +134,15 @@ pub(super) struct Memo {
 /// Buffers that are reused for each state.
 #[derive(Debug, Default)]
 struct Scratch {
-    asked: Vec<Asked>,
-    /// Each result with the index of its step in `asked`.
+    needed: Vec<NeededStep>,
+    /// Each result with the index of its step in `needed`.
     found: Vec<(usize, Outcome)>,
     bytes: Vec<u8>,
 }
 
 /// A step whose results are needed.
 #[derive(Debug)]
-struct Asked {
+struct NeededStep {
     frame: Frame,
     key: Key,
     /// The range in `outcomes` of the cached results, if there are any.
@@ -177,39 +177,40 @@ impl Memo {
         mut visit: impl FnMut(u64, &[u8]),
     ) {
         let parts = self.parts(state);
-        let Scratch { mut asked, mut found, mut bytes } = std::mem::take(&mut self.scratch);
-        asked.clear();
-        self.ask(&parts, &mut asked);
+        let Scratch { mut needed, mut found, mut bytes } = std::mem::take(&mut self.scratch);
+        needed.clear();
+        self.list_steps(&parts, &mut needed);
         // All lookups are done before any result is used, so that the processor can overlap their cache misses.
         found.clear();
-        for it in &mut asked {
+        for it in &mut needed {
             it.known = self.steps.get(&it.key).copied();
         }
-        for (number, Asked { frame, key, known }) in asked.iter().enumerate() {
+        for (number, NeededStep { frame, key, known }) in needed.iter().enumerate() {
             let (from, to) = known.unwrap_or_else(|| self.step(model, &parts, frame, key));
             let outcomes = &self.outcomes[from as usize..to as usize];
             found.extend(outcomes.iter().map(|outcome| (number, *outcome)));
         }
         for (number, outcome) in &found {
-            let Asked { frame, key, .. } = &asked[*number];
+            let NeededStep { frame, key, .. } = &needed[*number];
             bytes.clear();
             let seen = self.after(&parts, frame, key, outcome, &mut bytes);
             visit(seen, &bytes);
         }
-        self.scratch = Scratch { asked, found, bytes };
+        self.scratch = Scratch { needed, found, bytes };
     }
 
     /// Lists all steps: for each node those without another node, and those with each node that it can send requests to.
-    fn ask(&mut self, parts: &Parts, asked: &mut Vec<Asked>) {
+    fn list_steps(&mut self, parts: &Parts, needed: &mut Vec<NeededStep>) {
         let value = self.proposable(parts);
         let crashes = if parts.crashes == ANY { 2 } else { parts.crashes.min(2) as u8 };
         for node in 0..self.count() {
-            let asks = self.pieces.fact(parts.nodes[node].id).asks;
-            let others = (0..self.count()).filter(|other| *other != node && asks >> other & 1 == 1);
+            let receivers = self.pieces.fact(parts.nodes[node].id).receivers;
+            let others =
+                (0..self.count()).filter(|other| *other != node && receivers >> other & 1 == 1);
             for other in std::iter::once(None).chain(others.map(Some)) {
                 let frame = Frame::of(self.count(), node, other);
                 let key = self.key(parts, &frame, (value, crashes));
-                asked.push(Asked { frame, key, known: None });
+                needed.push(NeededStep { frame, key, known: None });
             }
         }
     }
@@ -462,7 +463,7 @@ mod tests {
             assumes_pre_votes: false,
         });
         let model = model.unwrap();
-        let (large, none) = (Memos::default(), Memos { room: 0.into(), ..Memos::default() });
+        let (large, none) = (Memos::default(), Memos { max_bytes: 0.into(), ..Memos::default() });
         let successors = |memos: &Memos, state: &Packed| {
             let mut found = Vec::new();
             let visit = |seen: u64, bytes: &[u8]| found.push((seen, bytes.to_vec()));

@@ -34,7 +34,7 @@ const WHAT: usize = 1 << 10;
 pub(super) struct Fact {
     piece: Piece,
     /// The positions of the nodes that it can send requests to, a bit each; this may be a superset.
-    pub(super) asks: u8,
+    pub(super) receivers: u8,
     /// The values in its log, in order of appearance: four bits each.
     pub(super) values: u32,
     /// A hash that does not depend on names; 0 for committed entries.
@@ -172,11 +172,11 @@ impl Pieces {
         };
         match what {
             What::Committed(entries) => {
-                Fact { piece, asks: 0, values: values(entries), signature: 0, roles: 0 }
+                Fact { piece, receivers: 0, values: values(entries), signature: 0, roles: 0 }
             }
             What::Node(node) => Fact {
                 piece,
-                asks: self.asks(node),
+                receivers: self.receivers(node),
                 values: values(&node.log),
                 signature: signature(node),
                 roles: role(node),
@@ -185,13 +185,13 @@ impl Pieces {
     }
 
     /// The nodes that a node can send requests to, a bit each.
-    fn asks(&self, node: &Node) -> u8 {
+    fn receivers(&self, node: &Node) -> u8 {
         // With deferred snapshots, it may load a snapshot from any other node.
         if self.snapshots == Snapshots::Deferred {
             return u8::MAX;
         }
-        let said = mutant::within(self.mutants, || requests(&node.state));
-        said.iter().fold(0, |asks, (to, _)| asks | 1 << (to.0 - 1))
+        let sent = mutant::within(self.mutants, || requests(&node.state));
+        sent.iter().fold(0, |receivers, (to, _)| receivers | 1 << (to.0 - 1))
     }
 
     /// The number of a piece after renaming.

@@ -272,11 +272,12 @@ impl Next<'_> {
             };
             let event = Event::Answered { from: to, request, response };
             let mut outcomes = draft.outcomes(from, &event);
-            let asks = |(whole, _): &(Draft, _)| {
-                let asked = requests(&whole.world.nodes[from].state);
-                asked.into_iter().map(|(_, request)| request).next()
+            let first_request = |(whole, _): &(Draft, _)| {
+                let pending = requests(&whole.world.nodes[from].state);
+                pending.into_iter().map(|(_, request)| request).next()
             };
-            if let Some(chunk @ Request::FetchSnapshot(_)) = outcomes.last().and_then(asks) {
+            if let Some(chunk @ Request::FetchSnapshot(_)) = outcomes.last().and_then(first_request)
+            {
                 let Some((whole, _)) = outcomes.pop() else { return };
                 draft = whole.whole(index(to), &Event::Requested { request: chunk.clone() });
                 request = chunk;

@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 
 use super::client::{Client, Mark, Request, Turn, Write};
 use super::partition::Log;
-use super::world::{Attempt, PARTITIONS, Telling, World};
+use super::world::{Attempt, PARTITIONS, PendingMarkers, World};
 use crate::model::bytes::{Bytes, fields};
 use crate::transaction::{Producer, State, TopicPartition, Transaction, Value};
 
@@ -159,11 +159,11 @@ fields!(Mark { producer, partition, commits, version, coordinator });
 fields!(Client { turn, producer, attempt, sent, acknowledged, added, next });
 fields!(Log { epoch, next, is_open, coordinator, open, verified });
 fields!(Attempt { is_wanted, is_promised, committed, aborted });
-fields!(Telling { producer, commits, version, coordinator, partitions });
+fields!(PendingMarkers { producer, commits, version, coordinator, partitions });
 fields!(World {
     transaction,
     coordinator,
-    telling,
+    pending_markers,
     unanswered,
     has_timer,
     clients,

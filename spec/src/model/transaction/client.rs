@@ -138,13 +138,13 @@ impl Client {
                 }
                 if let Some(attempt) = attempt {
                     if self.sent != 0 && self.sent == self.acknowledged {
-                        let asked = Self { turn: Turn::Commits, ..self };
-                        found.push((Request::End(producer, attempt, true), asked));
+                        let requesting = Self { turn: Turn::Commits, ..self };
+                        found.push((Request::End(producer, attempt, true), requesting));
                     }
                     // Until the coordinator knows a partition, there is nothing to abort.
                     if protocol == Protocol::Current || self.added != 0 {
-                        let asked = Self { turn: Turn::Aborts, ..self };
-                        found.push((Request::End(producer, attempt, false), asked));
+                        let requesting = Self { turn: Turn::Aborts, ..self };
+                        found.push((Request::End(producer, attempt, false), requesting));
                     }
                 }
                 found
@@ -177,7 +177,7 @@ impl Client {
     }
 
     /// Handles the response to a request.
-    pub(super) fn hears(&mut self, request: Request, answer: Result<Option<Producer>, Wrong>) {
+    pub(super) fn receive(&mut self, request: Request, answer: Result<Option<Producer>, Wrong>) {
         match (request, answer) {
             (_, Err(Wrong::Again)) | (Request::Mark(_), _) => {}
             (_, Err(Wrong::Fatal)) => *self = Self::default(),

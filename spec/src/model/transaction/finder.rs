@@ -5,7 +5,7 @@ use super::bytes::{TIMEOUT_MS, mask, partition};
 use super::client::{Client, Mark, Request, Turn, Write, Wrong};
 use super::partition::{Refused, Verified};
 use super::witness::Witness;
-use super::world::{ATTEMPTS, Bounds, IDS, PARTITIONS, Protocol, Telling, World};
+use super::world::{ATTEMPTS, Bounds, IDS, PARTITIONS, PendingMarkers, Protocol, World};
 use crate::transaction::properties::{Property, Violations, is_replaced, will_hear};
 use crate::transaction::{
     AddPartitions, Answer, Caller, Config, Context, Effect, End, Error, Event, Init, Producer,
@@ -53,7 +53,7 @@ impl<'a> Finder<'a> {
             finder.client(number);
         }
         finder.late();
-        finder.tell();
+        finder.send_markers();
         finder.time_out();
         finder.fail();
         finder.found
@@ -99,27 +99,27 @@ impl<'a> Finder<'a> {
         let referenced_attempts = self.world.referenced_attempts();
         let free = (0..ATTEMPTS as u8).find(|at| referenced_attempts >> at & 1 == 0);
         let free = free.filter(|_| !self.is_live() || self.world.begins > 0);
-        for (request, asked) in client.requests(self.setting.bounds.protocol, free) {
+        for (request, requesting) in client.requests(self.setting.bounds.protocol, free) {
             let mut draft = self.draft();
-            if client.attempt.is_none() && asked.attempt.is_some() && self.is_live() {
+            if client.attempt.is_none() && requesting.attempt.is_some() && self.is_live() {
                 draft.world.begins -= 1;
             }
-            draft.world.clients[number] = asked;
+            draft.world.clients[number] = requesting;
             if let Request::End(_, attempt, true) = request {
                 draft.world.attempts[usize::from(attempt)].is_wanted = true;
             }
-            self.ask(number, request, draft);
+            self.send_request(number, request, draft);
         }
     }
 
     /// Adds a successor for each possible delivery of a request.
-    fn ask(&mut self, number: usize, request: Request, draft: Draft) {
+    fn send_request(&mut self, number: usize, request: Request, draft: Draft) {
         let by = number as u8;
         let action = |way| Action::Asks { by, request, way };
         let mut answered = draft.again();
         let answer = answered.deliver(request);
         let mut unanswered = answered.again();
-        answered.world.clients[number].hears(request, answer);
+        answered.world.clients[number].receive(request, answer);
         self.push(action(Way::Answered), answered, false);
         if unanswered.world.clients[number].turn == Turn::Starts && !self.is_live() {
             unanswered.world.clients[number] = Client::default();
@@ -159,9 +159,10 @@ impl<'a> Finder<'a> {
     }
 
     /// The coordinator sends the pending markers.
-    fn tell(&mut self) {
-        let Some(telling) = self.world.telling else { return };
-        let Telling { producer, commits, version, coordinator, partitions } = telling;
+    fn send_markers(&mut self) {
+        let Some(pending_markers) = self.world.pending_markers else { return };
+        let PendingMarkers { producer, commits, version, coordinator, partitions } =
+            pending_markers;
         let unsent = partitions & !self.world.unanswered;
         for at in (0..PARTITIONS as u8).filter(|at| unsent >> at & 1 == 1) {
             let mark = Mark { producer, partition: at, commits, version, coordinator };
@@ -171,8 +172,9 @@ impl<'a> Finder<'a> {
             let lost = draft.again();
             if is_written {
                 let left = partitions & !(1 << at);
-                let left = (left != 0).then_some(Telling { partitions: left, ..telling });
-                draft.world.telling = left;
+                let left =
+                    (left != 0).then_some(PendingMarkers { partitions: left, ..pending_markers });
+                draft.world.pending_markers = left;
                 let written = Event::MarkersWritten { producer, partitions: vec![partition(at)] };
                 draft.coordinate(0, |transaction, context| step(transaction, context, written));
             }
@@ -214,11 +216,11 @@ impl<'a> Finder<'a> {
     /// The coordinator fails. Its successor does not receive the responses to its markers.
     fn fail(&mut self) {
         let mut draft = self.draft();
-        draft.world.telling = None;
+        draft.world.pending_markers = None;
         draft.world.unanswered = 0;
         draft.world.coordinator += 1;
         draft.world.has_timer = false;
-        if self.world.telling.is_some() {
+        if self.world.pending_markers.is_some() {
             draft.seen |= Witness::FailsWhilePrepared.bit();
         }
         let record = draft.world.transaction.value().cloned();
@@ -262,7 +264,7 @@ impl Draft {
                 Effect::Append(_) => has_record = true,
                 Effect::Answer(_, it) => answer = Some(it),
                 Effect::SendMarkers(markers) => {
-                    world.telling = Some(Telling {
+                    world.pending_markers = Some(PendingMarkers {
                         producer: markers.producer,
                         commits: markers.commits,
                         version: markers.version as u8,
@@ -284,7 +286,7 @@ impl Draft {
     }
 
     /// The coordinator handles a request from a producer, or on its behalf.
-    fn ask(&mut self, producer: Option<Producer>, event: Event) -> Option<Answer> {
+    fn send_request(&mut self, producer: Option<Producer>, event: Event) -> Option<Answer> {
         let is_former = producer.is_some_and(|it| is_replaced(&self.world.transaction, it));
         let (answer, has_record) =
             self.coordinate(0, |transaction, context| step(transaction, context, event));
@@ -299,7 +301,7 @@ impl Draft {
     fn add(&mut self, producer: Producer, at: u8) -> Result<(), Error> {
         let client_version = self.setting.bounds.version();
         let add = AddPartitions { producer, partitions: vec![partition(at)], client_version };
-        match self.ask(Some(producer), Event::AddPartitions(Caller(0), add)) {
+        match self.send_request(Some(producer), Event::AddPartitions(Caller(0), add)) {
             Some(Answer::AddPartitions(answer)) => answer,
             _ => Err(Error::CoordinatorLoadInProgress),
         }
@@ -319,7 +321,7 @@ impl Draft {
         match request {
             Request::Init(expected) => {
                 let init = Init { timeout_ms: TIMEOUT_MS, expected };
-                match self.ask(expected, Event::Init(Caller(0), init)) {
+                match self.send_request(expected, Event::Init(Caller(0), init)) {
                     Some(Answer::Init(Ok(producer))) => Ok(Some(producer)),
                     Some(Answer::Init(Err(error))) => Err(error.into()),
                     _ => Err(Wrong::Again),
@@ -329,7 +331,7 @@ impl Draft {
             Request::Write(write) => self.write(write).map(|()| None),
             Request::End(producer, attempt, commits) => {
                 let end = End { producer, commits, client_version: self.setting.bounds.version() };
-                match self.ask(Some(producer), Event::End(Caller(0), end)) {
+                match self.send_request(Some(producer), Event::End(Caller(0), end)) {
                     Some(Answer::End(Ok(next))) => {
                         self.ended(producer, attempt, commits);
                         Ok(next)
@@ -344,7 +346,7 @@ impl Draft {
 
     /// A producer receives the response that its transaction has ended as requested.
     fn ended(&mut self, producer: Producer, attempt: u8, commits: bool) {
-        if self.world.transaction.former == Some(producer) && self.world.telling.is_none() {
+        if self.world.transaction.former == Some(producer) && self.world.pending_markers.is_none() {
             self.seen |= Witness::EndIsAskedAgain.bit();
         }
         let attempt = &mut self.world.attempts[usize::from(attempt)];

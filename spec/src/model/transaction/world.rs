@@ -96,7 +96,7 @@ pub(super) struct Attempt {
 
 /// The markers that the coordinator sends until all partitions have acknowledged them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Telling {
+pub(super) struct PendingMarkers {
     pub(super) producer: Producer,
     pub(super) commits: bool,
     pub(super) version: u8,
@@ -112,7 +112,7 @@ pub struct World {
     pub(super) transaction: Transaction,
     /// The coordinator's epoch. Only the order of epochs matters: see [`Self::renumber`].
     pub(super) coordinator: u8,
-    pub(super) telling: Option<Telling>,
+    pub(super) pending_markers: Option<PendingMarkers>,
     /// With the older protocol: the partitions whose marker is in flight, a bit for each. The coordinator sends the next marker after
     /// the response.
     pub(super) unanswered: u8,
@@ -154,9 +154,10 @@ impl World {
             _ => None,
         });
         let logs = self.logs.iter_mut().flatten().filter_map(|log| log.coordinator.as_mut());
-        let telling = self.telling.iter_mut().map(|telling| &mut telling.coordinator);
+        let pending_markers =
+            self.pending_markers.iter_mut().map(|pending_markers| &mut pending_markers.coordinator);
         let mut epochs: Vec<&mut u8> =
-            marks.chain(logs).chain(telling).chain([&mut self.coordinator]).collect();
+            marks.chain(logs).chain(pending_markers).chain([&mut self.coordinator]).collect();
         let used = epochs.iter().fold(0_u32, |used, epoch| used | 1 << **epoch);
         for epoch in &mut epochs {
             **epoch = (used & ((1 << **epoch) - 1)).count_ones() as u8;

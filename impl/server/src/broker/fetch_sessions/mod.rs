@@ -10,7 +10,7 @@ use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 
 use cache::Cache;
-pub(crate) use session::{Asked, Names, Offsets, Session, Topic};
+pub(crate) use session::{CachedPartition, Names, Offsets, Session, Topic};
 
 /// Maximum number of partitions and topics in all sessions: a thousand sessions with 10,000 each. They use up to 440 MB.
 const MAX_PARTITIONS: usize = 10_000_000;

@@ -13,7 +13,7 @@ use crate::storage::TopicRef;
 pub(crate) type Names<'a> = &'a dyn Fn(TopicRef<'_>) -> Option<Arc<str>>;
 
 /// The memory of a partition.
-const PARTITION_BYTES: usize = size_of::<Asked>() + size_of::<u32>();
+const PARTITION_BYTES: usize = size_of::<CachedPartition>() + size_of::<u32>();
 
 /// A fetch session. All sessions together may have millions of partitions, each of which uses 52 bytes.
 #[derive(Debug)]
@@ -24,7 +24,7 @@ pub(crate) struct Session {
     epoch: i32,
     topics: Vec<Topic>,
     /// In the order in which they are read. Partitions whose records were returned most recently are at the end.
-    partitions: Vec<Asked>,
+    partitions: Vec<CachedPartition>,
     /// Indexes in `partitions`, sorted by topic and partition.
     sorted: Vec<u32>,
 }
@@ -40,7 +40,7 @@ pub(crate) struct Topic {
 
 /// A requested partition.
 #[derive(Clone, Debug)]
-pub(crate) struct Asked {
+pub(crate) struct CachedPartition {
     /// The index of its topic in `topics`.
     topic: u32,
     pub(crate) partition: i32,
@@ -51,7 +51,7 @@ pub(crate) struct Asked {
     pub(crate) last_epoch: i32,
     pub(crate) max_bytes: i32,
     /// The offsets in the last response.
-    told: Offsets,
+    last_sent: Offsets,
 }
 
 /// The offsets that a response has even without records, or -1 after an error.
@@ -69,22 +69,22 @@ impl Topic {
     }
 }
 
-impl Asked {
-    fn new(topic: u32, asked: &FetchPartition) -> Self {
+impl CachedPartition {
+    fn new(topic: u32, requested: &FetchPartition) -> Self {
         Self {
             topic,
-            partition: asked.partition,
-            offset: asked.fetch_offset,
-            epoch: asked.current_leader_epoch,
-            last_epoch: asked.last_fetched_epoch,
-            max_bytes: asked.partition_max_bytes,
-            told: Offsets { high_watermark: -1, log_start: -1 },
+            partition: requested.partition,
+            offset: requested.fetch_offset,
+            epoch: requested.current_leader_epoch,
+            last_epoch: requested.last_fetched_epoch,
+            max_bytes: requested.partition_max_bytes,
+            last_sent: Offsets { high_watermark: -1, log_start: -1 },
         }
     }
 
     /// Whether the offsets differ from those in the last response.
-    pub(crate) fn is_news(&self, offsets: Offsets) -> bool {
-        self.told != offsets
+    pub(crate) fn has_new_offsets(&self, offsets: Offsets) -> bool {
+        self.last_sent != offsets
     }
 }
 
@@ -99,7 +99,7 @@ impl Session {
             partitions: Vec::with_capacity(count),
             sorted: Vec::with_capacity(count),
         };
-        session.ask(topics, names);
+        session.add_or_update(topics, names);
         session
     }
 
@@ -121,7 +121,7 @@ impl Session {
         for topic in self.topics.iter_mut().filter(|topic| topic.name.is_none()) {
             topic.name = names(TopicRef::Id(topic.id));
         }
-        self.ask(topics, names);
+        self.add_or_update(topics, names);
         self.forget(forgotten, names);
         self.epoch = epoch.checked_add(1).unwrap_or(1);
         Ok(())
@@ -150,14 +150,14 @@ impl Session {
     }
 
     /// Returns the partitions in read order.
-    pub(crate) fn partitions(&self) -> impl Iterator<Item = (&Topic, &Asked)> {
-        self.partitions.iter().map(|asked| (self.topic(asked), asked))
+    pub(crate) fn partitions(&self) -> impl Iterator<Item = (&Topic, &CachedPartition)> {
+        self.partitions.iter().map(|cached| (self.topic(cached), cached))
     }
 
     /// Returns the partition at a position in the read order.
-    pub(crate) fn partition(&self, place: u32) -> (&Topic, &Asked) {
-        let asked = &self.partitions[place as usize];
-        (self.topic(asked), asked)
+    pub(crate) fn partition(&self, place: u32) -> (&Topic, &CachedPartition) {
+        let cached = &self.partitions[place as usize];
+        (self.topic(cached), cached)
     }
 
     /// Returns the reference by which the client identifies a topic.
@@ -170,8 +170,8 @@ impl Session {
     }
 
     /// Stores the offsets that are returned for a partition.
-    pub(crate) fn tell(&mut self, place: u32, offsets: Offsets) {
-        self.partitions[place as usize].told = offsets;
+    pub(crate) fn set_last_sent(&mut self, place: u32, offsets: Offsets) {
+        self.partitions[place as usize].last_sent = offsets;
     }
 
     /// Moves partitions to the end of the read order, in the order of `places`. This prevents starvation.
@@ -184,13 +184,13 @@ impl Session {
         }
     }
 
-    fn topic(&self, asked: &Asked) -> &Topic {
-        &self.topics[asked.topic as usize]
+    fn topic(&self, cached: &CachedPartition) -> &Topic {
+        &self.topics[cached.topic as usize]
     }
 
     fn key(&self, place: u32) -> ((Uuid, &str), i32) {
-        let (topic, asked) = self.partition(place);
-        (topic.key(), asked.partition)
+        let (topic, cached) = self.partition(place);
+        (topic.key(), cached.partition)
     }
 
     /// Returns the position of a partition in `sorted`, or the position at which it belongs.
@@ -209,19 +209,22 @@ impl Session {
     }
 
     /// Appends new partitions, and updates the existing ones.
-    fn ask(&mut self, topics: &[FetchTopic], names: Names<'_>) {
+    fn add_or_update(&mut self, topics: &[FetchTopic], names: Names<'_>) {
         for wanted in topics {
             let topic = self.named(wanted.topic_id, &wanted.topic, names);
             let mut index = None;
             for one in &wanted.partitions {
                 match self.find(&topic, one.partition) {
                     Ok(found) => {
-                        let asked = &mut self.partitions[self.sorted[found] as usize];
-                        *asked = Asked { told: asked.told, ..Asked::new(asked.topic, one) };
+                        let cached = &mut self.partitions[self.sorted[found] as usize];
+                        *cached = CachedPartition {
+                            last_sent: cached.last_sent,
+                            ..CachedPartition::new(cached.topic, one)
+                        };
                     }
                     Err(near) => {
                         let index = *index.get_or_insert_with(|| self.add_topic(&topic, near));
-                        self.partitions.push(Asked::new(index, one));
+                        self.partitions.push(CachedPartition::new(index, one));
                     }
                 }
             }
@@ -291,9 +294,9 @@ impl Session {
     fn forget_topics(&mut self) {
         let mut places = vec![None; self.topics.len()];
         let mut topics = Vec::new();
-        for asked in &mut self.partitions {
-            let index = asked.topic as usize;
-            asked.topic = *places[index].get_or_insert_with(|| {
+        for cached in &mut self.partitions {
+            let index = cached.topic as usize;
+            cached.topic = *places[index].get_or_insert_with(|| {
                 topics.push(self.topics[index].clone());
                 topics.len() as u32 - 1
             });
@@ -357,20 +360,20 @@ mod tests {
 
     /// Returns the topic, index and offset of each partition, and checks that `find` finds each one.
     fn order(session: &Session) -> Vec<(u8, i32, i64)> {
-        for (place, (topic, asked)) in session.partitions().enumerate() {
-            let found = session.find(topic, asked.partition).unwrap();
+        for (place, (topic, cached)) in session.partitions().enumerate() {
+            let found = session.find(topic, cached.partition).unwrap();
             assert_eq!(session.sorted[found] as usize, place);
         }
         assert_eq!(session.sorted.len(), session.len());
         session
             .partitions()
-            .map(|(topic, asked)| (topic.id.0[0], asked.partition, asked.offset))
+            .map(|(topic, cached)| (topic.id.0[0], cached.partition, cached.offset))
             .collect()
     }
 
     #[test]
     fn a_partition_uses_little_memory() {
-        assert_eq!(size_of::<Asked>() + size_of::<u32>(), 52);
+        assert_eq!(size_of::<CachedPartition>() + size_of::<u32>(), 52);
         let mut session = Session::new(true, &[fetch(1, &[(0, 0), (1, 0), (2, 0)])], &names);
         session.resume(1, true, &[fetch(2, &[(0, 0), (1, 0)])], &[], &names).unwrap();
         assert_eq!((session.partitions.capacity(), session.sorted.capacity()), (5, 5));
@@ -443,19 +446,19 @@ mod tests {
         let topics = [by_name("b", &[(0, 1)]), by_name("a", &[(0, 2)])];
         let mut session = Session::new(false, &topics, &names);
         session.resume(1, false, &[by_name("b", &[(0, 3)])], &[], &names).unwrap();
-        let asked =
-            session.partitions().map(|(topic, asked)| (topic.name.as_deref(), asked.offset));
-        assert_eq!(asked.collect::<Vec<_>>(), [(Some("b"), 3), (Some("a"), 2)]);
+        let cached =
+            session.partitions().map(|(topic, cached)| (topic.name.as_deref(), cached.offset));
+        assert_eq!(cached.collect::<Vec<_>>(), [(Some("b"), 3), (Some("a"), 2)]);
     }
 
     #[test]
     fn only_changes_are_returned() {
         let mut session = Session::new(true, &[fetch(1, &[(0, 0)])], &names);
         let offsets = |high_watermark| Offsets { high_watermark, log_start: 0 };
-        assert!(session.partition(0).1.is_news(offsets(0)));
-        session.tell(0, offsets(0));
+        assert!(session.partition(0).1.has_new_offsets(offsets(0)));
+        session.set_last_sent(0, offsets(0));
         session.resume(1, true, &[fetch(1, &[(0, 7)])], &[], &names).unwrap();
-        assert!(!session.partition(0).1.is_news(offsets(0)));
-        assert!(session.partition(0).1.is_news(offsets(1)));
+        assert!(!session.partition(0).1.has_new_offsets(offsets(0)));
+        assert!(session.partition(0).1.has_new_offsets(offsets(1)));
     }
 }

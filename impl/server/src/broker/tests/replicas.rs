@@ -5,7 +5,7 @@ use kraftig_spec::types::Epoch;
 use kraftig_wire::messages::fetch_request::ReplicaState;
 
 use super::*;
-use crate::storage::{Ask, Isolation, Next, Partition, Reader, Taken, Wanted};
+use crate::storage::{FetchPosition, Isolation, Next, Partition, Reader, Taken, Wanted};
 
 /// Sets the leader and the ISR of a partition with two replicas.
 fn change(node: &mut Node, leader: i32, leader_epoch: i32, isr: &[i32]) {
@@ -98,7 +98,7 @@ async fn a_diverging_follower_receives_the_common_end() {
     assert_eq!((data.error_code, agreed), (0, (LEADER_EPOCH - 1, 0)));
 }
 
-fn next(node: &Node) -> Ask {
+fn next(node: &Node) -> FetchPosition {
     match partition(node).next_fetch(NodeId(2)) {
         Next::Fetch(ask) => ask,
         other => panic!("{other:?}"),
@@ -129,19 +129,31 @@ fn answer(node: &Node, outcome: Fetched, records: &[u8]) -> Taken {
 async fn a_follower_copies_its_leader() {
     let mut node = Node::new();
     change(&mut node, 2, 4, &[1, 2]);
-    assert_eq!(next(&node), Ask { leader_epoch: 4, offset: 0, last_epoch: -1, log_start: 0 });
+    assert_eq!(
+        next(&node),
+        FetchPosition { leader_epoch: 4, offset: 0, last_epoch: -1, log_start: 0 }
+    );
     copy_from_leader(&node, 2, 3);
     copy_from_leader(&node, 3, 4);
-    assert_eq!(next(&node), Ask { leader_epoch: 4, offset: 5, last_epoch: 4, log_start: 0 });
+    assert_eq!(
+        next(&node),
+        FetchPosition { leader_epoch: 4, offset: 5, last_epoch: 4, log_start: 0 }
+    );
     assert_eq!(partition(&node).offsets().unwrap().high_watermark, 5);
     assert_eq!(found(&node.fetch_from("r", 0).await).len(), 2, "consumers may read here");
     assert_eq!(node.produce("r", batch(1)).await.error_code, ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
 
     change(&mut node, 2, 6, &[1, 2]);
     answer(&node, Fetched::Diverging(EpochEnd { epoch: Epoch(3), end: Offset(9) }), &[]);
-    assert_eq!(next(&node), Ask { leader_epoch: 6, offset: 2, last_epoch: 3, log_start: 0 });
+    assert_eq!(
+        next(&node),
+        FetchPosition { leader_epoch: 6, offset: 2, last_epoch: 3, log_start: 0 }
+    );
     answer(&node, Fetched::OutOfRange { start: Offset(20), end: Offset(30) }, &[]);
-    assert_eq!(next(&node), Ask { leader_epoch: 6, offset: 20, last_epoch: -1, log_start: 20 });
+    assert_eq!(
+        next(&node),
+        FetchPosition { leader_epoch: 6, offset: 20, last_epoch: -1, log_start: 20 }
+    );
 
     // It becomes the leader with its own records, and the checkpoint preserves the high watermark.
     copy_from_leader(&node, 4, 6);
@@ -339,10 +351,16 @@ async fn a_log_that_starts_after_its_leaders_end_is_restarted() {
     // The new leader was offline for a long time.
     change(&mut node, 2, 5, &[2]);
     answer(&node, Fetched::OutOfRange { start: Offset(0), end: Offset(10) }, &[]);
-    assert_eq!(next(&node), Ask { leader_epoch: 5, offset: 10, last_epoch: -1, log_start: 10 });
+    assert_eq!(
+        next(&node),
+        FetchPosition { leader_epoch: 5, offset: 10, last_epoch: -1, log_start: 10 }
+    );
     copy_from_leader(&node, 15, 5);
     let node = node.after_crash();
-    assert_eq!(next(&node), Ask { leader_epoch: 5, offset: 25, last_epoch: 5, log_start: 10 });
+    assert_eq!(
+        next(&node),
+        FetchPosition { leader_epoch: 5, offset: 25, last_epoch: 5, log_start: 10 }
+    );
 }
 
 #[tokio::test]

@@ -38,7 +38,7 @@ pub(super) enum Failure {
 /// The result of one transaction. `None` if the response does not contain it.
 type Results = Result<Option<Vec<AddPartitionsToTxnTopicResult>>, Failure>;
 
-struct Asked {
+struct Queued {
     transaction: AddPartitionsToTxnTransaction,
     reply: oneshot::Sender<Results>,
 }
@@ -46,7 +46,7 @@ struct Asked {
 /// A handle of the task that has the connection. The task ends when the last handle is dropped.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
-    asked: mpsc::Sender<Asked>,
+    sender: mpsc::Sender<Queued>,
 }
 
 impl Line {
@@ -55,17 +55,20 @@ impl Line {
         config: Arc<DynamicConfig>,
         metadata: Arc<ArcSwap<Image>>,
     ) -> Self {
-        let (asked, queue) = mpsc::channel(MAX_SIZE);
+        let (sender, queue) = mpsc::channel(MAX_SIZE);
         tokio::spawn(Peer { to, config, metadata, connection: None }.serve(queue));
-        Self { asked }
+        Self { sender }
     }
 
     /// Returns the coordinator's result for the partitions of a transaction.
-    pub(super) async fn ask(&self, transaction: AddPartitionsToTxnTransaction) -> Results {
+    pub(super) async fn add_partitions(
+        &self,
+        transaction: AddPartitionsToTxnTransaction,
+    ) -> Results {
         let failed = Failure::Error(ErrorCode::NETWORK_EXCEPTION);
         let (reply, answer) = oneshot::channel();
         // The task ends only when the node stops.
-        self.asked.send(Asked { transaction, reply }).await.map_err(|_| failed)?;
+        self.sender.send(Queued { transaction, reply }).await.map_err(|_| failed)?;
         answer.await.unwrap_or(Err(failed))
     }
 }
@@ -78,7 +81,7 @@ struct Peer {
 }
 
 impl Peer {
-    async fn serve(mut self, mut queue: mpsc::Receiver<Asked>) {
+    async fn serve(mut self, mut queue: mpsc::Receiver<Queued>) {
         let mut waiting = Vec::new();
         while !waiting.is_empty() || queue.recv_many(&mut waiting, MAX_SIZE).await > 0 {
             while waiting.len() < MAX_SIZE
@@ -88,18 +91,18 @@ impl Peer {
             }
             // A response has one result per transaction, so further requests for the same one wait for the next batch.
             let mut ids = HashSet::new();
-            waiting.retain(|asked: &Asked| !asked.reply.is_closed());
+            waiting.retain(|queued: &Queued| !queued.reply.is_closed());
             let (now, later): (Vec<_>, _) = waiting
                 .drain(..)
-                .partition(|asked| ids.insert(asked.transaction.transactional_id.clone()));
+                .partition(|queued| ids.insert(queued.transaction.transactional_id.clone()));
             waiting = later;
             if now.is_empty() {
                 continue;
             }
-            let transactions = now.iter().map(|asked| asked.transaction.clone()).collect();
+            let transactions = now.iter().map(|queued| queued.transaction.clone()).collect();
             let request = AddPartitionsToTxnRequest { transactions, ..Default::default() };
-            let mut answer = self.ask(&request).await;
-            for Asked { transaction, reply } in now {
+            let mut answer = self.send_request(&request).await;
+            for Queued { transaction, reply } in now {
                 let results = answer.as_mut().map(|all| all.remove(&transaction.transactional_id));
                 // The caller may have disconnected.
                 let _ = reply.send(results.map_err(|failure| *failure));
@@ -107,7 +110,7 @@ impl Peer {
         }
     }
 
-    async fn ask(
+    async fn send_request(
         &mut self,
         request: &AddPartitionsToTxnRequest,
     ) -> Result<BTreeMap<Str, Vec<AddPartitionsToTxnTopicResult>>, Failure> {

@@ -155,7 +155,7 @@ impl Transactions {
                 return guards;
             }
             let next = tokio::time::Instant::now() + ms(config.broker.add_partitions_retry_ms);
-            let errors = self.ask(transaction, topics).await;
+            let errors = self.send_to_coordinator(transaction, topics).await;
             for ((partition, _), guard) in batches.iter().zip(&mut guards) {
                 if let Ok(Some(_)) = guard
                     && let Err(error) = errors.of(&partition.topic, partition.index)
@@ -175,12 +175,16 @@ impl Transactions {
     }
 
     /// Requests that the coordinator adds partitions to a transaction, or verifies that they belong to it.
-    async fn ask(&self, transaction: &Transaction, topics: BTreeMap<Str, Vec<i32>>) -> Errors {
+    async fn send_to_coordinator(
+        &self,
+        transaction: &Transaction,
+        topics: BTreeMap<Str, Vec<i32>>,
+    ) -> Errors {
         let Some(coordinator) = self.coordinator_of(&transaction.id) else {
             return Errors::Of(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         };
         let topics = topics.into_iter();
-        let asked = AddPartitionsToTxnTransaction {
+        let to_add = AddPartitionsToTxnTransaction {
             transactional_id: transaction.id.clone(),
             producer_id: transaction.producer_id,
             producer_epoch: transaction.epoch,
@@ -191,13 +195,13 @@ impl Transactions {
         };
         let answer = Box::pin(async {
             if coordinator != self.config.current().node_id {
-                return self.line(coordinator).ask(asked).await;
+                return self.line(coordinator).add_partitions(to_add).await;
             }
             let Some(coordinator) = self.coordinator.get() else {
                 return Err(line::Failure::Error(ErrorCode::COORDINATOR_NOT_AVAILABLE));
             };
             let request =
-                AddPartitionsToTxnRequest { transactions: vec![asked], ..Default::default() };
+                AddPartitionsToTxnRequest { transactions: vec![to_add], ..Default::default() };
             line::results(coordinator.add_partitions(request).await)
                 .map(|mut results| results.remove(&transaction.id))
         });

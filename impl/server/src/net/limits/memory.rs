@@ -16,7 +16,7 @@ const SHORT_PATIENCE: Duration = Duration::from_millis(100);
 
 impl Limits {
     /// Frees memory for a request that waits for `wanted` bytes of the pool.
-    pub(in super::super) fn make_room(&self, pool: &Pool, wanted: usize) {
+    pub(in super::super) fn reclaim_memory(&self, pool: &Pool, wanted: usize) {
         self.displace_stalled(pool, wanted, self.before(PATIENCE));
     }
 
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn unused_buffers_make_room_for_requests() {
+    async fn unused_buffers_are_reclaimed_for_requests() {
         let limits = limits(100, 1 << 20, &[]);
         let pool = limits.pool(0);
         let slot = admit(&limits, 1).await.expect("a slot");

@@ -41,19 +41,19 @@ impl DiskSpace {
     /// Checks whether `bytes` can be written. Returns whether the disk is full if that has changed.
     fn look(&mut self, now: Duration, bytes: u64) -> Result<Option<bool>, DiskError> {
         self.look_at = now + INTERVAL;
-        let room = disk::room(&self.directory)?;
+        let free = disk::room(&self.directory)?;
         let directory = self.directory.display();
         match self.lacking {
-            None if room < LOW.saturating_add(bytes) => {
+            None if free < LOW.saturating_add(bytes) => {
                 tracing::error!(
-                    "The disk of {directory} is full: {room} bytes are free, and a write of {bytes} bytes must leave {LOW}. Until there is space, this node does not lead the quorum or fetch metadata, but continues to vote. Delete or move other files of the file system, or enlarge it; the node then continues without a restart"
+                    "The disk of {directory} is full: {free} bytes are free, and a write of {bytes} bytes must leave {LOW}. Until there is space, this node does not lead the quorum or fetch metadata, but continues to vote. Delete or move other files of the file system, or enlarge it; the node then continues without a restart"
                 );
                 self.lacking = Some(bytes);
                 Ok(Some(true))
             }
-            Some(lacking) if room >= HIGH.saturating_add(lacking) => {
+            Some(lacking) if free >= HIGH.saturating_add(lacking) => {
                 tracing::info!(
-                    "The disk of {directory} has space again: {room} bytes. This node participates in the quorum again"
+                    "The disk of {directory} has space again: {free} bytes. This node participates in the quorum again"
                 );
                 self.lacking = None;
                 Ok(Some(false))

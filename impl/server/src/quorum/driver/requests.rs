@@ -31,11 +31,11 @@ impl<W: World> Driver<W> {
     ) -> Result<(), QuorumError> {
         match request {
             Request::FetchSnapshot(fetch) => self.fetch_snapshot(fetch, usize::MAX, reply),
-            request => self.ask(request, wait.min(MAX_FETCH_WAIT), reply),
+            request => self.step_request(request, wait.min(MAX_FETCH_WAIT), reply),
         }
     }
 
-    pub(super) fn ask(
+    pub(super) fn step_request(
         &mut self,
         mut request: Request,
         wait: Duration,
@@ -48,9 +48,9 @@ impl<W: World> Driver<W> {
         if let Request::Fetch(fetch) = &request
             && outcome.response.as_ref().is_none_or(|response| response.error == Error::None)
             && let before = self.replicas.get(fetch.replica)
-            && let Some(told) = quorum::fetched(&self.state, before, fetch)
+            && let Some(progress) = quorum::fetched(&self.state, before, fetch)
         {
-            self.replicas.fetched(fetch.replica, told, self.world.unix_ms());
+            self.replicas.fetched(fetch.replica, progress, self.world.unix_ms());
         }
         match (outcome.response, request) {
             (Some(response), _) => {
@@ -84,7 +84,7 @@ impl<W: World> Driver<W> {
     pub(super) fn wake(&mut self) -> Result<(), QuorumError> {
         for parked in std::mem::take(&mut self.parked) {
             let left = parked.until.saturating_sub(self.world.now());
-            self.ask(Request::Fetch(parked.fetch), left, parked.reply)?;
+            self.step_request(Request::Fetch(parked.fetch), left, parked.reply)?;
         }
         Ok(())
     }

@@ -112,9 +112,10 @@ impl<W: World> Driver<W> {
         };
         let Answer::FetchSnapshot(answer) = &mut response.answer else { return Ok(false) };
         let SnapshotAnswer { snapshot, position, chunk, .. } = *answer;
-        let is_asked =
-            quorum::requests(&self.state).iter().any(|(to, asked)| *to == from && asked == request);
-        let is_end = is_asked
+        let is_pending = quorum::requests(&self.state)
+            .iter()
+            .any(|(to, pending)| *to == from && pending == request);
+        let is_end = is_pending
             && response.error == Error::None
             && (snapshot, position) == (download.snapshot, download.position)
             && chunk.is_some_and(|Chunk { size, bytes }| bytes > 0 && position + bytes == size);

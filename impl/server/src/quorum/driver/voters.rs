@@ -45,8 +45,8 @@ impl<W: World> Driver<W> {
         let (event, voters) = match change {
             ChangeVoters::Add(voter) => {
                 let key = voter.replica;
-                let told = self.replicas.get(key);
-                let end = told.and_then(|told| told.caught_up).unwrap_or_default();
+                let progress = self.replicas.get(key);
+                let end = progress.and_then(|progress| progress.caught_up).unwrap_or_default();
                 (by(VoterChange::Add { key, end }), vec![voter])
             }
             ChangeVoters::Remove(key) => (by(VoterChange::Remove(key)), Vec::new()),
@@ -77,7 +77,7 @@ impl<W: World> Driver<W> {
         change: &ChangeVoters,
     ) -> Result<(), ChangeError> {
         let changed = |change| quorum::changed_voters(&self.state, change);
-        let (keys, said) = match change {
+        let (keys, described) = match change {
             ChangeVoters::Add(voter) => {
                 let end = Offset(i64::MAX);
                 (changed(VoterChange::Add { key: voter.replica, end })?, slice::from_ref(voter))
@@ -93,7 +93,7 @@ impl<W: World> Driver<W> {
                 (keys, &voters[..])
             }
         };
-        if self.storage.can_name(&keys, said) { Ok(()) } else { Err(ChangeError::TooLarge) }
+        if self.storage.can_name(&keys, described) { Ok(()) } else { Err(ChangeError::TooLarge) }
     }
 
     /// Whether the log already contains the change. A follower repeats its request if the response was lost. Apache Kafka then appends a

@@ -29,7 +29,7 @@ const MISPLACED_AFTER: Duration = Duration::from_secs(5);
 const MISPLACED_VALIDITY: Duration = Duration::from_mins(1);
 
 /// A request and its correlation id.
-pub(super) type Asked = (u32, Request);
+pub(super) type PendingRequest = (u32, Request);
 
 /// The state that all links share.
 pub(super) struct Shared {
@@ -95,7 +95,7 @@ impl Shared {
 pub(super) struct Link {
     peer: Peer,
     shared: Arc<Shared>,
-    asked: watch::Receiver<Option<Asked>>,
+    pending: watch::Receiver<Option<PendingRequest>>,
     connection: Option<Connection>,
     /// Whether there was a response on this connection.
     proven: bool,
@@ -118,27 +118,27 @@ impl Link {
     pub(super) fn new(
         peer: Peer,
         shared: Arc<Shared>,
-        asked: watch::Receiver<Option<Asked>>,
+        pending: watch::Receiver<Option<PendingRequest>>,
     ) -> Self {
-        Self { peer, shared, asked, connection: None, proven: false, trouble: None, away: None }
+        Self { peer, shared, pending, connection: None, proven: false, trouble: None, away: None }
     }
 
     /// Serves requests until the quorum's thread ends.
     pub(super) async fn run(mut self) {
         while let Ok((correlation, request)) = self.next().await {
             if self.connection.is_none() && !self.connect().await {
-                self.tell(Command::Failed { to: self.peer.id, correlation });
+                self.notify_driver(Command::Failed { to: self.peer.id, correlation });
                 continue;
             }
             let Some(connection) = &self.connection else { continue };
             let answer = tokio::select! {
                 answer = exchange(connection, &self.shared, &request) => answer,
                 // Another request replaced this one. A late response would delay the next ones, so the connection is closed.
-                changed = self.asked.changed() => {
+                changed = self.pending.changed() => {
                     if changed.is_err() {
                         return;
                     }
-                    self.asked.mark_changed();
+                    self.pending.mark_changed();
                     self.connection = None;
                     self.ended(Some("it does not answer".to_owned()));
                     continue;
@@ -149,7 +149,7 @@ impl Link {
                     self.proven = true;
                     self.ended(None);
                     if let Some(peer) = leader {
-                        self.tell(Command::Located { peer, itself: false, place: None });
+                        self.notify_driver(Command::Located { peer, itself: false, place: None });
                     }
                     // The responding node is the right one: it checks the voter in the request, or that it is the leader. Errors and
                     // responses to EndQuorumEpoch prove nothing.
@@ -166,24 +166,24 @@ impl Link {
                         self.well();
                     }
                     let from = self.peer.id;
-                    self.tell(Command::Answered { from, correlation, response, chunk });
+                    self.notify_driver(Command::Answered { from, correlation, response, chunk });
                 }
                 Err(error) => {
                     self.failed(error).await;
-                    self.tell(Command::Failed { to: self.peer.id, correlation });
+                    self.notify_driver(Command::Failed { to: self.peer.id, correlation });
                 }
             }
         }
     }
 
     /// Waits for the next request, or for the end of the connection.
-    async fn next(&mut self) -> Result<Asked, watch::error::RecvError> {
+    async fn next(&mut self) -> Result<PendingRequest, watch::error::RecvError> {
         loop {
-            let Self { asked, connection, .. } = self;
+            let Self { pending, connection, .. } = self;
             tokio::select! {
-                changed = asked.changed() => {
+                changed = pending.changed() => {
                     changed?;
-                    if let Some(next) = asked.borrow_and_update().clone() {
+                    if let Some(next) = pending.borrow_and_update().clone() {
                         return Ok(next);
                     }
                 }
@@ -205,7 +205,7 @@ impl Link {
                 self.ended(Some(in_short(&error)));
                 self.forget_misplaced();
                 self.is_lost();
-                self.tell(Command::Unreachable { node: *id });
+                self.notify_driver(Command::Unreachable { node: *id });
                 self.cannot_reach(&error);
                 false
             }
@@ -235,7 +235,7 @@ impl Link {
                 if self.proven {
                     self.connect().await;
                 } else {
-                    self.tell(Command::Unreachable { node: self.peer.id });
+                    self.notify_driver(Command::Unreachable { node: self.peer.id });
                 }
             }
         }
@@ -256,7 +256,7 @@ impl Link {
             Some(connection) => identity::cluster(connection, self.limit()).await,
             None => None,
         };
-        self.tell(Command::Fail(QuorumError::ForeignCluster {
+        self.notify_driver(Command::Fail(QuorumError::ForeignCluster {
             cluster_id: self.shared.sender.cluster_id.to_string(),
             other: theirs.map_or_else(|| "another one".to_owned(), |id| format!("cluster {id}")),
             peer: self.peer.to_string(),
@@ -291,7 +291,7 @@ impl Link {
             ));
             let misplaced = lock(&self.shared.misplaced).add(node, Instant::now());
             if !self.shared.can_do_without(&misplaced) {
-                self.tell(Command::Fail(QuorumError::OtherVoter { node, address, found }));
+                self.notify_driver(Command::Fail(QuorumError::OtherVoter { node, address, found }));
             }
         }
         self.connection = None;
@@ -328,16 +328,16 @@ impl Link {
     }
 
     fn complain(&mut self, text: &str) {
-        self.say(true, text);
+        self.log_trouble(true, text);
     }
 
     /// Logs an unreachable peer, as a warning only after [`UNREACHABLE_WARNING_DELAY`].
     fn cannot_reach(&mut self, error: &ClientError) {
         let since = *self.away.get_or_insert_with(Instant::now);
-        self.say(since.elapsed() >= UNREACHABLE_WARNING_DELAY, &error.to_string());
+        self.log_trouble(since.elapsed() >= UNREACHABLE_WARNING_DELAY, &error.to_string());
     }
 
-    fn say(&mut self, is_warning: bool, text: &str) {
+    fn log_trouble(&mut self, is_warning: bool, text: &str) {
         let trouble = Some((is_warning, text.to_owned()));
         if self.trouble == trouble {
             return;
@@ -351,7 +351,7 @@ impl Link {
     }
 
     /// Own commands never block: see [`QUEUE`](super::QUEUE).
-    fn tell(&self, command: Command) {
+    fn notify_driver(&self, command: Command) {
         if let Some(commands) = self.shared.commands.upgrade() {
             let _ = commands.send(command);
         }
@@ -399,7 +399,7 @@ async fn exchange(
 ) -> Result<Answered, LinkError> {
     let sender = &shared.sender;
     // All responses have the field `node_endpoints`.
-    macro_rules! asked {
+    macro_rules! exchange {
         ($request:expr, $read:expr) => {{
             let answer = connection.send(&$request).await?;
             let mut at = answer.node_endpoints.iter().map(|at| {
@@ -413,20 +413,20 @@ async fn exchange(
     let without_chunk = |response: Response<Bytes>| (response, Bytes::new());
     let ((response, chunk), at) = match request {
         Request::Vote(vote) => {
-            asked!(sender.vote(vote), |it| messages::vote_answer(it).map(without_chunk))
+            exchange!(sender.vote(vote), |it| messages::vote_answer(it).map(without_chunk))
         }
         Request::BeginQuorumEpoch(begin) => {
-            asked!(sender.begin(begin), |it| messages::begin_answer(it).map(without_chunk))
+            exchange!(sender.begin(begin), |it| messages::begin_answer(it).map(without_chunk))
         }
         Request::EndQuorumEpoch(end) => {
             let voters = lock(&shared.voters).clone();
-            asked!(sender.end(end, &voters), |it| messages::end_answer(it).map(without_chunk))
+            exchange!(sender.end(end, &voters), |it| messages::end_answer(it).map(without_chunk))
         }
         Request::Fetch(fetch) => {
-            asked!(sender.fetch(fetch), |it| messages::fetch_answer(it).map(without_chunk))
+            exchange!(sender.fetch(fetch), |it| messages::fetch_answer(it).map(without_chunk))
         }
         Request::FetchSnapshot(fetch) => {
-            asked!(sender.fetch_snapshot(fetch), |it| messages::snapshot_answer(fetch, it))
+            exchange!(sender.fetch_snapshot(fetch), |it| messages::snapshot_answer(fetch, it))
         }
     };
     let leader = at.filter(|(id, ..)| response.leader == Some(*id)).and_then(|(id, host, port)| {

@@ -28,29 +28,30 @@ impl Peers {
         if !self.is_cluster(request.cluster_id.as_ref()) {
             return refused(ErrorCode::INCONSISTENT_CLUSTER_ID);
         }
-        let asked = only(&request.topics).and_then(|topic| Some((topic, only(&topic.partitions)?)));
-        let Some((topic, asked)) = asked else {
+        let requested =
+            only(&request.topics).and_then(|topic| Some((topic, only(&topic.partitions)?)));
+        let Some((topic, requested)) = requested else {
             return refused(ErrorCode::INVALID_REQUEST);
         };
-        if *topic.name != *TOPIC || asked.partition != PARTITION {
+        if *topic.name != *TOPIC || requested.partition != PARTITION {
             let unknown = response::PartitionSnapshot {
-                index: asked.partition,
+                index: requested.partition,
                 error_code: ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0,
                 ..response::PartitionSnapshot::default()
             };
             return about(topic.name.clone(), unknown);
         }
         let fetch = FetchSnapshot {
-            epoch: Epoch(asked.current_leader_epoch),
-            replica: replica(request.replica_id, asked.replica_directory_id),
+            epoch: Epoch(requested.current_leader_epoch),
+            replica: replica(request.replica_id, requested.replica_directory_id),
             snapshot: SnapshotId {
-                end: Offset(asked.snapshot_id.end_offset),
-                epoch: Epoch(asked.snapshot_id.epoch),
+                end: Offset(requested.snapshot_id.end_offset),
+                epoch: Epoch(requested.snapshot_id.epoch),
             },
-            position: asked.position,
+            position: requested.position,
         };
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default();
-        let Some((response, bytes)) = self.ask_for_snapshot(fetch, max_bytes).await else {
+        let Some((response, bytes)) = self.read_snapshot(fetch, max_bytes).await else {
             return refused(ErrorCode::BROKER_NOT_AVAILABLE);
         };
         let node_endpoint = |id: NodeId| {
@@ -59,12 +60,12 @@ impl Peers {
         };
         let node_endpoints =
             known_leader(version, &response).and_then(node_endpoint).into_iter().collect();
-        let part = partition(asked, &response, bytes);
+        let part = partition(requested, &response, bytes);
         FetchSnapshotResponse { node_endpoints, ..about(Str::from_static(TOPIC), part) }
     }
 
     /// Submits a request. Returns `None` if the quorum has stopped.
-    async fn ask_for_snapshot(
+    async fn read_snapshot(
         &self,
         fetch: FetchSnapshot,
         max_bytes: usize,
@@ -82,7 +83,7 @@ fn about(name: Str, part: response::PartitionSnapshot) -> response::FetchSnapsho
 }
 
 fn partition(
-    asked: &request::PartitionSnapshot,
+    requested: &request::PartitionSnapshot,
     response: &Response<Bytes>,
     bytes: Bytes,
 ) -> response::PartitionSnapshot {
@@ -94,15 +95,15 @@ fn partition(
         index: PARTITION,
         error_code: code(response.error).0,
         snapshot_id: response::SnapshotId {
-            end_offset: asked.snapshot_id.end_offset,
-            epoch: asked.snapshot_id.epoch,
+            end_offset: requested.snapshot_id.end_offset,
+            epoch: requested.snapshot_id.epoch,
         },
         current_leader: response::LeaderIdAndEpoch {
             leader_id: leader_id(response),
             leader_epoch: response.epoch.0,
         },
         size: chunk.map_or(0, |Chunk { size, .. }| size),
-        position: asked.position,
+        position: requested.position,
         unaligned_records: bytes,
     }
 }

@@ -48,7 +48,7 @@ impl World for Test {
         self.answers.push(response);
     }
 
-    fn tell(&mut self, _event: QuorumEvent) {}
+    fn notify_controller(&mut self, _event: QuorumEvent) {}
 
     fn status(&mut self, status: QuorumStatus) {
         self.status = status;

@@ -59,7 +59,7 @@ impl World for Around {
         self.answers.push((correlation, response, chunk));
     }
 
-    fn tell(&mut self, event: QuorumEvent) {
+    fn notify_controller(&mut self, event: QuorumEvent) {
         match event {
             QuorumEvent::BecameLeader { epoch, .. } => self.leads = Some(epoch),
             QuorumEvent::Snapshot { id, file, .. } => {

@@ -51,7 +51,7 @@ impl World for Around {
         self.answers.push(response);
     }
 
-    fn tell(&mut self, event: QuorumEvent) {
+    fn notify_controller(&mut self, event: QuorumEvent) {
         if let QuorumEvent::Committed(batches) = event {
             self.committed.extend(batches);
         }

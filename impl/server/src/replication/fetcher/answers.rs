@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::super::starts::Start;
 use super::{FIRST_BACKOFF, Fetcher, Followed};
-use crate::storage::{Ask, Key, Next, Partition, flush};
+use crate::storage::{FetchPosition, Key, Next, Partition, flush};
 
 /// The timestamps in `ListOffsets` that mean the log end offset and the log start offset.
 const LATEST: i64 = -1;
@@ -25,7 +25,7 @@ impl Fetcher {
         let error = ErrorCode(response.error_code);
         if !self.session.answered(error, response.session_id) {
             tracing::debug!("Broker {} responded to a fetch with {error}", self.leader);
-            self.partitions.values_mut().for_each(|followed| followed.asked = None);
+            self.partitions.values_mut().for_each(|followed| followed.requested = None);
             if error != ErrorCode::FETCH_SESSION_ID_NOT_FOUND {
                 sleep(self.broker.config.replication.fetch_backoff / FIRST_BACKOFF).await;
             }
@@ -45,10 +45,10 @@ impl Fetcher {
                 };
                 let Some(key) = found else { continue };
                 let Some(followed) = self.partitions.get(&key) else { continue };
-                let Some(asked) = followed.asked else { continue };
+                let Some(requested) = followed.requested else { continue };
                 let partition = followed.partition.clone();
                 let high_watermark = data.high_watermark;
-                let taken = self.take_partition(&partition, asked, data);
+                let taken = self.take_partition(&partition, requested, data);
                 match partition.directory.access(taken).await {
                     Ok(is_new) => {
                         new.extend(is_new.then_some(partition));
@@ -82,11 +82,11 @@ impl Fetcher {
     async fn take_partition(
         &self,
         partition: &Arc<Partition>,
-        asked: Ask,
+        requested: FetchPosition,
         data: PartitionData,
     ) -> Result<bool, ErrorCode> {
         let received = data.records.unwrap_or_default();
-        let records = before_later_epochs(&received, asked.leader_epoch);
+        let records = before_later_epochs(&received, requested.leader_epoch);
         if records.is_empty() && !received.is_empty() {
             return Err(ErrorCode::FENCED_LEADER_EPOCH);
         }
@@ -101,21 +101,21 @@ impl Fetcher {
                 end: Offset(data.diverging_epoch.end_offset),
             }),
             ErrorCode::NONE => Fetched::Records {
-                end: Offset(end.unwrap_or(asked.offset)),
+                end: Offset(end.unwrap_or(requested.offset)),
                 high_watermark: Offset(data.high_watermark),
                 log_start: Offset(data.log_start_offset),
             },
             ErrorCode::OFFSET_OUT_OF_RANGE => Fetched::OutOfRange {
-                end: Offset(self.bound(partition, asked, LATEST).await?),
-                start: Offset(self.bound(partition, asked, EARLIEST).await?),
+                end: Offset(self.bound(partition, requested, LATEST).await?),
+                start: Offset(self.bound(partition, requested, EARLIEST).await?),
             },
             error => return Err(error),
         };
-        let (leader_epoch, offset) = (Epoch(asked.leader_epoch), Offset(asked.offset));
+        let (leader_epoch, offset) = (Epoch(requested.leader_epoch), Offset(requested.offset));
         let answer = FetchAnswer { leader_epoch, offset, outcome };
         let taken = self.carry_out(partition, answer, records)?;
         let is_out_of_range = matches!(outcome, Fetched::OutOfRange { .. });
-        if is_out_of_range && partition.next_fetch(self.leader) == Next::Fetch(asked) {
+        if is_out_of_range && partition.next_fetch(self.leader) == Next::Fetch(requested) {
             // The leader cannot determine whether the logs are equal.
             return Err(ErrorCode::OFFSET_OUT_OF_RANGE);
         }
@@ -145,12 +145,12 @@ impl Fetcher {
     async fn bound(
         &self,
         partition: &Partition,
-        asked: Ask,
+        requested: FetchPosition,
         timestamp: i64,
     ) -> Result<i64, ErrorCode> {
         let of_partition = ListOffsetsPartition {
             partition_index: partition.index,
-            current_leader_epoch: asked.leader_epoch,
+            current_leader_epoch: requested.leader_epoch,
             timestamp,
         };
         let name = Str::from(&*partition.topic);
@@ -162,7 +162,7 @@ impl Fetcher {
         let connection = self.connection.as_ref().ok_or(ErrorCode::NETWORK_EXCEPTION)?;
         let version = connection.version::<ListOffsetsRequest>();
         let version = version.map_err(|_| ErrorCode::UNSUPPORTED_VERSION)?;
-        let answer = self.ask(version, &request).await;
+        let answer = self.send_request(version, &request).await;
         let answer = answer.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?;
         let found = answer.topics.first().and_then(|topic| topic.partitions.first());
         let found = found.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;

@@ -12,7 +12,7 @@ use crate::threads::without_blocking_others;
 
 /// The position from which a follower fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Ask {
+pub(crate) struct FetchPosition {
     pub(crate) leader_epoch: i32,
     /// Its log end offset.
     pub(crate) offset: i64,
@@ -26,7 +26,7 @@ pub(crate) struct Ask {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
     /// Fetch from the leader.
-    Fetch(Ask),
+    Fetch(FetchPosition),
     /// Flush the log up to this offset. Unflushed records do not count as replicated.
     Flush(i64),
     /// Nothing: the replica has another leader, or its log is not available.
@@ -52,12 +52,14 @@ impl Partition {
         };
         let view = View { log: Some(log), epoch: known.leader_epoch };
         match requests(&state.replica, &view) {
-            Some(Request::Fetch { leader_epoch, offset, last_epoch, .. }) => Next::Fetch(Ask {
-                leader_epoch: leader_epoch.0,
-                offset: offset.0,
-                last_epoch: last_epoch.map_or(-1, |epoch| epoch.0),
-                log_start: log.start_offset(),
-            }),
+            Some(Request::Fetch { leader_epoch, offset, last_epoch, .. }) => {
+                Next::Fetch(FetchPosition {
+                    leader_epoch: leader_epoch.0,
+                    offset: offset.0,
+                    last_epoch: last_epoch.map_or(-1, |epoch| epoch.0),
+                    log_start: log.start_offset(),
+                })
+            }
             Some(Request::AlterPartition { .. }) | None => Next::Flush(log.end_offset()),
         }
     }

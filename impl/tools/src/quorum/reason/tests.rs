@@ -13,34 +13,34 @@ fn answer(role: &str, epoch: i32, leader: Option<i32>) -> Answer {
     }
 }
 
-fn voter(id: i32, heard: Heard) -> Controller {
+fn voter(id: i32, outcome: Outcome) -> Controller {
     let address = format!("host{id}:9093");
-    Controller { id: Some(id), address, is_voter: true, directory: None, heard }
+    Controller { id: Some(id), address, is_voter: true, directory: None, outcome }
 }
 
 fn says(id: i32, answer: Answer) -> Controller {
-    voter(id, Heard::Answer(Box::new(Answer { node_id: Some(id), ..answer })))
+    voter(id, Outcome::Answer(Box::new(Answer { node_id: Some(id), ..answer })))
 }
 
 fn follower(lag: i64, silent_ms: i64, behind_ms: i64) -> Follower {
     Follower { fetched_at: 0, lag, silent_ms: Some(silent_ms), behind_ms: Some(behind_ms) }
 }
 
-fn survey(told: Told, controllers: &[Controller]) -> Survey {
+fn survey(voter_source: VoterSource, controllers: &[Controller]) -> Survey {
     let answered = controllers.iter().any(|one| one.answer().is_some());
     let cluster_id = answered.then(|| "A".to_owned());
-    Survey { cluster_id, told, controllers: controllers.to_vec() }
+    Survey { cluster_id, voter_source, controllers: controllers.to_vec() }
 }
 
 #[track_caller]
 fn leads(controllers: &[Controller], leader: (i32, i32), sentence: &str) {
     let want = Finding { leader: Some(leader), sentence: sentence.to_owned() };
-    assert_eq!(reason(&survey(Told::Voters, controllers)), want);
+    assert_eq!(reason(&survey(VoterSource::Voters, controllers)), want);
 }
 
 #[track_caller]
 fn without_leader(controllers: &[Controller], sentence: &str) {
-    assert_eq!(reason(&survey(Told::Voters, controllers)), none(sentence.to_owned()));
+    assert_eq!(reason(&survey(VoterSource::Voters, controllers)), none(sentence.to_owned()));
 }
 
 #[test]
@@ -51,17 +51,17 @@ fn leaders_with_a_majority() {
     leads(&[follows(1), leader(), follows(3)], (2, 7), all);
     leads(&[leader()], (2, 7), "Node 2 leads epoch 7.");
     leads(
-        &[follows(1), leader(), voter(3, Heard::Refused)],
+        &[follows(1), leader(), voter(3, Outcome::Refused)],
         (2, 7),
         "Node 2 leads epoch 7; 3 refuses connections.",
     );
     leads(
-        &[voter(1, Heard::Silent), leader(), follows(3)],
+        &[voter(1, Outcome::Silent), leader(), follows(3)],
         (2, 7),
         "Node 2 leads epoch 7; 1 does not answer.",
     );
     leads(
-        &[follows(1), leader(), voter(3, Heard::Broken("it closed the connection".to_owned()))],
+        &[follows(1), leader(), voter(3, Outcome::Broken("it closed the connection".to_owned()))],
         (2, 7),
         "Node 2 leads epoch 7; 3 cannot be queried: it closed the connection.",
     );
@@ -74,7 +74,7 @@ fn leaders_with_a_majority() {
     // Observers do not count.
     let observer = Controller { is_voter: false, ..follows(9) };
     leads(
-        &[leader(), follows(1), voter(3, Heard::Refused), observer],
+        &[leader(), follows(1), voter(3, Outcome::Refused), observer],
         (2, 7),
         "Node 2 leads epoch 7; 3 refuses connections.",
     );
@@ -100,22 +100,22 @@ fn a_follower_lags_when_it_is_behind_for_long() {
 #[test]
 fn a_leader_needs_a_majority() {
     let leader = says(1, answer("Leader", 4, Some(1)));
-    let (second, third) = (voter(2, Heard::Refused), voter(3, Heard::Silent));
+    let (second, third) = (voter(2, Outcome::Refused), voter(3, Outcome::Silent));
     without_leader(
         &[leader.clone(), second.clone(), third.clone()],
         "No majority: only 1 of 3 voters are with node 1, which leads epoch 4 and is about to resign (2 refuses connections, 3 does not answer).",
     );
     // The leader has no reason to resign if 3 is reachable only from the leader.
     let followers = BTreeMap::from([(3, follower(0, 100, 100))]);
-    let heard = says(1, Answer { followers, ..answer("Leader", 4, Some(1)) });
+    let outcome = says(1, Answer { followers, ..answer("Leader", 4, Some(1)) });
     leads(
-        &[heard, second.clone(), third.clone()],
+        &[outcome, second.clone(), third.clone()],
         (1, 4),
         "Node 1 leads epoch 4; 2 refuses connections, 3 does not answer.",
     );
     let followers = BTreeMap::from([(3, follower(0, 3500, 3500))]);
     let unheard = says(1, Answer { followers, ..answer("Leader", 4, Some(1)) });
-    assert_eq!(reason(&survey(Told::Voters, &[unheard, second, third])).leader, None);
+    assert_eq!(reason(&survey(VoterSource::Voters, &[unheard, second, third])).leader, None);
     // A former leader does not count as the leader.
     without_leader(
         &[leader, says(2, answer("Candidate", 5, None)), says(3, answer("Follower", 4, Some(1)))],
@@ -137,8 +137,8 @@ fn missing_majorities() {
     without_leader(
         &[
             says(1, answer("Prospective", 4, None)),
-            voter(2, Heard::Refused),
-            voter(3, Heard::Silent),
+            voter(2, Outcome::Refused),
+            voter(3, Outcome::Silent),
         ],
         "No leader: 2 of 3 voters cannot be reached (2 refuses connections, 3 does not answer), so there is no majority.",
     );
@@ -147,16 +147,16 @@ fn missing_majorities() {
         &[
             says(1, answer("Follower", 4, Some(4))),
             says(2, answer("Follower", 4, Some(4))),
-            voter(3, Heard::Refused),
-            voter(4, Heard::Refused),
+            voter(3, Outcome::Refused),
+            voter(4, Outcome::Refused),
         ],
         "No leader: 2 of 4 voters cannot be reached (3 refuses connections, 4 refuses connections), so there is no majority.",
     );
     without_leader(
-        &[voter(1, Heard::Refused), voter(2, Heard::Silent)],
+        &[voter(1, Outcome::Refused), voter(2, Outcome::Silent)],
         "No leader can be seen: no controller responds (1 refuses connections, 2 does not answer).",
     );
-    let somewhere = Controller { id: None, ..voter(1, Heard::Refused) };
+    let somewhere = Controller { id: None, ..voter(1, Outcome::Refused) };
     without_leader(
         &[somewhere],
         "No leader can be seen: no controller responds (host1:9093 refuses connections).",
@@ -168,7 +168,7 @@ fn unexpected_nodes_at_the_addresses_of_voters() {
     let foreign =
         |id| says(id, Answer { cluster_id: "B".to_owned(), ..answer("Prospective", 1, None) });
     without_leader(
-        &[says(1, answer("Prospective", 4, None)), foreign(2), voter(3, Heard::Refused)],
+        &[says(1, answer("Prospective", 4, None)), foreign(2), voter(3, Outcome::Refused)],
         "No leader: 2 of 3 voters cannot take part (2 is of another cluster, B, 3 refuses connections), so there is no majority.",
     );
     leads(
@@ -195,8 +195,8 @@ fn unexpected_nodes_at_the_addresses_of_voters() {
     without_leader(
         &[
             says(1, answer("Unattached", 4, None)),
-            voter(2, Heard::Answer(Box::new(other))),
-            voter(3, Heard::Silent),
+            voter(2, Outcome::Answer(Box::new(other))),
+            voter(3, Outcome::Silent),
         ],
         "No leader: 2 of 3 voters cannot take part (2 is node 5 at host2:9093, 3 does not answer), so there is no majority.",
     );
@@ -220,7 +220,7 @@ fn controllers_that_each_lead_a_quorum_of_their_own() {
     for other in [alone(2, 2), alone(1, 2)] {
         let name = other.name();
         let other = Controller { is_voter: false, ..other };
-        let finding = reason(&survey(Told::Voters, &[alone(1, 1), other.clone()]));
+        let finding = reason(&survey(VoterSource::Voters, &[alone(1, 1), other.clone()]));
         let beginning = format!(
             "Cluster A has 2 quorums, where it must have one: node 1 and node {name} at {} lead voters of their own",
             other.address
@@ -243,7 +243,7 @@ fn voters_that_know_different_voters() {
         says(id, Answer { voters, ..answer("Prospective", 1, None) })
     };
     without_leader(
-        &[knows(1, &[1, 2, 3]), knows(2, &[4, 2, 1]), voter(3, Heard::Refused)],
+        &[knows(1, &[1, 2, 3]), knows(2, &[4, 2, 1]), voter(3, Outcome::Refused)],
         "No leader: the voters report different voter sets (1 reports 1 2 3, 2 reports 1 2 4).",
     );
 }
@@ -252,11 +252,11 @@ fn voters_that_know_different_voters() {
 fn majorities_without_a_leader() {
     let lost = |id| says(id, answer("Follower", 6, Some(2)));
     without_leader(
-        &[lost(1), voter(2, Heard::Refused), lost(3)],
+        &[lost(1), voter(2, Outcome::Refused), lost(3)],
         "No leader: node 2, which led epoch 6, refuses connections; 1, 3 are a majority and elect another.",
     );
     without_leader(
-        &[lost(1), voter(2, Heard::Silent), lost(3)],
+        &[lost(1), voter(2, Outcome::Silent), lost(3)],
         "No leader: node 2, which led epoch 6, does not answer; 1, 3 are a majority and elect another.",
     );
     without_leader(
@@ -270,11 +270,11 @@ fn majorities_without_a_leader() {
         says(id, Answer { vote, ..answer("Candidate", 8, None) })
     };
     without_leader(
-        &[voted(1, 1), voted(2, 2), voter(3, Heard::Refused)],
+        &[voted(1, 1), voted(2, 2), voter(3, Outcome::Refused)],
         "No leader: the votes of epoch 8 are split (1 voted for 1, 2 voted for 2), so another election follows.",
     );
-    let four = [voted(1, 1), voted(2, 2), voted(3, 1), voted(4, 2), voter(5, Heard::Refused)];
-    assert!(reason(&survey(Told::Voters, &four)).sentence.contains("are split"));
+    let four = [voted(1, 1), voted(2, 2), voted(3, 1), voted(4, 2), voter(5, Outcome::Refused)];
+    assert!(reason(&survey(VoterSource::Voters, &four)).sentence.contains("are split"));
     // A candidate with a majority wins, and one that can still reach a majority may win.
     let won = [voted(1, 1), voted(2, 1), voted(3, 1), voted(4, 1), voted(5, 5)];
     without_leader(
@@ -287,15 +287,15 @@ fn majorities_without_a_leader() {
     );
     let plain = |id, role| says(id, answer(role, 8, None));
     without_leader(
-        &[plain(1, "Candidate"), plain(2, "Unattached"), voter(3, Heard::Refused)],
+        &[plain(1, "Candidate"), plain(2, "Unattached"), voter(3, Outcome::Refused)],
         "No leader: an election is under way in epoch 8; candidates: 1.",
     );
     without_leader(
-        &[plain(1, "Prospective"), plain(2, "Unattached"), voter(3, Heard::Refused)],
+        &[plain(1, "Prospective"), plain(2, "Unattached"), voter(3, Outcome::Refused)],
         "No leader: no majority of pre-votes yet for an election after epoch 8; requested by 1.",
     );
     without_leader(
-        &[plain(1, "Resigned"), plain(2, "Unattached"), voter(3, Heard::Refused)],
+        &[plain(1, "Resigned"), plain(2, "Unattached"), voter(3, Outcome::Refused)],
         "No leader: 1, 2 are a majority without a leader in epoch 8, so an election is due.",
     );
 }
@@ -341,8 +341,8 @@ fn nodes_that_do_not_say_what_they_are() {
     // Followers of Apache Kafka report the epoch and its leader, and its leader reports the followers.
     let stock = |id, leader| {
         let epoch = Some(7);
-        let heard = Answer { cluster_id: "A".to_owned(), epoch, leader, ..Answer::default() };
-        voter(id, Heard::Answer(Box::new(heard)))
+        let outcome = Answer { cluster_id: "A".to_owned(), epoch, leader, ..Answer::default() };
+        voter(id, Outcome::Answer(Box::new(outcome)))
     };
     leads(
         &[stock(1, Some(2)), says(2, answer("Leader", 7, Some(2))), stock(3, Some(2))],
@@ -350,11 +350,11 @@ fn nodes_that_do_not_say_what_they_are() {
         "Node 2 leads epoch 7, and all 3 voters are with it.",
     );
     without_leader(
-        &[stock(1, Some(2)), voter(2, Heard::Refused), stock(3, Some(2))],
+        &[stock(1, Some(2)), voter(2, Outcome::Refused), stock(3, Some(2))],
         "No leader: node 2, which led epoch 7, refuses connections; 1, 3 are a majority and elect another.",
     );
     without_leader(
-        &[stock(1, None), stock(2, None), voter(3, Heard::Refused)],
+        &[stock(1, None), stock(2, None), voter(3, Outcome::Refused)],
         "No leader: 1, 2 are a majority without a leader in epoch 7, so an election is due.",
     );
 }
@@ -363,32 +363,32 @@ fn nodes_that_do_not_say_what_they_are() {
 fn unknown_voters() {
     let stock = |id, leader| {
         let epoch = Some(7);
-        let heard = Answer { cluster_id: "A".to_owned(), epoch, leader, ..Answer::default() };
-        voter(id, Heard::Answer(Box::new(heard)))
+        let outcome = Answer { cluster_id: "A".to_owned(), epoch, leader, ..Answer::default() };
+        voter(id, Outcome::Answer(Box::new(outcome)))
     };
-    let without_known_voters = |told, controllers: &[Controller], sentence: &str| {
-        assert_eq!(reason(&survey(told, controllers)), none(sentence.to_owned()));
+    let without_known_voters = |voter_source, controllers: &[Controller], sentence: &str| {
+        assert_eq!(reason(&survey(voter_source, controllers)), none(sentence.to_owned()));
     };
     // 3 may be an observer. Then 2 and 3 are no majority.
     without_known_voters(
-        Told::Registered,
-        &[voter(1, Heard::Refused), stock(2, Some(1)), stock(3, Some(1))],
+        VoterSource::Registered,
+        &[voter(1, Outcome::Refused), stock(2, Some(1)), stock(3, Some(1))],
         "No leader can be seen: node 1, which led epoch 7, refuses connections; 2 of 3 registered controllers can be reached (1 refuses connections), and it is unknown which of them are voters.",
     );
     without_known_voters(
-        Told::Registered,
-        &[stock(1, None), voter(2, Heard::Refused), voter(3, Heard::Silent)],
+        VoterSource::Registered,
+        &[stock(1, None), voter(2, Outcome::Refused), voter(3, Outcome::Silent)],
         "No leader of epoch 7 is reported by 1; 1 of 3 registered controllers can be reached (2 refuses connections, 3 does not answer), and it is unknown which of them are voters.",
     );
     without_known_voters(
-        Told::Registered,
+        VoterSource::Registered,
         &[stock(1, Some(1)), stock(2, Some(1))],
         "No leader can be seen: node 1, which led epoch 7, does not report that it leads; 2 of 2 registered controllers can be reached, and it is unknown which of them are voters.",
     );
-    let asked = |id, leader| Controller { id: None, ..stock(id, leader) };
+    let queried = |id, leader| Controller { id: None, ..stock(id, leader) };
     without_known_voters(
-        Told::Neither,
-        &[asked(1, Some(9)), asked(2, Some(9))],
+        VoterSource::Neither,
+        &[queried(1, Some(9)), queried(2, Some(9))],
         "No leader can be seen: node 9, which led epoch 7, is not found; 2 of 2 queried controllers can be reached, and it is unknown which of them are voters.",
     );
 }

@@ -14,8 +14,8 @@ use kraftig_spec::types::{DirectoryId, Epoch, NodeId, ReplicaKey};
 use kraftig_wire::Uuid;
 use tokio::time::Instant;
 
-use super::super::ask;
-use super::super::reason::{Answer, Heard};
+use super::super::query;
+use super::super::reason::{Answer, Outcome};
 use crate::output::{Failure, fail};
 
 /// Maximum number of addresses to contact.
@@ -25,7 +25,7 @@ const MAX_COUNT: usize = 64;
 #[derive(Clone)]
 pub(super) struct Place {
     pub(super) at: HostPort,
-    pub(super) heard: Heard,
+    pub(super) outcome: Outcome,
 }
 
 impl Place {
@@ -35,8 +35,8 @@ impl Place {
 
     /// Returns the response if the node is a controller of this cluster.
     fn answer(&self, cluster_id: &str) -> Option<&Answer> {
-        match &self.heard {
-            Heard::Answer(answer) if answer.cluster_id == cluster_id => Some(answer),
+        match &self.outcome {
+            Outcome::Answer(answer) if answer.cluster_id == cluster_id => Some(answer),
             _ => None,
         }
     }
@@ -58,14 +58,14 @@ impl Voted {
 }
 
 /// The results of contacting all controllers.
-pub(super) struct Asked {
+pub(super) struct Queried {
     /// The voters in the log, except for the local one.
     pub(super) voters: Vec<Voted>,
     /// The other addresses, from the configuration and from responses.
     pub(super) beside: Vec<Place>,
 }
 
-impl Asked {
+impl Queried {
     fn places(&self) -> impl Iterator<Item = &Place> {
         self.voters.iter().flat_map(|voter| &voter.places).chain(&self.beside)
     }
@@ -79,9 +79,9 @@ impl Asked {
             let named = named(answer);
             if quorum::lives_on(voters, leads, &named) {
                 let ids = named.iter().map(|key| key.id.to_string()).collect::<Vec<_>>().join(", ");
-                let says = if leads { "leads" } else { "knows of a quorum" };
+                let state = if leads { "leads" } else { "knows of a quorum" };
                 let of = if ids.is_empty() { String::new() } else { format!(" of nodes {ids}") };
-                living.push(format!("{} {says}{of}", place.address()));
+                living.push(format!("{} {state}{of}", place.address()));
             }
         }
         living.sort();
@@ -92,9 +92,9 @@ impl Asked {
     /// Returns descriptions of nodes that may be old voters, because they do not report that they are not. This includes nodes that report
     /// the id of the local node, which is stopped.
     pub(super) fn unclear(&self, local: NodeId, cluster_id: &str) -> Vec<String> {
-        let broken = |place: &Place| match &place.heard {
-            Heard::Broken(why) => Some(format!("{} ({why})", place.address())),
-            Heard::Broker(broker) => Some(format!("{} ({broker})", place.address())),
+        let broken = |place: &Place| match &place.outcome {
+            Outcome::Broken(why) => Some(format!("{} ({why})", place.address())),
+            Outcome::Broker(broker) => Some(format!("{} ({broker})", place.address())),
             _ => None,
         };
         let nameless = |place: &Place| match place.answer(cluster_id)?.node_id {
@@ -127,11 +127,11 @@ fn named(answer: &Answer) -> Vec<ReplicaKey> {
 }
 
 /// Contacts the other voters, the configured controllers, and those that appear in responses.
-pub(super) fn ask(
+pub(super) fn query(
     options: &QuorumOptions,
     voters: &Voters,
     limit: Duration,
-) -> Result<Asked, Failure> {
+) -> Result<Queried, Failure> {
     let own = voters.set().key(options.config.local.id);
     let is_own = |voter: &&Voter| {
         voter.replica == own
@@ -145,13 +145,13 @@ pub(super) fn ask(
         options.peers.iter().map(|peer| HostPort { host: peer.host.clone(), port: peer.port });
     let named: Vec<HostPort> = named.chain(servers).collect();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let places = runtime.block_on(ask_all(named, options, limit));
+    let places = runtime.block_on(query_all(named, options, limit));
     // Do not wait for pending DNS lookups.
     runtime.shutdown_background();
     Ok(sorted(&others, &places?, &options.cluster_id))
 }
 
-async fn ask_all(
+async fn query_all(
     mut named: Vec<HostPort>,
     options: &QuorumOptions,
     limit: Duration,
@@ -168,8 +168,8 @@ async fn ask_all(
                 new.push(at.clone());
                 let security = options.security.clone();
                 visits.push(tokio::spawn(async move {
-                    let heard = ask::one(&at, deadline, &security).await;
-                    Place { at, heard }
+                    let outcome = query::one(&at, deadline, &security).await;
+                    Place { at, outcome }
                 }));
             }
         }
@@ -185,29 +185,29 @@ async fn ask_all(
 }
 
 /// Assigns the addresses to the voters.
-fn sorted(voters: &[&Voter], places: &[Place], cluster_id: &str) -> Asked {
+fn sorted(voters: &[&Voter], places: &[Place], cluster_id: &str) -> Queried {
     let listens = |voter: &Voter, place: &Place| {
         voter.endpoints.iter().any(|at| at.host == place.at.host && at.port == place.at.port)
     };
-    let mut asked = Asked { voters: Vec::new(), beside: Vec::new() };
+    let mut queried = Queried { voters: Vec::new(), beside: Vec::new() };
     for voter in voters {
         // A voter with a new address is recognized by its id.
-        let says_so =
+        let reports_id =
             |place: &Place| place.answer(cluster_id).is_some_and(|answer| answer.node_id.is_some());
         let is_it = |place: &Place| {
-            (listens(voter, place) || says_so(place))
+            (listens(voter, place) || reports_id(place))
                 && place.answer(cluster_id).is_some_and(|answer| may_be(answer, voter.replica))
         };
         let places = places.iter().filter(|place| listens(voter, place) || is_it(place));
         let places: Vec<Place> = places.cloned().collect();
         let answers = places.iter().any(is_it);
-        asked.voters.push(Voted { replica: voter.replica, places, answers });
+        queried.voters.push(Voted { replica: voter.replica, places, answers });
     }
     let is_beside = |place: &&Place| {
-        !asked.voters.iter().any(|voter| voter.places.iter().any(|other| other.at == place.at))
+        !queried.voters.iter().any(|voter| voter.places.iter().any(|other| other.at == place.at))
     };
-    asked.beside = places.iter().filter(is_beside).cloned().collect();
-    asked
+    queried.beside = places.iter().filter(is_beside).cloned().collect();
+    queried
 }
 
 /// Returns whether a controller of the cluster may be that replica. Apache Kafka reports the id only on leaders.
@@ -323,24 +323,24 @@ mod tests {
         ReplicaKey { id: NodeId(id), directory: DirectoryId(directory) }
     }
 
-    fn says(node_id: Option<i32>, directory: Option<Uuid>) -> Answer {
+    fn answer_of(node_id: Option<i32>, directory: Option<Uuid>) -> Answer {
         Answer { cluster_id: "X".to_owned(), node_id, directory, ..Answer::default() }
     }
 
-    fn place(port: u16, heard: Heard) -> Place {
-        Place { at: HostPort { host: "h".to_owned(), port }, heard }
+    fn place(port: u16, outcome: Outcome) -> Place {
+        Place { at: HostPort { host: "h".to_owned(), port }, outcome }
     }
 
     fn answers(port: u16, answer: Answer) -> Place {
-        place(port, Heard::Answer(Box::new(answer)))
+        place(port, Outcome::Answer(Box::new(answer)))
     }
 
     fn broken(port: u16) -> Place {
-        place(port, Heard::Broken("error 31".to_owned()))
+        place(port, Outcome::Broken("error 31".to_owned()))
     }
 
     /// Voters 2 and 3 were contacted, each at a port that equals its id.
-    fn asked(places: &[Place]) -> Asked {
+    fn queried(places: &[Place]) -> Queried {
         let voter = |id: i32| Voter {
             replica: key(id, OLD),
             endpoints: vec![Endpoint {
@@ -361,49 +361,55 @@ mod tests {
     #[test]
     fn old_voters_are_recognized() {
         let is_it = |answer: &Answer| may_be(answer, key(2, OLD));
-        assert!(is_it(&says(Some(2), Some(OLD))));
-        assert!(is_it(&says(Some(2), None)) && is_it(&says(None, None)));
-        assert!(!is_it(&says(Some(3), None)));
-        assert!(!is_it(&says(Some(2), Some(NEW))), "it was formatted again");
-        assert!(may_be(&says(Some(2), Some(NEW)), key(2, Uuid::ZERO)), "no directory is known");
+        assert!(is_it(&answer_of(Some(2), Some(OLD))));
+        assert!(is_it(&answer_of(Some(2), None)) && is_it(&answer_of(None, None)));
+        assert!(!is_it(&answer_of(Some(3), None)));
+        assert!(!is_it(&answer_of(Some(2), Some(NEW))), "it was formatted again");
+        assert!(
+            may_be(&answer_of(Some(2), Some(NEW)), key(2, Uuid::ZERO)),
+            "no directory is known"
+        );
     }
 
     #[test]
     fn a_voter_answers_where_it_is_and_where_it_says_it_is() {
         let who = |places: &[Place]| {
-            let asked = asked(places).voters.into_iter().filter(|voter| voter.answers);
-            asked.map(|voter| voter.replica.id.0).collect::<Vec<_>>()
+            let queried = queried(places).voters.into_iter().filter(|voter| voter.answers);
+            queried.map(|voter| voter.replica.id.0).collect::<Vec<_>>()
         };
-        let [two, three] = [2, 3].map(|id| says(Some(id), Some(OLD)));
-        assert_eq!(who(&[answers(2, two.clone()), place(3, Heard::Refused)]), [2]);
-        assert_eq!(who(&[place(2, Heard::Silent), answers(7, three)]), [3]);
-        assert_eq!(who(&[answers(2, says(None, None)), answers(7, says(None, None))]), [2]);
+        let [two, three] = [2, 3].map(|id| answer_of(Some(id), Some(OLD)));
+        assert_eq!(who(&[answers(2, two.clone()), place(3, Outcome::Refused)]), [2]);
+        assert_eq!(who(&[place(2, Outcome::Silent), answers(7, three)]), [3]);
+        assert_eq!(
+            who(&[answers(2, answer_of(None, None)), answers(7, answer_of(None, None))]),
+            [2]
+        );
         let foreign = Answer { cluster_id: "Y".to_owned(), ..two };
         assert_eq!(who(&[answers(2, foreign)]), Vec::<i32>::new());
     }
 
     #[test]
     fn nodes_that_do_not_report_their_ids() {
-        let unclear = |places: &[Place]| asked(places).unclear(NodeId(1), "X");
+        let unclear = |places: &[Place]| queried(places).unclear(NodeId(1), "X");
         let silent = [
-            place(2, Heard::Refused),
-            place(3, Heard::Silent),
-            place(7, Heard::Unreachable("no such name".to_owned())),
-            answers(8, says(Some(9), Some(NEW))),
-            answers(2, says(None, None)),
-            answers(9, Answer { cluster_id: "Y".to_owned(), ..says(None, None) }),
+            place(2, Outcome::Refused),
+            place(3, Outcome::Silent),
+            place(7, Outcome::Unreachable("no such name".to_owned())),
+            answers(8, answer_of(Some(9), Some(NEW))),
+            answers(2, answer_of(None, None)),
+            answers(9, Answer { cluster_id: "Y".to_owned(), ..answer_of(None, None) }),
         ];
         assert_eq!(unclear(&silent), Vec::<String>::new());
-        let itself = answers(9, says(Some(1), Some(NEW)));
-        let found = unclear(&[broken(2), broken(7), answers(8, says(None, None)), itself]);
+        let itself = answers(9, answer_of(Some(1), Some(NEW)));
+        let found = unclear(&[broken(2), broken(7), answers(8, answer_of(None, None)), itself]);
         assert_eq!(found.len(), 4, "{found:?}");
         assert_eq!(found[0], "h:2 (error 31)");
     }
 
     #[test]
     fn active_quorums_are_detected() {
-        let living = |answer: Answer| asked(&[answers(7, answer)]).living(&voters(), "X");
-        let observer = || says(Some(9), Some(NEW));
+        let living = |answer: Answer| queried(&[answers(7, answer)]).living(&voters(), "X");
+        let observer = || answer_of(Some(9), Some(NEW));
         assert_eq!(living(observer()), Vec::<String>::new());
         let leads = Answer { role: Some("Leader".to_owned()), ..observer() };
         assert_eq!(living(leads.clone()), ["h:7 leads"]);

@@ -7,16 +7,16 @@ use kraftig_spec::types::{DirectoryId, Offset, ReplicaKey};
 use serde_json::{Value, json};
 
 use super::super::explain::escaped;
-use super::super::reason::Heard;
+use super::super::reason::Outcome;
 use super::next::Next;
-use super::others::{Asked, Compared, Place, Voted};
+use super::others::{Compared, Place, Queried, Voted};
 use crate::output::Output;
 
 pub(super) struct Report<'a> {
     pub(super) options: &'a QuorumOptions,
     pub(super) found: &'a Found,
     pub(super) compared: &'a [Compared],
-    pub(super) asked: &'a Asked,
+    pub(super) queried: &'a Queried,
     pub(super) plan: &'a Plan,
     /// The next steps.
     pub(super) next: &'a Next<'a>,
@@ -41,24 +41,24 @@ fn directory(key: ReplicaKey) -> String {
 }
 
 /// Describes the result of contacting a node.
-fn word(heard: &Heard) -> String {
-    match heard {
-        Heard::Refused => "refuses connections".to_owned(),
-        Heard::Silent => "does not answer".to_owned(),
-        Heard::Unreachable(why) => format!("cannot be reached ({why})"),
-        Heard::Broken(why) => format!("something else answers ({why})"),
-        Heard::Broker(broker) => format!("something else answers ({broker})"),
-        Heard::Answer(other) => match other.node_id {
+fn word(outcome: &Outcome) -> String {
+    match outcome {
+        Outcome::Refused => "refuses connections".to_owned(),
+        Outcome::Silent => "does not answer".to_owned(),
+        Outcome::Unreachable(why) => format!("cannot be reached ({why})"),
+        Outcome::Broken(why) => format!("something else answers ({why})"),
+        Outcome::Broker(broker) => format!("something else answers ({broker})"),
+        Outcome::Answer(other) => match other.node_id {
             Some(id) => format!("another answers: node {id} of cluster {}", other.cluster_id),
             None => format!("another answers, of cluster {}", other.cluster_id),
         },
     }
 }
 
-fn heard(one: &Voted) -> String {
-    let word = |place: &Place| match &place.heard {
-        Heard::Answer(_) if one.answers => "ANSWERS".to_owned(),
-        heard => word(heard),
+fn summary(one: &Voted) -> String {
+    let word = |place: &Place| match &place.outcome {
+        Outcome::Answer(_) if one.answers => "ANSWERS".to_owned(),
+        outcome => word(outcome),
     };
     if one.places.is_empty() {
         return "its address is unknown".to_owned();
@@ -110,7 +110,7 @@ impl Report<'_> {
 
     /// Describes the voters that were considered lost because they did not respond.
     fn silent(&self) -> Option<String> {
-        let silent = self.asked.voters.iter().filter(|voter| !voter.answers);
+        let silent = self.queried.voters.iter().filter(|voter| !voter.answers);
         let name = |voter: &Voted| match &voter.places[..] {
             [] => format!("node {}", voter.replica.id),
             _ => format!("node {} ({})", voter.replica.id, voter.address()),
@@ -147,17 +147,17 @@ impl Report<'_> {
         out.line(format!("Voters ({}):", found.voters.voters.len()));
         let voters = &found.voters.voters;
         for voter in voters {
-            let one = self.asked.voters.iter().find(|one| one.replica == voter.replica);
+            let one = self.queried.voters.iter().find(|one| one.replica == voter.replica);
             let text = match one {
-                Some(one) => format!("{}: {}", one.address(), heard(one)),
+                Some(one) => format!("{}: {}", one.address(), summary(one)),
                 None => "this directory".to_owned(),
             };
             let of = directory(voter.replica);
             out.line(escaped(&format!("  {}  directory.id {of}  {text}", voter.replica.id)));
         }
-        for place in &self.asked.beside {
-            let (at, heard) = (place.address(), word(&place.heard));
-            out.line(escaped(&format!("Asked too: {at}: {heard}")));
+        for place in &self.queried.beside {
+            let (at, outcome) = (place.address(), word(&place.outcome));
+            out.line(escaped(&format!("Asked too: {at}: {outcome}")));
         }
         if let Some(silent) = self.silent() {
             out.line(escaped(&silent));
@@ -173,7 +173,7 @@ impl Report<'_> {
                 if other.is_whole() { "" } else { "; it does not count: it may have held more" }
             ));
         }
-        if self.asked.voters.len() == voters.len() {
+        if self.queried.voters.len() == voters.len() {
             out.line("This directory does not vote by its log: it is that of an observer.");
         }
         if let Some(loss) = self.loss() {
@@ -205,7 +205,7 @@ impl Report<'_> {
                 "directoryId": directory(one.replica),
                 "address": one.address(),
                 "answers": one.answers,
-                "heard": escaped(&heard(one)),
+                "heard": escaped(&summary(one)),
             })
         };
         let compared = |other: &Compared| {
@@ -219,7 +219,7 @@ impl Report<'_> {
                 "counts": other.is_whole(),
             })
         };
-        let beside = |place: &Place| json!({ "address": place.address(), "heard": escaped(&word(&place.heard)) });
+        let beside = |place: &Place| json!({ "address": place.address(), "heard": escaped(&word(&place.outcome)) });
         json!({
             "nodeId": options.config.local.id.0,
             "directoryId": directory(options.config.local),
@@ -232,8 +232,8 @@ impl Report<'_> {
             "committedOffset": self.committed().map(|end| end.0),
             "kraftVersion": self.found.voters.kraft_version,
             "voters": self.found.voters.voters.len(),
-            "otherVoters": self.asked.voters.iter().map(voter).collect::<Vec<_>>(),
-            "askedToo": self.asked.beside.iter().map(beside).collect::<Vec<_>>(),
+            "otherVoters": self.queried.voters.iter().map(voter).collect::<Vec<_>>(),
+            "askedToo": self.queried.beside.iter().map(beside).collect::<Vec<_>>(),
             "comparedVoters": self.count,
             "compared": self.compared.iter().map(compared).collect::<Vec<_>>(),
             "losesNothing": self.next.loses_nothing,

@@ -65,7 +65,7 @@ impl Assignor {
         config: &Config,
         requested: &(impl Iterator<Item = &'a Text> + Clone),
     ) -> Self {
-        let votes = |name: &Text| requested.clone().filter(|asked| *asked == name).count();
+        let votes = |name: &Text| requested.clone().filter(|assignor| *assignor == name).count();
         let names = config.group_consumer_assignors.iter().rev();
         names
             .max_by_key(|name| votes(name))

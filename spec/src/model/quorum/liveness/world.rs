@@ -151,7 +151,7 @@ impl fmt::Display for LiveAction {
 
 /// The response of a step, and the timers that it set.
 #[derive(Default)]
-struct Said {
+struct Output {
     answer: Option<Response<ReadFrom>>,
     set: Vec<Timer>,
 }
@@ -243,14 +243,14 @@ impl LiveWorld {
         self.links & Self::link(one, other) != 0
     }
 
-    fn step(&mut self, node: usize, event: Event<u8>) -> Said {
+    fn step(&mut self, node: usize, event: Event<u8>) -> Output {
         let effects = step(&mut self.members[node].state, event);
         self.carry_out(node, effects)
     }
 
-    fn carry_out(&mut self, node: usize, effects: Vec<Effect<u8>>) -> Said {
+    fn carry_out(&mut self, node: usize, effects: Vec<Effect<u8>>) -> Output {
         let log = &mut self.members[node].log;
-        let mut said = Said::default();
+        let mut output = Output::default();
         for effect in effects {
             match effect {
                 Effect::Truncate { to } => log.truncate(to.0 as usize),
@@ -273,23 +273,23 @@ impl LiveWorld {
                         self.committed = *voters;
                     }
                 }
-                Effect::Respond { response } => said.answer = Some(response),
-                Effect::SetTimer { timer, .. } => said.set.push(timer),
+                Effect::Respond { response } => output.answer = Some(response),
+                Effect::SetTimer { timer, .. } => output.set.push(timer),
                 _ => {}
             }
         }
-        said
+        output
     }
 
     /// `from` sends a request to `to`. Returns the result of the step in which `from` handles the response.
-    fn rpc(&mut self, from: usize, to: usize, request: &Request, arrives: bool) -> Said {
+    fn rpc(&mut self, from: usize, to: usize, request: &Request, arrives: bool) -> Output {
         // A fetch that waits for new records is eventually answered.
         let request = match request {
             Request::Fetch(fetch) => Request::Fetch(Fetch { may_park: false, ..fetch.clone() }),
             other => other.clone(),
         };
-        let said = self.step(to, Event::Requested { request: request.clone() });
-        let Some(response) = said.answer.filter(|_| arrives) else { return Said::default() };
+        let output = self.step(to, Event::Requested { request: request.clone() });
+        let Some(response) = output.answer.filter(|_| arrives) else { return Output::default() };
         let response = self.with_records(to, &response);
         self.step(from, Event::Answered { from: id(to), request, response })
     }

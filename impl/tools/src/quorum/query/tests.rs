@@ -9,9 +9,9 @@ fn vote(id: i32) -> Voter {
     Voter { id, directory: None, host: format!("host{id}"), port: 9093 }
 }
 
-fn place(at: u8, heard: Heard) -> Place {
+fn place(at: u8, outcome: Outcome) -> Place {
     let resolved = vec![SocketAddr::from(([10, 0, 0, at], 9093))];
-    Place { at: HostPort { host: format!("host{at}"), port: 9093 }, resolved, heard }
+    Place { at: HostPort { host: format!("host{at}"), port: 9093 }, resolved, outcome }
 }
 
 fn answer(cluster_id: &str, id: i32, epoch: i32) -> Answer {
@@ -27,7 +27,7 @@ fn answer(cluster_id: &str, id: i32, epoch: i32) -> Answer {
 }
 
 fn says(at: u8, answer: Answer) -> Place {
-    place(at, Heard::Answer(Box::new(answer)))
+    place(at, Outcome::Answer(Box::new(answer)))
 }
 
 #[track_caller]
@@ -43,15 +43,16 @@ fn the_first_response_determines_the_cluster() {
         voters: vec![vote(id)],
         ..answer("Y", id, 90)
     };
-    let places = || vec![place(1, Heard::Refused), says(2, answer("X", 2, 4)), says(3, leader(3))];
-    assert_eq!(voters(&places()), (Told::Voters, vec![vote(1), vote(2), vote(3)]));
+    let places =
+        || vec![place(1, Outcome::Refused), says(2, answer("X", 2, 4)), says(3, leader(3))];
+    assert_eq!(voters(&places()), (VoterSource::Voters, vec![vote(1), vote(2), vote(3)]));
     sentence(
         places(),
         "No leader: 2 of 3 voters cannot take part (1 refuses connections, 3 is of another cluster, Y), so there is no majority.",
     );
     // A node of another cluster is not a voter, whatever id it reports.
     let mut places = places();
-    places[2] = place(3, Heard::Refused);
+    places[2] = place(3, Outcome::Refused);
     places.push(says(9, leader(3)));
     sentence(
         places,
@@ -71,7 +72,7 @@ fn a_majority_needs_fetches_from_after_its_voters_were_asked() {
         followers: [(2, follower)].into(),
         ..answer("X", 1, 4)
     };
-    let places = [says(1, leader), place(2, Heard::Refused), place(3, Heard::Refused)];
+    let places = [says(1, leader), place(2, Outcome::Refused), place(3, Outcome::Refused)];
     let leads = |last: Option<i64>| {
         let last = last.map(|last| Fetches::from([(2, last)]));
         let places = places.iter().map(|place| place.with_fetches_after(last.as_ref()));
@@ -97,7 +98,7 @@ fn two_controllers_of_one_id_that_lead() {
 fn a_broker_stands_for_its_cluster() {
     let broker = || {
         let controllers = vec![HostPort { host: "host1".to_owned(), port: 9093 }];
-        place(9, Heard::Broker(Broker { cluster_id: "X".to_owned(), controllers }))
+        place(9, Outcome::Broker(Broker { cluster_id: "X".to_owned(), controllers }))
     };
     let none = "No leader can be seen: no controller of cluster X answers. In addition, host1:9093 is of another cluster, Y.";
     sentence(vec![broker(), says(1, answer("Y", 1, 4))], none);
@@ -119,13 +120,13 @@ fn voters_with_swapped_addresses() {
 #[test]
 fn a_voter_by_another_address() {
     // The voter's own address is unreachable from here.
-    let places = || vec![says(9, answer("X", 2, 4)), place(2, Heard::Silent)];
+    let places = || vec![says(9, answer("X", 2, 4)), place(2, Outcome::Silent)];
     let controllers = survey(places()).controllers;
     let found: Vec<_> = controllers.iter().map(|it| (it.id, it.answer().is_some())).collect();
     assert_eq!(found, [(Some(1), false), (Some(2), true), (Some(3), false)]);
     // The node is reachable at both addresses, and does not report its id.
     let stock = || {
-        Heard::Answer(Box::new(Answer {
+        Outcome::Answer(Box::new(Answer {
             cluster_id: "X".to_owned(),
             registered: vec![vote(2)],
             ..Answer::default()
@@ -133,7 +134,7 @@ fn a_voter_by_another_address() {
     };
     let alias = Place { at: HostPort { host: "alias".to_owned(), port: 1 }, ..place(2, stock()) };
     let survey = survey(vec![alias, place(2, stock())]);
-    assert_eq!((survey.told, survey.controllers.len()), (Told::Registered, 1));
+    assert_eq!((survey.voter_source, survey.controllers.len()), (VoterSource::Registered, 1));
     assert!(survey.controllers[0].answer().is_some());
 }
 
@@ -145,8 +146,8 @@ fn voters_take_precedence_over_registered_controllers() {
         ..answer("X", 2, 9)
     };
     let both = [says(2, stock.clone()), says(1, answer("X", 1, 4))];
-    assert_eq!(voters(&both), (Told::Voters, vec![vote(1), vote(2), vote(3)]));
-    assert_eq!(voters(&[says(2, stock.clone())]), (Told::Registered, stock.registered));
+    assert_eq!(voters(&both), (VoterSource::Voters, vec![vote(1), vote(2), vote(3)]));
+    assert_eq!(voters(&[says(2, stock.clone())]), (VoterSource::Registered, stock.registered));
 }
 
 #[test]
@@ -168,7 +169,7 @@ fn figures_out_of_range() {
 async fn named_controllers_keep_their_order() {
     let refuses = |port| HostPort { host: "127.0.0.1".to_owned(), port };
     let mut places = Vec::new();
-    ask_new(&mut places, vec![refuses(2), refuses(1), refuses(2)], &SharedSecurity::default())
+    query_new(&mut places, vec![refuses(2), refuses(1), refuses(2)], &SharedSecurity::default())
         .await;
     let ports: Vec<u16> = places.iter().map(|place| place.at.port).collect();
     assert_eq!(ports, [2, 1]);
@@ -177,7 +178,7 @@ async fn named_controllers_keep_their_order() {
 #[test]
 fn no_controller_responds() {
     sentence(
-        vec![place(2, Heard::Refused), place(1, Heard::Silent), place(2, Heard::Refused)],
+        vec![place(2, Outcome::Refused), place(1, Outcome::Silent), place(2, Outcome::Refused)],
         "No leader can be seen: no controller responds (host1:9093 does not answer, host2:9093 refuses connections).",
     );
 }

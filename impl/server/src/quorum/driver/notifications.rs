@@ -63,7 +63,7 @@ impl<W: World> Driver<W> {
     ) -> Result<(), QuorumError> {
         let file = self.snapshots.open(id)?;
         self.delivered = id.end;
-        self.world.tell(QuorumEvent::Snapshot { id, file, at_start });
+        self.world.notify_controller(QuorumEvent::Snapshot { id, file, at_start });
         Ok(())
     }
 
@@ -79,7 +79,7 @@ impl<W: World> Driver<W> {
             let batches = self.storage.committed(self.delivered, to, COMMITTED_BYTES)?;
             let Some(last) = batches.last() else { break };
             self.delivered = last.last_offset.plus(1);
-            self.world.tell(QuorumEvent::Committed(batches));
+            self.world.notify_controller(QuorumEvent::Committed(batches));
         }
         Ok(())
     }

@@ -10,7 +10,7 @@ use kraftig_spec::types::TopicId;
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_cluster_response::DescribeClusterResponse;
 use kraftig_wire::messages::describe_quorum_request::{
-    DescribeQuorumRequest, PartitionData as Asked, TopicData,
+    DescribeQuorumRequest, PartitionData as RequestPartition, TopicData,
 };
 use kraftig_wire::messages::describe_quorum_response::{
     DescribeQuorumResponse, PartitionData, Standing,
@@ -20,7 +20,9 @@ use kraftig_wire::{ErrorCode, Str, Uuid};
 use tokio::time::{Instant, timeout_at};
 
 use super::broker;
-use super::reason::{Answer, Controller, Follower, Heard, Survey, Told, Vote, Voter, reason};
+use super::reason::{
+    Answer, Controller, Follower, Outcome, Survey, Vote, Voter, VoterSource, reason,
+};
 
 /// Timeout for all requests to one controller.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -45,13 +47,13 @@ struct Place {
     at: HostPort,
     /// The addresses that the host name resolves to.
     resolved: Vec<SocketAddr>,
-    heard: Heard,
+    outcome: Outcome,
 }
 
 impl Place {
     fn answer(&self) -> Option<&Answer> {
-        match &self.heard {
-            Heard::Answer(answer) => Some(answer),
+        match &self.outcome {
+            Outcome::Answer(answer) => Some(answer),
             _ => None,
         }
     }
@@ -63,7 +65,7 @@ impl Place {
     /// Returns a copy without the followers that have not fetched since `last`.
     fn with_fetches_after(&self, last: Option<&Fetches>) -> Self {
         let mut place = self.clone();
-        if let Heard::Answer(answer) = &mut place.heard {
+        if let Outcome::Answer(answer) = &mut place.outcome {
             for (id, follower) in &mut answer.followers {
                 let before = last.and_then(|last| last.get(id));
                 if before.is_none_or(|before| follower.fetched_at <= *before) {
@@ -87,20 +89,20 @@ impl Place {
 /// Queries the given controllers, and the voters that they report. A broker is replaced by its controllers, with a note for each broker.
 pub(super) async fn all(named: &[HostPort], security: &SharedSecurity) -> (Survey, Vec<String>) {
     let mut places = Vec::new();
-    ask_new(&mut places, named.to_vec(), security).await;
+    query_new(&mut places, named.to_vec(), security).await;
     let (mut notes, mut controllers) = (Vec::new(), Vec::new());
-    for Place { at, heard, .. } in &places {
-        if let Heard::Broker(broker) = heard {
+    for Place { at, outcome, .. } in &places {
+        if let Outcome::Broker(broker) = outcome {
             notes.push(format!("{}:{}: {broker}, which are queried instead", at.host, at.port));
             controllers.extend(broker.controllers.clone());
         }
     }
-    ask_new(&mut places, controllers, security).await;
+    query_new(&mut places, controllers, security).await;
     // Responses may contain further controllers, which may know the voters better.
     for _ in 0..2 {
         let (_, known) = voters(&places);
         let at = |voter: &Voter| HostPort { host: voter.host.clone(), port: voter.port };
-        ask_new(&mut places, known.iter().map(at).collect(), security).await;
+        query_new(&mut places, known.iter().map(at).collect(), security).await;
     }
     (with_sure_majority(places, security).await, notes)
 }
@@ -127,7 +129,7 @@ async fn with_sure_majority(mut places: Vec<Place>, security: &SharedSecurity) -
         let leads =
             |it: &Answer| it.node_id == Some(leader) && it.role.as_deref() == Some("Leader");
         for place in places.iter_mut().filter(|place| place.answer().is_some_and(leads)) {
-            place.heard = one(&place.at, Instant::now() + TIMEOUT, security).await;
+            place.outcome = one(&place.at, Instant::now() + TIMEOUT, security).await;
             if let Some(answer) = place.answer() {
                 let fetched = answer.followers.iter().map(|(id, it)| (*id, it.fetched_at));
                 last.get_or_insert_with(|| fetched.collect());
@@ -137,7 +139,7 @@ async fn with_sure_majority(mut places: Vec<Place>, security: &SharedSecurity) -
 }
 
 /// Queries new addresses concurrently, and appends the results in the order of the addresses.
-async fn ask_new(places: &mut Vec<Place>, addresses: Vec<HostPort>, security: &SharedSecurity) {
+async fn query_new(places: &mut Vec<Place>, addresses: Vec<HostPort>, security: &SharedSecurity) {
     let mut new: Vec<HostPort> = Vec::new();
     for at in addresses {
         if places.len() + new.len() >= MAX_COUNT {
@@ -158,51 +160,51 @@ async fn visit(at: HostPort, security: SharedSecurity) -> Place {
     let deadline = Instant::now() + TIMEOUT;
     let lookup = timeout_at(deadline, tokio::net::lookup_host((at.host.as_str(), at.port))).await;
     let resolved = lookup.into_iter().flatten().flatten().collect();
-    let heard = one(&at, deadline, &security).await;
-    Place { at, resolved, heard }
+    let outcome = one(&at, deadline, &security).await;
+    Place { at, resolved, outcome }
 }
 
 /// Queries one controller until the deadline.
-pub(super) async fn one(at: &HostPort, deadline: Instant, security: &SharedSecurity) -> Heard {
-    match timeout_at(deadline, ask(at, deadline, security)).await {
-        Ok(Ok(answer)) => Heard::Answer(Box::new(answer)),
-        Ok(Err(heard)) => heard,
-        Err(_) => Heard::Silent,
+pub(super) async fn one(at: &HostPort, deadline: Instant, security: &SharedSecurity) -> Outcome {
+    match timeout_at(deadline, query(at, deadline, security)).await {
+        Ok(Ok(answer)) => Outcome::Answer(Box::new(answer)),
+        Ok(Err(outcome)) => outcome,
+        Err(_) => Outcome::Silent,
     }
 }
 
 /// Returns the cluster id of the first node that responds. The addresses from the command line come first.
 fn cluster(places: &[Place]) -> Option<&str> {
-    places.iter().find_map(|place| match &place.heard {
-        Heard::Answer(answer) => Some(answer.cluster_id.as_str()),
-        Heard::Broker(broker) => Some(broker.cluster_id.as_str()),
+    places.iter().find_map(|place| match &place.outcome {
+        Outcome::Answer(answer) => Some(answer.cluster_id.as_str()),
+        Outcome::Broker(broker) => Some(broker.cluster_id.as_str()),
         _ => None,
     })
 }
 
 /// Returns the voters from the most reliable source: the leader of the latest epoch, or another controller in it. If no controller reports
 /// voters, returns the registered controllers.
-fn voters(places: &[Place]) -> (Told, Vec<Voter>) {
+fn voters(places: &[Place]) -> (VoterSource, Vec<Voter>) {
     let cluster = cluster(places);
     let answers = || places.iter().filter_map(|place| place.answer_of(cluster));
-    let best = |says: fn(&Answer) -> &Vec<Voter>| {
-        let answers = answers().filter(|it| !says(it).is_empty()).rev();
+    let best = |listed: fn(&Answer) -> &Vec<Voter>| {
+        let answers = answers().filter(|it| !listed(it).is_empty()).rev();
         let best = answers.max_by_key(|it| (it.epoch, it.role.as_deref() == Some("Leader")));
-        best.map(|it| says(it).clone())
+        best.map(|it| listed(it).clone())
     };
     if let Some(voters) = best(|it| &it.voters) {
-        (Told::Voters, voters)
+        (VoterSource::Voters, voters)
     } else if let Some(registered) = best(|it| &it.registered) {
-        (Told::Registered, registered)
+        (VoterSource::Registered, registered)
     } else {
-        (Told::Neither, Vec::new())
+        (VoterSource::Neither, Vec::new())
     }
 }
 
 /// Assigns the results to the voters.
 fn survey(places: Vec<Place>) -> Survey {
     let cluster_id = cluster(&places).map(str::to_owned);
-    let (told, voters) = voters(&places);
+    let (voter_source, voters) = voters(&places);
     let cluster = cluster_id.as_deref();
     // The node at a voter's address may report another id. Then it counts as neither of the two.
     let (homes, mut others): (Vec<Place>, Vec<Place>) =
@@ -210,7 +212,7 @@ fn survey(places: Vec<Place>) -> Survey {
     let mut controllers = Vec::new();
     for voter in voters {
         let home = homes.iter().find(|place| place.is_at(&voter));
-        let says_so = |place: &Place| {
+        let identifies_as_voter = |place: &Place| {
             place.answer_of(cluster).is_some_and(|it| {
                 // The leader of another quorum may have the same id.
                 let is_other = it.role.as_deref() == Some("Leader")
@@ -222,20 +224,22 @@ fn survey(places: Vec<Place>) -> Survey {
         // The voter may be reachable only at another address.
         let found = home
             .filter(|place| place.answer().is_some())
-            .or_else(|| others.iter().find(|place| says_so(place)))
+            .or_else(|| others.iter().find(|place| identifies_as_voter(place)))
             .or(home);
-        let heard = found.map_or(Heard::Silent, |place| place.heard.clone());
-        others.retain(|place| !says_so(place) && !home.is_some_and(|home| home.is_also(place)));
+        let outcome = found.map_or(Outcome::Silent, |place| place.outcome.clone());
+        others.retain(|place| {
+            !identifies_as_voter(place) && !home.is_some_and(|home| home.is_also(place))
+        });
         controllers.push(Controller {
             id: Some(voter.id),
             address: format!("{}:{}", voter.host, voter.port),
             is_voter: true,
             directory: voter.directory,
-            heard,
+            outcome,
         });
     }
     let mut rest: Vec<Place> = Vec::new();
-    others.retain(|place| !matches!(place.heard, Heard::Broker(_)));
+    others.retain(|place| !matches!(place.outcome, Outcome::Broker(_)));
     for place in others {
         if !rest.iter().any(|other| other.is_also(&place)) {
             rest.push(place);
@@ -248,16 +252,20 @@ fn survey(places: Vec<Place>) -> Survey {
             // The ids of another cluster's nodes are not comparable.
             id: place.answer_of(cluster).and_then(|it| it.node_id),
             address: format!("{}:{}", place.at.host, place.at.port),
-            is_voter: told == Told::Neither && !foreign,
+            is_voter: voter_source == VoterSource::Neither && !foreign,
             directory: None,
-            heard: place.heard,
+            outcome: place.outcome,
         }
     }));
     controllers.sort_by_key(|one| (!one.is_voter, one.id.is_none(), one.id));
-    Survey { cluster_id, told, controllers }
+    Survey { cluster_id, voter_source, controllers }
 }
 
-async fn ask(at: &HostPort, deadline: Instant, security: &SharedSecurity) -> Result<Answer, Heard> {
+async fn query(
+    at: &HostPort,
+    deadline: Instant,
+    security: &SharedSecurity,
+) -> Result<Answer, Outcome> {
     let options = ClientOptions {
         client_id: "kraftig-quorum".to_owned(),
         connect_timeout: deadline - Instant::now(),
@@ -265,24 +273,24 @@ async fn ask(at: &HostPort, deadline: Instant, security: &SharedSecurity) -> Res
         resets: false,
         security: security.clone(),
     };
-    let connection = Connection::open(&at.host, at.port, &options).await.map_err(heard)?;
+    let connection = Connection::open(&at.host, at.port, &options).await.map_err(outcome_of)?;
     let request =
         DescribeClusterRequest { endpoint_type: CONTROLLERS, ..DescribeClusterRequest::default() };
-    let cluster = connection.send(&request).await.map_err(heard)?;
+    let cluster = connection.send(&request).await.map_err(outcome_of)?;
     if cluster.error_code == ErrorCode::MISMATCHED_ENDPOINT_TYPE.0 {
-        let broker = broker::ask(&connection).await;
-        return Err(broker.map_or_else(|| Heard::Broken(broker::silent()), Heard::Broker));
+        let broker = broker::query(&connection).await;
+        return Err(broker.map_or_else(|| Outcome::Broken(broker::silent()), Outcome::Broker));
     }
     // At a low `metadata.version` the node cannot list the controllers, but it does report its cluster id.
     if cluster.error_code != ErrorCode::NONE.0 && cluster.cluster_id.is_empty() {
-        return Err(Heard::Broken(format!("it answers {}", ErrorCode(cluster.error_code))));
+        return Err(Outcome::Broken(format!("it answers {}", ErrorCode(cluster.error_code))));
     }
     let log = TopicData {
         topic_name: Str::from_static("__cluster_metadata"),
-        partitions: vec![Asked { partition_index: 0 }],
+        partitions: vec![RequestPartition { partition_index: 0 }],
     };
     let request = DescribeQuorumRequest { topics: vec![log] };
-    let mut quorum = connection.send(&request).await.map_err(heard)?;
+    let mut quorum = connection.send(&request).await.map_err(outcome_of)?;
     let log = quorum.topics.pop().and_then(|mut topic| topic.partitions.pop()).unwrap_or_default();
     let answer = Answer { cluster_id: cluster.cluster_id.to_string(), ..Answer::default() };
     if log.standing.node_id >= 0 {
@@ -302,8 +310,8 @@ async fn ask(at: &HostPort, deadline: Instant, security: &SharedSecurity) -> Res
         }],
         ..FetchRequest::default()
     };
-    let version = connection.version::<FetchRequest>().map_err(heard)?.min(FETCH_VERSION);
-    let fetched = connection.send_version(version, &request).await.map_err(heard)?;
+    let version = connection.version::<FetchRequest>().map_err(outcome_of)?.min(FETCH_VERSION);
+    let fetched = connection.send_version(version, &request).await.map_err(outcome_of)?;
     let part = fetched.responses.into_iter().flat_map(|topic| topic.partitions).next();
     Ok(match part {
         Some(part) => Answer {
@@ -315,19 +323,19 @@ async fn ask(at: &HostPort, deadline: Instant, security: &SharedSecurity) -> Res
     })
 }
 
-fn heard(error: ClientError) -> Heard {
+fn outcome_of(error: ClientError) -> Outcome {
     match error {
         ClientError::Connect { source, .. }
             if source.kind() == std::io::ErrorKind::ConnectionRefused =>
         {
-            Heard::Refused
+            Outcome::Refused
         }
-        ClientError::ConnectTimeout(_) => Heard::Silent,
+        ClientError::ConnectTimeout(_) => Outcome::Silent,
         error
         @ (ClientError::Connect { .. } | ClientError::Resolve(_) | ClientError::NoAddress) => {
-            Heard::Unreachable(error.to_string())
+            Outcome::Unreachable(error.to_string())
         }
-        error => Heard::Broken(error.to_string()),
+        error => Outcome::Broken(error.to_string()),
     }
 }
 

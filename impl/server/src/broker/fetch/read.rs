@@ -1,0 +1,284 @@
+//! Finds the records that a fetch can return, within its limits.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use kraftig_log::ReadSlice;
+use kraftig_spec::types::{NodeId, Uuid};
+use kraftig_wire::ErrorCode;
+use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest};
+
+use super::Fetch;
+use crate::broker::fetch_sessions::{CachedPartition, Offsets, Session, Topic};
+use crate::storage::{Isolation, Partition, Readable, Reader, ReplicaFetch, TopicRef};
+
+/// The first version with the rack of the consumer, which can then read from any replica (KIP-392).
+const RACK_VERSION: i16 = 11;
+/// The first version with the broker epoch of the follower.
+const REPLICA_STATE_VERSION: i16 = 15;
+/// Pause before a fetch retries a read from a log directory whose disk stalls.
+const STALLED_PAUSE: Duration = Duration::from_millis(100);
+
+/// The follower that fetches.
+pub(super) struct Replica<'a> {
+    id: NodeId,
+    /// Its broker epoch, or -1.
+    epoch: i64,
+    /// The partitions in the request, which have changed since the last fetch, by topic and index.
+    changed: HashMap<(Uuid, &'a str, i32), &'a FetchPartition>,
+}
+
+impl<'a> Replica<'a> {
+    pub(super) fn of(version: i16, request: &'a FetchRequest) -> Option<Self> {
+        let (id, epoch) = if version >= REPLICA_STATE_VERSION {
+            (request.replica_state.replica_id, request.replica_state.replica_epoch)
+        } else {
+            (request.replica_id, -1)
+        };
+        let partitions = request.topics.iter().flat_map(|topic| {
+            let of =
+                |one: &'a FetchPartition| ((topic.topic_id, &*topic.topic, one.partition), one);
+            topic.partitions.iter().map(of)
+        });
+        (id >= 0).then(|| Self { id: NodeId(id), epoch, changed: partitions.collect() })
+    }
+
+    /// Returns its fetch of a partition.
+    fn fetch(&self, topic: TopicRef<'_>, cached: &CachedPartition) -> ReplicaFetch {
+        let changed = match topic {
+            TopicRef::Id(id) => self.changed.get(&(id, "", cached.partition)),
+            TopicRef::Name(name) => self.changed.get(&(Uuid::ZERO, name, cached.partition)),
+        };
+        ReplicaFetch {
+            from: self.id,
+            broker_epoch: self.epoch,
+            leader_epoch: cached.epoch,
+            offset: cached.offset,
+            last_epoch: cached.last_epoch,
+            log_start: changed.map(|one| one.log_start_offset),
+        }
+    }
+}
+
+/// The result of a check of all partitions.
+pub(super) struct Read {
+    /// The results for the response.
+    pub(super) found: Vec<PartitionRead>,
+    /// The partitions on this node.
+    pub(super) partitions: Vec<Arc<Partition>>,
+    /// Whether to respond without waiting.
+    pub(super) enough: bool,
+    /// Whether a follower should receive a new high watermark soon.
+    pub(super) has_news: bool,
+    /// The time until a throttle permits further records for a follower.
+    pub(super) withheld: Option<Duration>,
+}
+
+pub(super) struct PartitionRead {
+    /// The position of the partition in the session.
+    pub(super) place: u32,
+    /// `None` if the partition is not on this node.
+    pub(super) partition: Option<Arc<Partition>>,
+    pub(super) outcome: Result<Readable, ErrorCode>,
+}
+
+impl PartitionRead {
+    /// Kafka returns unknown topics and partitions last, in this order.
+    pub(super) fn rank(&self) -> u8 {
+        match self.outcome {
+            Err(ErrorCode::UNKNOWN_TOPIC_ID) => 1,
+            Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => 2,
+            _ => 0,
+        }
+    }
+
+    /// Adds the records to the metrics of the partition.
+    pub(super) fn count(&self, is_replica: bool) {
+        if let (Some(partition), Ok(Readable { slice: Some(slice), .. })) =
+            (&self.partition, &self.outcome)
+        {
+            if is_replica {
+                partition.count_sent(slice.len());
+            } else {
+                partition.traffic.read(slice.len());
+            }
+        }
+    }
+}
+
+/// The remaining limits of a fetch while its partitions are read.
+struct Budget {
+    /// The number of bytes that the response can still contain.
+    left: usize,
+    /// The number of bytes in the response.
+    taken: usize,
+    /// The number of bytes that count towards `fetch.min.bytes`.
+    counted: usize,
+    /// Whether a partition has more records in a later segment. Then Kafka does not wait, even if few bytes are left in this
+    /// segment.
+    continues: bool,
+    failed: bool,
+    /// The time until a throttle permits further records for the follower.
+    withheld: Option<Duration>,
+}
+
+impl Fetch<'_> {
+    fn limit(&self) -> usize {
+        let max_bytes = usize::try_from(self.request.max_bytes).unwrap_or_default();
+        max_bytes.min(self.replicas.fetch_max_bytes())
+    }
+
+    fn budget(&self) -> Budget {
+        Budget {
+            left: self.limit(),
+            taken: 0,
+            counted: 0,
+            continues: false,
+            failed: false,
+            withheld: None,
+        }
+    }
+
+    fn is_enough(&self, budget: &Budget) -> bool {
+        let min_bytes = usize::try_from(self.request.min_bytes).unwrap_or_default();
+        budget.failed || budget.continues || budget.counted >= min_bytes.min(self.limit())
+    }
+
+    /// Finds the partitions and their available records, without reading them yet. Only the first check processes the positions of
+    /// a follower.
+    pub(super) fn read(&self, is_first: bool) -> Read {
+        let session = self.context.lock();
+        let mut budget = self.budget();
+        let mut found = Vec::new();
+        let mut partitions = Vec::new();
+        let mut has_news = false;
+        for (place, (topic, cached)) in (0..).zip(session.partitions()) {
+            let one = match self.find(&session, topic, cached.partition) {
+                Ok(partition) => {
+                    let replica_fetch = self.replica.as_ref().filter(|_| is_first);
+                    let replica_fetch =
+                        replica_fetch.map(|one| one.fetch(session.topic_ref(topic), cached));
+                    let read =
+                        || self.read_partition(&partition, cached, replica_fetch, &mut budget);
+                    let outcome = partition.directory.try_access(read).unwrap_or_else(|error| {
+                        budget.withheld = Some(STALLED_PAUSE);
+                        Err(error)
+                    });
+                    if is_first {
+                        partition.traffic.fetched(outcome.as_ref().err().copied());
+                    }
+                    partitions.push(partition.clone());
+                    PartitionRead { place, partition: Some(partition), outcome }
+                }
+                Err(error) => {
+                    // As in Kafka, a fetch with an unknown or unreadable partition waits for the other ones.
+                    budget.failed |= error != ErrorCode::UNKNOWN_TOPIC_ID
+                        && error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
+                        && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED;
+                    PartitionRead { place, partition: None, outcome: Err(error) }
+                }
+            };
+            let must_respond = one.outcome.as_ref().map_or(true, |readable| {
+                let high_watermark = readable.high_watermark;
+                let log_start = readable.log_start;
+                readable.slice.is_some()
+                    || readable.nearer.is_some()
+                    || readable.diverging.is_some()
+                    || cached.has_new_offsets(Offsets { high_watermark, log_start })
+            });
+            has_news |= must_respond && self.replica.is_some() && self.context.is_incremental();
+            if must_respond || !self.context.is_incremental() {
+                found.push(one);
+            }
+        }
+        found.sort_by_key(PartitionRead::rank);
+        let enough = partitions.is_empty() || self.is_enough(&budget);
+        Read { found, partitions, enough, has_news, withheld: budget.withheld }
+    }
+
+    /// Returns the partition, or the error if this node does not serve it.
+    fn find(
+        &self,
+        session: &Session,
+        topic: &Topic,
+        partition: i32,
+    ) -> Result<Arc<Partition>, ErrorCode> {
+        if let Some(unreadable) = &self.unreadable {
+            // A topic that has just become known was not authorized.
+            let name = topic.name.as_ref().ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?;
+            if unreadable.contains(name) {
+                return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+            }
+        }
+        match (self.replicas.find(session.topic_ref(topic), partition), &topic.name) {
+            // The topic existed when the client first requested it. Another topic may have its name now.
+            (Err(ErrorCode::UNKNOWN_TOPIC_ID), Some(name)) => {
+                self.replicas.find(TopicRef::Name(name), partition)?;
+                Err(ErrorCode::INCONSISTENT_TOPIC_ID)
+            }
+            (found, _) => found,
+        }
+    }
+
+    /// Reads a partition. The first one with records returns a complete batch of any size. The others are subject to the remaining
+    /// limits.
+    fn read_partition(
+        &self,
+        partition: &Partition,
+        cached: &CachedPartition,
+        replica_fetch: Option<ReplicaFetch>,
+        budget: &mut Budget,
+    ) -> Result<Readable, ErrorCode> {
+        let partition_max = usize::try_from(cached.max_bytes).unwrap_or_default();
+        let max = partition_max.min(budget.left);
+        let reader = match self.replica {
+            Some(_) => Reader { isolation: Isolation::None, may_follow: false },
+            None => Reader {
+                isolation: Isolation::of_consumer(self.request.isolation_level),
+                may_follow: self.version >= RACK_VERSION,
+            },
+        };
+        if reader.may_follow
+            && let nearer @ Some(_) = partition.nearer(cached.offset, &self.request.rack_id)
+        {
+            budget.failed = true;
+            return Ok(Readable { nearer, ..partition.nothing() });
+        }
+        let min_one = budget.taken == 0;
+        let read = match replica_fetch.map(|replica_fetch| partition.fetched_by(&replica_fetch)) {
+            None | Some(Ok(None)) => partition
+                .read(cached.offset, cached.epoch, max, min_one, reader)
+                .map(|readable| self.withhold(partition, readable, budget)),
+            Some(Ok(Some(agreed))) => {
+                // Respond immediately, so that the follower truncates its log.
+                budget.failed = true;
+                Ok(Readable { diverging: Some(agreed), ..partition.nothing() })
+            }
+            Some(Err(error)) => Err(error),
+        };
+        match &read {
+            Ok(readable) => {
+                let len = readable.slice.as_ref().map_or(0, ReadSlice::len);
+                budget.taken += len;
+                budget.left = budget.left.saturating_sub(len);
+                budget.counted += len.max(readable.available.min(partition_max));
+                budget.continues |= readable.continues;
+            }
+            Err(_) => budget.failed = true,
+        }
+        read
+    }
+
+    /// Removes records that a throttle withholds from the follower.
+    fn withhold(&self, partition: &Partition, found: Readable, budget: &mut Budget) -> Readable {
+        let replica = self.replica.as_ref().filter(|_| found.slice.is_some());
+        match replica.and_then(|replica| partition.throttle_delay_of(replica.id)) {
+            Some(wait) => {
+                budget.withheld = Some(wait);
+                Readable { slice: None, available: 0, continues: false, ..found }
+            }
+            None => found,
+        }
+    }
+}
