@@ -11,6 +11,7 @@ part_gate() {
     step 'system packages' packages
     beside downloads gate_binaries
     beside gate_clients gate_code
+    beside gate_tests gate_models
 }
 
 gate_binaries() { # the gate measures nothing, so it takes programs that are slower and compile faster
@@ -46,8 +47,17 @@ gate_code() {
     step 'format' format
     step 'lints of the scripts' scripts
     step 'clippy' cargo clippy -q --workspace --all-targets -- -D warnings
-    step 'cargo test' cargo test --workspace --no-fail-fast
     step 'nothing else in the server' nothing_else_in_server
+    step 'compile the tests' cargo test --workspace --no-run
+}
+
+gate_tests() { # many tests wait, or use one core
+    step 'cargo test' cargo test --workspace --no-fail-fast
+    step 'a report in a browser' python checker/look_at_report --only short
+    step 'explorers in a browser' python checker/look_at_explorers --only quorum
+}
+
+gate_models() {
     step 'checker exit codes' exit_codes
     step 'proofs for any size' python spec/prove
     step 'model quorum 3 2 1' quorum_model 3 2 1
@@ -62,8 +72,6 @@ gate_code() {
     step 'a mutant of clusters is found' "$KRAFTIG_CHECK" mutants cluster --mutant tells-before-it-acts
     step 'model transaction' model transaction --epochs 3
     step 'a mutant of transactions is found' "$KRAFTIG_CHECK" mutants transaction --mutant first-marker-is-enough
-    step 'a report in a browser' python checker/look_at_report --only short
-    step 'explorers in a browser' python checker/look_at_explorers --only quorum
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
 }
 
