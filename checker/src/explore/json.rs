@@ -44,6 +44,7 @@ where
 fn status<M: Walk>(model: &M, standing: &Standing) -> Value {
     json!({
         "done": standing.verdict != "searching",
+        // Programs know the models by their paths in `kraftig_spec`.
         "model": std::any::type_name::<M>().replace("kraftig_spec_instrumented", "kraftig_spec"),
         "state_count": standing.generated,
         "unique_state_count": standing.unique,

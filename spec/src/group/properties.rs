@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::state::{Group, Kind};
 #[cfg(feature = "model")]
-use super::{classic::Awaiting, event::Caller};
+use super::{classic::Phase, event::Caller};
 
 /// The state of a member that the properties refer to. Partitions are bits.
 #[derive(Clone, Copy, Debug)]
@@ -121,9 +121,9 @@ pub(crate) fn callers_mut(group: &mut Group) -> impl Iterator<Item = &mut Caller
         _ => None,
     };
     let members = classic.into_iter().flat_map(|classic| classic.members.values_mut());
-    members.filter_map(|member| match &mut member.awaiting {
-        Awaiting::Joins { caller, .. } | Awaiting::Syncs(caller) => Some(caller),
-        Awaiting::Idle | Awaiting::MustSync => None,
+    members.filter_map(|member| match &mut member.phase {
+        Phase::Joins { caller, .. } | Phase::Syncs(caller) => Some(caller),
+        Phase::Idle | Phase::MustSync => None,
     })
 }
 

@@ -76,7 +76,7 @@ struct State {
     delayed: DelayedProduces,
     waiters: Arc<Waiters>,
     /// Whether the last append failed with a disk error, such as a lack of disk space.
-    was_disk_full: bool,
+    last_write_failed: bool,
     /// Whether the log was truncated. A concurrent reader of the removed records may find other records, or none.
     was_truncated: bool,
     /// Traces the steps of the replica, if enabled.
@@ -183,7 +183,7 @@ impl Partition {
             followers: Vec::new(),
             delayed: DelayedProduces::default(),
             waiters: waiters.clone(),
-            was_disk_full: false,
+            last_write_failed: false,
             was_truncated: false,
             traced,
         };

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Awaiting, Classic, ClassicStep, Member};
+use super::{Classic, ClassicStep, Member, Phase};
 use crate::group::event::{
     Answer, Caller, Effect, Error, JoinAnswer, JoinedMember, SyncAnswer, Timer,
 };
@@ -68,13 +68,13 @@ impl ClassicStep<'_> {
     }
 
     /// Completes a member's pending request with an error. Every request needs exactly one response, as its connection waits for it.
-    pub(super) fn refuse(&mut self, member: &MemberId, awaiting: Awaiting, error: Error) {
-        match awaiting {
-            Awaiting::Joins { caller, .. } => {
+    pub(super) fn refuse(&mut self, member: &MemberId, phase: Phase, error: Error) {
+        match phase {
+            Phase::Joins { caller, .. } => {
                 self.answer_join(caller, JoinAnswer::refused(member.clone(), error));
             }
-            Awaiting::Syncs(caller) => self.answer_sync(caller, SyncAnswer::refused(error)),
-            Awaiting::Idle | Awaiting::MustSync => {}
+            Phase::Syncs(caller) => self.answer_sync(caller, SyncAnswer::refused(error)),
+            Phase::Idle | Phase::MustSync => {}
         }
     }
 

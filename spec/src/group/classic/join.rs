@@ -2,7 +2,7 @@
 
 use kraftig_mutable::mutable;
 
-use super::{Awaiting, Classic, ClassicStep, Member, State};
+use super::{Classic, ClassicStep, Member, Phase, State};
 use crate::group::event::{Answer, Caller, Error, Join, JoinAnswer, Protocol, Timer};
 use crate::group::record::{ClassicRecord, Record, Taken};
 use crate::group::state::{Config, Kind, MemberId};
@@ -150,7 +150,7 @@ impl ClassicStep<'_> {
             rebalance_ms: join.rebalance_ms,
             protocols: join.protocols,
             assignment: bytes::Bytes::new(),
-            awaiting: Awaiting::Joins { caller, is_new: true },
+            phase: Phase::Joins { caller, is_new: true },
         };
         self.group.members.insert(id.clone(), member);
         self.set_timer(Timer::Session(id), FIRST_JOIN_MS);
@@ -176,13 +176,13 @@ impl ClassicStep<'_> {
             let answer = self.group.joined(&id);
             return self.answer_join(caller, answer);
         }
-        let is_new = matches!(member.awaiting, Awaiting::Joins { is_new: true, .. });
-        let before = std::mem::replace(&mut member.awaiting, Awaiting::Joins { caller, is_new });
+        let is_new = matches!(member.phase, Phase::Joins { is_new: true, .. });
+        let before = std::mem::replace(&mut member.phase, Phase::Joins { caller, is_new });
         member.protocols = join.protocols;
         member.rebalance_ms = join.rebalance_ms;
         member.session_ms = join.session_ms;
         let error = match before {
-            Awaiting::Syncs(_) => Error::RebalanceInProgress,
+            Phase::Syncs(_) => Error::RebalanceInProgress,
             // Stock 4.2 never responds to the earlier request (KAFKA-20938).
             _ => Error::NotCoordinator,
         };
@@ -194,7 +194,7 @@ impl ClassicStep<'_> {
     fn replace_static_member(&mut self, caller: Caller, replaced: &MemberId, join: Join) {
         let Some(mut member) = self.group.members.remove(replaced) else { return };
         let id = join.new_id;
-        self.refuse(replaced, member.awaiting, Error::FencedInstanceId);
+        self.refuse(replaced, member.phase, Error::FencedInstanceId);
         self.cancel_timer(Timer::Session(replaced.clone()));
         let was_leader = self.group.leader.as_ref() == Some(replaced);
         if was_leader {
@@ -214,7 +214,7 @@ impl ClassicStep<'_> {
         if !may_stay {
             // In `CompletingRebalance` the leader may already assign to the former id (KAFKA-9801).
             if let Some(member) = self.group.members.get_mut(&id) {
-                member.awaiting = Awaiting::Joins { caller, is_new: false };
+                member.phase = Phase::Joins { caller, is_new: false };
             }
             return self.prepare_rebalance();
         }

@@ -79,12 +79,12 @@ pub(super) struct Member {
     pub(super) protocols: Vec<Protocol>,
     /// The member's assignment, as the leader encoded it. During a rebalance, this is the previous one.
     pub(super) assignment: Bytes,
-    pub(super) awaiting: Awaiting,
+    pub(super) phase: Phase,
 }
 
 /// The member's pending request, or the one that it has to send next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Awaiting {
+pub(super) enum Phase {
     /// No request is pending. In `PreparingRebalance`, the member still has to rejoin.
     #[default]
     Idle,
@@ -107,7 +107,7 @@ impl Member {
     }
 
     fn has_joined(&self) -> bool {
-        matches!(self.awaiting, Awaiting::Joins { .. })
+        matches!(self.phase, Phase::Joins { .. })
     }
 }
 
@@ -306,9 +306,9 @@ impl Classic {
         self.leader.clone_from(&record.leader);
         let mut before = std::mem::take(&mut self.members);
         for member in &record.members {
-            let (awaiting, known) = before
+            let (phase, known) = before
                 .remove(&member.id)
-                .map_or((Awaiting::Idle, Vec::new()), |before| (before.awaiting, before.protocols));
+                .map_or((Phase::Idle, Vec::new()), |before| (before.phase, before.protocols));
             let name = record.protocol.clone().unwrap_or_default();
             let stored = Protocol { name, metadata: member.subscription.clone() };
             let replayed = Member {
@@ -323,7 +323,7 @@ impl Classic {
                 },
                 protocols: if known.contains(&stored) { known } else { vec![stored] },
                 assignment: member.assignment.clone(),
-                awaiting,
+                phase,
             };
             self.members.insert(member.id.clone(), replayed);
         }

@@ -2,7 +2,7 @@
 
 use kraftig_mutable::mutable;
 
-use super::{Awaiting, ClassicStep, FirstRebalance, State};
+use super::{ClassicStep, FirstRebalance, Phase, State};
 use crate::group::event::{Error, Timer};
 use crate::group::state::MemberId;
 
@@ -23,12 +23,12 @@ impl ClassicStep<'_> {
         let ids: Vec<MemberId> = self.group.members.keys().cloned().collect();
         for id in ids {
             let Some(member) = self.group.members.get_mut(&id) else { continue };
-            match member.awaiting {
-                Awaiting::Idle | Awaiting::Joins { .. } => {}
-                Awaiting::MustSync => member.awaiting = Awaiting::Idle,
-                awaiting @ Awaiting::Syncs(_) => {
-                    member.awaiting = Awaiting::Idle;
-                    self.refuse(&id, awaiting, Error::RebalanceInProgress);
+            match member.phase {
+                Phase::Idle | Phase::Joins { .. } => {}
+                Phase::MustSync => member.phase = Phase::Idle,
+                phase @ Phase::Syncs(_) => {
+                    member.phase = Phase::Idle;
+                    self.refuse(&id, phase, Error::RebalanceInProgress);
                     self.restart_session(&id);
                 }
             }
@@ -106,8 +106,8 @@ impl ClassicStep<'_> {
             let answer = self.group.joined(&id);
             let Some(member) = self.group.members.get_mut(&id) else { continue };
             // Static members that have not joined need not send `SyncGroup`. Only their session timeout removes them (KAFKA-8220).
-            let awaiting = std::mem::replace(&mut member.awaiting, Awaiting::MustSync);
-            if let Awaiting::Joins { caller, .. } = awaiting {
+            let phase = std::mem::replace(&mut member.phase, Phase::MustSync);
+            if let Phase::Joins { caller, .. } = phase {
                 self.answer_join(caller, answer);
             }
             self.restart_session(&id);
@@ -119,7 +119,7 @@ impl ClassicStep<'_> {
     pub(super) fn sync_timed_out(&mut self) {
         let members = self.group.members.iter();
         let late: Vec<MemberId> = members
-            .filter(|(_, member)| member.awaiting == Awaiting::MustSync)
+            .filter(|(_, member)| member.phase == Phase::MustSync)
             .map(|(id, _)| id.clone())
             .collect();
         if late.is_empty() {

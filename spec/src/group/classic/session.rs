@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::{Awaiting, ClassicStep, State};
+use super::{ClassicStep, Phase, State};
 use crate::group::event::{Answer, Caller, Error, Heartbeat, Leave, LeaveAnswer, Leaving, Timer};
 use crate::group::state::{MemberId, Text};
 use crate::group::step::Step;
@@ -40,7 +40,7 @@ impl Step<'_> {
             step.cancel_timer(Timer::Pending(id));
         }
         for (id, member) in std::mem::take(&mut step.group.members) {
-            step.refuse(&id, member.awaiting, Error::RebalanceInProgress);
+            step.refuse(&id, member.phase, Error::RebalanceInProgress);
         }
     }
 
@@ -158,7 +158,7 @@ impl ClassicStep<'_> {
         let Some(member) = self.group.members.remove(id) else { return false };
         self.cancel_timer(Timer::Session(id.clone()));
         // The id is no longer valid, so the client has to join without one.
-        self.refuse(&MemberId::default(), member.awaiting, error);
+        self.refuse(&MemberId::default(), member.phase, error);
         if self.group.leader.as_ref() == Some(id) {
             self.group.leader = self.group.members.keys().next().cloned();
         }
@@ -168,7 +168,7 @@ impl ClassicStep<'_> {
     fn session_timed_out(&mut self, id: &MemberId) {
         let Some(member) = self.group.members.get(id) else { return };
         // A client with a pending request sends no heartbeats. Its session timeout restarts with the response.
-        if matches!(member.awaiting, Awaiting::Joins { is_new: false, .. } | Awaiting::Syncs(_)) {
+        if matches!(member.phase, Phase::Joins { is_new: false, .. } | Phase::Syncs(_)) {
             return;
         }
         self.remove(id, Error::UnknownMemberId);

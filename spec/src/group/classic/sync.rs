@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use kraftig_mutable::mutable;
 
-use super::{Awaiting, ClassicStep, State};
+use super::{ClassicStep, Phase, State};
 use crate::group::event::{Caller, Error, Sync, SyncAnswer, Timer};
 use crate::group::record::Record;
 use crate::group::state::{MemberId, Text};
@@ -34,12 +34,12 @@ impl ClassicStep<'_> {
             return self.answer_sync(caller, SyncAnswer::refused(Error::TooLarge));
         }
         let Some(member) = self.group.members.get_mut(&sync.member) else { return };
-        let awaiting = if is_complete { Awaiting::Idle } else { Awaiting::Syncs(caller) };
-        let before = std::mem::replace(&mut member.awaiting, awaiting);
+        let phase = if is_complete { Phase::Idle } else { Phase::Syncs(caller) };
+        let before = std::mem::replace(&mut member.phase, phase);
         // Stock 4.2 never responds to the earlier request (KAFKA-20938).
         self.refuse(&sync.member, before, Error::NotCoordinator);
-        if before == Awaiting::MustSync
-            && self.group.members.values().all(|member| member.awaiting != Awaiting::MustSync)
+        if before == Phase::MustSync
+            && self.group.members.values().all(|member| member.phase != Phase::MustSync)
         {
             self.cancel_timer(Timer::Sync);
         }
@@ -81,8 +81,8 @@ impl ClassicStep<'_> {
     fn complete_generation(&mut self, generation: Record) {
         self.append_generation(generation);
         let waiting = self.group.members.iter_mut().filter_map(|(id, member)| {
-            let Awaiting::Syncs(caller) = member.awaiting else { return None };
-            member.awaiting = Awaiting::Idle;
+            let Phase::Syncs(caller) = member.phase else { return None };
+            member.phase = Phase::Idle;
             Some((id.clone(), caller))
         });
         for (id, caller) in waiting.collect::<Vec<_>>() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::with_names;
-use crate::group::classic::{Awaiting, Classic, Member};
+use crate::group::classic::{Classic, Member, Phase};
 use crate::group::event::Timer;
 use crate::group::record::Record;
 use crate::group::state::{Kind, MemberId, MigrationPolicy};
@@ -43,7 +43,7 @@ impl Step<'_> {
                 rebalance_ms: member.about.rebalance_ms,
                 protocols,
                 assignment: self.context.embedded.write_assignment(version, &target),
-                awaiting: Awaiting::default(),
+                phase: Phase::default(),
             };
             members.insert(id.clone(), member);
         }

@@ -365,8 +365,8 @@ impl<'a> Finder<'a> {
                 world.members[number].listens(number, *caller).then_some((number, answer))
             })
             .collect();
-        let hearers = responses.iter().fold(0, |hearers, (number, _)| hearers | 1 << number);
-        for lost in (0..1 << MEMBERS as u8).filter(|lost: &u8| lost & !hearers == 0) {
+        let receivers = responses.iter().fold(0, |receivers, (number, _)| receivers | 1 << number);
+        for lost in (0..1 << MEMBERS as u8).filter(|lost: &u8| lost & !receivers == 0) {
             let mut next = world.clone();
             for (number, answer) in responses.iter().filter(|(number, _)| lost >> number & 1 == 0) {
                 next.members[*number].receive(answer, speaks, partitions);

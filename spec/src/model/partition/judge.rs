@@ -56,8 +56,9 @@ fn judge(world: &World, rules: Rules, mut report: impl FnMut(Property, Set)) {
         }
         judge(Property::LeaderHasAllCommitted, own, has_all(id));
         let replica = node.replica(id, rules.min_isr);
-        let latest = replica.latest().is_none_or(|latest| latest.0 >= committed.end.into());
-        judge(Property::LatestOffsetNeverGoesBack, own, latest);
+        let covers_committed =
+            replica.latest().is_none_or(|latest| latest.0 >= committed.end.into());
+        judge(Property::LatestOffsetNeverGoesBack, own, covers_committed);
         let pending =
             leading.pending_isr.map_or(Set::NONE, |pending| pending.isr.with(pending.maybe_added));
         let counted = leading.isr.with(pending);

@@ -55,7 +55,7 @@ impl Partition {
         let state = &mut *guard;
         let epoch = state.epoch();
         let lacks_in_sync_replicas = state.replica.writable(acks == ALL).is_err();
-        let was_disk_full = state.was_disk_full;
+        let last_write_failed = state.last_write_failed;
         let log = self.leader_log(state)?;
         if matches!(source, Source::Owner(known, _) if known != epoch) {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
@@ -66,7 +66,9 @@ impl Partition {
         let with_start = |refusal| match refusal {
             // The previous batch failed for lack of disk space and will be retried, so this one has to be retried too. After an
             // out-of-order error the client would start a new epoch, and might duplicate records that are in the log.
-            producer::Refusal::OutOfOrder if was_disk_full => ErrorCode::KAFKA_STORAGE_ERROR.into(),
+            producer::Refusal::OutOfOrder if last_write_failed => {
+                ErrorCode::KAFKA_STORAGE_ERROR.into()
+            }
             refusal => Refusal { with_start: true, ..Refusal::from(code(refusal)) },
         };
         let log_start = log.start_offset();
@@ -105,7 +107,7 @@ impl Partition {
         set_base_offset_and_epoch(&mut batch.bytes, base_offset, epoch)
             .map_err(|_| ErrorCode::CORRUPT_MESSAGE)?;
         let appended = log.append(&batch.bytes, now);
-        state.was_disk_full = matches!(appended, Err(LogError::Disk(_)));
+        state.last_write_failed = matches!(appended, Err(LogError::Disk(_)));
         let appended = appended.map_err(|e| self.failed(e))?;
         let log = self.leader_log(state)?;
         self.traffic.wrote(appended.end_offset - base_offset, batch.bytes.len());
