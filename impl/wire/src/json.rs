@@ -5,7 +5,11 @@ use std::fmt::Write as _;
 
 use bytes::Bytes;
 
-use crate::messages::{ControlRecord, MetadataRecord};
+use crate::messages::consumer_protocol_assignment::ConsumerProtocolAssignment;
+use crate::messages::consumer_protocol_subscription::ConsumerProtocolSubscription;
+use crate::messages::transaction_log_key::TransactionLogKey;
+use crate::messages::transaction_log_value::TransactionLogValue;
+use crate::messages::{ControlRecord, GroupKey, GroupValue, MetadataRecord};
 use crate::{Str, Uuid};
 
 /// A type that can be written as JSON. Writing to a `String` cannot fail.
@@ -37,14 +41,28 @@ impl<'a> Object<'a> {
     }
 }
 
-impl MetadataRecord {
-    /// Returns the fields of `version` as JSON.
-    pub fn to_json(&self, version: i16) -> String {
-        let mut out = String::new();
-        self.json(&mut out, version);
-        out
-    }
+macro_rules! with_to_json {
+    ($($kind:ty),*) => {
+        $(impl $kind {
+            /// Returns the fields of `version` as JSON.
+            pub fn to_json(&self, version: i16) -> String {
+                let mut out = String::new();
+                self.json(&mut out, version);
+                out
+            }
+        })*
+    };
 }
+
+with_to_json!(
+    MetadataRecord,
+    GroupKey,
+    GroupValue,
+    TransactionLogKey,
+    TransactionLogValue,
+    ConsumerProtocolSubscription,
+    ConsumerProtocolAssignment
+);
 
 impl ControlRecord {
     /// Returns the fields as JSON, in the version that is stored in the record.

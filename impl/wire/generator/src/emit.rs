@@ -150,10 +150,7 @@ fn module_of(message: &Message) -> Result<String, String> {
         out.push_str(&emitter.definition()?);
         out.push_str(&emitter.default()?);
         out.push_str(&emitter.codec()?);
-        if matches!(
-            message.kind,
-            Kind::Metadata | Kind::Control | Kind::CoordinatorKey | Kind::CoordinatorValue
-        ) {
+        if !matches!(message.kind, Kind::Header | Kind::Request | Kind::Response) {
             out.push_str(&emitter.json()?);
         }
     }
