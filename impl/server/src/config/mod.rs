@@ -43,6 +43,7 @@ pub use security::{
     ListenerSecurity, MechanismConfig, QuotaConfig, SaslConfig, SecurityConfig, TokenConfig,
 };
 pub use transactions::TransactionsConfig;
+pub use typos::nearest;
 use typos::{Unknown, is_of_plugin};
 use values::Values;
 pub use voters::{HostPort, Voter};

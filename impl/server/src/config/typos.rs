@@ -7,10 +7,7 @@ use super::{Properties, by_listener, definitions, providers, removed};
 const MAX_TYPO_LETTERS: usize = 3;
 
 /// Returns the most similar candidate if a typing error explains the difference. Upper case, `_` and `-` are ignored.
-pub(super) fn nearest<'a>(
-    name: &str,
-    candidates: impl IntoIterator<Item = &'a str>,
-) -> Option<&'a str> {
+pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let plain = |text: &str| -> Vec<char> {
         text.to_lowercase().chars().map(|c| if matches!(c, '_' | '-') { '.' } else { c }).collect()
     };

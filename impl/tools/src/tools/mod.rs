@@ -19,6 +19,7 @@ mod delegation_tokens;
 mod delete_records;
 mod exceptions;
 mod filter;
+mod format_properties;
 mod get_offsets;
 mod groups;
 mod java;

@@ -1,9 +1,21 @@
 //! Reads a record from each line: Kafka's `LineMessageReader`.
 
-use kraftig_client::{NewRecord, Properties};
+use kraftig_client::Properties;
 use regex::bytes::Regex;
 
 use crate::output::{Failure, fail};
+use crate::tools::format_properties::{flag, warn_of_ignored};
+
+const PROPERTIES: [&str; 8] = [
+    "parse.key",
+    "key.separator",
+    "parse.headers",
+    "headers.delimiter",
+    "headers.separator",
+    "headers.key.separator",
+    "null.marker",
+    "ignore.error",
+];
 
 /// The format of the lines.
 pub(super) struct Format {
@@ -18,19 +30,18 @@ pub(super) struct Format {
     null_marker: Option<String>,
 }
 
-type Header<'a> = (&'a [u8], Option<&'a [u8]>);
+pub(super) type Header<'a> = (&'a [u8], Option<&'a [u8]>);
 
 /// A record, without its headers.
-pub(super) type KeyAndValue<'a> = (Option<&'a [u8]>, Option<&'a [u8]>);
+type KeyAndValue<'a> = (Option<&'a [u8]>, Option<&'a [u8]>);
 
 impl Format {
     pub(super) fn from_properties(properties: &Properties) -> Result<Self, Failure> {
+        warn_of_ignored(properties, "the reader", &PROPERTIES);
         let text = |key: &str, default: &str| {
             properties.get(key).cloned().unwrap_or_else(|| default.to_owned())
         };
-        let flag = |key: &str| {
-            properties.get(key).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
-        };
+        let flag = |key: &str| flag(properties, key, false);
         let headers_separator = text("headers.separator", ",");
         let separators = [
             ("headers.delimiter", text("headers.delimiter", "\t")),
@@ -130,14 +141,6 @@ impl Format {
         let is_null = self.null_marker.as_ref().is_some_and(|marker| marker.as_bytes() == field);
         (!is_null).then_some(field)
     }
-}
-
-/// Returns a record for the topic's partitioner.
-pub(super) fn record<'a>(
-    (key, value): KeyAndValue<'a>,
-    headers: &'a [Header<'a>],
-) -> NewRecord<'a> {
-    NewRecord { key, value, headers, ..NewRecord::default() }
 }
 
 fn split_once<'a>(text: &'a [u8], separator: &str) -> Option<(&'a [u8], &'a [u8])> {

@@ -1,6 +1,8 @@
 //! `kraftig console-producer`: the flags and the output of `kafka-console-producer.sh`.
 
+mod json;
 mod lines;
+mod reader;
 
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::path::PathBuf;
@@ -18,7 +20,7 @@ use super::records::{
 };
 use crate::logging;
 use crate::output::{Failure, Output, fail};
-use lines::Format;
+use reader::Reader;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -27,7 +29,10 @@ Examples:
   kraftig console-producer --bootstrap-server localhost:9092 --topic orders --compression-codec zstd --command-property linger.ms=100
 
 Lines have the format HEADER:VALUE,HEADER:VALUE<tab>KEY<tab>VALUE, with parse.headers=true and parse.key=true. Other properties of the
-reader: headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error";
+reader: headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error
+
+With --json, the key, value, headers and timestamp of each object are written. The reader's property parse.timestamp=false uses the
+current time instead. The partition is selected as for any record, unless parse.partition=true.";
 
 /// Write a record for each line of the standard input (kafka-console-producer.sh)
 #[derive(Args)]
@@ -104,6 +109,9 @@ pub(crate) struct ConsoleProducer {
         conflicts_with = "command_config"
     )]
     producer_config: Option<PathBuf>,
+    /// Read a JSON object from each line, as console-consumer --json prints it
+    #[arg(long)]
+    json: bool,
 }
 
 /// The sizes of a record's key and value, for the message about an error.
@@ -125,7 +133,7 @@ impl ConsoleProducer {
         {
             return fail(format!("--line-reader {class}: Java classes cannot be loaded. Omit it."));
         }
-        let format = Format::from_properties(&self.reader_properties()?)?;
+        let format = Reader::new(&self.reader_properties()?, self.json)?;
         let properties = self.producer_properties()?;
         block_on(self.write_lines(&format, &properties)).map(|()| ExitCode::SUCCESS)
     }
@@ -160,7 +168,7 @@ impl ConsoleProducer {
         Ok(properties)
     }
 
-    async fn write_lines(&self, format: &Format, properties: &Properties) -> Result<(), Failure> {
+    async fn write_lines(&self, format: &Reader, properties: &Properties) -> Result<(), Failure> {
         let options = producer_options(properties)?;
         let client = Client::new(self.connection.bootstrap(), client_options(properties)?);
         let client = Arc::new(client);
@@ -182,17 +190,18 @@ impl ConsoleProducer {
             number += 1;
             let text = line.strip_suffix(b"\n").unwrap_or(&line);
             let text = text.strip_suffix(b"\r").unwrap_or(text);
-            let mut headers = Vec::new();
-            let (key, value) = match format.parse(text, number, &mut headers) {
-                Ok(record) => record,
+            let parsed = match format.parse(text, number) {
+                Ok(Some(parsed)) => parsed,
+                Ok(None) => continue,
                 Err(error) => break Err(error),
             };
             let producer = match &mut producer {
                 Some(producer) => producer,
                 none => none.insert(self.open(&client, &options, &failure).await?),
             };
-            let sizes = (key.map(<[u8]>::len), value.map(<[u8]>::len));
-            let record = lines::record((key, value), &headers);
+            let headers = parsed.headers();
+            let record = parsed.record(&headers);
+            let sizes = (record.key.map(<[u8]>::len), record.value.map(<[u8]>::len));
             if let Err(error) = producer.send(&record, sizes).await {
                 report(&self.topic, sizes, &error);
                 let _ = failure.set(error);

@@ -1,0 +1,79 @@
+//! Selects the format of the input.
+
+use std::borrow::Cow;
+
+use kraftig_client::{NewRecord, Properties};
+
+use super::{json, lines};
+use crate::output::Failure;
+
+/// Converts lines to records.
+pub(super) enum Reader {
+    Text(lines::Format),
+    Json(json::Format),
+}
+
+type Field<'a> = Cow<'a, [u8]>;
+
+/// The content of a line.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Line<'a> {
+    pub(super) partition: Option<i32>,
+    pub(super) timestamp: Option<i64>,
+    pub(super) key: Option<Field<'a>>,
+    pub(super) value: Option<Field<'a>>,
+    pub(super) headers: Vec<(Field<'a>, Option<Field<'a>>)>,
+}
+
+impl Reader {
+    pub(super) fn new(properties: &Properties, is_json: bool) -> Result<Self, Failure> {
+        if is_json {
+            Ok(Self::Json(json::Format::from_properties(properties)))
+        } else {
+            lines::Format::from_properties(properties).map(Self::Text)
+        }
+    }
+
+    /// Parses a line without its end. Returns `None` for a blank line between JSON objects.
+    pub(super) fn parse<'a>(
+        &self,
+        text: &'a [u8],
+        number: usize,
+    ) -> Result<Option<Line<'a>>, Failure> {
+        match self {
+            Self::Text(format) => {
+                let mut headers = Vec::new();
+                let (key, value) = format.parse(text, number, &mut headers)?;
+                let headers = headers.into_iter();
+                Ok(Some(Line {
+                    key: key.map(Cow::from),
+                    value: value.map(Cow::from),
+                    headers: headers.map(|(key, it)| (key.into(), it.map(Cow::from))).collect(),
+                    ..Line::default()
+                }))
+            }
+            Self::Json(_) if text.trim_ascii().is_empty() => Ok(None),
+            Self::Json(format) => match format.parse(text) {
+                Ok(line) => Ok(Some(line)),
+                Err(why) => Err(Failure(format!("Line number {number} is not a record: {why}."))),
+            },
+        }
+    }
+}
+
+impl Line<'_> {
+    /// Returns the argument of [`Line::record`].
+    pub(super) fn headers(&self) -> Vec<lines::Header<'_>> {
+        self.headers.iter().map(|(key, value)| (&**key, value.as_deref())).collect()
+    }
+
+    pub(super) fn record<'a>(&'a self, headers: &'a [lines::Header<'a>]) -> NewRecord<'a> {
+        NewRecord {
+            partition: self.partition,
+            timestamp: self.timestamp,
+            key: self.key.as_deref(),
+            value: self.value.as_deref(),
+            headers,
+        }
+    }
+}
