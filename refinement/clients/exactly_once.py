@@ -23,11 +23,12 @@ from pathlib import Path
 from typing import Any
 
 from confluent_kafka import Consumer, IsolationLevel, KafkaException, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
+from confluent_kafka.admin import AdminClient, NewTopic
 
 import histories_judge as judge
 import histories_transactions as transactions
 from cluster import Cluster, batches
+from end_offsets import end_offsets
 from exactly_once_member import GROUP, IN, OUT, PARTITIONS
 from histories_clients import MAX_RECORD_BYTES, TOPIC, Client, History, Reader, Writer, wait
 from histories_transactions_planted import PLANTED, different_orders
@@ -180,8 +181,7 @@ def kill_one(group: Group) -> None:
 
 
 def ends(topic: str, count: int, isolation: IsolationLevel = IsolationLevel.READ_UNCOMMITTED) -> dict[int, int]:
-    asked = {TopicPartition(topic, p): OffsetSpec.latest() for p in range(count)}
-    return {p.partition: found.result().offset for p, found in admin.list_offsets(asked, isolation_level=isolation, request_timeout=LIMIT_S).items()}
+    return end_offsets(admin, topic, range(count), isolation)
 
 
 def group_offsets() -> dict[int, int]:
@@ -294,21 +294,28 @@ def planted() -> None:
     eq(counted[1], counted[0] + 1, "transactions that wrote in different orders")
 
 
+def copy_and_judge() -> None:
+    """Runs all checks. Fails if the run ends before the histories can be judged."""
+    assert check("start", start), "the cluster has not started"
+    copiers = Group()
+    try:
+        begin(copies, Reader, "reader", topic=OUT, partitions=range(PARTITIONS + 1), **{"isolation.level": "read_committed"})
+        killed = check("all members commit", copiers.all_commit) and all(check(f"kill {i + 1}", kill_one, copiers) for i in range(a.kills))
+        assert killed and check("all go on and come to the end", settle, copiers), "the run has ended early, so its histories are incomplete"
+        check("what producers wrote", what_was_written)
+        if check("exactly once", what_was_copied, copiers):
+            check("planted anomalies are found", planted)
+    finally:
+        check("logs of the nodes", logs)
+        copiers.clear()
+
+
 cluster = Cluster(a.dir, "kkk", **PROPERTIES)
 bootstrap = ",".join(node.bootstrap for node in cluster.nodes.values())
 admin = AdminClient({"bootstrap.servers": bootstrap, "log_level": 0})
 numbers, copies = History(a.dir / "numbers.jsonl"), History(a.dir / "copies.jsonl")
 clients: list[Client] = []
-if check("start", start):
-    copiers = Group()
-    begin(copies, Reader, "reader", topic=OUT, partitions=range(PARTITIONS + 1), **{"isolation.level": "read_committed"})
-    killed = check("all members commit", copiers.all_commit) and all(check(f"kill {i + 1}", kill_one, copiers) for i in range(a.kills))
-    if killed and check("all go on and come to the end", settle, copiers):
-        check("what producers wrote", what_was_written)
-        if check("exactly once", what_was_copied, copiers):
-            check("planted anomalies are found", planted)
-    check("logs of the nodes", logs)
-    copiers.clear()
+check("the copy is judged", copy_and_judge)
 for client in clients:
     client.over.set()
 cluster.kill()

@@ -15,11 +15,12 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from confluent_kafka import ElectionType, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic, OffsetSpec
+from confluent_kafka import ElectionType
+from confluent_kafka.admin import AdminClient, NewTopic
 
 import histories_judge as judge
 from cluster import Cluster
+from end_offsets import end_offsets
 from histories_clients import PARTITIONS, TOPIC, History, Reader, Writer
 from node import KAFKA, LIMIT_S, Checks, arguments, eq, one_line, run, until
 
@@ -123,8 +124,7 @@ def both_die(i: int) -> None:
 
 def everything(reader: Reader) -> list[str]:
     """Returns all committed records, once all transactions have ended."""
-    asked = {TopicPartition(reader.topic, p): OffsetSpec.latest() for p in PARTITIONS}
-    ends = {p.partition: found.result().offset for p, found in admin.list_offsets(asked, request_timeout=LIMIT_S).items()}
+    ends = end_offsets(admin, reader.topic, PARTITIONS)
     until(f"all of {reader.topic} is read", lambda: reader.following == ends)
     return values(reader)
 
