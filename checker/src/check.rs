@@ -150,6 +150,16 @@ impl Verdict {
             }
         }
     }
+
+    /// Restricts the verdict to the properties that were checked.
+    pub(crate) fn without(self, left_out: &[&str]) -> Self {
+        let Self(name, sentence, code) = self;
+        if left_out.is_empty() || name == "violated" {
+            return Self(name, sentence, code);
+        }
+        let sentence = sentence.replace("every property", "every checked property");
+        Self(name, format!("{sentence}; not checked: {}", left_out.join(", ")), code)
+    }
 }
 
 /// Returns the violated property and the number of steps.
@@ -168,6 +178,11 @@ where
     let (report, code) = match (&args.swarm, args.engine) {
         (Some(seeds), _) => sampled(subject, &model, args, seeds.clone())?,
         (None, Engine::Kraftig) => searched(subject, &model, args)?,
+        (None, Engine::Stateright) if !model.step_properties().is_empty() => {
+            return Err(
+                "--engine stateright cannot check this model's properties of steps".to_owned()
+            );
+        }
         (None, Engine::Stateright) => by_stateright(subject, model, args),
     };
     let mut text = report.text();
@@ -243,7 +258,8 @@ fn searched<M: Explorable>(
     });
     let found = found.map_err(|error| error.to_string())?;
     let seconds = found.before.as_secs_f64() + reporter.done();
-    let Verdict(verdict, sentence, code) = Verdict::of(model, &found, memory);
+    let Verdict(verdict, sentence, code) =
+        Verdict::of(model, &found, memory).without(&subject.left_out);
     let counterexamples = found.violations.iter().map(|violation| {
         let path = path(model, violation);
         Counterexample::of(model, title(violation), violation.property, &path)
@@ -349,9 +365,12 @@ where
             let sentence = "what was judged is clean; Stateright counts the states of the last level and does not judge them";
             Verdict("partial", sentence.to_owned(), 3)
         }
-        (true, None) => Verdict("clean", "Stateright found nothing broken".to_owned(), 0),
+        (true, None) => {
+            let sentence = "Stateright found nothing broken; it has no coverage, so it does not detect vacuous bounds";
+            Verdict("clean", sentence.to_owned(), 0)
+        }
     };
-    let Verdict(verdict, sentence, code) = verdict;
+    let Verdict(verdict, sentence, code) = verdict.without(&subject.left_out);
     let report = Report {
         verdict: verdict.to_owned(),
         sentence,
@@ -450,6 +469,16 @@ mod tests {
         assert_eq!(judge(1, Some(3)).0, "partial");
         // Without an epoch no leader can be elected, so the properties are vacuously true. Some require pre-votes.
         assert_eq!(judge(0, None), ("vacuous", 10));
+    }
+
+    #[test]
+    fn a_verdict_names_what_was_not_checked() {
+        let model = QuorumModel::new(Bounds::of((3, 1, 1), Some(0))).unwrap();
+        let found = search(&model, &Limits::of(1), |_| {}).unwrap();
+        assert_eq!(
+            Verdict::of(&model, &found, 0).without(&["Durability"]).1,
+            "every state was seen, and every checked property holds in each; not checked: Durability"
+        );
     }
 
     #[test]

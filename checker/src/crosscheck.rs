@@ -13,7 +13,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use hashbrown::HashSet;
-use kraftig_checker::engine::{Found, Limits, path, search, search_each};
+use kraftig_checker::engine::{Found, Limits, SearchError, path, search, search_each};
 use kraftig_spec::model::quorum::{
     Bounds, Changes, Network, Packed, QuorumModel, Snapshots, Transition,
 };
@@ -113,9 +113,21 @@ fn reach(
         nodes.lock().unwrap_or_else(PoisonError::into_inner).insert(stripped);
     };
     let found = search_each(model, &Limits::of(threads), |_| {}, keep);
-    let found = found.map_err(|error| error.to_string())?;
+    let found = complete(found)?;
     let nodes = nodes.into_inner().unwrap_or_else(PoisonError::into_inner);
     Ok(Reached { found, nodes, seconds: started.elapsed().as_secs_f64() })
+}
+
+/// Rejects a search that has ended early, because a comparison needs all states.
+fn complete(found: Result<Found, SearchError>) -> Result<Found, String> {
+    let found = found.map_err(|error| error.to_string())?;
+    match found.violations.first() {
+        _ if found.complete() => Ok(found),
+        Some(violation) => {
+            Err(format!("no verdict: {}; `check` shows how", crate::check::title(violation)))
+        }
+        None => Err("no verdict: the search needs more memory than is free".to_owned()),
+    }
 }
 
 /// A model with the property that another model reaches the same node states.

@@ -93,13 +93,11 @@ where
         format!("--address {address}: {error}; give a free HOST:PORT of this machine")
     };
     let listener = TcpListener::bind(address.as_str()).map_err(unusable)?;
-    let address = listener.local_addr().map_err(unusable)?;
     if args.stateright {
-        // Stateright binds the address itself.
-        drop(listener);
-        stateright::serve(model, address, args.threads, args.memory());
+        stateright::serve(subject, model, listener, args.threads, args.memory())
+            .map_err(|error| format!("--stateright needs a free port on 127.0.0.1: {error}"))?;
     } else {
-        serving(address);
+        serving(listener.local_addr().map_err(unusable)?);
         serve(subject, guide, &model, args, &listener);
     }
     Ok(ExitCode::SUCCESS)
@@ -131,7 +129,7 @@ fn serve<M: Walk<State: Hash>>(
     let page = |path: &str| {
         let standing = locked(&standing).clone();
         if path.starts_with("/.") {
-            let text = json::answer(model, &standing, path)?.to_string();
+            let text = json::answer(subject, model, &standing, path)?.to_string();
             return Some(Page { kind: "application/json", text, refresh: None });
         }
         let way = indices(path)?;
@@ -143,12 +141,24 @@ fn serve<M: Walk<State: Hash>>(
         Some(Page { kind: "text/html", text, refresh })
     };
     std::thread::scope(|scope| {
-        scope.spawn(|| judge(model, args, &standing));
+        scope.spawn(|| judge(subject, model, args, &standing));
+        // This explorer searches without a request.
+        answer_all(listener, page, || {});
+    });
+}
+
+/// Responds to all requests. `start` handles the request to start the search.
+fn answer_all(
+    listener: &TcpListener,
+    page: impl Fn(&str) -> Option<Page> + Sync,
+    start: impl Fn() + Sync,
+) {
+    std::thread::scope(|scope| {
         for _ in 0..WORKERS {
             scope.spawn(|| {
                 for stream in listener.incoming().flatten() {
                     // The browser may have disconnected.
-                    let _ = http::answer(&stream, page);
+                    let _ = http::answer(&stream, &page, &start);
                 }
             });
         }
@@ -160,7 +170,7 @@ fn locked(standing: &Mutex<Standing>) -> MutexGuard<'_, Standing> {
 }
 
 /// Runs the same search as `check`, and updates its progress.
-fn judge<M: Walk>(model: &M, args: &ExploreArgs, standing: &Mutex<Standing>) {
+fn judge<M: Walk>(subject: &Subject, model: &M, args: &ExploreArgs, standing: &Mutex<Standing>) {
     let memory = args.memory();
     let limits = Limits { memory, ..Limits::of(args.threads) };
     let found = search(model, &limits, |progress| {
@@ -178,7 +188,8 @@ fn judge<M: Walk>(model: &M, args: &ExploreArgs, standing: &Mutex<Standing>) {
             Standing { verdict: "partial", sentence: error.to_string(), ..locked(standing).clone() }
         }
         Ok(found) => {
-            let Verdict(verdict, sentence, _) = Verdict::of(model, &found, memory);
+            let Verdict(verdict, sentence, _) =
+                Verdict::of(model, &found, memory).without(&subject.left_out);
             let discovery = |violation: &Violation| Discovery {
                 property: violation.property,
                 title: title(violation),
@@ -311,6 +322,40 @@ mod tests {
         fields_of_protocol_stay::<mutants::Broker>();
         fields_of_protocol_stay::<mutants::Cluster>();
         fields_of_protocol_stay::<mutants::Transaction>();
+    }
+
+    /// No state may offer a step twice.
+    fn steps_differ<M: Walk>(model: &M) {
+        let mut world = model.start_world();
+        for depth in 0..20 {
+            let mut steps = model.steps(&world);
+            for (index, step) in steps.iter().enumerate() {
+                let is_same = |it: &Step<M>| {
+                    let named = |it: &Step<M>| model.named(&it.world, &it.state);
+                    it.told == step.told && named(it) == named(step)
+                };
+                assert!(!steps[..index].iter().any(is_same), "{}", step.told.action);
+            }
+            if steps.is_empty() {
+                break;
+            }
+            world = steps.swap_remove(depth * 7 % steps.len()).world;
+        }
+    }
+
+    #[test]
+    fn no_step_is_offered_twice() {
+        fn of_protocol<P: Promising<Model: Walk>>() {
+            steps_differ(&P::model(protocol::live_rows::<P>().unwrap()[0].bounds, &[]).unwrap());
+        }
+        steps_differ(&QuorumModel::new(Bounds::of((3, 2, 1), None)).unwrap());
+        let bounds = kraft_tla::Bounds { servers: 2, values: 1, elections: 2, restarts: 1 };
+        steps_differ(&kraft_tla::KraftTla::new(bounds, false, false).unwrap());
+        of_protocol::<mutants::Group>();
+        of_protocol::<mutants::Partition>();
+        of_protocol::<mutants::Broker>();
+        of_protocol::<mutants::Cluster>();
+        of_protocol::<mutants::Transaction>();
     }
 
     /// A step must not show changes of nodes that are not involved in it.

@@ -176,7 +176,7 @@ fn figures(
 }
 
 fn bounds(subject: &Subject, compared: &str, complete: bool) -> String {
-    let Subject { model, network, bounds, mutants, .. } = subject;
+    let Subject { model, network, bounds, mutants, left_out, .. } = subject;
     let mut text = "<section>\n<h2>Bounds</h2>\n<table class=\"bounds\">\n".to_owned();
     let mut row = |name: &str, value: &str| {
         let _ = writeln!(text, "<tr><th scope=\"row\">{name}</th><td>{}</td></tr>", Escaped(value));
@@ -186,6 +186,9 @@ fn bounds(subject: &Subject, compared: &str, complete: bool) -> String {
     row("bounds", &singular(bounds));
     if !mutants.is_empty() {
         row("mutants", &mutants.join(", "));
+    }
+    if !left_out.is_empty() {
+        row("not checked", &left_out.join(", "));
     }
     if !compared.is_empty() {
         row("states", compared);

@@ -9,7 +9,7 @@ use kraftig_spec::model::Explorable;
 use serde_json::{Value, json};
 
 use crate::report::grouped;
-use kraftig_checker::engine::{Found, Limits, Violation, search};
+use kraftig_checker::engine::{End, Found, Limits, Violation, search};
 
 /// Implements the common items of [`Protocol`] for a model that is a [`kraftig_spec::model::System`].
 macro_rules! of_system {
@@ -225,7 +225,11 @@ impl<P: Protocol> Run<P> {
         let left_out = left_out.filter(|it| !judges(*it) || self.without == Some(*it));
         let model = left_out.fold(P::model(bounds, mutants)?, P::without);
         let limits = Limits { max_depth, ..Limits::of(self.threads) };
-        search(&model, &limits, |_| {}).map_err(|error| error.to_string())
+        let found = search(&model, &limits, |_| {}).map_err(|error| error.to_string())?;
+        if found.end == End::Memory {
+            return Err(format!("no verdict: {} needs more memory than is free", P::flags(bounds)));
+        }
+        Ok(found)
     }
 
     /// Prints each line immediately, because all rows together take a while.
@@ -262,6 +266,9 @@ impl<P: Protocol> Run<P> {
         let outcome = Outcome::of(&found, property);
         let mut right = outcome == expected;
         let mut text = outcome.text();
+        if found.end == End::MaxDepth {
+            let _ = write!(text, " the first {} steps", found.depth());
+        }
         let mut states = found.unique;
         match row.expected {
             Expected::FoundOnlyBy(property, _) => {
@@ -308,6 +315,9 @@ impl<P: Protocol> Run<P> {
         let clean = (found.complete() || max_depth.is_some()) && found.violations.is_empty();
         let text = match max_depth {
             _ if !clean => "NOT CLEAN".to_owned(),
+            None if self.without.is_some() => {
+                "complete, and clean in the other properties".to_owned()
+            }
             None => "complete and clean".to_owned(),
             Some(steps) => format!("clean in the first {steps} steps"),
         };

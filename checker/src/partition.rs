@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use clap::Args;
 use kraftig_spec::model::partition::{Bounds, Faults, Replicas, Switch, Switches, World};
 use kraftig_spec::partition::mutant::Mutant;
+use kraftig_spec::partition::properties::Property;
 use serde_json::json;
 
 use crate::LiveModelName;
@@ -121,7 +122,11 @@ fn subject(bounds: Bounds) -> Subject {
             "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
         }),
         mutants: Vec::new(),
-        left_out: Vec::new(),
+        left_out: if with.has(Switch::NoElr) {
+            vec![Property::FencedNotInIsr.name()]
+        } else {
+            Vec::new()
+        },
     }
 }
 

@@ -32,7 +32,7 @@ pub(crate) trait Described: Protocol {
 
     fn bounds(model: &Self::Model) -> Self::Bounds;
     fn judges(model: &Self::Model, property: Self::Property) -> bool;
-    /// Describes a search.
+    /// Describes a search. Its omitted properties are those that the bounds switch off.
     fn subject(bounds: Self::Bounds) -> Subject;
 }
 
@@ -142,9 +142,11 @@ fn named<P: Described>(subject: Subject, mutants: &[P::Mutant]) -> Subject {
 
 /// Describes a search with mutants and omitted properties.
 fn searched<P: Described>(model: &P::Model, mutants: &[P::Mutant]) -> Subject {
-    let left_out = P::PROPERTIES.iter().filter(|property| !P::judges(model, **property));
-    let left_out = left_out.map(|property| P::name(*property)).collect();
-    Subject { left_out, ..named::<P>(P::subject(P::bounds(model)), mutants) }
+    let subject = named::<P>(P::subject(P::bounds(model)), mutants);
+    let is_left_out =
+        |it: &P::Property| !P::judges(model, *it) || subject.left_out.contains(&P::name(*it));
+    let left_out = P::PROPERTIES.iter().copied().filter(is_left_out).map(P::name).collect();
+    Subject { left_out, ..subject }
 }
 
 /// Runs the search and reports the result.
@@ -211,7 +213,8 @@ pub(crate) fn live<P: Promising>(
     let started = Instant::now();
     let judged = judge(&model, run.threads, run.memory());
     let cost = Cost::of(started.elapsed().as_secs_f64(), run.threads);
-    let subject = named::<P>(P::subject(bounds), mutants);
+    // The bounds switch off only safety properties.
+    let subject = Subject { left_out: Vec::new(), ..named::<P>(P::subject(bounds), mutants) };
     let promises: Vec<_> = P::PROMISES.iter().map(|promise| P::promise(*promise)).collect();
     let report = LiveReport::of(subject, &promises, |path| P::tell(&model, path), &judged, cost);
     print_report(&report, run.json, page)
@@ -249,7 +252,11 @@ pub(crate) fn live_mutants<P: Promising>(run: &LiveRunArgs) -> Result<ExitCode, 
             summary[*column] = json!(text);
         }
         lines.push(summary);
-        let summary = if broken.is_empty() { "nothing".to_owned() } else { broken.join(", ") };
+        let summary = match (judged.complete, broken.is_empty()) {
+            (false, _) => "not judged".to_owned(),
+            (true, true) => "nothing".to_owned(),
+            (true, false) => broken.join(", "),
+        };
         let (states, mark) = (grouped(judged.states), if as_expected { "" } else { "  WRONG" });
         let world = column(world.map(|(_, text)| text));
         crate::print(&format!("{name:<33}{world}  {states:>9}  {summary}{mark}\n"))

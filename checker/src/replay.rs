@@ -92,7 +92,7 @@ fn all_controllers(files: &[PathBuf]) -> Result<Outcome, String> {
     };
     let decisions::Replayed { terms, handovers, decisions, believed, records } = replayed;
     let text = format!(
-        "verdict      accepted: every decision of a controller is the model's
+        "verdict      accepted: every decision whose request is in the trace is the model's
 controllers  {terms} times active, {handovers} times with the metadata that the one before had committed
 decisions    {decisions}, {believed} more whose requests are not in the trace, {records} records
 "
@@ -117,7 +117,7 @@ fn all_partitions(files: &[PathBuf]) -> Result<Outcome, String> {
     };
     let partitions::Replayed { nodes, partitions, committed } = &replayed;
     let mut text = format!(
-        "verdict      accepted: every step of each replica is the model's, every log that a start found is one that was left, the properties hold over all nodes
+        "verdict      accepted: every traced step of a replica is the model's, every log that a start found is one that was left, the properties hold over all nodes
 partitions   {partitions}, with {committed} committed records
 "
     );

@@ -46,6 +46,22 @@ impl Explorer {
         answer
     }
 
+    fn json(&self, path: &str) -> Value {
+        serde_json::from_str(self.page(path).split_once("\r\n\r\n").unwrap().1).unwrap()
+    }
+
+    /// Runs the search, and returns its final status.
+    fn searched(&self) -> Value {
+        self.request("POST /.runtocompletion HTTP/1.1\r\n\r\n");
+        loop {
+            let status = self.json("/.status");
+            if status["done"] == true {
+                return status;
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+    }
+
     /// Returns the first page at the end of the search.
     fn judged(&self) -> String {
         loop {
@@ -111,9 +127,7 @@ fn a_counterexample_is_that_of_check() {
 #[test]
 fn programs_follow_a_discovery() {
     let explorer = Explorer::start(QUORUM);
-    let json = |path: &str| -> Value {
-        serde_json::from_str(explorer.page(path).split_once("\r\n\r\n").unwrap().1).unwrap()
-    };
+    let json = |path: &str| explorer.json(path);
     assert!(explorer.request("POST /.runtocompletion HTTP/1.1\r\n\r\n").contains(" 200 OK"));
     explorer.judged();
     let status = json("/.status");
@@ -176,6 +190,60 @@ fn staterights_explorer_is_served() {
     let outcome = &json(&format!("/.states/{before}"))[last.parse::<usize>().unwrap()]["outcome"];
     let outcome = outcome.as_str().unwrap();
     assert!(outcome.contains("An epoch has at most one leader. Broken by nodes "), "{outcome}");
+}
+
+/// `Always` without a counterexample is shown as "Safety holds".
+#[test]
+fn a_property_holds_only_after_a_complete_search() {
+    const SMALL: &str = "broker --brokers 1";
+    for flag in ["", " --stateright"] {
+        let kinds = |model: &str| {
+            let status = Explorer::start(&format!("{model}{flag}")).searched();
+            let properties = status["properties"].as_array().unwrap().iter();
+            let clean = properties.filter(|it| it[2].is_null() && !it[1].to_string().contains(' '));
+            let mut kinds: Vec<_> = clean.map(|it| it[0].as_str().unwrap().to_owned()).collect();
+            kinds.dedup();
+            (kinds.join(" "), status["complete"] == true)
+        };
+        assert_eq!(kinds(SMALL), ("Always".to_owned(), true));
+        let omitting = format!("{SMALL} --without InSyncIsOnline");
+        assert_eq!(kinds(&omitting), ("LeftOut Always".to_owned(), true));
+        let violated = format!("{SMALL} --mutant any-refusal-counts");
+        assert_eq!(kinds(&violated), ("Undecided".to_owned(), false));
+        assert_eq!(kinds("quorum --memory 1KiB"), ("Undecided".to_owned(), false));
+    }
+}
+
+#[test]
+fn stateright_shows_a_violating_state_before_its_search() {
+    let explorer = Explorer::start("broker --brokers 1 --mutant any-refusal-counts --stateright");
+    let views = explorer.json("/.states/0");
+    let is_refusal = |view: &&Value| view["action"].to_string().contains("refused every probe");
+    let view = views.as_array().unwrap().iter().find(is_refusal).unwrap();
+    let path = format!("0/{}", view["actionIndex"]);
+    assert_eq!(view["properties"][1], serde_json::json!(["Always", "ServingKeepsItsPlace", path]));
+    // Our functions must replace those of Stateright.
+    for function in ["function getProperty(", "function getPropertyForState("] {
+        assert_eq!(explorer.page("/app.js").matches(function).count(), 2);
+    }
+}
+
+#[test]
+fn the_steps_on_a_page_differ() {
+    for model in "quorum group partition broker cluster transaction authorizer sasl quota kraft-tla"
+        .split(' ')
+    {
+        let explorer = Explorer::start(&format!("{model} --threads 1 --memory 1KiB"));
+        for path in ["/", "/0", "/0/0"] {
+            let page = explorer.page(path);
+            let rows = between(&page, "<tr><td><a href=\"", "</tr>");
+            let rows: Vec<_> = rows.iter().map(|row| row.split_once('>').unwrap().1).collect();
+            assert!(!rows.is_empty(), "{model} {path}");
+            for (index, row) in rows.iter().enumerate() {
+                assert!(!rows[..index].contains(row), "{model} {path}: {row}");
+            }
+        }
+    }
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn reach<P: Forms>(
         }
     };
     let found = search_each(&model, &Limits::of(threads), |_| {}, keep);
-    let found = found.map_err(|error| error.to_string())?;
+    let found = super::complete(found)?;
     Ok((found.unique, common.into_inner().unwrap_or_else(PoisonError::into_inner)))
 }
 

@@ -141,6 +141,14 @@ impl Checkpoint {
         if sum != hex(xxh3_128(text)).as_bytes() {
             return Err(damaged("state.json"));
         }
+        // The visited states were not checked for any other property.
+        if state["properties"] != json!(properties) {
+            return Err(CheckpointError::Other {
+                directory: self.directory.clone(),
+                held: format!("the properties {}", state["properties"]),
+                wanted: json!(properties).to_string(),
+            });
+        }
         let number = |value: &Value| value.as_u64().ok_or_else(|| damaged("state.json"));
         let numbers = |value: &Value| -> Result<Vec<u64>, CheckpointError> {
             value.as_array().ok_or_else(|| damaged("state.json"))?.iter().map(number).collect()
@@ -313,7 +321,8 @@ impl Checkpoint {
             json!({ "property": self.properties[*property], "state": id.0, "next": next, "faults": faults })
         };
         let state = json!({
-            "subject": self.subject, "build": self.build, "number": number, "seen": length,
+            "subject": self.subject, "properties": self.properties,
+            "build": self.build, "number": number, "seen": length,
             "generated": tally.generated, "levels": tally.levels, "covered": tally.covered,
             "spilled": tally.spilled,
             "broken": tally.broken.iter().map(broken).collect::<Vec<_>>(),

@@ -290,7 +290,7 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
         self.tally.seen_bytes = self.tally.seen_bytes.max(self.tally.visited.bytes());
     }
 
-    /// Returns whether there are states beyond this level.
+    /// Returns whether there are states beyond this level, or steps from it that violate a property.
     fn has_next_level(&mut self) -> Result<bool, SearchError> {
         while self.tally.now.states() > 0 {
             let chunks = self.tally.now.take(BLOCK);
@@ -299,7 +299,8 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
                 expand::expand(self.model, &self.steps, visited, covered.len(), chunk)
             };
             for part in in_parallel(self.limits.threads, &chunks, expand) {
-                if !part?.is_empty() {
+                let part = part?;
+                if !part.is_empty() || !part.broken_steps.is_empty() {
                     return Ok(true);
                 }
             }

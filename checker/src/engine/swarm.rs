@@ -53,7 +53,7 @@ pub fn swarm<M: Explorable>(
     Ok(all)
 }
 
-impl<S> Walked<S> {
+impl<S: Clone> Walked<S> {
     fn add(&mut self, walk: Walk<S>) {
         let Walk { seed, path, covered, broken } = walk;
         let length = path.len() - 1;
@@ -63,22 +63,25 @@ impl<S> Walked<S> {
         for (all, more) in self.covered.iter_mut().zip(covered) {
             *all += more;
         }
-        let Some(property) = broken else { return };
-        let known = self.violations.iter_mut().find(|(name, ..)| *name == property);
-        match known {
-            Some(shortest) if path.len() < shortest.2.len() => *shortest = (property, seed, path),
-            Some(_) => {}
-            None => self.violations.push((property, seed, path)),
+        for property in broken {
+            let known = self.violations.iter_mut().find(|(name, ..)| *name == property);
+            match known {
+                Some(shortest) if path.len() < shortest.2.len() => {
+                    *shortest = (property, seed, path.clone());
+                }
+                Some(_) => {}
+                None => self.violations.push((property, seed, path.clone())),
+            }
         }
     }
 }
 
-/// A walk: its states, and the property that its last step violates.
+/// A walk: its states, and the properties that its last step violates.
 struct Walk<S> {
     seed: u64,
     path: Vec<S>,
     covered: Vec<u64>,
-    broken: Option<&'static str>,
+    broken: Vec<&'static str>,
 }
 
 fn walk<M: Explorable>(
@@ -96,15 +99,15 @@ fn walk<M: Explorable>(
         }
     };
     let broken_by = |state: &M::State| {
-        let broken = states.iter().find(|property| !(property.holds)(model, state));
-        broken.map(|property| property.name)
+        let broken = states.iter().filter(|property| !(property.holds)(model, state));
+        broken.map(|property| property.name).collect::<Vec<_>>()
     };
     let mut starts = model.init_states();
     let start = starts.swap_remove(random.usize(..starts.len()));
     cover(model.covered(None, &start));
     let mut broken = broken_by(&start);
     let mut path = vec![start];
-    while path.len() <= depth && broken.is_none() {
+    while path.len() <= depth && broken.is_empty() {
         let state = &path[path.len() - 1];
         let Some(Picked { landmarks, next, broken: by_step }) =
             pick(model, steps, state, &mut random)
@@ -112,7 +115,7 @@ fn walk<M: Explorable>(
             break;
         };
         cover(landmarks);
-        broken = by_step.or_else(|| broken_by(&next));
+        broken = [by_step, broken_by(&next)].concat();
         path.push(next);
     }
     Walk { seed, path, covered, broken }
@@ -122,8 +125,8 @@ fn walk<M: Explorable>(
 struct Picked<S> {
     landmarks: u64,
     next: S,
-    /// The property of steps that it violates.
-    broken: Option<&'static str>,
+    /// The properties of steps that it violates.
+    broken: Vec<&'static str>,
 }
 
 /// Selects a random step from `state`. Returns `None` if there is none.
@@ -141,8 +144,9 @@ fn pick<M: Explorable>(
         }
         let (action, next) = found.swap_remove(random.usize(..found.len()));
         let landmarks = model.covered(Some(&action), &next);
-        let broken = steps.iter().find(|step| !(step.holds)(model, state, &action, &next));
-        return Some(Picked { landmarks, next, broken: broken.map(|step| step.name) });
+        let broken = steps.iter().filter(|step| !(step.holds)(model, state, &action, &next));
+        let broken = broken.map(|step| step.name).collect();
+        return Some(Picked { landmarks, next, broken });
     }
     let (mut bytes, mut all, mut found) = (Vec::new(), Vec::new(), Vec::new());
     model.encode(state, &mut bytes);
@@ -155,5 +159,5 @@ fn pick<M: Explorable>(
         return None;
     }
     let (landmarks, place) = found.swap_remove(random.usize(..found.len()));
-    Some(Picked { landmarks, next: model.decode(&all[place]), broken: None })
+    Some(Picked { landmarks, next: model.decode(&all[place]), broken: Vec::new() })
 }

@@ -138,6 +138,42 @@ fn a_step_is_judged_though_its_state_is_known() {
     assert_eq!((sound.end, sound.unique, sound.covered), (End::Complete, 10, vec![9, 0]));
 }
 
+#[test]
+fn a_violating_step_beyond_the_maximum_depth_leaves_a_search_incomplete() {
+    let limits = Limits { max_depth: Some(4), ..Limits::of(1) };
+    assert_eq!(all(&Ladder { height: 4, broken: 4 }, &limits).end, End::MaxDepth);
+}
+
+#[test]
+fn a_walk_reports_every_property_that_its_last_state_violates() {
+    let mutant = Mutants::of(&[Mutant::GrantsTwice]);
+    let model = quorum((3, 1, 0), Some(0)).with_mutants(mutant);
+    let walked = swarm(&model, 1, 50, 0..200, |_| true, |_| {}).unwrap();
+    let reported: Vec<_> = walked.violations.iter().map(|(name, ..)| *name).collect();
+    assert!(reported.len() > 1, "{reported:?}");
+    for (_, _, path) in &walked.violations {
+        for property in model.properties() {
+            let holds = (property.condition)(&model, &path[path.len() - 1]);
+            assert!(holds || reported.contains(&property.name), "{}", property.name);
+        }
+    }
+}
+
+#[test]
+fn a_checkpoint_without_a_property_is_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let (directory, subject) = (directory.path().to_owned(), "a quorum".to_owned());
+    let checkpoint = Some(CheckpointAt { directory, subject, every: Duration::ZERO });
+    let limits = Limits { checkpoint, ..Limits::of(1) };
+    let model = quorum((3, 1, 0), Some(0)).with_mutants(Mutants::of(&[Mutant::GrantsTwice]));
+    let stopped = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
+        search(&model, &limits, |progress| assert!(progress.level < 3, "killed"))
+    }));
+    assert!(stopped.is_err());
+    let other = search(&model.with_rules(), &limits, |_| {}).unwrap_err();
+    assert!(other.to_string().contains("StepsAreProved"), "{other}");
+}
+
 /// Two paths to a violating state. The first one has a fault.
 struct Fork;
 

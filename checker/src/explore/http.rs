@@ -16,10 +16,11 @@ pub(super) struct Page {
     pub(super) refresh: Option<u64>,
 }
 
-/// Responds to a request with the page at its path.
+/// Responds to a request with the page at its path. Calls `start` if it is to start the search.
 pub(super) fn answer(
     mut stream: &TcpStream,
     page: impl Fn(&str) -> Option<Page>,
+    start: impl Fn(),
 ) -> io::Result<()> {
     stream.set_read_timeout(Some(PATIENCE))?;
     stream.set_write_timeout(Some(PATIENCE))?;
@@ -43,8 +44,10 @@ pub(super) fn answer(
             Some(Page { kind, text, refresh }) => ("200 OK", (kind, text, refresh)),
             None => ("404 Not Found", plain("no steps lead here; the start is at /\n")),
         },
-        // Stateright's explorer starts its search with this request. This one always searches.
-        "POST" if path == "/.runtocompletion" => ("200 OK", plain("")),
+        "POST" if path == "/.runtocompletion" => {
+            start();
+            ("200 OK", plain(""))
+        }
         _ => ("405 Method Not Allowed\r\nAllow: GET, HEAD", plain("pages can only be read: GET\n")),
     };
     let refresh = refresh.map(|seconds| format!("Refresh: {seconds}\r\n")).unwrap_or_default();

@@ -9,20 +9,26 @@ use kraftig_spec::model::{Step, Walk};
 use serde_json::{Value, json};
 
 use super::{Standing, broken, following, indices, text};
+use crate::report::Subject;
 
 /// Returns the response for a path, or `None` if it is not one of these.
-pub(super) fn answer<M>(model: &M, standing: &Standing, path: &str) -> Option<Value>
+pub(super) fn answer<M>(
+    subject: &Subject,
+    model: &M,
+    standing: &Standing,
+    path: &str,
+) -> Option<Value>
 where
     M: Walk<State: Hash>,
 {
     if path == "/.status" {
-        return Some(status(model, standing));
+        return Some(status(subject, model, standing));
     }
     let way = path.strip_prefix("/.states")?;
     let way = way.strip_suffix('/').unwrap_or(way);
     let is_start = way.is_empty();
     let steps = if is_start { vec![model.start()] } else { after(model, &indices(way)?)? };
-    let properties = properties(model, standing);
+    let properties = properties(subject, model, standing);
     let lanes = model.lanes();
     let view = |(index, Step { told, state, .. }): (usize, Step<M>)| {
         let world = text::of_world(&lanes, &told);
@@ -41,28 +47,41 @@ where
     Some(steps.into_iter().enumerate().map(view).collect())
 }
 
-fn status<M: Walk>(model: &M, standing: &Standing) -> Value {
+fn status<M: Walk>(subject: &Subject, model: &M, standing: &Standing) -> Value {
     json!({
         "done": standing.verdict != "searching",
+        "complete": standing.complete,
         // Programs know the models by their paths in `kraftig_spec`.
         "model": std::any::type_name::<M>().replace("kraftig_spec_instrumented", "kraftig_spec"),
         "state_count": standing.generated,
         "unique_state_count": standing.unique,
         "max_depth": standing.levels,
-        "properties": properties(model, standing),
+        "properties": properties(subject, model, standing),
         "recent_path": sample(model, standing.levels),
     })
 }
 
+/// Returns the kind of a property. After a search, `Always` without a counterexample means that the
+/// property holds, so one that was not checked in all states has another kind.
+pub(super) fn expectation(is_left_out: bool, is_undecided: bool) -> &'static str {
+    match (is_left_out, is_undecided) {
+        (true, _) => "LeftOut",
+        (false, true) => "Undecided",
+        (false, false) => "Always",
+    }
+}
+
 /// Returns the kind and name of each property, and the path to its violation.
-fn properties<M: Walk>(model: &M, standing: &Standing) -> Value {
+fn properties<M: Walk>(subject: &Subject, model: &M, standing: &Standing) -> Value {
+    let is_cut = standing.verdict != "searching" && !standing.complete;
     let property = |property: stateright::Property<M>| {
         let found = standing.counterexamples.iter().find(|it| it.property == property.name);
         let way = found.map(|found| {
             let steps = found.way.iter().map(|index| format!("/{index}"));
             format!("0{}", steps.collect::<String>())
         });
-        json!([property.expectation, property.name, way])
+        let is_left_out = subject.left_out.contains(&property.name);
+        json!([expectation(is_left_out, is_cut && way.is_none()), property.name, way])
     };
     model.properties().into_iter().map(property).collect()
 }

@@ -1,11 +1,14 @@
 //! Stateright's explorer for the states of a walk: nodes keep their names, and states are readable text.
 //!
 //! Its search visits states on demand, or all of them with "Run to completion". It ends early if the process exceeds its memory limit. Then
-//! the property [`FITS`] is violated, and the results for other properties apply only to the visited states.
+//! the property [`FITS`] is violated, and the others are undecided ([`verdicts`]).
+
+mod verdicts;
 
 use std::fmt;
 use std::hash::{Hash, Hasher};
-use std::net::{SocketAddr, TcpStream};
+use std::io;
+use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
@@ -13,10 +16,11 @@ use std::time::Duration;
 use kraftig_spec::model::{Move, Walk};
 use stateright::{Model, Property};
 
-use super::{serving, text};
+use super::{answer_all, serving, text};
 use crate::counterexample::explained;
 use crate::pre_votes::PreVotes;
-use crate::report::resident_bytes;
+use crate::report::{Subject, resident_bytes};
+use verdicts::Upstream;
 
 /// The property that is violated if the search exceeds its memory limit.
 const FITS: &str = "the search fits into --memory";
@@ -25,21 +29,40 @@ const FITS: &str = "the search fits into --memory";
 const MEMORY_CHECK_INTERVAL: u32 = 1024;
 
 /// Serves Stateright's explorer until the program is stopped.
-pub(super) fn serve<M>(model: M, address: SocketAddr, threads: usize, memory: usize)
+pub(super) fn serve<M>(
+    subject: &Subject,
+    model: M,
+    listener: TcpListener,
+    threads: usize,
+    memory: usize,
+) -> io::Result<()>
 where
     M: Walk<State: Hash, Event: Clone + Send + Sync> + Send + 'static,
 {
+    let public = listener.local_addr()?;
+    // Stateright binds its address itself.
+    let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
+    let is_full = Arc::new(AtomicBool::new(false));
+    let left_out = subject.left_out.clone();
+    let upstream = Upstream { address, left_out, is_full: Arc::clone(&is_full) };
     std::thread::spawn(move || {
         while TcpStream::connect(address).is_err() {
             std::thread::sleep(Duration::from_millis(20));
         }
-        serving(address);
+        serving(public);
+        let start = || drop(upstream.request("POST", "/.runtocompletion"));
+        answer_all(&listener, |path| upstream.page(path), start);
     });
-    let (lanes, properties) = (model.lanes(), model.properties());
-    let (checked, is_full) = (AtomicU32::new(0), AtomicBool::new(false));
+    let (lanes, properties, checked) = (model.lanes(), model.properties(), AtomicU32::new(0));
     let explored =
         Explored { walk: Arc::new(Walked { model, lanes }), properties, memory, checked, is_full };
     explored.checker().threads(threads).serve(address);
+    Ok(())
+}
+
+/// Returns the start of the line in the outcome of a step that violates a property.
+fn violation(property: &str) -> String {
+    format!("\n{property} is broken.")
 }
 
 /// A model in the form for Stateright's explorer.
@@ -49,7 +72,7 @@ struct Explored<M: Walk> {
     /// The memory limit of the process in bytes.
     memory: usize,
     checked: AtomicU32,
-    is_full: AtomicBool,
+    is_full: Arc<AtomicBool>,
 }
 
 /// The data to describe a state.
@@ -138,7 +161,7 @@ impl<M: Walk> Step<M> {
         for property in self.after.walk.broken(&self.after.canonical) {
             let culprits = model.blame(property, &before, &self.event, &after);
             let why = explained(model.meaning(property), culprits);
-            outcome = format!("{outcome}\n{property} is broken. {why}\n");
+            outcome = format!("{outcome}{} {why}\n", violation(property));
         }
         (told.action, outcome)
     }

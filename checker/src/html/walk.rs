@@ -98,7 +98,11 @@ fn here(Place { way, story, broken, next, .. }: &Place) -> String {
         let _ = write!(text, "<td>{}</td>", Escaped(&brief(fields)));
     }
     text.push_str("</tr>\n");
+    let mut shown = Vec::new();
     for (index, Next { told, broken }) in next.iter().enumerate() {
+        let row = (&told.action, broken, told.lanes.iter().map(|it| brief(it)).collect::<Vec<_>>());
+        let variant = 1 + shown.iter().filter(|earlier| **earlier == row).count();
+        shown.push(row);
         let (way, action) = (address(way), Escaped(&told.action));
         let _ =
             write!(text, "<tr><td><a href=\"{}/{index}\">{action}</a>", way.trim_end_matches('/'));
@@ -107,6 +111,9 @@ fn here(Place { way, story, broken, next, .. }: &Place) -> String {
         }
         if told.lanes == *now {
             text.push_str(" <small>(no visible change)</small>");
+        }
+        if variant > 1 {
+            let _ = write!(text, " <small>(variant {variant}: differs in hidden state)</small>");
         }
         text.push_str("</td>");
         for (fields, before) in told.lanes.iter().zip(now) {

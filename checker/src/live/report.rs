@@ -114,6 +114,10 @@ impl LiveReport {
         let (verdict, sentence) = match (judged.complete, counterexamples.is_empty()) {
             (false, _) => ("partial", "the graph needs more --memory; nothing is judged"),
             (true, false) => ("violated", "see the stem and the loop below"),
+            (true, true) if !subject.left_out.is_empty() => (
+                "clean",
+                "within these bounds the selected promises are kept; the others are left out",
+            ),
             (true, true) => ("clean", "within these bounds every promise is kept"),
         };
         Self {

@@ -7,7 +7,7 @@ use super::bytes::Bytes;
 use super::explorable::{Explorable, FAULTS, Landmark, Story, Told};
 use super::live::{Live, Promise};
 use super::proof::{self, Explanation};
-use super::walk::{Move, Walk, culprits, explanations, follow};
+use super::walk::{Move, Walk, culprits, distinct, explanations, follow};
 
 /// A model within bounds.
 pub trait System: Clone + fmt::Debug + Send + Sync + Sized + 'static {
@@ -366,14 +366,13 @@ impl<S: System> Walk for Checked<S> {
 
     fn moves(&self, world: &S::World) -> Vec<Move<Self>> {
         let steps = self.steps_after(world).into_iter();
-        steps
-            .map(|Transition { action, next, .. }| Move {
-                event: action,
-                faults: S::faults(action),
-                state: self.system.canonical(next.clone()),
-                world: next,
-            })
-            .collect()
+        let moves = steps.map(|Transition { action, next, .. }| Move {
+            event: action,
+            faults: S::faults(action),
+            state: self.system.canonical(next.clone()),
+            world: next,
+        });
+        distinct(self, moves)
     }
 
     fn tell(&self, event: Option<&S::Action>, world: &S::World) -> Told {

@@ -92,6 +92,25 @@ pub struct Step<M: Walk> {
     pub state: M::State,
 }
 
+/// Removes each move that repeats an earlier one, with the same description and the same result. A
+/// model may reach a successor in several ways that a walk does not distinguish.
+pub(super) fn distinct<M: Walk>(model: &M, moves: impl Iterator<Item = Move<M>>) -> Vec<Move<M>> {
+    let named = |it: &Move<M>| model.named(&it.world, &it.state);
+    let told = |it: &Move<M>| model.tell(Some(&it.event), &it.world);
+    let mut distinct = Vec::new();
+    for next in moves {
+        let is_same = |it: &Move<M>| {
+            (it.faults, &it.state) == (next.faults, &next.state)
+                && named(it) == named(&next)
+                && told(it) == told(&next)
+        };
+        if !distinct.iter().any(is_same) {
+            distinct.push(next);
+        }
+    }
+    distinct
+}
+
 /// Follows a path of a search, which starts with an initial state. Returns the index of each step in [`Walk::steps`], and the described
 /// path. If several events lead to the next state, it uses the first with the fewest faults.
 pub fn follow<M: Walk>(model: &M, path: &[M::State]) -> (Vec<usize>, Story) {

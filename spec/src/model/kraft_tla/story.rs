@@ -6,7 +6,7 @@ use super::KraftTla;
 use super::server::{ASKED, Log, Role, Server, VOTED, VOTES, end_of};
 use super::state::State;
 use super::step::Action;
-use crate::model::walk::accused;
+use crate::model::walk::{accused, distinct};
 use crate::model::{Move, Told, Walk};
 
 impl Walk for KraftTla {
@@ -30,7 +30,7 @@ impl Walk for KraftTla {
             let state = self.canonical(world.clone());
             Some(Move { event, faults: event.what.faults(), world, state })
         };
-        actions.into_iter().filter_map(step).collect()
+        distinct(self, actions.into_iter().filter_map(step))
     }
 
     fn tell(&self, event: Option<&Action>, state: &State) -> Told {

@@ -15,7 +15,7 @@ use super::value::{Value, named_by};
 use super::world::{Successor, World, index};
 use crate::model::explorable::{Told, brief};
 use crate::model::proof::Explanation;
-use crate::model::walk::{Move, Walk};
+use crate::model::walk::{Move, Walk, distinct};
 use crate::quorum::properties::{Entry, Property};
 use crate::quorum::{Role, State};
 use crate::types::{NodeId, Offset};
@@ -42,7 +42,7 @@ impl Walk for QuorumModel {
             state: Packed::canonical(&world, violations),
             world,
         };
-        self.following(world).into_iter().map(step).collect()
+        distinct(self, self.following(world).into_iter().map(step))
     }
 
     fn tell(&self, event: Option<&Action>, world: &World) -> Told {
