@@ -12,6 +12,7 @@ Environment: KRAFTIG and KRAFTIG_CHECK as in crash.py.
 
 import json
 import re
+import socket
 import threading
 import time
 
@@ -193,6 +194,26 @@ def from_the_next_leader():
     cluster.have("next", 2)
     all_there("next", acknowledged)
     cluster.revive(former)
+    cluster.have("next", 3)
+
+
+def restarts_before_it_is_probed():
+    """A new process has bound the address of the killed one before the controller probes it. It must not wait for the old session."""
+    active, _ = cluster.leader()
+    node = next(node for node in cluster.nodes.values() if node is not active)
+    host, port = node.bootstrap.split(":")
+
+    def is_bound():
+        with socket.socket() as probe:
+            return probe.connect_ex((host, int(port))) == 0
+    active.pause()
+    try:
+        node.kill()
+        cluster.spawn(node.node_id)
+        until("the new process listens", lambda: is_bound() or "DUPLICATE_BROKER_REGISTRATION" in node.said())
+    finally:
+        active.resume()
+    until(f"{node.node_id} serves again", node.names_a_broker)
     cluster.have("next", 3)
 
 
@@ -414,6 +435,8 @@ cluster = check("three nodes", Copies, a.nodes)
 if cluster:
     check("the next leader has everything", from_the_next_leader)
     check("leaders die while records come", leaders_die)
+    if "s" not in a.nodes:
+        check("a restart before the first probe", restarts_before_it_is_probed)
     check("groups survive their coordinator", groups_survive)
     check("too few in sync", too_few_in_sync)
     check("the nearest replica", nearest_replica)

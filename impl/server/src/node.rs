@@ -33,7 +33,7 @@ use crate::api::{Requests, Services};
 use crate::broker::dynamic_config::DynamicConfig;
 use crate::broker::{Broker, directories, lifecycle};
 use crate::config::Config;
-use crate::controller::probes::Prober;
+use crate::controller::probes::{OwnNode, Prober};
 use crate::controller::{
     self, Apply, ControllerFailure, ControllerHandle, ControllerOptions, DecisionOptions,
     registration,
@@ -399,7 +399,8 @@ impl Running {
         announced: RegisterController,
     ) -> Result<(), NodeError> {
         let limits = self.broker.dynamic.limits(true);
-        let (of_controllers, of_brokers): (Vec<Bound>, Vec<Bound>) =
+        let addresses = bound.iter().map(Bound::address).collect();
+        let (of_controllers, mut of_brokers): (Vec<Bound>, Vec<Bound>) =
             bound.into_iter().partition(Bound::is_controller);
         for listener in of_controllers {
             self.addresses.push((listener.name().to_owned(), listener.address()));
@@ -418,7 +419,8 @@ impl Running {
             self.controller_tasks.push(tokio::spawn(task));
             let Broker { controller, metadata, .. } = &*self.broker;
             let listener = config.listeners.inter_broker_name.clone();
-            let prober = Prober::new(controller.clone(), metadata.clone(), listener);
+            let own = OwnNode { id: config.node_id, addresses };
+            let prober = Prober::new(controller.clone(), metadata.clone(), listener, own);
             self.controller_tasks.push(tokio::spawn(prober.run()));
             let broker = self.broker.clone();
             self.controller_tasks.push(tokio::spawn(async move {
@@ -440,7 +442,7 @@ impl Running {
             () = replicas.all_directories_offline(), if config.roles.broker => {
                 return Err(NodeError::NoDirectoryLeft);
             }
-            joined = join(&self.broker, registration, leads_alone) => joined?,
+            joined = join(&self.broker, registration, leads_alone, &mut of_brokers) => joined?,
         }
         if config.roles.broker {
             self.broker.replicas.start_housekeeping();
@@ -489,6 +491,7 @@ async fn join(
     broker: &Broker,
     registration: Option<BrokerRegistrationRequest>,
     leads_alone: bool,
+    listeners: &mut [Bound],
 ) -> Result<(), NodeError> {
     if leads_alone && !broker.controller.wait_until_active().await {
         // The controller has failed. The caller awaits its task and reports the error.
@@ -500,8 +503,15 @@ async fn join(
             let opened = tokio::task::spawn_blocking(move || replicas.open()).await;
             opened.map_err(|panic| NodeError::Io(panic.into()))?.map_err(NodeError::from)
         };
-        let registered =
-            async { lifecycle::register(broker, registration).await.map_err(NodeError::from) };
+        let registered = async {
+            // The controller sees that the previous process has ended only if its address refuses.
+            let on_same_id = || listeners.iter_mut().for_each(Bound::close);
+            let epoch = lifecycle::register(broker, registration, on_same_id).await?;
+            for listener in listeners {
+                listener.reopen(&broker.config.sockets)?;
+            }
+            Ok::<_, NodeError>(epoch)
+        };
         let (epoch, ()) = tokio::try_join!(registered, opened)?;
         lifecycle::serve(broker, epoch).await;
     }

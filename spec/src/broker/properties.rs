@@ -5,7 +5,7 @@
 pub enum Property {
     /// Leaders and members of an ISR are online, unless they stopped cleanly and are the only replica.
     InSyncIsOnline,
-    /// A serving process is neither replaced nor fenced before its session expires, unless its listener refuses connections.
+    /// A serving process is neither replaced nor fenced before its session expires, unless its listener has accepted a probe and then refuses one.
     ServingKeepsItsPlace,
     /// A replaced registration changes nothing, neither by heartbeats nor by a listener that refuses connections.
     FormerChangesNothing,
@@ -55,7 +55,7 @@ impl Property {
                 "Leaders and members of an ISR are online, unless they stopped cleanly and are the only replica."
             }
             Self::ServingKeepsItsPlace => {
-                "A serving process is neither replaced nor fenced before its session expires, unless its listener refuses connections."
+                "A serving process is neither replaced nor fenced before its session expires, unless its listener has accepted a probe and then refuses one."
             }
             Self::FormerChangesNothing => {
                 "A replaced registration changes nothing, neither by heartbeats nor by a listener that refuses connections."

@@ -163,7 +163,7 @@ pub struct Probe {
     pub last_heard: LastHeard,
     /// When the attempt began.
     pub began_ms: i64,
-    /// The outcome.
+    /// The outcome, from [`ProbedAddresses::outcome`](super::ProbedAddresses::outcome).
     pub outcome: ProbeOutcome,
 }
 
@@ -174,7 +174,7 @@ pub enum ProbeOutcome {
     Accepted,
     /// The listener refuses connections: no process has its port.
     Refused,
-    /// The attempt timed out.
+    /// The attempt timed out, or its refusal does not count.
     NoAnswer,
 }
 

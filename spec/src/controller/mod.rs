@@ -38,6 +38,7 @@ mod list_config_resources;
 mod metadata;
 mod partition_cache;
 mod placement;
+mod probed_addresses;
 mod producer_ids;
 mod reassignments;
 pub mod record;
@@ -111,6 +112,7 @@ pub use heartbeat::{
 pub use image::{Broker, ConfigResource, Controller, Image, Partition, Topic};
 pub use list_config_resources::list_config_resources;
 pub use metadata::Metadata;
+pub use probed_addresses::ProbedAddresses;
 pub use producer_ids::{PRODUCER_ID_BLOCK, allocate_producer_ids};
 pub use reassignments::{
     AlterReassignments, Reassignment, alter_partition_reassignments, is_reassigned,

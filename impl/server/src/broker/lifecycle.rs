@@ -86,10 +86,12 @@ pub struct RegistrationError {
 
 /// Registers the broker and returns its broker epoch.
 ///
-/// If the previous process did not shut down cleanly, its session has to expire first.
+/// If the previous process did not shut down cleanly, its session has to end first. `on_same_id` is
+/// called after each such response.
 pub(crate) async fn register(
     broker: &Broker,
     registration: BrokerRegistrationRequest,
+    mut on_same_id: impl FnMut(),
 ) -> Result<i64, RegistrationError> {
     let timeout_ms = broker.config.broker.initial_registration_timeout_ms;
     let timeout_ms = u64::try_from(timeout_ms).unwrap_or_default();
@@ -105,7 +107,10 @@ pub(crate) async fn register(
                 return Ok(response.broker_epoch);
             }
             Ok(response) => match ErrorCode(response.error_code) {
-                ErrorCode::DUPLICATE_BROKER_REGISTRATION => Failure::SameId(broker.id()),
+                ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
+                    on_same_id();
+                    Failure::SameId(broker.id())
+                }
                 error => Failure::Refused(error),
             },
             // The timeout has expired.

@@ -1,32 +1,38 @@
 //! Detects brokers whose process has ended. They are fenced before their sessions expire.
 //!
-//! When a process ends, its connections are closed and its listeners refuse new ones. The active controller therefore connects to each
-//! broker that has no connection to it. [`Sessions::probed`](kraftig_spec::controller::Sessions::probed) interprets the outcome.
+//! When a process ends, its connections are closed and its listeners refuse new ones. Every
+//! controller therefore probes the listeners of each registration until they accept, and the active
+//! one probes them again while the broker has no connection to it. [`ProbedAddresses`] and
+//! [`Sessions::probed`](kraftig_spec::controller::Sessions::probed) interpret the outcomes.
 
-use std::collections::BTreeSet;
-use std::io::{self, ErrorKind};
-use std::sync::Arc;
+mod connect;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use kraftig_spec::controller::record::Endpoint;
-use kraftig_spec::controller::{Broker, Image, LastHeard, ProbeOutcome};
+use kraftig_spec::controller::{Broker, Image, LastHeard, ProbeOutcome, ProbedAddresses};
 use kraftig_spec::types::NodeId;
-use tokio::net::{TcpStream, lookup_host};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::{ControllerHandle, Request};
+use connect::{connect, resolve};
 
 /// Delay before the first probes of a new active controller. Brokers send it a heartbeat at once.
 const FIRST_HEARTBEATS: Duration = Duration::from_millis(50);
 /// Delay between the first two probes of a broker. It doubles up to [`MAX_PAUSE`].
 const FIRST_PAUSE: Duration = Duration::from_millis(20);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
-/// The timeout of a probe.
+/// Time after which a listener that has never accepted is probed only once in this time.
+const UNREACHABLE_PAUSE: Duration = Duration::from_secs(30);
+/// The timeout of a name lookup, and that of a connection attempt.
 const TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum number of concurrent probes.
+/// Maximum number of concurrent probes of missing brokers, and of new listeners.
 const MAX_PROBES: usize = 32;
 
 /// The outcome of a connection attempt to a broker.
@@ -37,13 +43,26 @@ pub(super) struct ProbeReport {
     pub(super) outcome: ProbeOutcome,
 }
 
-/// Probes brokers without a connection while this controller is active.
+/// The controller's own node, which is never probed.
+pub(crate) struct OwnNode {
+    pub(crate) id: NodeId,
+    /// The addresses of its listeners. Another broker may advertise one of them, such as
+    /// `localhost:9092`.
+    pub(crate) addresses: Vec<SocketAddr>,
+}
+
+/// Probes the listeners of brokers.
 pub(crate) struct Prober {
     controller: ControllerHandle,
     metadata: Arc<ArcSwap<Image>>,
     /// The listener that brokers use among themselves.
     listener: String,
-    permits: Semaphore,
+    own: OwnNode,
+    started: Instant,
+    addresses: Mutex<ProbedAddresses>,
+    missing_permits: Semaphore,
+    /// Separate, because unreachable listeners must not delay the fencing of a broker.
+    discovery_permits: Semaphore,
 }
 
 impl Prober {
@@ -51,19 +70,73 @@ impl Prober {
         controller: ControllerHandle,
         metadata: Arc<ArcSwap<Image>>,
         listener: String,
+        own: OwnNode,
     ) -> Arc<Self> {
-        Arc::new(Self { controller, metadata, listener, permits: Semaphore::new(MAX_PROBES) })
+        Arc::new(Self {
+            controller,
+            metadata,
+            listener,
+            own,
+            started: Instant::now(),
+            addresses: Mutex::default(),
+            missing_permits: Semaphore::new(MAX_PROBES),
+            discovery_permits: Semaphore::new(MAX_PROBES),
+        })
     }
 
     /// Runs until the controller's task has ended.
     pub(crate) async fn run(self: Arc<Self>) {
+        tokio::join!(self.watch_registrations(), self.watch_connections());
+    }
+
+    /// Probes all listeners of a broker whenever its registration changes.
+    async fn watch_registrations(self: &Arc<Self>) {
+        let mut shown = self.controller.shown();
+        // Dropping a set ends its probes.
+        let mut probes: BTreeMap<NodeId, (Arc<Broker>, JoinSet<()>)> = BTreeMap::new();
+        loop {
+            let brokers = self.metadata.load().brokers.clone();
+            probes.retain(|id, (broker, _)| brokers.get(id) == Some(broker));
+            for broker in brokers.values().filter(|broker| broker.id != self.own.id) {
+                probes.entry(broker.id).or_insert_with(|| {
+                    let discover =
+                        |it: &Endpoint| self.clone().discover(broker.clone(), it.clone());
+                    (broker.clone(), broker.end_points.iter().map(discover).collect())
+                });
+            }
+            if shown.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Probes a listener until it accepts. That of a fenced broker is probed once: it may have ended.
+    async fn discover(self: Arc<Self>, broker: Arc<Broker>, end_point: Endpoint) {
+        let (since, mut pause) = (Instant::now(), FIRST_PAUSE);
+        loop {
+            // The semaphore is never closed.
+            let permit = self.discovery_permits.acquire().await;
+            let addresses = resolve(&end_point, &self.own.addresses, TIMEOUT).await;
+            let attempts = self.connect_all(&broker, addresses).await;
+            drop(permit);
+            if broker.fenced || attempts.iter().any(|(_, it)| *it == ProbeOutcome::Accepted) {
+                return;
+            }
+            let is_unreachable = since.elapsed() > UNREACHABLE_PAUSE;
+            sleep(if is_unreachable { UNREACHABLE_PAUSE } else { pause }).await;
+            pause = (2 * pause).min(MAX_PAUSE);
+        }
+    }
+
+    /// Probes brokers without a connection while this controller is active.
+    async fn watch_connections(self: &Arc<Self>) {
         while self.controller.wait_until_active().await {
             sleep(FIRST_HEARTBEATS).await;
             let mut probes = JoinSet::new();
             let mut in_progress = BTreeSet::new();
             while self.controller.is_active() {
-                let image = self.metadata.load_full();
-                for broker in image.brokers.values().filter(|broker| self.is_missing(broker)) {
+                let brokers = self.metadata.load().brokers.clone();
+                for broker in brokers.values().filter(|broker| self.is_missing(broker)) {
                     if in_progress.insert(broker.id) {
                         probes.spawn(self.clone().probe(broker.id));
                     }
@@ -96,11 +169,11 @@ impl Prober {
         let mut pause = FIRST_PAUSE;
         while let Some(broker) = self.missing(id) {
             // The semaphore is never closed.
-            let permit = self.permits.acquire().await;
+            let permit = self.missing_permits.acquire().await;
             let began = Instant::now();
-            let outcome = connect(&broker.end_points, &self.listener);
-            let outcome = within(TIMEOUT, outcome).await;
+            let attempts = self.connect_all(&broker, self.targets(&broker).await).await;
             drop(permit);
+            let outcome = self.addresses().outcome(id, broker.epoch, self.ms(began), &attempts);
             let report = ProbeReport { broker_id: id, broker_epoch: broker.epoch, began, outcome };
             // An error means that the node stops.
             let _ = self.controller.requests.send(Request::Probed(report)).await;
@@ -109,80 +182,54 @@ impl Prober {
         }
         id
     }
-}
 
-async fn within(limit: Duration, outcome: impl Future<Output = ProbeOutcome>) -> ProbeOutcome {
-    timeout(limit, outcome).await.unwrap_or(ProbeOutcome::NoAnswer)
-}
-
-/// Connects to the listener of that name, or to all listeners if there is none.
-async fn connect(end_points: &[Endpoint], listener: &str) -> ProbeOutcome {
-    let named = end_points.iter().find(|end_point| end_point.name == listener);
-    let mut outcome = ProbeOutcome::NoAnswer;
-    for end_point in named.map_or(end_points, std::slice::from_ref) {
-        outcome = match connect_to(&end_point.host, end_point.port).await {
-            Ok(()) => return ProbeOutcome::Accepted,
-            Err(error) if error.kind() == ErrorKind::ConnectionRefused => ProbeOutcome::Refused,
-            Err(_) => return ProbeOutcome::NoAnswer,
-        };
-    }
-    outcome
-}
-
-/// Connects to any address of a host. The error is `ConnectionRefused` only if all addresses refuse.
-async fn connect_to(host: &str, port: u16) -> io::Result<()> {
-    let mut failure = None;
-    for address in lookup_host((host, port)).await? {
-        match TcpStream::connect(address).await {
-            Ok(_) => return Ok(()),
-            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
-                failure.get_or_insert(error);
+    /// Returns the addresses of the listener that brokers use among themselves if it has accepted a
+    /// probe, or else those of all listeners that have.
+    async fn targets(&self, broker: &Broker) -> Vec<SocketAddr> {
+        let (preferred, others): (Vec<_>, Vec<_>) =
+            broker.end_points.iter().partition(|end_point| end_point.name == self.listener);
+        let has_accepted = |at: &_| self.addresses().has_accepted(broker.id, broker.epoch, *at);
+        let mut targets = Vec::new();
+        for end_points in [preferred, others] {
+            for end_point in end_points {
+                let addresses = resolve(end_point, &self.own.addresses, TIMEOUT).await;
+                if addresses.iter().any(has_accepted) {
+                    targets.extend(addresses);
+                }
             }
-            Err(error) => failure = Some(error),
+            if !targets.is_empty() {
+                break;
+            }
         }
-    }
-    Err(failure.unwrap_or_else(|| ErrorKind::NotFound.into()))
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::net::TcpSocket;
-
-    use super::*;
-
-    fn at(port: u16) -> Endpoint {
-        let host = "127.0.0.1".to_owned();
-        Endpoint { name: port.to_string(), host, port, security_protocol: 0 }
+        targets
     }
 
-    #[tokio::test]
-    async fn only_refusing_listeners_count_as_refused() {
-        let socket = || {
-            let socket = TcpSocket::new_v4().unwrap();
-            socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-            let port = socket.local_addr().unwrap().port();
-            (socket, port)
-        };
-        // A bound socket that does not listen keeps its port free of others.
-        let (_closed, refuses) = socket();
-        let (open, accepts) = socket();
-        let _open = open.listen(16).unwrap();
-        let all = [at(refuses), at(accepts)];
-        assert_eq!(connect(&all, &refuses.to_string()).await, ProbeOutcome::Refused);
-        assert_eq!(connect(&all, &accepts.to_string()).await, ProbeOutcome::Accepted);
-        assert_eq!(connect(&all, "other").await, ProbeOutcome::Accepted, "one is enough");
-        assert_eq!(connect(&all[..1], "other").await, ProbeOutcome::Refused);
-        assert_eq!(connect(&[], "other").await, ProbeOutcome::NoAnswer);
-
-        // The process is frozen, and its backlog full: the system takes one connection more than that.
-        let (frozen, port) = socket();
-        let _frozen = frozen.listen(1).unwrap();
-        let mut waiting = Vec::new();
-        for _ in 0..2 {
-            waiting.push(TcpStream::connect(("127.0.0.1", port)).await.unwrap());
+    /// Connects to addresses of a broker at the same time, and records those that accept.
+    async fn connect_all(
+        &self,
+        broker: &Broker,
+        addresses: Vec<SocketAddr>,
+    ) -> Vec<(SocketAddr, ProbeOutcome)> {
+        let attempt = |address| async move { (address, connect(address, TIMEOUT).await) };
+        let mut pending: JoinSet<_> = addresses.into_iter().map(attempt).collect();
+        let mut attempts = Vec::new();
+        while let Some(ended) = pending.join_next().await {
+            // The runtime shuts down. Incomplete attempts show nothing.
+            let Ok((address, outcome)) = ended else { return Vec::new() };
+            if outcome == ProbeOutcome::Accepted {
+                let (mut addresses, now_ms) = (self.addresses(), self.ms(Instant::now()));
+                addresses.accepted(&self.metadata.load(), broker.id, broker.epoch, address, now_ms);
+            }
+            attempts.push((address, outcome));
         }
-        let frozen = [at(port)];
-        let outcome = within(Duration::from_millis(100), connect(&frozen, "other"));
-        assert_eq!(outcome.await, ProbeOutcome::NoAnswer);
+        attempts
+    }
+
+    fn ms(&self, at: Instant) -> i64 {
+        i64::try_from(at.duration_since(self.started).as_millis()).unwrap_or(i64::MAX)
+    }
+
+    pub(super) fn addresses(&self) -> MutexGuard<'_, ProbedAddresses> {
+        self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -51,7 +51,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug)]
 pub struct Bound {
     context: Arc<ListenerContext>,
-    socket: TcpListener,
+    /// `None` while the listener is closed.
+    socket: Option<TcpListener>,
     address: SocketAddr,
 }
 
@@ -99,9 +100,24 @@ impl Bound {
             bound().map_err(|source| BindError { listener: listener.to_string(), source })?;
         Ok(Self {
             context: Arc::new(ListenerContext { name: listener.name.clone(), is_controller }),
-            socket,
+            socket: Some(socket),
             address,
         })
+    }
+
+    /// Refuses connections until [`reopen`](Self::reopen).
+    pub(crate) fn close(&mut self) {
+        self.socket = None;
+    }
+
+    /// Binds the same address again if the listener is closed.
+    pub(crate) fn reopen(&mut self, config: &SocketConfig) -> Result<(), BindError> {
+        if self.socket.is_none() {
+            let listener = format!("{}://{}", self.name(), self.address);
+            let socket = listen(self.address, config);
+            self.socket = Some(socket.map_err(|source| BindError { listener, source })?);
+        }
+        Ok(())
     }
 
     /// Returns the listener's name.
@@ -127,7 +143,8 @@ impl Bound {
         service: Arc<S>,
         limits: Arc<Limits>,
     ) -> io::Result<JoinHandle<()>> {
-        let socket = tokio::net::TcpListener::from_std(self.socket)?;
+        let socket = self.socket.ok_or(io::ErrorKind::NotConnected)?;
+        let socket = tokio::net::TcpListener::from_std(socket)?;
         Ok(tokio::spawn(async move {
             start.await;
             accept(socket, self.context, security, service, limits).await;

@@ -13,6 +13,7 @@ mod features;
 mod incarnations;
 mod kafka;
 mod partitions;
+mod probed_addresses;
 mod properties;
 mod quotas;
 mod replay;

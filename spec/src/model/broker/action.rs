@@ -61,7 +61,8 @@ impl Action {
 /// The result of a probe of a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Finding {
-    /// The broker's listener refuses connections, and its connection to the controller is closed.
+    /// The broker's listener refuses connections after it has accepted one, and its connection to
+    /// the controller is closed.
     Refused,
     /// The broker's listener refuses connections, but its connection to the controller is open.
     RefusedWhileConnected,
@@ -71,15 +72,27 @@ pub enum Finding {
     FormerRefused,
     /// The broker's listener does not respond.
     NoAnswer,
+    /// Like `Refused`, but the address has never accepted a probe: it is for clients elsewhere.
+    NeverAccepted,
+    /// Like `Refused`, but the address has accepted its first probe only after this one began.
+    AcceptedLater,
+    /// Like `Refused`, but the address has accepted a probe only for the broker's former process.
+    FormerAccepted,
+    /// Like `Refused`, but another broker has the same address.
+    SharedAddress,
 }
 
 impl Finding {
-    pub(super) const ALL: [Self; 5] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Refused,
         Self::RefusedWhileConnected,
         Self::RefusedBefore,
         Self::FormerRefused,
         Self::NoAnswer,
+        Self::NeverAccepted,
+        Self::AcceptedLater,
+        Self::FormerAccepted,
+        Self::SharedAddress,
     ];
 
     fn text(self) -> &'static str {
@@ -89,6 +102,14 @@ impl Finding {
             Self::RefusedBefore => "refused connections before its last heartbeat",
             Self::FormerRefused => "has a former process that refuses connections",
             Self::NoAnswer => "does not answer a probe",
+            Self::NeverAccepted => "runs, but its address has refused every probe",
+            Self::AcceptedLater => "refused a probe before its listener was open",
+            Self::FormerAccepted => {
+                "runs, but its address has accepted only for its former process"
+            }
+            Self::SharedAddress => {
+                "runs, but an address that it shares with another broker refuses"
+            }
         }
     }
 }

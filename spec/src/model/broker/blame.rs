@@ -19,7 +19,7 @@ impl Lives {
     ) -> String {
         let how = match property {
             Property::InSyncIsOnline => "in sync although not online",
-            Property::ServingKeepsItsPlace => "whose serving process was replaced",
+            Property::ServingKeepsItsPlace => "whose serving process was replaced or fenced",
             Property::FormerChangesNothing => "changed by a former registration",
             Property::UnfencedHasReplayed => "unfenced before it replayed its registration",
             Property::EligibleLacksNothing => "which lack(s) records",

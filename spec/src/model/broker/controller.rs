@@ -11,8 +11,8 @@ use super::world::{Epoch, Known, Process, Registered, Replayed, Session, broker_
 use crate::broker::{self, Answer, Stage};
 use crate::controller::{
     self, AlterPartition, Broker, ElectLeaders, ElectionType, ErrorCode, Image, IsrChange,
-    LastHeard, Now, Probe, ProbeOutcome, Record, Remembered, Sessions, Settings, alter_partition,
-    elect_leaders, expire_session, has_ended, heartbeat, register_broker, unregister_broker,
+    LastHeard, Now, Record, Remembered, Sessions, Settings, alter_partition, elect_leaders,
+    expire_session, has_ended, heartbeat, register_broker, unregister_broker,
 };
 use crate::model::metadata::{self, Leadership, NAME, TOPIC, directory, registration};
 use crate::model::set::{Set, node};
@@ -51,25 +51,6 @@ pub(super) enum Silence {
     Over,
 }
 
-impl Finding {
-    fn of(self, broker: u8) -> Probe {
-        let refused = Probe {
-            broker_id: node(broker),
-            broker_epoch: PRESENT,
-            last_heard: LastHeard::Disconnected,
-            began_ms: NOW_MS + 1,
-            outcome: ProbeOutcome::Refused,
-        };
-        match self {
-            Self::Refused => refused,
-            Self::RefusedWhileConnected => Probe { last_heard: LastHeard::Connected, ..refused },
-            Self::RefusedBefore => Probe { began_ms: NOW_MS - 1, ..refused },
-            Self::FormerRefused => Probe { broker_epoch: FORMER, ..refused },
-            Self::NoAnswer => Probe { outcome: ProbeOutcome::NoAnswer, ..refused },
-        }
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Outcome {
     pub(super) next: Known,
@@ -102,8 +83,8 @@ pub(super) struct Controller {
 }
 
 /// The broker epochs of the current registration and a former one.
-const PRESENT: i64 = 50;
-const FORMER: i64 = 40;
+pub(super) const PRESENT: i64 = 50;
+pub(super) const FORMER: i64 = 40;
 /// The offset of each registration, and the offset of the batch that moved the leaderships of a stopping broker.
 const REGISTERED: Offset = Offset(10);
 const MOVED: Offset = Offset(20);
@@ -111,7 +92,7 @@ const MOVED: Offset = Offset(20);
 const NEXT: Offset = Offset(100);
 const PARTITION_EPOCH: i32 = 1;
 const TIMEOUT_MS: i64 = 50;
-const NOW_MS: i64 = 100;
+pub(super) const NOW_MS: i64 = 100;
 
 impl Controller {
     pub(super) fn new(bounds: Bounds) -> Self {
@@ -193,7 +174,7 @@ impl Controller {
             }
             Input::Expire(_) | Input::Probe { .. } => {
                 if let Input::Probe { broker, finding } = input {
-                    sessions.probed(&finding.of(broker));
+                    sessions.probed(&finding.probe(broker));
                 }
                 expire_session(&image, &mut sessions, NOW_MS, settings)
                     .map_or_else(Vec::new, |decision| decision.records)

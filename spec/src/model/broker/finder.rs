@@ -263,7 +263,7 @@ impl<'a> Finder<'a> {
         if !broker.is_fenced && (!world.is_calm || world.runs(id).is_none()) {
             self.decided(world, Input::Expire(id), Action::Expire(id), |_, _| {});
             for finding in Finding::ALL {
-                // A running process may refuse connections too: its listener may not be open yet, or may be behind a proxy.
+                // The address of a running process may begin to refuse too, if it is a proxy's.
                 if finding == Finding::Refused || world.runs(id).is_some() {
                     let input = Input::Probe { broker: id, finding };
                     self.decided(world, input, Action::Probe { id, finding }, |_, _| {});

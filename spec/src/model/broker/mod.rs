@@ -20,6 +20,7 @@ mod finder;
 mod joined;
 mod judge;
 mod live;
+mod probe;
 mod witness;
 mod world;
 

@@ -1,9 +1,11 @@
 //! Tests of broker sessions and fencing.
 
-use kraftig_spec::controller::record::RegisterBroker;
-use tokio::net::TcpListener;
+use std::net::SocketAddr;
 
-use super::probes::Prober;
+use kraftig_spec::controller::record::RegisterBroker;
+use tokio::net::{TcpListener, TcpSocket};
+
+use super::probes::{OwnNode, Prober};
 use super::*;
 use crate::net::ConnectionContext;
 
@@ -24,16 +26,56 @@ async fn time_passes() {
     node.stop().await;
 }
 
+fn end_point(name: &str, address: SocketAddr) -> Endpoint {
+    let (host, port) = (address.ip().to_string(), address.port());
+    Endpoint { name: name.to_owned(), host, port, security_protocol: 0 }
+}
+
+fn prober(node: &Running) -> Arc<Prober> {
+    let own = OwnNode { id: NodeId(1_000), addresses: Vec::new() };
+    Prober::new(node.controller.clone(), node.published.clone(), "PLAINTEXT".to_owned(), own)
+}
+
+/// The broker's listener PLAINTEXT is for clients elsewhere. Its other one shows whether it runs.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_address_that_has_never_accepted_fences_no_broker() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = Running::start(dir.path(), i64::MAX, 0).await;
+    let published = TcpSocket::new_v4().unwrap();
+    published.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let internal = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (refuses, accepts) = (published.local_addr().unwrap(), internal.local_addr().unwrap());
+    let end_points = vec![end_point("PLAINTEXT", refuses), end_point("INTERNAL", accepts)];
+    let epoch = node.register_at(end_points).await;
+    let prober = prober(&node);
+    let task = tokio::spawn(prober.clone().run());
+    // The address is known before the broker serves, so it may end at any time from then on.
+    while !prober.addresses().has_accepted(BROKER, epoch, accepts) {
+        tokio::task::yield_now().await;
+    }
+
+    let disconnected = Sender::There(std::sync::Weak::new());
+    node.controller.heartbeat(node.next_heartbeat(epoch), disconnected).await.unwrap();
+    for _ in 0..5 {
+        internal.accept().await.unwrap();
+    }
+    assert!(!node.published.load().brokers[&BROKER].fenced);
+    drop(internal);
+    while !node.published.load().brokers[&BROKER].fenced {
+        tokio::task::yield_now().await;
+    }
+    task.abort();
+    node.stop().await;
+}
+
 /// A broker without a connection is fenced when its listener refuses connections, but not before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broker_that_does_not_run_is_fenced() {
     let dir = tempfile::tempdir().unwrap();
     let node = Running::start(dir.path(), i64::MAX, 0).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (name, port) = ("PLAINTEXT".to_owned(), listener.local_addr().unwrap().port());
-    let host = "127.0.0.1".to_owned();
-    let end_point = Endpoint { name: name.clone(), host, port, security_protocol: 0 };
-    let epoch = node.register_at(vec![end_point]).await;
+    let epoch =
+        node.register_at(vec![end_point("PLAINTEXT", listener.local_addr().unwrap())]).await;
     let heartbeat = async |connection: &Arc<ConnectionContext>| {
         let sender = Sender::There(Arc::downgrade(connection));
         let reply = node.controller.heartbeat(node.next_heartbeat(epoch), sender).await.unwrap();
@@ -48,8 +90,7 @@ async fn a_broker_that_does_not_run_is_fenced() {
     };
     let connection = Arc::default();
     heartbeat(&connection).await;
-    let prober = Prober::new(node.controller.clone(), node.published.clone(), name);
-    let prober = tokio::spawn(prober.run());
+    let prober = tokio::spawn(prober(&node).run());
 
     drop(connection);
     for _ in 0..3 {
