@@ -9,6 +9,9 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
 
+use crate::crypto::{Algorithm, CryptoError, PublicKey};
+use crate::der::Reader;
+
 /// Parses a certificate.
 pub(crate) fn parse<'a>(
     der: &'a CertificateDer<'_>,
@@ -17,6 +20,35 @@ pub(crate) fn parse<'a>(
         Ok(([], certificate)) => Ok(certificate),
         _ => Err(CertificateError::BadEncoding),
     }
+}
+
+pub(crate) fn public_key(certificate: &X509Certificate<'_>) -> Result<PublicKey, CryptoError> {
+    PublicKey::parse(certificate.public_key().raw)
+}
+
+/// Returns the algorithm by which a certificate was signed.
+pub(crate) fn signature_algorithm(
+    certificate: &X509Certificate<'_>,
+) -> Result<Algorithm, CryptoError> {
+    let identifier = Reader(certificate.as_raw()).sequence().and_then(|mut fields| {
+        let _signed = fields.raw()?;
+        fields.algorithm()
+    });
+    // Only the identifier in the signed part is protected.
+    let is_signed = certificate.tbs_certificate.signature.algorithm
+        == certificate.signature_algorithm.algorithm;
+    let (oid, parameters) =
+        identifier.filter(|_| is_signed).ok_or(CryptoError::InvalidSignature)?;
+    Algorithm::parse(&oid, parameters)
+}
+
+/// Verifies that a key has signed a certificate.
+pub(crate) fn verify_signature(
+    certificate: &X509Certificate<'_>,
+    key: &PublicKey,
+) -> Result<(), CryptoError> {
+    let signed = certificate.tbs_certificate.as_ref();
+    key.verify(signature_algorithm(certificate)?, signed, &certificate.signature_value.data)
 }
 
 /// Returns whether a certificate of a trust store can issue others. Certificates before version 3 cannot say so, and are trusted to.
@@ -102,26 +134,24 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
         .ok()
 }
 
-/// Compares a host with a name of a certificate, whose first label can contain a `*`.
+/// Compares a host with a name of a certificate. Each label but the last can contain wildcards.
 fn matches_host(name: &str, host: &str) -> bool {
     let (name, host) = (
         name.trim_end_matches('.').to_ascii_lowercase(),
         host.trim_end_matches('.').to_ascii_lowercase(),
     );
-    let (Some((first, rest)), Some((host_first, host_rest))) =
-        (name.split_once('.'), host.split_once('.'))
-    else {
-        return name == host;
-    };
-    let is_first_valid = match first.split_once('*') {
-        Some((start, end)) => {
-            host_first.len() > start.len() + end.len()
-                && host_first.starts_with(start)
-                && host_first.ends_with(end)
-        }
-        None => first == host_first,
-    };
-    is_first_valid && rest == host_rest
+    let (mut labels, mut host_labels) = (name.rsplit('.'), host.rsplit('.'));
+    name.split('.').count() == host.split('.').count()
+        && labels.next() == host_labels.next()
+        && labels.zip(host_labels).all(|(pattern, label)| matches_label(pattern, label))
+}
+
+fn matches_label(pattern: &str, label: &str) -> bool {
+    let Some((start, end)) = pattern.rsplit_once('*') else { return pattern == label };
+    let mut parts = start.split('*');
+    let rest = parts.next().and_then(|first| label.strip_prefix(first));
+    rest.and_then(|rest| parts.try_fold(rest, |rest, part| Some(rest.split_once(part)?.1)))
+        .is_some_and(|rest| rest.ends_with(end))
 }
 
 #[cfg(test)]
@@ -135,10 +165,13 @@ mod tests {
             ("Broker-1.Example.com", "broker-1.example.COM.", true),
             ("*.example.com", "broker-1.example.com", true),
             ("broker-*.example.com", "broker-1.example.com", true),
-            ("broker-*.example.com", "broker-.example.com", false),
+            ("broker-*.example.com", "broker-.example.com", true),
             ("*.example.com", "example.com", false),
             ("*.example.com", "a.b.example.com", false),
-            ("a.*.com", "a.b.com", false),
+            ("a.*.com", "a.b.com", true),
+            ("a*b*c.com", "a1b2c.com", true),
+            ("a*b*c.com", "a1c.com", false),
+            ("a.*", "a.com", false),
             ("*", "localhost", false),
             ("", "localhost", false),
         ] {

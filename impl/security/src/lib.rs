@@ -6,13 +6,17 @@
 
 mod certificate;
 mod client;
+mod crypto;
+mod der;
 pub mod jaas;
 pub mod oauth;
+mod pattern;
 mod principal;
 mod settings;
 mod stores;
 pub mod tls;
 
 pub use client::ClientSecurity;
+pub use pattern::{JavaPattern, TooManySteps};
 pub use principal::{MappingRules, NoMatchingRule};
 pub use settings::{SettingError, Settings};

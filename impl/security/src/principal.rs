@@ -4,5 +4,5 @@ mod distinguished_name;
 mod replacement;
 mod rules;
 
-pub(crate) use distinguished_name::{canonical, rfc2253};
+pub(crate) use distinguished_name::{CanonicalName, canonical, rfc2253};
 pub use rules::{MappingRules, NoMatchingRule};

@@ -151,7 +151,10 @@ async fn errors_name_the_cause_on_both_sides() {
             server("node", &[REQUIRED]),
             client("", &[]),
             "localhost",
-            "The client has sent no certificate, which ssl.client.auth=required demands".to_owned(),
+            "The client has sent no certificate, which ssl.client.auth=required demands. \
+             A client also sends none if its CA is not in the trust store, or its key is not \
+             supported: DSA, curves other than P-256, P-384 and P-521, or RSASSA-PSS with TLS 1.2"
+                .to_owned(),
             "The server requires a certificate. Set ssl.keystore.location".to_owned(),
         ),
         (

@@ -137,7 +137,7 @@ fn each_error_of_a_key_store_names_its_cause() {
             "ssl.keystore.location: Cannot load the store: it contains no certificate in PEM format",
         ),
         (
-            vec![(TYPE, "JCEKS"), (LOCATION, "key.jks"), (PASSWORD, "x")],
+            vec![(TYPE, "BCFKS"), (LOCATION, "key.jks"), (PASSWORD, "x")],
             "ssl.keystore.type: Unknown type of a store",
         ),
         (

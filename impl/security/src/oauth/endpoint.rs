@@ -6,13 +6,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
 use std::{fmt, fs, thread};
 
-use rustls::crypto::ring::DEFAULT_CIPHER_SUITES;
 use ureq::Agent;
-use ureq::tls::{Certificate, RootCerts, TlsConfig};
 
+use super::https;
 use super::keys::{self, Key};
-use crate::tls::provider;
-use crate::{SettingError, Settings, stores};
+use crate::{SettingError, Settings};
 
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const REFRESH: &str = "sasl.oauthbearer.jwks.endpoint.refresh.ms";
@@ -181,21 +179,12 @@ impl Source {
                 "Write https://... or file:///...",
             ));
         }
-        let certificates = stores::load_trusted(&trust_settings(settings))?
-            .unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
-        let certificates: Vec<_> =
-            certificates.iter().map(|one| Certificate::from_der(one).to_owned()).collect();
-        let provider = provider(DEFAULT_CIPHER_SUITES.to_vec());
-        let tls = TlsConfig::builder()
-            .root_certs(RootCerts::new_with_certs(&certificates))
-            .unversioned_rustls_crypto_provider(Arc::new(provider));
         let config = Agent::config_builder()
-            .tls_config(tls.build())
             .https_only(true)
             .timeout_global(Some(TIMEOUT))
             // As in Java, the environment sets no proxy.
             .proxy(None);
-        Ok(Self::Web { agent: config.build().new_agent(), url: url.to_owned() })
+        Ok(Self::Web { agent: https::agent(config.build(), settings)?, url: url.to_owned() })
     }
 
     fn read(&self) -> Result<Vec<Key>, String> {
@@ -214,32 +203,9 @@ impl Source {
     }
 }
 
-/// Returns the trust store for the server. As in Kafka, it is in the options of the login module.
-fn trust_settings(settings: &Settings) -> Settings {
-    let mut trust = Settings::default();
-    for name in ["type", "location", "password", "certificates"] {
-        let key = format!("ssl.truststore.{name}");
-        let option = format!("jaas.{key}");
-        let set = [&option, &key].into_iter().find(|key| settings.get(key).is_some());
-        if let Some(set) = set {
-            trust.set(&key, settings.source(set), settings.get(set).unwrap_or_default());
-        }
-    }
-    trust
-}
-
 #[cfg(test)]
 mod tests {
-    use std::io::{Read, Write};
-    use std::net::TcpListener;
-
-    use rustls::pki_types::pem::PemObject;
-    use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-    use rustls::{ServerConfig, ServerConnection, StreamOwned};
-
     use super::*;
-
-    const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
 
     #[test]
     fn keys_are_read_again_on_request() {
@@ -263,53 +229,6 @@ mod tests {
         while endpoint.keys().len() < 2 {
             thread::yield_now();
         }
-    }
-
-    /// Starts a server that responds to one request with `body`. Returns its port.
-    fn serve_once(body: &'static str) -> u16 {
-        let pem = format!("{DATA}/node.pem");
-        let certificates = CertificateDer::pem_file_iter(&pem).unwrap().map(Result::unwrap);
-        let provider = Arc::new(provider(DEFAULT_CIPHER_SUITES.to_vec()));
-        let config = ServerConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_no_client_auth()
-            .with_single_cert(certificates.collect(), PrivateKeyDer::from_pem_file(&pem).unwrap());
-        let connection = ServerConnection::new(Arc::new(config.unwrap())).unwrap();
-        let listener = TcpListener::bind(("localhost", 0)).unwrap();
-        let port = listener.local_addr().unwrap().port();
-        thread::spawn(move || {
-            let mut stream = StreamOwned::new(connection, listener.accept().unwrap().0);
-            let mut request = Vec::new();
-            while !request.ends_with(b"\r\n\r\n") {
-                let mut byte = [0];
-                stream.read_exact(&mut byte).unwrap();
-                request.push(byte[0]);
-            }
-            let length = body.len();
-            write!(stream, "HTTP/1.1 200 OK\r\nContent-Length: {length}\r\n\r\n{body}").unwrap();
-            stream.flush().unwrap();
-        });
-        port
-    }
-
-    #[test]
-    fn servers_need_a_trusted_certificate() {
-        let keys = include_str!("../../tests/data/oauth/keys.json");
-        let read = |truststore: &str| {
-            let mut settings = Settings::default();
-            let url = format!("https://localhost:{}/keys", serve_once(keys));
-            for (key, value) in [
-                (URL, &*url),
-                ("jaas.ssl.truststore.type", "PEM"),
-                ("jaas.ssl.truststore.location", &format!("{DATA}/{truststore}")),
-            ] {
-                settings.set(key, key, value);
-            }
-            Source::new(&settings).unwrap().read()
-        };
-        assert_eq!(read("ca.crt").unwrap().len(), 3);
-        assert!(read("is-ca.crt").is_err());
     }
 
     #[test]

@@ -1,16 +1,12 @@
 //! The keys of an OAuth server (JWKS, RFC 7517), and the signatures of tokens (RFC 7518).
 
 use base64::Engine;
-use ring::signature::{
-    self, EcdsaVerificationAlgorithm, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey,
-};
 use serde_json::{Map, Value};
 
 use super::OauthError;
 use super::token::{BASE64, Token};
-
-/// The length of a coordinate of each supported elliptic curve, in bytes.
-const CURVES: [(&str, usize); 2] = [("P-256", 32), ("P-384", 48)];
+use crate::crypto::{Algorithm, CryptoError, Curve, Hash, PublicKey, RsaUsage};
+use crate::der::{pad_zeros, trim_zeros};
 
 /// A public key.
 #[derive(Debug, PartialEq, Eq)]
@@ -18,43 +14,26 @@ pub(super) struct Key {
     id: Option<String>,
     /// The only algorithm that the key is for. `None` allows all that fit its type.
     algorithm: Option<String>,
-    material: Material,
+    material: PublicKey,
 }
 
-#[derive(Debug, PartialEq, Eq)]
-enum Material {
-    Rsa {
-        modulus: Vec<u8>,
-        exponent: Vec<u8>,
-    },
-    /// The uncompressed point.
-    Ecdsa {
-        curve: &'static str,
-        point: Vec<u8>,
-    },
-}
-
-/// The algorithm of a signature.
-enum Algorithm {
-    Rsa(&'static RsaParameters),
-    Ecdsa(&'static str, &'static EcdsaVerificationAlgorithm),
-}
-
-impl Algorithm {
-    /// Returns a supported algorithm. Those with a shared secret are never allowed: a client could use a public key as the secret.
-    fn find(name: &str) -> Option<Self> {
-        Some(match name {
-            "RS256" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-            "RS384" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-            "RS512" => Self::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-            "PS256" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-            "PS384" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-            "PS512" => Self::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            "ES256" => Self::Ecdsa("P-256", &signature::ECDSA_P256_SHA256_FIXED),
-            "ES384" => Self::Ecdsa("P-384", &signature::ECDSA_P384_SHA384_FIXED),
-            _ => return None,
-        })
-    }
+/// Returns the algorithms that a name stands for. Those with a shared secret are never allowed: a
+/// client could use a public key as the secret.
+fn algorithms(name: &str) -> Option<Vec<Algorithm>> {
+    let algorithm = match name {
+        "RS256" => Algorithm::RsaPkcs1(Hash::Sha256),
+        "RS384" => Algorithm::RsaPkcs1(Hash::Sha384),
+        "RS512" => Algorithm::RsaPkcs1(Hash::Sha512),
+        "PS256" => Algorithm::pss(Hash::Sha256),
+        "PS384" => Algorithm::pss(Hash::Sha384),
+        "PS512" => Algorithm::pss(Hash::Sha512),
+        "ES256" => Algorithm::EcdsaFixed(Hash::Sha256),
+        "ES384" => Algorithm::EcdsaFixed(Hash::Sha384),
+        "ES512" => Algorithm::EcdsaFixed(Hash::Sha512),
+        "EdDSA" => return Some(vec![Algorithm::Ed25519, Algorithm::Ed448]),
+        _ => return None,
+    };
+    Some(vec![algorithm])
 }
 
 /// Why a signature could not be verified.
@@ -69,7 +48,7 @@ pub(super) enum Rejection {
 pub(super) fn verify(keys: &[Key], token: &Token<'_>) -> Result<(), Rejection> {
     let invalid = |reason: &str| Rejection::Invalid(OauthError::invalid_token(reason));
     let name = token.algorithm().map_err(Rejection::Invalid)?;
-    let algorithm = Algorithm::find(name)
+    let algorithms = algorithms(name)
         .ok_or_else(|| invalid("its signature algorithm is not supported or not secure"))?;
     // A critical extension could change the meaning of the signature.
     if token.header.contains_key("crit") {
@@ -82,55 +61,45 @@ pub(super) fn verify(keys: &[Key], token: &Token<'_>) -> Result<(), Rejection> {
         return Err(Rejection::UnknownKey);
     }
     let allows = |key: &&Key| key.algorithm.as_deref().is_none_or(|only| only == name);
-    if candidates.filter(allows).any(|key| key.has_signed(&algorithm, token)) {
-        Ok(())
-    } else {
-        Err(invalid("its signature is not valid"))
+    let mut reason = "its signature is not valid".to_owned();
+    for key in candidates.filter(allows) {
+        for algorithm in &algorithms {
+            match key.material.verify(*algorithm, token.signed.as_bytes(), &token.signature) {
+                Ok(()) => return Ok(()),
+                Err(CryptoError::InvalidSignature) => {}
+                Err(error) => reason = format!("the OAuth server has {error}"),
+            }
+        }
     }
+    Err(invalid(&reason))
 }
 
 impl Key {
-    fn has_signed(&self, algorithm: &Algorithm, token: &Token<'_>) -> bool {
-        let message = token.signed.as_bytes();
-        match (algorithm, &self.material) {
-            (Algorithm::Rsa(parameters), Material::Rsa { modulus, exponent }) => {
-                RsaPublicKeyComponents { n: modulus, e: exponent }
-                    .verify(parameters, message, &token.signature)
-                    .is_ok()
-            }
-            (Algorithm::Ecdsa(needed, algorithm), Material::Ecdsa { curve, point })
-                if needed == curve =>
-            {
-                UnparsedPublicKey::new(*algorithm, point).verify(message, &token.signature).is_ok()
-            }
-            _ => false,
-        }
-    }
-
     /// Returns `None` for keys of other types, and for those that do not verify signatures.
     fn parse(key: &Map<String, Value>) -> Option<Self> {
         let text = |name: &str| key.get(name).and_then(Value::as_str);
-        let bytes = |name: &str| BASE64.decode(text(name)?).ok();
+        // Some servers use the other alphabet of Base64, or numbers with too few or too many zeros.
+        let bytes =
+            |name: &str| BASE64.decode(text(name)?.replace('+', "-").replace('/', "_")).ok();
         if text("use").is_some_and(|usage| usage != "sig") {
             return None;
         }
-        // ring rejects numbers with leading zeros.
-        let number = |name: &str| {
-            let bytes = bytes(name)?;
-            let start = bytes.iter().position(|byte| *byte != 0)?;
-            Some(bytes[start..].to_vec())
+        let number = |name: &str| Some(trim_zeros(&bytes(name)?).to_vec());
+        let point = |curve: Curve| {
+            let coordinate = |name: &str| pad_zeros(&bytes(name)?, curve.bytes());
+            Some(PublicKey::Ecdsa(curve, [vec![4], coordinate("x")?, coordinate("y")?].concat()))
         };
-        let material = match text("kty")? {
-            "RSA" => Material::Rsa { modulus: number("n")?, exponent: number("e")? },
-            "EC" => {
-                let (curve, length) =
-                    CURVES.into_iter().find(|(curve, _)| text("crv") == Some(curve))?;
-                let (x, y) = (bytes("x")?, bytes("y")?);
-                if x.len() != length || y.len() != length {
-                    return None;
-                }
-                Material::Ecdsa { curve, point: [&[4], &x[..], &y[..]].concat() }
-            }
+        let material = match (text("kty")?, text("crv")) {
+            ("RSA", _) => PublicKey::Rsa {
+                modulus: number("n")?,
+                exponent: number("e")?,
+                usage: RsaUsage::Any,
+            },
+            ("EC", Some("P-256")) => point(Curve::P256)?,
+            ("EC", Some("P-384")) => point(Curve::P384)?,
+            ("EC", Some("P-521")) => point(Curve::P521)?,
+            ("OKP", Some("Ed25519")) => PublicKey::Ed25519(bytes("x")?),
+            ("OKP", Some("Ed448")) => PublicKey::Ed448(bytes("x")?),
             _ => return None,
         };
         Some(Self {
@@ -148,7 +117,22 @@ pub(super) fn parse(json: &[u8]) -> Result<Vec<Key>, String> {
     let keys = set.get("keys").and_then(Value::as_array).ok_or("the list 'keys' is missing")?;
     let keys: Vec<Key> = keys.iter().filter_map(Value::as_object).filter_map(Key::parse).collect();
     if keys.is_empty() {
-        return Err("no supported key: RSA, or EC with the curve P-256 or P-384".to_owned());
+        return Err("no supported key: RSA, P-256, P-384, P-521, Ed25519 or Ed448".to_owned());
     }
     Ok(keys)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_weak_key_is_named_as_the_cause() {
+        let modulus = BASE64.encode([0xFF; 128]);
+        let set = format!(r#"{{"keys":[{{"kty":"RSA","n":"{modulus}","e":"AQAB"}}]}}"#);
+        let token = include_str!("../../tests/data/oauth/tokens.txt").lines().next().unwrap();
+        let result = verify(&parse(set.as_bytes()).unwrap(), &Token::decode(token).unwrap());
+        let Err(Rejection::Invalid(error)) = result else { panic!("{result:?}") };
+        assert!(error.reason.contains("an RSA key of 1024 bits, which is too weak"), "{error}");
+    }
 }

@@ -2,6 +2,7 @@
 
 mod endpoint;
 mod error;
+mod https;
 mod keys;
 mod signed;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Tokens that pyca/cryptography signed, and tokens of a key that the tests create.
+//! Tokens that pyca/cryptography and OpenSSL signed, and tokens of a key that the tests create.
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
@@ -54,7 +54,7 @@ fn every_algorithm_is_verified() {
     let data = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/oauth");
     let validator = signed(&format!("{data}/keys.json"));
     let tokens = include_str!("../../tests/data/oauth/tokens.txt");
-    assert_eq!(tokens.lines().count(), 8);
+    assert_eq!(tokens.lines().count(), 11);
     for token in tokens.lines() {
         let claims = validator.validate(token, NOW_MS).unwrap();
         let expected = Claims { principal: "alice".to_owned(), expires_at_ms: 4_000_000_000_000 };

@@ -1,5 +1,6 @@
 //! Distinguished names as Java writes them.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 use x509_parser::asn1_rs::{Any, Tag, ToDer};
@@ -28,17 +29,20 @@ pub(crate) fn rfc2253(name: &X509Name<'_>) -> String {
     parts.join(",")
 }
 
-/// Returns a form of a name that is equal for names that differ only in case and blanks.
-pub(crate) fn canonical(name: &X509Name<'_>) -> String {
-    let words =
-        |text: &str| text.split_whitespace().map(str::to_lowercase).collect::<Vec<_>>().join(" ");
-    let attribute = |one: &AttributeTypeAndValue<'_>| {
-        format!("{}={}", one.attr_type(), words(&String::from_utf8_lossy(one.as_slice())))
+/// The attributes in each part of a name.
+pub(crate) type CanonicalName = Vec<BTreeSet<String>>;
+
+/// Returns the parts of a name, in a form that is equal if they differ only in case, blanks and
+/// the types of their strings.
+pub(crate) fn canonical(name: &X509Name<'_>) -> CanonicalName {
+    let attribute = |one: &AttributeTypeAndValue<'_>| match str::from_utf8(one.as_slice()) {
+        Ok(text) => {
+            let words: Vec<_> = text.split_whitespace().map(str::to_lowercase).collect();
+            format!("{}={}", one.attr_type().to_id_string(), words.join(" "))
+        }
+        Err(_) => format!("{}#{:?}", one.attr_type().to_id_string(), one.as_slice()),
     };
-    name.iter_rdn()
-        .map(|part| part.iter().map(attribute).collect::<Vec<_>>().join("+"))
-        .collect::<Vec<_>>()
-        .join(",")
+    name.iter_rdn().map(|part| part.iter().map(attribute).collect()).collect()
 }
 
 fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {

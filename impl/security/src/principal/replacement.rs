@@ -1,6 +1,8 @@
 //! The second part of a mapping rule.
 
-use regex::{Captures, Regex};
+use fancy_regex::Captures;
+
+use crate::JavaPattern;
 
 /// The replacement of a mapping rule, in Java's syntax: `$1` and `${name}` refer to groups, and `\` escapes a character.
 #[derive(Clone, Debug)]
@@ -16,8 +18,8 @@ enum Part {
 
 impl Replacement {
     /// Parses a replacement for a pattern. An error describes an invalid reference.
-    pub(super) fn parse(text: &str, pattern: &Regex) -> Result<Self, String> {
-        let groups = pattern.captures_len() - 1;
+    pub(super) fn parse(text: &str, pattern: &JavaPattern) -> Result<Self, String> {
+        let groups = pattern.groups();
         let mut parts = Vec::new();
         let mut rest = text.chars();
         while let Some(c) = rest.next() {
@@ -42,7 +44,7 @@ impl Replacement {
     }
 
     /// Inserts the groups of a match.
-    pub(super) fn expand(&self, groups: &Captures<'_>) -> String {
+    pub(super) fn expand(&self, groups: &Captures<'_, str>) -> String {
         let mut expanded = String::new();
         for part in &self.parts {
             match part {
@@ -58,12 +60,12 @@ impl Replacement {
 
 /// Parses a reference at the start of a text. Returns the group and the length of the reference. A reference has as many digits as an
 /// existing group. As in Kafka, `$9` is text if the pattern has fewer groups, but an error if it has none.
-fn parse_group(text: &str, pattern: &Regex) -> Option<(usize, usize)> {
+fn parse_group(text: &str, pattern: &JavaPattern) -> Option<(usize, usize)> {
     if let Some((name, _)) = text.strip_prefix('{').and_then(|text| text.split_once('}')) {
-        let group = pattern.capture_names().position(|known| known == Some(name))?;
+        let group = pattern.group(name)?;
         return Some((group, name.len() + 2));
     }
-    let groups = pattern.captures_len() - 1;
+    let groups = pattern.groups();
     let digits = text.bytes().take_while(u8::is_ascii_digit).count();
     let numbers = (1..=digits).filter_map(|length| Some((text[..length].parse().ok()?, length)));
     let first = numbers.clone().next()?;

@@ -1,8 +1,7 @@
 //! `ssl.principal.mapping.rules`.
 
-use regex::{Captures, Regex};
-
 use super::replacement::Replacement;
+use crate::{JavaPattern, TooManySteps};
 
 /// The rules that convert distinguished names to names of principals.
 #[derive(Clone, Debug)]
@@ -15,7 +14,7 @@ enum Rule {
     /// Keeps the name.
     Default,
     /// Replaces a name that matches a pattern.
-    Replace { whole: Regex, pattern: Regex, replacement: Replacement, case: Case },
+    Replace { pattern: Box<JavaPattern>, replacement: Replacement, case: Case },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,29 +52,35 @@ impl MappingRules {
 
     /// Returns the name of the principal by the first rule that matches the whole name.
     pub fn apply(&self, name: &str) -> Result<String, NoMatchingRule> {
-        self.rules
-            .iter()
-            .find_map(|rule| rule.apply(name))
-            .ok_or_else(|| NoMatchingRule(name.to_owned()))
+        for (rule, number) in self.rules.iter().zip(1..) {
+            match rule.apply(name) {
+                Ok(Some(principal)) => return Ok(principal),
+                Ok(None) => {}
+                // A later rule could give the client another principal than the intended one.
+                Err(error) => {
+                    return Err(NoMatchingRule(format!("{name}: in rule {number}, {error}")));
+                }
+            }
+        }
+        Err(NoMatchingRule(name.to_owned()))
     }
 }
 
 impl Rule {
-    fn apply(&self, name: &str) -> Option<String> {
-        let Self::Replace { whole, pattern, replacement, case } = self else {
-            return Some(name.to_owned());
+    fn apply(&self, name: &str) -> Result<Option<String>, TooManySteps> {
+        let Self::Replace { pattern, replacement, case } = self else {
+            return Ok(Some(name.to_owned()));
         };
-        if !whole.is_match(name) {
-            return None;
+        if !pattern.matches(name)? {
+            return Ok(None);
         }
         // As Kafka, this replaces what the pattern finds, which can be less than the whole name: `(.*?)` finds as little as possible.
-        let replaced =
-            pattern.replace_all(name, |groups: &Captures<'_>| replacement.expand(groups));
-        Some(match case {
-            Case::Keep => replaced.into_owned(),
+        let replaced = pattern.replace_all(name, |groups| replacement.expand(groups))?;
+        Ok(Some(match case {
+            Case::Keep => replaced,
             Case::Lower => replaced.to_lowercase(),
             Case::Upper => replaced.to_uppercase(),
-        })
+        }))
     }
 }
 
@@ -94,18 +99,10 @@ fn parse_rule(text: &str) -> Result<(Rule, &str), String> {
         Some(b'U') => (Case::Upper, &rest[1..]),
         _ => (Case::Keep, rest),
     };
-    let compile = |translated: &str| {
-        Regex::new(translated).map_err(|error| {
-            let error = error.to_string();
-            let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
-            format!("the pattern '{pattern}' is invalid: {reason}")
-        })
-    };
-    let translated = with_ascii_classes(pattern);
-    let whole = compile(&format!(r"\A(?:{translated})\z"))?;
-    let found = compile(&translated)?;
-    let replacement = Replacement::parse(replacement, &found)?;
-    Ok((Rule::Replace { whole, pattern: found, replacement, case }, rest))
+    let pattern = JavaPattern::new(pattern)
+        .map_err(|reason| format!("the pattern '{pattern}' is invalid: {reason}"))?;
+    let replacement = Replacement::parse(replacement, &pattern)?;
+    Ok((Rule::Replace { pattern: Box::new(pattern), replacement, case }, rest))
 }
 
 /// Splits at the first slash that is not escaped.
@@ -117,31 +114,6 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
         is_end
     })?;
     Some((&text[..end], &text[end + 1..]))
-}
-
-/// Replaces classes that contain only ASCII characters in Java, but not in the crate `regex`.
-fn with_ascii_classes(pattern: &str) -> String {
-    let mut translated = String::with_capacity(pattern.len());
-    let mut characters = pattern.chars();
-    while let Some(c) = characters.next() {
-        if c != '\\' {
-            translated.push(c);
-            continue;
-        }
-        match characters.next() {
-            Some('w') => translated.push_str("[0-9A-Za-z_]"),
-            Some('W') => translated.push_str("[^0-9A-Za-z_]"),
-            Some('d') => translated.push_str("[0-9]"),
-            Some('D') => translated.push_str("[^0-9]"),
-            Some('s') => translated.push_str(r"[ \t\n\x0B\f\r]"),
-            Some('S') => translated.push_str(r"[^ \t\n\x0B\f\r]"),
-            escaped => {
-                translated.push('\\');
-                translated.extend(escaped);
-            }
-        }
-    }
-    translated
 }
 
 #[cfg(test)]
@@ -171,8 +143,14 @@ mod tests {
         ] {
             assert!(MappingRules::parse(rules).is_err(), "{rules}");
         }
-        let error = MappingRules::parse("RULE:CN=(?!a).*/x/").unwrap_err();
-        assert!(error.starts_with("the pattern 'CN=(?!a).*' is invalid: look-around"), "{error}");
+        let error = MappingRules::parse("RULE:CN=[a/x/").unwrap_err();
+        assert_eq!(error, "the pattern 'CN=[a' is invalid: a '[' has no ']'");
+    }
+
+    #[test]
+    fn later_rules_do_not_apply_after_too_much_backtracking() {
+        let error = apply(r"RULE:(a|aa)+\1(?=b)c*/x/,DEFAULT", &"a".repeat(60)).unwrap_err();
+        assert!(error.0.ends_with("in rule 1, the pattern needs too much backtracking"), "{error}");
     }
 
     #[test]
@@ -230,6 +208,10 @@ mod tests {
             // The pattern finds only `CN=`, although it matches the whole name.
             ("RULE:CN=(.*?)/$1/", "CN=a,O=b", Some("a,O=b")),
             (r"RULE:CN=\w/x/", "CN=ä", None),
+            ("RULE:^CN=(?!admin)([^,]+).*/$1/", "CN=alice,O=b", Some("alice")),
+            ("RULE:^CN=(?!admin)([^,]+).*/$1/", "CN=admin,O=b", None),
+            // The pattern also finds the empty text at the end.
+            ("RULE:.*/x/", "CN=a", Some("xx")),
         ] {
             assert_eq!(apply(rules, name).ok().as_deref(), expected, "{rules}");
         }

@@ -1,44 +1,55 @@
 //! The certificate chain of a private key.
 
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::CertifiedKey;
+use std::sync::Arc;
 
-use crate::certificate::parse;
+use rustls::pki_types::CertificateDer;
+use x509_parser::certificate::X509Certificate;
 
-/// Combines a private key with its certificate and the issuers of this certificate, in the order that TLS requires. Other certificates are
-/// dropped.
-pub(super) fn certify(
-    key: &PrivateKeyDer<'static>,
-    certificates: &[CertificateDer<'static>],
-) -> Result<CertifiedKey, String> {
-    let key = rustls::crypto::ring::sign::any_supported_type(key).map_err(|_| {
-        "The private key is damaged, or has an unsupported type. \
-                 RSA with at least 2048 bits, P-256, P-384 and Ed25519 are supported"
-    })?;
-    let public_key = key.public_key();
-    let mut parsed = Vec::new();
-    for der in certificates {
-        parsed.push((der, parse(der).map_err(|_| "A certificate of the key store is damaged")?));
+use super::KeyEntry;
+use crate::certificate::{parse, public_key, verify_signature};
+use crate::crypto::{CryptoError, PrivateKey, PublicKey};
+use crate::principal::canonical;
+
+/// A private key with its certificates.
+#[derive(Debug)]
+pub(crate) struct Identity {
+    pub(crate) key: Arc<PrivateKey>,
+    /// The key of the first certificate.
+    pub(crate) public_key: PublicKey,
+    /// The certificate of the key, and then its issuers.
+    pub(crate) chain: Vec<CertificateDer<'static>>,
+}
+
+/// Combines a private key with its certificate and all issuers of this certificate, in the order
+/// that TLS requires. Other certificates are dropped.
+pub(super) fn certify(entry: &KeyEntry) -> Result<Identity, String> {
+    let key = PrivateKey::parse(&entry.pkcs8).map_err(|error| format!("The store has {error}"))?;
+    let mut unused = Vec::new();
+    for (at, der) in entry.certificates.iter().enumerate() {
+        if !entry.certificates[..at].contains(der) {
+            unused.push(parse(der).map_err(|_| "A certificate of the key store is damaged")?);
+        }
     }
-    let is_of_key = |(_, certificate): &(_, x509_parser::certificate::X509Certificate<'_>)| {
-        let bits = &certificate.public_key().subject_public_key.data;
-        !bits.is_empty() && public_key.as_ref().is_some_and(|key| key.ends_with(bits))
-    };
-    let mut next = parsed.iter().position(is_of_key);
-    if next.is_none() {
-        return Err("The key store contains no certificate for its private key".to_owned());
+    let own = unused.iter().enumerate().find_map(|(at, certificate)| {
+        public_key(certificate).ok().filter(|own| key.belongs_to(own)).map(|own| (at, own))
+    });
+    let (at, public_key) =
+        own.ok_or("The key store contains no certificate for its private key")?;
+    let mut chain = vec![unused.remove(at)];
+    // A cross-signed CA has several certificates, and each peer needs another one.
+    let mut next = 0;
+    while let Some(certificate) = chain.get(next) {
+        let issuers: Vec<_> = unused.extract_if(.., |ca| has_issued(ca, certificate)).collect();
+        chain.extend(issuers);
+        next += 1;
     }
-    let mut chain = Vec::new();
-    while let Some(at) = next {
-        let (der, certificate) = parsed.swap_remove(at);
-        chain.push(der.clone());
-        let issuer = certificate.issuer().as_raw();
-        let is_self_issued = certificate.subject().as_raw() == issuer;
-        next = if is_self_issued {
-            None
-        } else {
-            parsed.iter().position(|(_, other)| other.subject().as_raw() == issuer)
-        };
-    }
-    Ok(CertifiedKey::new(chain, key))
+    let chain = chain.iter().map(|certificate| certificate.as_raw().to_vec().into()).collect();
+    Ok(Identity { key: Arc::new(key), public_key, chain })
+}
+
+/// If the signature is weak or unsupported, the name decides: the peer may accept it.
+fn has_issued(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
+    canonical(issuer.subject()) == canonical(certificate.issuer())
+        && public_key(issuer).and_then(|key| verify_signature(certificate, &key))
+            != Err(CryptoError::InvalidSignature)
 }

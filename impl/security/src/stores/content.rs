@@ -21,9 +21,9 @@ impl<'a> Content<'a> {
     pub(super) fn read(settings: &'a Settings, keys: &Keys) -> Result<Option<Self>, SettingError> {
         let is_pem = match value(settings, keys.kind).unwrap_or("JKS").to_uppercase().as_str() {
             "PEM" => true,
-            "JKS" | "PKCS12" => false,
+            "JKS" | "CASEEXACTJKS" | "JCEKS" | "PKCS12" => false,
             _ => {
-                let way_out = "Set it to JKS, PKCS12 or PEM.";
+                let way_out = "Set it to JKS, JCEKS, PKCS12 or PEM.";
                 return Err(settings.error(keys.kind, "Unknown type of a store", way_out));
             }
         };

@@ -7,10 +7,8 @@ use crate::{SettingError, Settings};
 /// The reason why a store cannot be parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum StoreError {
-    /// The password of the store is wrong.
+    /// The password of the store is wrong or missing.
     Password,
-    /// The store cannot be read without its password.
-    NoPassword,
     /// The password of a private key is wrong or missing.
     KeyPassword,
     /// The store is damaged, or has an unsupported format.
@@ -21,6 +19,10 @@ impl StoreError {
     pub(super) fn format(reason: impl Into<String>) -> Self {
         Self::Format(reason.into())
     }
+
+    pub(super) fn damaged() -> Self {
+        Self::format("it is damaged")
+    }
 }
 
 /// Describes an error of a store.
@@ -28,11 +30,11 @@ pub(super) fn store_error(settings: &Settings, keys: &Keys, error: &StoreError) 
     let Keys { kind, location, password, certificates } = keys;
     let source = if value(settings, certificates).is_some() { certificates } else { location };
     match error {
-        StoreError::Password => {
+        StoreError::Password if value(settings, password).is_some() => {
             let way_out = format!("Set it to the password of the file in {location}.");
             settings.error(password, "Wrong password of the store", way_out)
         }
-        StoreError::NoPassword => {
+        StoreError::Password => {
             let rule = "The store cannot be read without its password";
             settings.error(password, rule, format!("Set {password}, or use a store in PEM format."))
         }
@@ -55,6 +57,6 @@ pub(super) fn key_error(settings: &Settings, source: &str, error: &StoreError) -
         None => "The private key has a password of its own",
     };
     let way_out =
-        "Set it to the password of the private key. In a PKCS12 store it is that of the store.";
+        "Set it to the password of the private key. In most PKCS12 stores it is that of the store.";
     settings.error(KEY_PASSWORD, rule, way_out)
 }

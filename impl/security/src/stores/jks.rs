@@ -1,17 +1,18 @@
-//! Java key stores.
+//! Java's own stores, JKS and JCEKS.
 
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use rustls::pki_types::CertificateDer;
 use sha1::{Digest, Sha1};
-use x509_parser::asn1_rs::{Any, FromDer};
 
-use super::Store;
+use super::encryption::{decrypt_key, utf16};
 use super::errors::StoreError;
+use super::{KeyEntry, Store};
 
-/// The first bytes of a store.
-pub(super) const MAGIC: [u8; 4] = [0xFE, 0xED, 0xFE, 0xED];
+/// The first bytes of a JKS store and of a JCEKS store.
+pub(super) const MAGICS: [[u8; 4]; 2] = [[0xFE, 0xED, 0xFE, 0xED], [0xCE; 4]];
 const DIGEST_BYTES: usize = 20;
 const PRIVATE_KEY: u32 = 1;
 const TRUSTED_CERTIFICATE: u32 = 2;
+const SECRET_KEY: u32 = 3;
 
 /// Parses a store. Without a password, its integrity is not checked. Without `key_password`, private keys are not decrypted.
 ///
@@ -21,11 +22,11 @@ pub(super) fn parse(
     password: Option<&str>,
     key_password: Option<&str>,
 ) -> Result<Store, StoreError> {
-    let damaged = || StoreError::format("it is damaged");
-    let (content, digest) = bytes.split_last_chunk::<DIGEST_BYTES>().ok_or_else(damaged)?;
+    let (content, digest) =
+        bytes.split_last_chunk::<DIGEST_BYTES>().ok_or_else(StoreError::damaged)?;
     if let Some(password) = password {
         let expected = Sha1::new()
-            .chain_update(encode(password))
+            .chain_update(utf16(password))
             .chain_update("Mighty Aphrodite")
             .chain_update(content)
             .finalize();
@@ -33,7 +34,7 @@ pub(super) fn parse(
             return Err(StoreError::Password);
         }
     }
-    parse_entries(&mut Reader(content), key_password)?.ok_or_else(damaged)
+    parse_entries(&mut Reader(content), key_password)?.ok_or_else(StoreError::damaged)
 }
 
 /// Returns `None` if the store ends early, or contains an unknown entry.
@@ -66,49 +67,19 @@ fn parse_entries(
                 // Java trusts the certificate of a private key, too.
                 store.trusted.extend(chain.first().cloned());
                 if let Some(password) = key_password {
-                    store.keys.push((decrypt(encrypted, password)?, chain));
+                    let pkcs8 = decrypt_key(encrypted, password)?;
+                    store.keys.push(KeyEntry { pkcs8, certificates: chain });
                 }
             }
             TRUSTED_CERTIFICATE => {
                 let Some(certificate) = reader.certificate(version) else { return Ok(None) };
                 store.trusted.push(certificate);
             }
+            SECRET_KEY if reader.skip_secret_key().is_some() => {}
             _ => return Ok(None),
         }
     }
     Ok(Some(store))
-}
-
-/// Decrypts a private key: a salt, the key combined by XOR with a chain of digests, and a digest of the password and the key.
-fn decrypt(encrypted: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, StoreError> {
-    let damaged = |_| StoreError::format("a private key is damaged");
-    // EncryptedPrivateKeyInfo ::= SEQUENCE { algorithm, OCTET STRING }
-    let (_, info) = Any::from_der(encrypted).map_err(damaged)?;
-    let (rest, _algorithm) = Any::from_der(info.data).map_err(damaged)?;
-    let (_, data) = Any::from_der(rest).map_err(damaged)?;
-    let parts = data.data.split_first_chunk::<DIGEST_BYTES>();
-    let Some((salt, (key, digest))) =
-        parts.and_then(|(salt, rest)| Some((salt, rest.split_last_chunk::<DIGEST_BYTES>()?)))
-    else {
-        return Err(StoreError::format("a private key is damaged"));
-    };
-    let password = encode(password);
-    let mut key = key.to_vec();
-    let mut mask = *salt;
-    for chunk in key.chunks_mut(DIGEST_BYTES) {
-        mask = Sha1::new().chain_update(&password).chain_update(mask).finalize().into();
-        for (byte, mask) in chunk.iter_mut().zip(mask) {
-            *byte ^= mask;
-        }
-    }
-    if Sha1::new().chain_update(&password).chain_update(&key).finalize().as_slice() != digest {
-        return Err(StoreError::KeyPassword);
-    }
-    Ok(PrivatePkcs8KeyDer::from(key).into())
-}
-
-fn encode(password: &str) -> Vec<u8> {
-    password.encode_utf16().flat_map(u16::to_be_bytes).collect()
 }
 
 struct Reader<'a>(&'a [u8]);
@@ -132,6 +103,16 @@ impl<'a> Reader<'a> {
     fn text(&mut self) -> Option<&'a [u8]> {
         let length = u16::from_be_bytes(self.take(2)?.try_into().ok()?);
         self.take(length.into())
+    }
+
+    /// Skips a serialized Java object, which has no length. It ends with the name of its
+    /// algorithm twice: as a string, and as a string or a reference.
+    fn skip_secret_key(&mut self) -> Option<()> {
+        const NAME: &[u8] = b"t\0\x16PBEWithMD5AndTripleDES";
+        const REFERENCE_BYTES: usize = 5;
+        let start = self.0.windows(NAME.len()).position(|bytes| bytes == NAME)?;
+        self.take(start + NAME.len())?;
+        self.take(if self.0.starts_with(NAME) { NAME.len() } else { REFERENCE_BYTES }).map(drop)
     }
 
     fn certificate(&mut self, version: u32) -> Option<CertificateDer<'static>> {

@@ -2,16 +2,15 @@
 
 mod chain;
 mod content;
+mod encryption;
 mod errors;
 mod jks;
 mod pem;
 mod pkcs12;
 
-use std::sync::Arc;
+use rustls::pki_types::CertificateDer;
 
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::sign::CertifiedKey;
-
+pub(crate) use self::chain::Identity;
 use self::content::{Content, value};
 use self::errors::{StoreError, key_error, store_error};
 use crate::{SettingError, Settings};
@@ -45,16 +44,20 @@ const TRUST_STORE: Keys = Keys {
 /// The content of a store.
 #[derive(Default)]
 struct Store {
-    /// The private keys in the order of the file, each with the certificates that can belong to its chain.
-    keys: Vec<(PrivateKeyDer<'static>, Vec<CertificateDer<'static>>)>,
+    /// The private keys in the order of the file.
+    keys: Vec<KeyEntry>,
     /// The trusted certificates.
     trusted: Vec<CertificateDer<'static>>,
 }
 
+/// A private key, and the certificates that can belong to its chain.
+struct KeyEntry {
+    pkcs8: Vec<u8>,
+    certificates: Vec<CertificateDer<'static>>,
+}
+
 /// Loads the private keys with their certificates. Returns `None` without a key store.
-pub(crate) fn load_keys(
-    settings: &Settings,
-) -> Result<Option<Vec<Arc<CertifiedKey>>>, SettingError> {
+pub(crate) fn load_keys(settings: &Settings) -> Result<Option<Vec<Identity>>, SettingError> {
     let (key, chain) = (value(settings, KEY), value(settings, KEY_STORE.certificates));
     for (missing, other) in [(KEY, KEY_STORE.certificates), (KEY_STORE.certificates, KEY)] {
         if key.is_some() != chain.is_some() && value(settings, missing).is_none() {
@@ -69,16 +72,15 @@ pub(crate) fn load_keys(
             let password = value(settings, KEY_PASSWORD);
             let certificates = pem::certificates(&text)
                 .map_err(|error| store_error(settings, &KEY_STORE, &error))?;
-            let key = pem::private_key(key.unwrap_or(&text), password)
+            let pkcs8 = pem::private_key(key.unwrap_or(&text), password)
                 .map_err(|error| key_error(settings, source, &error))?;
-            vec![(key, certificates)]
+            vec![KeyEntry { pkcs8, certificates }]
         }
         Content::Binary(bytes) => {
-            let load = || {
-                let password = value(settings, KEY_STORE.password).ok_or(StoreError::NoPassword)?;
-                parse(&bytes, Some(password), value(settings, KEY_PASSWORD).or(Some(password)))
-            };
-            load().map_err(|error| store_error(settings, &KEY_STORE, &error))?.keys
+            let password = value(settings, KEY_STORE.password).unwrap_or_default();
+            let key_password = value(settings, KEY_PASSWORD).unwrap_or(password);
+            let store = parse(&bytes, Some(password), Some(key_password));
+            store.map_err(|error| store_error(settings, &KEY_STORE, &error))?.keys
         }
     };
     if keys.is_empty() {
@@ -86,10 +88,24 @@ pub(crate) fn load_keys(
         let way_out = format!("Use a store with a private key, or set {}.", TRUST_STORE.location);
         return Err(settings.error(source, rule, way_out));
     }
-    let certify = |(key, certificates): &(_, Vec<_>)| chain::certify(key, certificates);
-    let keys: Result<Vec<_>, _> = keys.iter().map(|key| certify(key).map(Arc::new)).collect();
-    keys.map(Some)
-        .map_err(|rule| settings.error(source, rule, "Use a private key with its own certificate."))
+    let (mut identities, mut rules) = (Vec::new(), Vec::new());
+    for key in &keys {
+        match chain::certify(key) {
+            Ok(identity) => identities.push(identity),
+            Err(rule) => rules.push(rule),
+        }
+    }
+    if identities.is_empty() {
+        let way_out = "Use a supported private key with its own certificate.";
+        return Err(settings.error(source, rules.remove(0), way_out));
+    }
+    for rule in rules {
+        tracing::warn!(
+            "One of the private keys in {} is not used. {rule}",
+            settings.source(source)
+        );
+    }
+    Ok(Some(identities))
 }
 
 /// Loads the trusted certificates. Returns `None` without a trust store.
@@ -120,17 +136,17 @@ pub(crate) fn has_trust_store(settings: &Settings) -> bool {
         .any(|key| value(settings, key).is_some())
 }
 
-/// Parses a JKS or PKCS12 store. The content determines the format, as in Java. Without `key_password`, private keys are not decrypted.
+/// Parses a JKS, JCEKS or PKCS12 store. The content determines the format, as in Java. Without `key_password`, private keys are not decrypted.
 fn parse(
     bytes: &[u8],
     password: Option<&str>,
     key_password: Option<&str>,
 ) -> Result<Store, StoreError> {
-    if bytes.starts_with(&jks::MAGIC) {
+    if jks::MAGICS.iter().any(|magic| bytes.starts_with(magic)) {
         jks::parse(bytes, password, key_password)
     } else if bytes.starts_with(b"-----BEGIN") {
         Err(StoreError::format("it is a PEM file"))
     } else {
-        pkcs12::parse(bytes, password.ok_or(StoreError::NoPassword)?, key_password)
+        pkcs12::parse(bytes, password, key_password)
     }
 }

@@ -1,19 +1,25 @@
 //! Certificates and private keys in PEM format.
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use base64::alphabet::STANDARD;
+use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
+use rustls::pki_types::CertificateDer;
 
+use super::encryption::decrypt_key;
 use super::errors::StoreError;
-use super::pkcs12;
+use crate::der::Reader;
+
+const BASE64: GeneralPurpose = GeneralPurpose::new(
+    &STANDARD,
+    GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent),
+);
 
 /// Returns all certificates of a text.
 pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, StoreError> {
-    let certificates: Vec<_> = sections(text)?
-        .into_iter()
-        .filter(|(label, _)| label.ends_with("CERTIFICATE"))
-        .map(|(_, der)| CertificateDer::from(der))
-        .collect();
+    // In a `TRUSTED CERTIFICATE`, settings of OpenSSL follow the certificate.
+    let first = |der: &[u8]| CertificateDer::from(Reader(der).raw().unwrap_or(der).to_vec());
+    let certificates: Vec<_> =
+        sections(text, "CERTIFICATE")?.iter().map(|(_, der)| first(der)).collect();
     if certificates.is_empty() {
         Err(StoreError::format("it contains no certificate in PEM format"))
     } else {
@@ -22,48 +28,49 @@ pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, S
 }
 
 /// Returns the private key of a text. With a password, the key must be encrypted.
-pub(super) fn private_key(
-    text: &str,
-    password: Option<&str>,
-) -> Result<PrivateKeyDer<'static>, StoreError> {
-    let mut keys = sections(text)?;
-    keys.retain(|(label, _)| label.ends_with("PRIVATE KEY"));
-    let Ok([(label, key)]) = <[_; 1]>::try_from(keys) else {
+///
+/// As in Kafka, the content of the section determines its format, not the label.
+pub(super) fn private_key(text: &str, password: Option<&str>) -> Result<Vec<u8>, StoreError> {
+    let Ok([(label, key)]) = <[_; 1]>::try_from(sections(text, "PRIVATE KEY")?) else {
         return Err(StoreError::format("exactly one private key in PEM format is expected"));
     };
-    match (label, password) {
-        ("PRIVATE KEY", None) => Ok(PrivatePkcs8KeyDer::from(key).into()),
-        ("PRIVATE KEY", Some(_)) => {
+    let mut fields = Reader(&key).sequence().unwrap_or(Reader(&[]));
+    let has_version = fields.number().is_some();
+    match (fields.algorithm().is_some(), has_version, password) {
+        (true, true, None) => Ok(key),
+        (true, true, Some(_)) => {
             Err(StoreError::format("ssl.key.password is set, but the key is not encrypted"))
         }
-        ("ENCRYPTED PRIVATE KEY", Some(password)) => pkcs12::decrypt_key(&key, password),
-        ("ENCRYPTED PRIVATE KEY", None) => Err(StoreError::KeyPassword),
-        (label, _) => Err(StoreError::format(format!("'{label}' is not the format PKCS8"))),
+        (true, false, _) => decrypt_key(&key, password.unwrap_or_default()),
+        _ if ["PRIVATE KEY", "ENCRYPTED PRIVATE KEY"].contains(&&*label) => {
+            Err(StoreError::damaged())
+        }
+        _ => Err(StoreError::format(format!("'{label}' is not the format PKCS8"))),
     }
 }
 
-/// Returns the label and the content of each section. Values of properties may contain blanks instead of line breaks.
-fn sections(text: &str) -> Result<Vec<(&str, Vec<u8>)>, StoreError> {
+/// Returns the label and the content of each section whose label ends with `kind`. Values of
+/// properties may contain blanks instead of line breaks.
+fn sections(text: &str, kind: &str) -> Result<Vec<(String, Vec<u8>)>, StoreError> {
     let mut sections = Vec::new();
-    let mut rest = text;
-    while let Some((_, after)) = rest.split_once("-----BEGIN ") {
-        let section = after.split_once("-----").and_then(|(label, after)| {
-            let (body, after) = after.split_once("-----END ")?;
-            let (end, after) = after.split_once("-----")?;
-            (label == end).then_some((label, body, after))
-        });
-        let Some((label, body, after)) = section else {
+    for section in text.split("-BEGIN").skip(1) {
+        let (label, rest) = section.split_once('-').unwrap_or((section, ""));
+        let label = label.split_whitespace().collect::<Vec<_>>().join(" ");
+        let is_name = label.bytes().all(|c| c.is_ascii_alphanumeric() || c == b' ');
+        if !is_name || !label.ends_with(kind) {
+            continue;
+        }
+        let Some((body, _)) = rest.split_once("-END") else {
             return Err(StoreError::format("a section in PEM format has no end"));
         };
-        rest = after;
+        if body.trim_matches('-').trim_start().starts_with('#') {
+            // The section is commented out.
+            continue;
+        }
         // Headers such as `Proc-Type: 4,ENCRYPTED` contain a colon.
-        let base64: String = body
-            .lines()
-            .filter(|line| !line.contains(':'))
-            .flat_map(str::split_whitespace)
-            .collect();
-        let der = STANDARD
-            .decode(base64)
+        let lines = body.trim_matches('-').lines().filter(|line| !line.contains(':'));
+        let der = BASE64
+            .decode(lines.flat_map(str::split_whitespace).collect::<String>())
             .map_err(|_| StoreError::format(format!("the section {label} is not valid Base64")))?;
         sections.push((label, der));
     }

@@ -1,92 +1,166 @@
-//! PKCS12 stores.
+//! PKCS12 stores (RFC 7292).
 
-use p12_keystore::Pkcs12Archive;
-use p12_keystore::error::Error;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
+use std::borrow::Cow;
 
-use super::Store;
+use hmac::{Hmac, KeyInit, Mac};
+use rustls::pki_types::CertificateDer;
+
+use super::encryption::{
+    Purpose, check_iterations, decrypt, decrypt_key, pkcs12_derive, pkcs12_passwords,
+};
 use super::errors::StoreError;
+use super::{KeyEntry, Store};
+use crate::crypto::{Hash, with_digest};
+use crate::der::Reader;
 
-/// Parses a store. `key_password` must be the password of the store. Without it, private keys are ignored.
+const DATA: &str = "1.2.840.113549.1.7.1";
+const ENCRYPTED_DATA: &str = "1.2.840.113549.1.7.6";
+const KEY_BAG: &str = "1.2.840.113549.1.12.10.1.1";
+const ENCRYPTED_KEY_BAG: &str = "1.2.840.113549.1.12.10.1.2";
+const CERTIFICATE_BAG: &str = "1.2.840.113549.1.12.10.1.3";
+const LOCAL_KEY_ID: &str = "1.2.840.113549.1.9.21";
+/// The attribute by which Java marks trusted certificates.
+const TRUSTED_USAGE: &str = "2.16.840.1.113894.746875.1.1";
+
+/// An entry of a store.
+struct Bag {
+    kind: String,
+    value: Vec<u8>,
+    /// Equal for a private key and its certificate.
+    key_id: Option<Vec<u8>>,
+    is_trusted: bool,
+}
+
+/// Parses a store. Without a password, its integrity is not checked, and only the empty password
+/// is tried on encrypted parts. Without `key_password`, private keys are not decrypted.
 pub(super) fn parse(
     bytes: &[u8],
-    password: &str,
+    password: Option<&str>,
     key_password: Option<&str>,
 ) -> Result<Store, StoreError> {
-    let archive = Pkcs12Archive::from_pkcs12(bytes, password).map_err(|error| match error {
-        Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) => StoreError::Password,
-        Error::DerError(_) => {
-            StoreError::format("it is neither a JKS nor a PKCS12 store, or it is damaged")
-        }
-        error => StoreError::format(error.to_string()),
+    let (content, mac) = split(bytes).ok_or_else(|| {
+        StoreError::format("it is neither a JKS nor a PKCS12 store, or it is damaged")
     })?;
-    if !archive.keys.is_empty() && key_password.is_some_and(|key_password| key_password != password)
-    {
-        return Err(StoreError::KeyPassword);
+    if let (Some(mac), Some(password)) = (mac, password) {
+        check_mac(mac, &content, password)?;
     }
-    let mut store = Store::default();
-    let certificate =
-        |bag: &p12_keystore::CertificateBag| CertificateDer::from(bag.cert.as_der().to_vec());
-    // Java trusts certificates with its own attribute, and that of a private key.
-    let is_of_key = |id: &Vec<u8>| {
-        archive.keys.iter().any(|key| key.local_key_id.as_ref().is_some_and(|key| key.0 == *id))
-    };
-    let is_trusted = |bag: &&p12_keystore::CertificateBag| {
-        bag.trusted || bag.local_key_id.as_ref().is_some_and(is_of_key)
-    };
-    store.trusted = archive.certs.iter().filter(is_trusted).map(certificate).collect();
-    if key_password.is_some() {
-        let certificates: Vec<_> = archive.certs.iter().map(certificate).collect();
-        let key = |bag: &p12_keystore::PrivateKeyBag| {
-            PrivateKeyDer::from(PrivatePkcs8KeyDer::from(bag.key.as_der().to_vec()))
+    let mut bags = Vec::new();
+    let mut parts = Reader(&content).sequence().ok_or_else(StoreError::damaged)?;
+    while !parts.is_empty() {
+        let part = match read_part(&mut parts).ok_or_else(StoreError::damaged)? {
+            (None, plain) => plain.into_owned(),
+            (Some(algorithm), data) => decrypt(algorithm, &data, password.unwrap_or_default())?
+                .ok_or(StoreError::Password)?,
         };
-        store.keys = archive.keys.iter().map(|bag| (key(bag), certificates.clone())).collect();
+        let mut entries = Reader(&part).sequence().ok_or_else(StoreError::damaged)?;
+        while !entries.is_empty() {
+            bags.push(Bag::read(&mut entries).ok_or_else(StoreError::damaged)?);
+        }
+    }
+    assemble(&bags, key_password)
+}
+
+/// Returns the content of a store, and its `MacData`.
+fn split(bytes: &[u8]) -> Option<(Cow<'_, [u8]>, Option<Reader<'_>>)> {
+    let mut store = Reader(bytes).sequence()?;
+    let _version = store.number()?;
+    let (None, content) = read_part(&mut store)? else { return None };
+    Some((content, store.sequence()))
+}
+
+/// The algorithm that has encrypted a part of a store, and the bytes of the part.
+type Part<'a> = (Option<&'a [u8]>, Cow<'a, [u8]>);
+
+/// Reads a `ContentInfo`.
+fn read_part<'a>(parts: &mut Reader<'a>) -> Option<Part<'a>> {
+    let mut part = parts.sequence()?;
+    let (kind, mut content) = (part.oid()?, part.explicit(0)?);
+    match kind.as_str() {
+        DATA => Some((None, content.octets()?)),
+        ENCRYPTED_DATA => {
+            let mut encrypted = content.sequence()?;
+            let _version = encrypted.number()?;
+            let mut info = encrypted.sequence()?;
+            let _kind = info.oid()?;
+            Some((Some(info.raw()?), info.implicit_octets(0)?))
+        }
+        _ => None,
+    }
+}
+
+fn check_mac(mut mac: Reader<'_>, content: &[u8], password: &str) -> Result<(), StoreError> {
+    let fields = mac.sequence().and_then(|mut digest| {
+        Some((digest.algorithm()?.0, digest.octets()?, mac.octets()?, mac.number().unwrap_or(1)))
+    });
+    let (oid, expected, salt, iterations) = fields.ok_or_else(StoreError::damaged)?;
+    check_iterations(iterations)?;
+    macro_rules! is_valid_with {
+        ($digest:ty) => {
+            pkcs12_passwords(password).iter().any(|password| {
+                let bytes = <$digest as sha2::Digest>::output_size();
+                let key =
+                    pkcs12_derive::<$digest>(password, &salt, iterations, Purpose::Mac, bytes);
+                Hmac::<$digest>::new_from_slice(&key)
+                    .is_ok_and(|mac| mac.chain_update(content).verify_slice(&expected).is_ok())
+            })
+        };
+    }
+    let is_valid = match (oid.as_str(), Hash::from_oid(&oid)) {
+        (_, Some(hash)) => with_digest!(hash, D => is_valid_with!(D)),
+        ("1.3.14.3.2.26", _) => is_valid_with!(sha1::Sha1),
+        ("1.2.840.113549.1.5.14", _) => {
+            return Err(StoreError::format("its MAC algorithm PBMAC1 is not supported"));
+        }
+        _ => return Err(StoreError::format(format!("its MAC algorithm {oid} is not supported"))),
+    };
+    is_valid.then_some(()).ok_or(StoreError::Password)
+}
+
+impl Bag {
+    fn read(entries: &mut Reader<'_>) -> Option<Self> {
+        let mut fields = entries.sequence()?;
+        let (kind, value) = (fields.oid()?, fields.explicit(0)?.raw()?.to_vec());
+        let mut bag = Self { kind, value, key_id: None, is_trusted: false };
+        let mut attributes = fields.set().unwrap_or(Reader(&[]));
+        while !attributes.is_empty() {
+            let mut attribute = attributes.sequence()?;
+            match attribute.oid()?.as_str() {
+                LOCAL_KEY_ID => bag.key_id = Some(attribute.set()?.octets()?.into_owned()),
+                TRUSTED_USAGE => bag.is_trusted = true,
+                _ => {}
+            }
+        }
+        Some(bag)
+    }
+
+    fn certificate(&self) -> Option<CertificateDer<'static>> {
+        let mut fields = Reader(&self.value).sequence()?;
+        let _kind = fields.oid()?;
+        Some(fields.explicit(0)?.octets()?.into_owned().into())
+    }
+}
+
+fn assemble(bags: &[Bag], key_password: Option<&str>) -> Result<Store, StoreError> {
+    let mut store = Store::default();
+    let mut certificates = Vec::new();
+    for bag in bags.iter().filter(|bag| bag.kind == CERTIFICATE_BAG) {
+        let certificate = bag.certificate().ok_or_else(StoreError::damaged)?;
+        if bag.is_trusted {
+            store.trusted.push(certificate.clone());
+        }
+        certificates.push((&bag.key_id, certificate));
+    }
+    for bag in bags.iter().filter(|bag| [KEY_BAG, ENCRYPTED_KEY_BAG].contains(&&*bag.kind)) {
+        // The store can contain older certificates for the same key.
+        let (own, others): (Vec<_>, Vec<_>) =
+            certificates.iter().partition(|(key_id, _)| **key_id == bag.key_id);
+        // Java trusts the certificate of a private key, too.
+        store.trusted.extend(own.first().map(|(_, certificate)| certificate.clone()));
+        let Some(password) = key_password else { continue };
+        let is_plain = bag.kind == KEY_BAG;
+        let pkcs8 = if is_plain { bag.value.clone() } else { decrypt_key(&bag.value, password)? };
+        let certificates = own.iter().chain(&others).map(|(_, one)| one.clone()).collect();
+        store.keys.push(KeyEntry { pkcs8, certificates });
     }
     Ok(store)
-}
-
-/// Decrypts a PKCS8 key. PKCS12 stores encrypt their keys in the same way, so it becomes the only entry of one.
-pub(super) fn decrypt_key(
-    encrypted: &[u8],
-    password: &str,
-) -> Result<PrivateKeyDer<'static>, StoreError> {
-    const SEQUENCE: u8 = 0x30;
-    const OCTET_STRING: u8 = 0x04;
-    const EXPLICIT_0: u8 = 0xA0;
-    const VERSION_3: &[u8] = &[0x02, 0x01, 3];
-    // The object identifiers 1.2.840.113549.1.7.1 and 1.2.840.113549.1.12.10.1.2.
-    const DATA: &[u8] = &[0x06, 9, 0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 1, 7, 1];
-    const ENCRYPTED_KEY: &[u8] = &[0x06, 11, 0x2A, 0x86, 0x48, 0x86, 0xF7, 0x0D, 1, 12, 10, 1, 2];
-
-    let data = |content: &[u8]| {
-        element(SEQUENCE, &[DATA, &element(EXPLICIT_0, &[&element(OCTET_STRING, &[content])])])
-    };
-    let entry = element(SEQUENCE, &[ENCRYPTED_KEY, &element(EXPLICIT_0, &[encrypted])]);
-    let entries = element(SEQUENCE, &[&data(&element(SEQUENCE, &[&entry]))]);
-    let store = element(SEQUENCE, &[VERSION_3, &data(&entries)]);
-    match Pkcs12Archive::from_pkcs12(&store, password) {
-        Ok(archive) if archive.keys.len() == 1 => {
-            Ok(PrivatePkcs8KeyDer::from(archive.keys[0].key.as_der().to_vec()).into())
-        }
-        Err(Error::UnsupportedEncryptionScheme) => {
-            Err(StoreError::format("its encryption is not supported"))
-        }
-        _ => Err(StoreError::KeyPassword),
-    }
-}
-
-/// Returns a DER element.
-fn element(tag: u8, content: &[&[u8]]) -> Vec<u8> {
-    let content = content.concat();
-    let mut element = vec![tag];
-    if let Ok(length @ 0..0x80) = u8::try_from(content.len()) {
-        element.push(length);
-    } else {
-        let length = content.len().to_be_bytes();
-        let start = length.iter().position(|byte| *byte != 0).unwrap_or_default();
-        element.push(0x80 | (length.len() - start) as u8);
-        element.extend(&length[start..]);
-    }
-    element.extend(content);
-    element
 }

@@ -14,6 +14,7 @@ use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::errors::explain_peer;
+use super::secp521r1::SECP521R1;
 use super::trust::Role;
 
 /// Maximum time until a rejected client closes its connection.
@@ -29,8 +30,8 @@ const MAX_UNREAD_BYTES: u64 = 64 << 10;
 pub(super) struct Configs {
     /// For X25519 and secp256r1.
     usual: Arc<ServerConfig>,
-    /// For clients that support only secp384r1.
-    secp384r1: Arc<ServerConfig>,
+    /// For clients that support only secp384r1 or secp521r1.
+    large: Arc<ServerConfig>,
 }
 
 impl Configs {
@@ -40,7 +41,7 @@ impl Configs {
         build: impl Fn(CryptoProvider) -> ServerConfig,
     ) -> Self {
         let with = |kx_groups| Arc::new(build(CryptoProvider { kx_groups, ..provider.clone() }));
-        Self { usual: with(vec![X25519, SECP256R1]), secp384r1: with(vec![SECP384R1]) }
+        Self { usual: with(vec![X25519, SECP256R1]), large: with(vec![SECP384R1, SECP521R1]) }
     }
 
     /// Returns the configuration for most clients.
@@ -52,7 +53,7 @@ impl Configs {
         let is_usual =
             |group: &NamedGroup| matches!(group, NamedGroup::X25519 | NamedGroup::secp256r1);
         match client.named_groups() {
-            Some(groups) if !groups.iter().any(is_usual) => self.secp384r1.clone(),
+            Some(groups) if !groups.iter().any(is_usual) => self.large.clone(),
             _ => self.usual.clone(),
         }
     }

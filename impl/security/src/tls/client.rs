@@ -14,7 +14,7 @@ use super::keys::Keys;
 use super::protocols::Protocols;
 use super::trust::Trust;
 use super::verifiers::ServerVerifier;
-use crate::{SettingError, Settings, stores};
+use crate::{SettingError, Settings};
 
 const IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
 
@@ -38,16 +38,16 @@ impl Client {
                 return Err(settings.error(IDENTIFICATION, "Unknown algorithm", way_out));
             }
         };
-        let trust = Trust::load(settings, &protocols)?;
-        let trust = Arc::new(trust.unwrap_or_else(|| Trust::of_system(&protocols)));
-        let keys = stores::load_keys(settings)?.unwrap_or_default();
+        let trust = Trust::load(settings)?;
+        let trust = Arc::new(trust.unwrap_or_else(Trust::of_system));
+        let keys = Keys::load(settings, &protocols)?.unwrap_or_default();
         let verifier = ServerVerifier { trust: trust.clone(), checks_host };
         let config = ClientConfig::builder_with_provider(protocols.provider)
             .with_protocol_versions(&protocols.versions)
             .expect("the cipher suites belong to the versions")
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier))
-            .with_client_cert_resolver(Arc::new(Keys(keys)));
+            .with_client_cert_resolver(Arc::new(keys));
         Ok(Self { config: Arc::new(config), trust, checks_host })
     }
 
@@ -62,6 +62,10 @@ impl Client {
             Err(_) => ServerName::from(stream.peer_addr()?.ip()),
         };
         TlsConnector::from(self.config.clone()).connect(name, stream).await.map_err(explain)
+    }
+
+    pub(crate) fn config(&self) -> Arc<ClientConfig> {
+        self.config.clone()
     }
 
     /// Returns the configuration without the check of host names.

@@ -47,7 +47,10 @@ pub(super) fn describe(error: &Error, peer: Role) -> String {
             format!("The {name} does not speak TLS")
         }
         Error::NoCertificatesPresented => {
-            "The client has sent no certificate, which ssl.client.auth=required demands".to_owned()
+            "The client has sent no certificate, which ssl.client.auth=required demands. \
+             A client also sends none if its CA is not in the trust store, or its key is not \
+             supported: DSA, curves other than P-256, P-384 and P-521, or RSASSA-PSS with TLS 1.2"
+                .to_owned()
         }
         Error::InvalidCertificate(reason) => {
             format!("The certificate of the {name} {}", describe_certificate(reason, peer))
@@ -70,7 +73,11 @@ fn describe_certificate(error: &CertificateError, peer: Role) -> String {
             "was issued by an unknown CA. Add the CA to the trust store (ssl.truststore.location)"
                 .to_owned()
         }
-        CertificateError::BadSignature => "has an invalid signature".to_owned(),
+        CertificateError::BadSignature => {
+            "has an invalid signature. The trust store may have another CA with the same name"
+                .to_owned()
+        }
+        CertificateError::Other(reason) => reason.0.to_string(),
         CertificateError::BadEncoding => "is damaged".to_owned(),
         CertificateError::InvalidPurpose => {
             let purpose = if peer == Role::Client { "clientAuth" } else { "serverAuth" };
@@ -129,6 +136,12 @@ fn describe_incompatible(reason: &PeerIncompatible, peer: Role) -> String {
         PeerIncompatible::NoCipherSuitesInCommon => {
             format!(
                 "The {name} offers no cipher suite that ssl.cipher.suites and the type of the private key allow"
+            )
+        }
+        PeerIncompatible::NoSignatureSchemesInCommon => {
+            format!(
+                "The {name} does not support the type of this node's private key. \
+                 Keys of the types RSASSA-PSS and Ed448 need TLS 1.3"
             )
         }
         reason => format!("The {name} does not support the TLS features of this node: {reason:?}"),

@@ -6,11 +6,12 @@ mod errors;
 mod keys;
 mod protocols;
 mod rehearsal;
+mod schemes;
+mod secp521r1;
 mod server;
 mod trust;
 mod verifiers;
 
 pub use client::Client;
 pub use errors::explain;
-pub(crate) use protocols::provider;
 pub use server::{Peer, Server};

@@ -7,6 +7,7 @@ use rustls::crypto::ring::{ALL_CIPHER_SUITES, kx_group};
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
+use super::secp521r1::SECP521R1;
 use crate::{SettingError, Settings};
 
 const PROTOCOLS: &str = "ssl.enabled.protocols";
@@ -43,10 +44,10 @@ impl Protocols {
 
 /// Returns ring's cryptography with X25519 as the first key exchange.
 #[allow(deprecated, reason = "only because ring has no post-quantum key exchange")]
-pub(crate) fn provider(cipher_suites: Vec<SupportedCipherSuite>) -> CryptoProvider {
+fn provider(cipher_suites: Vec<SupportedCipherSuite>) -> CryptoProvider {
     CryptoProvider {
         cipher_suites,
-        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1],
+        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1, SECP521R1],
         ..rustls::crypto::ring::default_provider()
     }
 }
@@ -58,7 +59,7 @@ fn versions(settings: &Settings) -> Result<Vec<&'static SupportedProtocolVersion
         match name {
             "TLSv1.2" => versions.push(&TLS12),
             "TLSv1.3" => versions.push(&TLS13),
-            "TLS" => versions.extend([&TLS12, &TLS13]),
+            "TLS" | "SSL" => versions.extend([&TLS12, &TLS13]),
             "SSLv2Hello" | "SSLv3" | "TLSv1" | "TLSv1.1" => {}
             _ => {
                 return Err(settings.error(

@@ -55,19 +55,19 @@ impl Server {
             let way_out = r"Separate rules by commas: RULE:pattern/replacement/ or DEFAULT. In a properties file, write each \ twice.";
             settings.error(MAPPING_RULES, format!("Invalid rule: {reason}"), way_out)
         })?;
-        let trust = Trust::load(settings, &protocols)?;
-        let Some(keys) = stores::load_keys(settings)? else {
+        let trust = Trust::load(settings)?;
+        let Some(keys) = Keys::load(settings, &protocols)? else {
             let way_out = format!(
                 "Set {KEY_STORE} to the path of a store with the private key and the certificate of this node."
             );
             let rule = "A listener with TLS needs a key store";
             return Err(settings.error(KEY_STORE, rule, way_out));
         };
-        let keys = Arc::new(Keys(keys));
+        let keys = Arc::new(keys);
         if let Some(trust) = &trust {
             warn_of_incomplete_chains(&keys, trust);
         }
-        let verifier = client_verifier(settings, &protocols, trust)?;
+        let verifier = client_verifier(settings, trust)?;
         let ticketer = Ticketer::new();
         let configs = Configs::new(&protocols.provider, |provider| {
             let mut config = ServerConfig::builder_with_provider(Arc::new(provider))
@@ -112,7 +112,8 @@ impl Server {
             let rule = format!(
                 "The nodes of the cluster would not trust each other on this listener. {reason}"
             );
-            let way_out = format!("Add the CA of the certificate in {KEY_STORE} to {TRUST_STORE}.");
+            let way_out =
+                format!("Use a valid certificate in {KEY_STORE}, and add its CA to {TRUST_STORE}.");
             self.settings.error(TRUST_STORE, rule, way_out)
         })
     }
@@ -163,7 +164,6 @@ impl Server {
 
 fn client_verifier(
     settings: &Settings,
-    protocols: &Protocols,
     trust: Option<Trust>,
 ) -> Result<Arc<dyn ClientCertVerifier>, SettingError> {
     let is_required = match settings.get(CLIENT_AUTH).unwrap_or("none") {
@@ -175,7 +175,7 @@ fn client_verifier(
             return Err(settings.error(CLIENT_AUTH, "Unknown value", way_out));
         }
     };
-    let trust = Arc::new(trust.unwrap_or_else(|| Trust::of_system(protocols)));
+    let trust = Arc::new(trust.unwrap_or_else(Trust::of_system));
     Ok(Arc::new(ClientVerifier { trust, is_required }))
 }
 

@@ -3,13 +3,17 @@
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::verify_tls13_signature_with_raw_key;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, SignatureScheme};
+use rustls::{
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, PeerMisbehaved,
+    SignatureScheme,
+};
 
-use super::trust::{Role, Trust, verify_signature};
-use crate::certificate::{check_host, parse};
+use super::schemes;
+use super::trust::{Role, Trust, rejection};
+use crate::certificate::{check_host, parse, public_key};
+use crate::crypto::{Algorithm, CryptoError, PublicKey};
 
 /// Verifies the certificates of clients.
 #[derive(Debug)]
@@ -52,7 +56,7 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12(&self.trust, message, certificate, signed)
+        verify_tls12(message, certificate, signed)
     }
 
     fn verify_tls13_signature(
@@ -61,11 +65,11 @@ impl ClientCertVerifier for ClientVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13(&self.trust, message, certificate, signed)
+        verify_tls13(message, certificate, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms().supported_schemes()
+        schemes::all().map(|(scheme, _)| scheme).to_vec()
     }
 }
 
@@ -91,7 +95,7 @@ impl ServerCertVerifier for ServerVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12(&self.trust, message, certificate, signed)
+        verify_tls12(message, certificate, signed)
     }
 
     fn verify_tls13_signature(
@@ -100,49 +104,50 @@ impl ServerCertVerifier for ServerVerifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13(&self.trust, message, certificate, signed)
+        verify_tls13(message, certificate, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.trust.algorithms().supported_schemes()
+        schemes::all().map(|(scheme, _)| scheme).to_vec()
     }
 }
 
-// rustls has the same functions, but they reject certificates of version 1.
-
 fn verify_tls12(
-    trust: &Trust,
     message: &[u8],
     certificate: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
-    let certificate = parse(certificate)?;
     // In TLS 1.2, a scheme does not determine the curve.
-    let schemes = trust.algorithms().mapping.iter().filter(|(scheme, _)| *scheme == signed.scheme);
-    let algorithms = schemes.flat_map(|(_, algorithms)| algorithms.iter().copied());
-    if verify_signature(
-        &certificate.public_key().raw.into(),
-        algorithms,
-        message,
-        signed.signature(),
-    ) {
-        Ok(HandshakeSignatureValid::assertion())
-    } else {
-        Err(CertificateError::BadSignature.into())
-    }
+    verify(message, certificate, signed, |key, algorithm| {
+        matches!(algorithm, Algorithm::Ecdsa(_)) || schemes::fits(key, signed.scheme, algorithm)
+    })
 }
 
 fn verify_tls13(
-    trust: &Trust,
     message: &[u8],
     certificate: &CertificateDer<'_>,
     signed: &DigitallySignedStruct,
 ) -> Result<HandshakeSignatureValid, Error> {
-    let certificate = parse(certificate)?;
-    verify_tls13_signature_with_raw_key(
-        message,
-        &certificate.public_key().raw.into(),
-        signed,
-        trust.algorithms(),
-    )
+    verify(message, certificate, signed, |key, algorithm| {
+        !matches!(algorithm, Algorithm::RsaPkcs1(_)) && schemes::fits(key, signed.scheme, algorithm)
+    })
+}
+
+fn verify(
+    message: &[u8],
+    certificate: &CertificateDer<'_>,
+    signed: &DigitallySignedStruct,
+    is_allowed: impl Fn(&PublicKey, Algorithm) -> bool,
+) -> Result<HandshakeSignatureValid, Error> {
+    let reject = |error| match error {
+        CryptoError::InvalidSignature => CertificateError::BadSignature,
+        error => rejection(format!("has {error}")),
+    };
+    let key = public_key(&parse(certificate)?).map_err(reject)?;
+    let (_, algorithm) = schemes::all()
+        .into_iter()
+        .find(|(scheme, algorithm)| *scheme == signed.scheme && is_allowed(&key, *algorithm))
+        .ok_or(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme)?;
+    key.verify(algorithm, message, signed.signature()).map_err(reject)?;
+    Ok(HandshakeSignatureValid::assertion())
 }

@@ -1,30 +1,30 @@
 //! Selects topics by their names.
 
-use regex::Regex;
+use kraftig_security::JavaPattern;
 
 use crate::output::{Failure, fail};
 
-/// A regular expression for the whole name of a topic. A comma separates alternatives.
+/// A regular expression of Java for the whole name of a topic. A comma separates alternatives.
 pub(crate) struct TopicFilter {
     pattern: String,
-    regex: Regex,
+    regex: JavaPattern,
 }
 
 impl TopicFilter {
     pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
         let pattern = text.trim().replace(',', "|").replace(' ', "");
         let pattern = pattern.trim_matches(['"', '\'']).to_owned();
-        match Regex::new(&format!(r"\A(?:{pattern})\z")) {
+        match JavaPattern::new(&pattern) {
             Ok(regex) => Ok(Self { pattern, regex }),
-            Err(_) if ["(?=", "(?!", "(?<"].iter().any(|group| pattern.contains(group)) => {
-                fail(format!("{pattern} is an invalid regex: look-around is not supported."))
-            }
             Err(_) => fail(format!("{pattern} is an invalid regex.")),
         }
     }
 
     pub(crate) fn matches(&self, topic: &str) -> bool {
-        self.regex.is_match(topic)
+        self.regex.matches(topic).unwrap_or_else(|error| {
+            eprintln!("Warning: the topic {topic} is left out, because {error}.");
+            false
+        })
     }
 
     /// Returns the only names that can match, if the expression consists of names. A broker need not return all topics then.
@@ -47,7 +47,7 @@ mod tests {
         assert_eq!(filter.names(), None);
         assert_eq!(TopicFilter::parse("a_1,b-2").unwrap().names(), Some(vec!["a_1", "b-2"]));
         assert!(TopicFilter::parse("a(").is_err());
-        let Failure(why) = TopicFilter::parse("(?!__).*").err().unwrap();
-        assert!(why.contains("look-around"), "{why}");
+        let public = TopicFilter::parse(r"(?!__)\p{Graph}+").unwrap();
+        assert!(public.matches("orders") && !public.matches("__consumer_offsets"));
     }
 }

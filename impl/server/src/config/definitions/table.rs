@@ -643,7 +643,7 @@ pub(super) static SECTIONS: &[Section] = &[
             precedence. Only keys with the prefix can change while the node runs.",
         keys: &[
             key("ssl.keystore.type", String, Value("JKS"), Any, PerListener,
-                TakesEffect("Format of the keystore: `JKS`, `PKCS12` or `PEM`. With `JKS`, a PKCS12 file works, too.")),
+                TakesEffect("Format of the keystore: `JKS`, `JCEKS`, `PKCS12` or `PEM`. With `JKS`, a PKCS12 file works, too.")),
             key("ssl.keystore.location", String, Null, Any, PerListener,
                 TakesEffect("File with the private key and the certificates of this node.")),
             key("ssl.keystore.password", Password, Null, Any, PerListener,
@@ -655,7 +655,7 @@ pub(super) static SECTIONS: &[Section] = &[
             key("ssl.keystore.certificate.chain", Password, Null, Any, PerListener,
                 TakesEffect("Certificates for `ssl.keystore.key` as PEM text.")),
             key("ssl.truststore.type", String, Value("JKS"), Any, PerListener,
-                TakesEffect("Format of the truststore: `JKS`, `PKCS12` or `PEM`.")),
+                TakesEffect("Format of the truststore: `JKS`, `JCEKS`, `PKCS12` or `PEM`.")),
             key("ssl.truststore.location", String, Null, Any, PerListener,
                 TakesEffect("File with the certificates that this node trusts. Default: those of the operating system.")),
             key("ssl.truststore.password", Password, Null, Any, PerListener, TakesEffect("Password of the truststore.")),

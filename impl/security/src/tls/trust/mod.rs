@@ -1,0 +1,154 @@
+//! Decides as Java whether a certificate is trusted.
+
+mod names;
+mod path;
+mod policies;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::{CertificateError, DistinguishedName, OtherError};
+
+pub(super) use self::path::is_self_issued;
+use self::path::{MAX_CERTIFICATES, Search, check_purpose};
+use crate::certificate::{can_issue, parse, public_key};
+use crate::principal::{CanonicalName, canonical, rfc2253};
+use crate::{SettingError, Settings, stores};
+
+const LOCATION: &str = "ssl.truststore.location";
+/// Maximum size of the subjects that a server sends. The protocol's limit is 64 KiB.
+const MAX_SUBJECT_BYTES: usize = 60_000;
+
+/// The certificates of a trust store.
+#[derive(Debug, Default)]
+pub(super) struct Trust {
+    /// All certificates. As in Java, they are trusted without further checks, even after they have expired.
+    certificates: HashSet<Vec<u8>>,
+    /// The certificates that can issue others, by their subjects.
+    anchors: HashMap<CanonicalName, Vec<CertificateDer<'static>>>,
+    /// The subjects of all certificates.
+    subjects: Vec<DistinguishedName>,
+}
+
+/// The role of the node that a certificate authenticates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Client,
+    Server,
+}
+
+impl Trust {
+    /// Loads the trust store that the settings name, or returns `None` if there is none.
+    pub(super) fn load(settings: &Settings) -> Result<Option<Self>, SettingError> {
+        let Some(certificates) = stores::load_trusted(settings)? else { return Ok(None) };
+        let mut trust = Self::default();
+        for certificate in certificates {
+            trust.add(&certificate).map_err(|_| {
+                let rule = "A certificate of the trust store is damaged";
+                settings.error(LOCATION, rule, "Remove this certificate, or replace it.")
+            })?;
+            warn_of_unusable_key(&certificate, settings.source(LOCATION));
+        }
+        Ok(Some(trust))
+    }
+
+    /// Returns the CAs of the operating system.
+    pub(super) fn of_system() -> Self {
+        let mut trust = Self::default();
+        for certificate in rustls_native_certs::load_native_certs().certs {
+            // Some systems have CAs whose certificates are not valid by today's rules.
+            let _ = trust.add(&certificate);
+        }
+        trust
+    }
+
+    fn add(&mut self, der: &CertificateDer<'static>) -> Result<(), CertificateError> {
+        let certificate = parse(der)?;
+        if !self.certificates.insert(der.to_vec()) {
+            return Ok(());
+        }
+        if can_issue(&certificate) {
+            self.anchors.entry(canonical(certificate.subject())).or_default().push(der.clone());
+        }
+        self.subjects.push(DistinguishedName::from(certificate.subject().as_raw().to_vec()));
+        Ok(())
+    }
+
+    /// Returns the subjects of all certificates, by which clients select their own, or nothing if they do not fit into a message.
+    pub(super) fn subjects(&self) -> &[DistinguishedName] {
+        let bytes: usize = self.subjects.iter().map(|subject| subject.as_ref().len() + 2).sum();
+        if bytes < MAX_SUBJECT_BYTES { &self.subjects } else { &[] }
+    }
+
+    /// Returns whether the store contains a certificate with this subject.
+    pub(super) fn has_subject(&self, subject: &[u8]) -> bool {
+        self.subjects.iter().any(|known| known.as_ref() == subject)
+    }
+
+    /// Verifies that a certificate is trusted for a role.
+    pub(super) fn verify(
+        &self,
+        der: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        now: UnixTime,
+        role: Role,
+    ) -> Result<(), CertificateError> {
+        if self.certificates.contains(der.as_ref()) {
+            return Ok(());
+        }
+        let mut certificates = vec![parse(der)?];
+        let intermediates = intermediates.iter().take(MAX_CERTIFICATES - 1);
+        certificates.extend(intermediates.filter_map(|der| parse(der).ok()));
+        Search::run(self, &certificates, now)?;
+        check_purpose(&certificates[0], role)
+    }
+}
+
+fn warn_of_unusable_key(der: &CertificateDer<'_>, source: &str) {
+    if let Ok(certificate) = parse(der)
+        && let Err(error) = public_key(&certificate).and_then(|key| key.check_size())
+    {
+        let subject = rfc2253(certificate.subject());
+        tracing::warn!("The certificate {subject} in {source} is not used. It has {error}");
+    }
+}
+
+/// Returns an error whose text completes "The certificate".
+pub(super) fn rejection(reason: String) -> CertificateError {
+    CertificateError::Other(OtherError(Arc::from(
+        Box::<dyn std::error::Error + Send + Sync>::from(reason),
+    )))
+}
+
+#[cfg(test)]
+mod tests {
+    use rustls::pki_types::pem::PemObject;
+
+    use super::*;
+
+    const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
+
+    #[test]
+    fn java_trusts_the_same_certificates_and_writes_their_names_in_the_same_way() {
+        let mut settings = Settings::default();
+        settings.set("ssl.truststore.location", "", &format!("{DATA}/trust.jks"));
+        let trust = Trust::load(&settings).unwrap().unwrap();
+        let verdicts = include_str!("../../tests/data/java.tsv");
+        assert!(verdicts.lines().count() > 20);
+        for line in verdicts.lines() {
+            let [name, client, server, subject] = line.split('\t').collect::<Vec<_>>()[..] else {
+                panic!("{line}")
+            };
+            let chain: Vec<_> = CertificateDer::pem_file_iter(format!("{DATA}/{name}"))
+                .unwrap()
+                .map(Result::unwrap)
+                .collect();
+            for (expected, role) in [(client, Role::Client), (server, Role::Server)] {
+                let verdict = trust.verify(&chain[0], &chain[1..], UnixTime::now(), role);
+                assert_eq!(verdict.is_ok(), expected == "yes", "{name} {role:?}: {verdict:?}");
+            }
+            assert_eq!(rfc2253(parse(&chain[0]).unwrap().subject()), subject);
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! The name constraints of a CA (RFC 5280, section 4.2.1.10).
+
+use std::mem::discriminant;
+use std::net::IpAddr;
+
+use rustls::pki_types::DnsName;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::extensions::{GeneralName, GeneralSubtree};
+
+use super::path::is_self_issued;
+use crate::principal::canonical;
+
+/// Maximum number of comparisons of a certificate's names with a CA's constraints.
+const MAX_COMPARISONS: usize = 50_000;
+
+/// Whether a common name counts as a host name or address if no alternative name has this type.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CommonName {
+    Checked,
+    Ignored,
+}
+
+/// Checks the certificates below a CA. The last one is that of the peer.
+pub(super) fn check(
+    ca: &X509Certificate<'_>,
+    below: &[&X509Certificate<'_>],
+    common_name: CommonName,
+) -> Result<(), String> {
+    let constraints = ca.name_constraints().map_err(|_| "has damaged name constraints")?;
+    let Some(constraints) = constraints else { return Ok(()) };
+    let permitted = constraints.value.permitted_subtrees.as_deref().unwrap_or_default();
+    let excluded = constraints.value.excluded_subtrees.as_deref().unwrap_or_default();
+    for (at, certificate) in below.iter().enumerate() {
+        let is_peer = at + 1 == below.len();
+        if is_peer || !is_self_issued(certificate) {
+            let common_name = if is_peer { common_name } else { CommonName::Ignored };
+            check_certificate(certificate, permitted, excluded, common_name)?;
+        }
+    }
+    Ok(())
+}
+
+fn check_certificate(
+    certificate: &X509Certificate<'_>,
+    permitted: &[GeneralSubtree<'_>],
+    excluded: &[GeneralSubtree<'_>],
+    common_name: CommonName,
+) -> Result<(), String> {
+    let subject = certificate.subject();
+    let alternatives = certificate.subject_alternative_name();
+    let alternatives = alternatives.map_err(|_| "does not allow damaged alternative names")?;
+    let mut names = alternatives.map(|names| names.value.general_names.clone()).unwrap_or_default();
+    if names.is_empty() {
+        let addresses = subject.iter_email().filter_map(|address| address.as_str().ok());
+        names.extend(addresses.map(GeneralName::RFC822Name));
+    }
+    if subject.iter_rdn().next().is_some() {
+        names.push(GeneralName::DirectoryName(subject.clone()));
+    }
+    let host = subject.iter_common_name().last().and_then(|name| name.as_str().ok());
+    let host = host.filter(|_| common_name == CommonName::Checked);
+    let address = host.and_then(|host| host.parse().ok()).map(|address| match address {
+        IpAddr::V4(address) => address.octets().to_vec(),
+        IpAddr::V6(address) => address.octets().to_vec(),
+    });
+    let is_host_name = |host: &&str| DnsName::try_from(host.replace('*', "x")).is_ok();
+    let implied = address.as_deref().map(GeneralName::IPAddress);
+    if let Some(implied) = implied.or(host.filter(is_host_name).map(GeneralName::DNSName))
+        && !names.iter().any(|name| discriminant(name) == discriminant(&implied))
+    {
+        names.push(implied);
+    }
+    if names.len().saturating_mul(permitted.len() + excluded.len()) > MAX_COMPARISONS {
+        return Err("has too many name constraints".to_owned());
+    }
+    match names.iter().find(|name| !is_allowed(name, permitted, excluded)) {
+        Some(name) => Err(format!("does not allow the name {name} in its name constraints")),
+        None => Ok(()),
+    }
+}
+
+fn is_allowed(
+    name: &GeneralName<'_>,
+    permitted: &[GeneralSubtree<'_>],
+    excluded: &[GeneralSubtree<'_>],
+) -> bool {
+    let has_type = |tree: &&GeneralSubtree<'_>| discriminant(&tree.base) == discriminant(name);
+    let mut permitted = permitted.iter().filter(has_type).peekable();
+    let is_permitted = permitted.peek().is_none()
+        || permitted.any(|tree| is_within(name, &tree.base) == Some(true));
+    let is_outside = |tree: &GeneralSubtree<'_>| {
+        is_within(name, &tree.base) == Some(false) && !can_expand_into(name, &tree.base)
+    };
+    is_permitted
+        && !matches!(name, GeneralName::Invalid(..))
+        && excluded.iter().filter(has_type).all(is_outside)
+}
+
+/// Returns `None` if names of this type cannot be compared.
+fn is_within(name: &GeneralName<'_>, base: &GeneralName<'_>) -> Option<bool> {
+    Some(match (name, base) {
+        (GeneralName::DNSName(name), GeneralName::DNSName(base)) => {
+            base.is_empty()
+                || is_host_within(name, base)
+                || is_host_within(name, &format!(".{base}"))
+        }
+        (GeneralName::RFC822Name(name), GeneralName::RFC822Name(base)) => {
+            name.eq_ignore_ascii_case(base) || is_host_within(name.rsplit_once('@')?.1, base)
+        }
+        (GeneralName::URI(name), GeneralName::URI(base)) => {
+            let authority = name.split_once("://")?.1.split(['/', '?', '#']).next()?;
+            is_host_within(authority.rsplit('@').next()?.split(':').next()?, base)
+        }
+        (GeneralName::IPAddress(address), GeneralName::IPAddress(range)) => {
+            let (network, mask) = range.split_at(range.len() / 2);
+            let mut bytes = address.iter().zip(network).zip(mask);
+            address.len() == network.len()
+                && bytes.all(|((address, network), mask)| (address ^ network) & mask == 0)
+        }
+        (GeneralName::DirectoryName(name), GeneralName::DirectoryName(base)) => {
+            canonical(name).starts_with(&canonical(base))
+        }
+        _ => return None,
+    })
+}
+
+/// A base with a leading dot contains the hosts of a domain. Another base is one host.
+fn is_host_within(host: &str, base: &str) -> bool {
+    let (host, base) = (host.trim_end_matches('.').to_ascii_lowercase(), base.to_ascii_lowercase());
+    if base.starts_with('.') { host.ends_with(&base) } else { host == base }
+}
+
+/// Returns whether a name with a wildcard may match a host of the subtree.
+fn can_expand_into(name: &GeneralName<'_>, base: &GeneralName<'_>) -> bool {
+    let (GeneralName::DNSName(name), GeneralName::DNSName(base)) = (name, base) else {
+        return false;
+    };
+    let mut labels = name.trim_end_matches('.').rsplit('.');
+    base.trim_start_matches('.').rsplit('.').all(|base| {
+        labels.next().is_some_and(|label| label.contains('*') || label.eq_ignore_ascii_case(base))
+    }) && name.contains('*')
+}
+
+#[cfg(test)]
+mod tests {
+    use GeneralName::{DNSName, IPAddress, RFC822Name, URI};
+
+    use super::*;
+
+    #[test]
+    fn subtrees_permit_and_exclude_names_of_their_type() {
+        let network = IPAddress(&[10, 0, 0, 0, 255, 0, 0, 0]);
+        for (name, base, if_permitted, if_excluded) in [
+            (DNSName("a.Kit.org"), DNSName("kit.org"), true, false),
+            (DNSName("kit.org"), DNSName("kit.org"), true, false),
+            (DNSName("kit.org"), DNSName(".kit.org"), false, true),
+            (DNSName("toolkit.org"), DNSName("kit.org"), false, true),
+            (DNSName("*.kit.org"), DNSName("kit.org"), true, false),
+            (DNSName("*.kit.org"), DNSName("a.kit.org"), false, false),
+            (DNSName("a.*.org"), DNSName("kit.org"), false, false),
+            (DNSName("kit.org"), network.clone(), true, true),
+            (IPAddress(&[10, 1, 2, 3]), network.clone(), true, false),
+            (IPAddress(&[11, 1, 2, 3]), network.clone(), false, true),
+            (IPAddress(&[10; 16]), network, false, true),
+            (RFC822Name("a@kit.org"), RFC822Name("kit.org"), true, false),
+            (RFC822Name("a@b.kit.org"), RFC822Name("kit.org"), false, true),
+            (URI("spiffe://kit.org/a"), URI("kit.org"), true, false),
+            (URI("https://kit.org@other.org/"), URI("kit.org"), false, true),
+            (URI("urn:a"), URI("kit.org"), false, false),
+        ] {
+            let trees = [GeneralSubtree { base }];
+            assert_eq!(is_allowed(&name, &trees, &[]), if_permitted, "{name} in {trees:?}");
+            assert_eq!(is_allowed(&name, &[], &trees), if_excluded, "{name} not in {trees:?}");
+        }
+    }
+}
