@@ -144,19 +144,53 @@ fn a_violating_step_beyond_the_maximum_depth_leaves_a_search_incomplete() {
     assert_eq!(all(&Ladder { height: 4, broken: 4 }, &limits).end, End::MaxDepth);
 }
 
+/// Counts up. The state 2 violates both properties.
+struct Counter;
+
+impl Model for Counter {
+    type State = u8;
+    type Action = u8;
+
+    fn init_states(&self) -> Vec<u8> {
+        vec![0]
+    }
+
+    fn actions(&self, _: &u8, actions: &mut Vec<u8>) {
+        actions.push(1);
+    }
+
+    fn next_state(&self, state: &u8, step: u8) -> Option<u8> {
+        state.checked_add(step)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![
+            Property::always("below 2", |_: &Self, state| *state < 2),
+            Property::always("not 2", |_: &Self, state| *state != 2),
+        ]
+    }
+}
+
+impl Explorable for Counter {
+    fn encode(&self, state: &u8, to: &mut Vec<u8>) {
+        to.push(*state);
+    }
+
+    fn decode(&self, bytes: &[u8]) -> u8 {
+        bytes[0]
+    }
+
+    fn story(&self, _: &[u8]) -> Story {
+        Story { lanes: Vec::new(), steps: Vec::new() }
+    }
+}
+
 #[test]
 fn a_walk_reports_every_property_that_its_last_state_violates() {
-    let mutant = Mutants::of(&[Mutant::GrantsTwice]);
-    let model = quorum((3, 1, 0), Some(0)).with_mutants(mutant);
-    let walked = swarm(&model, 1, 50, 0..200, |_| true, |_| {}).unwrap();
-    let reported: Vec<_> = walked.violations.iter().map(|(name, ..)| *name).collect();
-    assert!(reported.len() > 1, "{reported:?}");
-    for (_, _, path) in &walked.violations {
-        for property in model.properties() {
-            let holds = (property.condition)(&model, &path[path.len() - 1]);
-            assert!(holds || reported.contains(&property.name), "{}", property.name);
-        }
-    }
+    let walked = swarm(&Counter, 1, 9, 0..1, |_| true, |_| {}).unwrap();
+    let found: Vec<_> =
+        walked.violations.iter().map(|(name, _, path)| (*name, path.len())).collect();
+    assert_eq!(found, [("below 2", 3), ("not 2", 3)]);
 }
 
 #[test]
