@@ -72,6 +72,8 @@ gate_models() {
     step 'a mutant of clusters is found' "$KRAFTIG_CHECK" mutants cluster --mutant tells-before-it-acts
     step 'model transaction' model transaction --epochs 3
     step 'a mutant of transactions is found' "$KRAFTIG_CHECK" mutants transaction --mutant first-marker-is-enough
+    step 'model sender' model sender
+    step 'mutants of producers' mutants sender
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
 }
 
@@ -139,6 +141,8 @@ part_models() {
     step 'partitions lose records without a guarantee' partition_loses
     step 'model broker, late requests' model broker --brokers 3 --with late
     step 'model broker, one id twice' model broker --with rival,late,unregister
+    step 'model sender, longer' model sender --records 5 --faults 4
+    step 'model sender, a transaction' model sender --records 5 --faults 4 --transactional
     step 'mutants' mutants quorum
     step 'mutants of groups' mutants group
     step 'mutants of partitions' mutants partition

@@ -21,7 +21,7 @@ quorum_model() { # NODES EPOCHS VALUES [FLAG...]
 
 model() { # MODEL [FLAG...]: the search must be complete and clean with unlimited crashes, within 16 minutes of CPU time and 4 GiB
     local out status=0 crashes=(--crashes any)
-    [[ "$1" != @(partition|broker|cluster|transaction) ]] || crashes=() # these models have no limit of crashes
+    [[ "$1" != @(partition|broker|cluster|transaction|sender) ]] || crashes=() # these models have no limit of crashes
     out=$(mktemp)
     (ulimit -t 960 && exec "$KRAFTIG_CHECK" check "$@" "${crashes[@]}" --threads 2 --json) >"$out" || status=$?
     tail -n 50 "$out"

@@ -351,6 +351,13 @@ mod tests {
         steps_differ(&QuorumModel::new(Bounds::of((3, 2, 1), None)).unwrap());
         let bounds = kraft_tla::Bounds { servers: 2, values: 1, elections: 2, restarts: 1 };
         steps_differ(&kraft_tla::KraftTla::new(bounds, false, false).unwrap());
+        let bounds = kraftig_spec::model::sender::Bounds {
+            records: 3,
+            faults: 2,
+            retries: 1,
+            is_transactional: false,
+        };
+        steps_differ(&kraftig_spec::model::sender::SenderModel::new(bounds).unwrap());
         of_protocol::<mutants::Group>();
         of_protocol::<mutants::Partition>();
         of_protocol::<mutants::Broker>();

@@ -19,6 +19,7 @@ use kraftig_spec::model::proof;
 use kraftig_spec::model::quorum::Witness;
 use kraftig_spec::model::quota::Witness as QuotaWitness;
 use kraftig_spec::model::sasl::Witness as SaslWitness;
+use kraftig_spec::model::sender::Witness as SenderWitness;
 use kraftig_spec::model::transaction::{
     LivePromise as TransactionPromise, Witness as TransactionWitness,
 };
@@ -26,6 +27,7 @@ use kraftig_spec::partition::properties::Property as PartitionProperty;
 use kraftig_spec::quorum::properties::Property;
 use kraftig_spec::quota::properties::Property as QuotaProperty;
 use kraftig_spec::sasl::properties::Property as SaslProperty;
+use kraftig_spec::sender::properties::Property as SenderProperty;
 use kraftig_spec::transaction::properties::Property as TransactionProperty;
 
 fn names(text: &mut String, what: &str, names: &[&str]) {
@@ -134,6 +136,14 @@ quota       the bytes that clients may send and receive (KIP-13, KIP-55, KIP-219
     names(&mut text, "coverage", &QuotaWitness::ALL.map(QuotaWitness::name));
     text.push_str(
         "
+sender      the retries of a producer: sequence numbers, epochs and split batches (KIP-98, KIP-360)
+            bounds: --records, --faults, --retries, --transactional
+",
+    );
+    sentences(&mut text, &SenderProperty::ALL.map(|it| (it.name(), it.meaning())));
+    names(&mut text, "coverage", &SenderWitness::ALL.map(SenderWitness::name));
+    text.push_str(
+        "
 kraft-tla   the public TLA+ specification KRaft.tla; TLC counts the same
             bounds: --servers, --values, --elections, --restarts, --symmetry
             judged: NoLogDivergence, NeverTwoLeadersInSameEpoch, LeaderHasAllAckedValues; NoIllegalState with --check-illegal-state
@@ -161,6 +171,7 @@ mod tests {
             AuthorizerProperty::ALL.map(|it| (it.name(), it.meaning())).to_vec(),
             SaslProperty::ALL.map(|it| (it.name(), it.meaning())).to_vec(),
             QuotaProperty::ALL.map(|it| (it.name(), it.meaning())).to_vec(),
+            SenderProperty::ALL.map(|it| (it.name(), it.meaning())).to_vec(),
         ];
         let rows = include_str!("../../docs/checker.md").replace(" * | ", " | ");
         for (name, meaning) in all.concat() {

@@ -24,6 +24,7 @@ mod quota;
 mod replay;
 mod report;
 mod sasl;
+mod sender;
 mod transaction;
 
 use std::io::Write;
@@ -49,6 +50,7 @@ use partition::{LivePartitionArgs, PartitionArgs};
 use quota::QuotaArgs;
 use report::Subject;
 use sasl::SaslArgs;
+use sender::SenderArgs;
 use transaction::{LiveTransactionArgs, TransactionArgs};
 
 /// Model checker of kraftig.
@@ -231,6 +233,13 @@ enum CheckModel {
         #[command(flatten)]
         run: RunArgs,
     },
+    /// The retries of a producer: sequence numbers, epochs and split batches.
+    Sender {
+        #[command(flatten)]
+        sender: SenderArgs,
+        #[command(flatten)]
+        run: RunArgs,
+    },
     /// A second specification, with the semantics of the public TLA+ specification KRaft.tla. The comparison with the numbers of TLC
     /// validates the engine.
     KraftTla {
@@ -326,6 +335,13 @@ enum ExploreModel {
         #[command(flatten)]
         run: ExploreArgs,
     },
+    /// The retries of a producer: sequence numbers, epochs and split batches.
+    Sender {
+        #[command(flatten)]
+        sender: SenderArgs,
+        #[command(flatten)]
+        run: ExploreArgs,
+    },
     /// The public TLA+ specification KRaft.tla.
     KraftTla {
         #[command(flatten)]
@@ -355,6 +371,8 @@ enum ModelName {
     Sasl,
     /// Quotas.
     Quota,
+    /// The retries of a producer.
+    Sender,
 }
 
 /// The models with full forms.
@@ -473,6 +491,7 @@ fn main() -> ExitCode {
         }
         Command::Check(CheckModel::Sasl { sasl, run }) => sasl::check(&sasl, &run),
         Command::Check(CheckModel::Quota { quota, run }) => quota::check(&quota, &run),
+        Command::Check(CheckModel::Sender { sender, run }) => sender::check(&sender, &run),
         Command::Mutants { model: ModelName::Quorum, list: true, .. } => mutants::list::<Quorum>(),
         Command::Mutants { model: ModelName::Group, list: true, .. } => {
             mutants::list::<mutants::Group>()
@@ -498,6 +517,9 @@ fn main() -> ExitCode {
         Command::Mutants { model: ModelName::Quota, list: true, .. } => {
             mutants::list::<mutants::Quota>()
         }
+        Command::Mutants { model: ModelName::Sender, list: true, .. } => {
+            mutants::list::<mutants::Sender>()
+        }
         Command::Mutants { model, mutant, without, threads, json, .. } => {
             let run = match model {
                 ModelName::Quorum => mutants::run::<Quorum>,
@@ -509,6 +531,7 @@ fn main() -> ExitCode {
                 ModelName::Authorizer => mutants::run::<mutants::Authorizer>,
                 ModelName::Sasl => mutants::run::<mutants::Sasl>,
                 ModelName::Quota => mutants::run::<mutants::Quota>,
+                ModelName::Sender => mutants::run::<mutants::Sender>,
             };
             run(&mutant, without.as_deref(), threads, json)
         }
@@ -555,6 +578,7 @@ fn main() -> ExitCode {
         }
         Command::Explore(ExploreModel::Sasl { sasl, run }) => sasl::explore(&sasl, &run),
         Command::Explore(ExploreModel::Quota { quota, run }) => quota::explore(&quota, &run),
+        Command::Explore(ExploreModel::Sender { sender, run }) => sender::explore(&sender, &run),
         #[cfg(feature = "replay")]
         Command::Replay { files, dir, json } => replay::run(&files, dir.as_deref(), json),
     };

@@ -65,6 +65,7 @@ mod quorum;
 mod quota;
 mod rows;
 mod sasl;
+mod sender;
 mod transaction;
 
 pub(crate) use authorizer::Authorizer;
@@ -76,6 +77,7 @@ pub(crate) use quorum::Quorum;
 pub(crate) use quota::Quota;
 pub(crate) use rows::{LiveRow, Search, live_rows};
 pub(crate) use sasl::Sasl;
+pub(crate) use sender::Sender;
 pub(crate) use transaction::Transaction;
 
 use crate::Command;
@@ -419,5 +421,6 @@ mod tests {
         has_all_rows::<Authorizer>();
         has_all_rows::<Sasl>();
         has_all_rows::<Quota>();
+        has_all_rows::<Sender>();
     }
 }

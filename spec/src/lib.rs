@@ -24,6 +24,7 @@ pub mod producer;
 pub mod quorum;
 pub mod quota;
 pub mod sasl;
+pub mod sender;
 pub mod transaction;
 pub mod types;
 

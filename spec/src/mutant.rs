@@ -15,6 +15,7 @@ pub(crate) mod names {
     pub(crate) use crate::quorum::mutant::Mutant::*;
     pub(crate) use crate::quota::mutant::Mutant::*;
     pub(crate) use crate::sasl::mutant::Mutant::*;
+    pub(crate) use crate::sender::mutant::Mutant::*;
     pub(crate) use crate::transaction::mutant::Mutant::*;
 }
 

@@ -154,6 +154,17 @@ pub(crate) const QUOTA: Guide = Guide {
     ],
 };
 
+pub(crate) const SENDER: Guide = Guide {
+    about: "A producer sends batches to the leader of one partition. The producer runs the functions of kraftig's client, and the leader \
+            those of the server. A step is a new batch, a request, a response or a fault.",
+    notation: &[
+        ("bc@1.2", "a batch with the records b and c, in epoch 1, with sequence number 2"),
+        ("b?", "the leader may have written b"),
+        ("sequence broken", "a batch was given up, so the producer needs a new epoch"),
+        ("sequence in doubt", "the same, and a late request may still close the gap"),
+    ],
+};
+
 pub(crate) const SASL: Guide = Guide {
     about: "A client with the users alice and bob, and an attacker with the user mallory, send frames to one server. The attacker also repeats \
             the client's proofs, and has a server that does not know the client's password. The server runs its own functions. \

@@ -6,7 +6,8 @@ use std::{env, fs};
 
 use super::rows::Sentence;
 use super::{
-    Authorizer, Broker, Cluster, Group, Partition, Protocol, Quorum, Quota, Sasl, Transaction,
+    Authorizer, Broker, Cluster, Group, Partition, Protocol, Quorum, Quota, Sasl, Sender,
+    Transaction,
 };
 
 const PAGES: [&str; 4] = ["models.md", "quorum.md", "group-protocol.md", "transactions.md"];
@@ -36,6 +37,7 @@ fn pages_list_the_known_bugs() {
         rows_of::<Authorizer>(),
         rows_of::<Sasl>(),
         rows_of::<Quota>(),
+        rows_of::<Sender>(),
     ];
     let rows: Vec<Row> = rows.into_iter().flatten().collect();
     for page in PAGES {

@@ -87,6 +87,19 @@ impl<T: Bytes, const N: usize> Bytes for [T; N] {
     }
 }
 
+impl<T: Bytes> Bytes for Vec<T> {
+    fn put(&self, to: &mut Vec<u8>) {
+        (self.len() as u8).put(to);
+        for it in self {
+            it.put(to);
+        }
+    }
+
+    fn take(from: &mut &[u8]) -> Self {
+        (0..u8::take(from)).map(|_| T::take(from)).collect()
+    }
+}
+
 impl Bytes for Set {
     fn put(&self, to: &mut Vec<u8>) {
         self.0.put(to);

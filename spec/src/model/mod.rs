@@ -22,6 +22,7 @@ pub mod partition;
 pub mod quorum;
 pub mod quota;
 pub mod sasl;
+pub mod sender;
 pub mod transaction;
 
 pub use explorable::{Explorable, FAULTS, Landmark, StepProperty, Story, Told, brief};

@@ -141,19 +141,6 @@ impl Bytes for Request {
     }
 }
 
-impl Bytes for Vec<Request> {
-    fn put(&self, to: &mut Vec<u8>) {
-        to.push(self.len() as u8);
-        for request in self {
-            request.put(to);
-        }
-    }
-
-    fn take(from: &mut &[u8]) -> Self {
-        (0..u8::take(from)).map(|_| Request::take(from)).collect()
-    }
-}
-
 fields!(Write { producer, partition, sequence, attempt, is_checked });
 fields!(Mark { producer, partition, commits, version, coordinator });
 fields!(Client { turn, producer, attempt, sent, acknowledged, added, next });

@@ -1,0 +1,190 @@
+//! The actions of the model, and their effects.
+
+use super::invariants::Witness;
+use super::model::Bounds;
+use super::state::{Batch, Exchange, World};
+use crate::sender::{self, Effect, Event, Response};
+
+/// An action.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// The application adds a batch with this number of records.
+    Add(u8),
+    /// The producer sends a batch.
+    Send(Batch),
+    /// The leader processes a request.
+    Arrive(Batch),
+    /// The leader processes a request that has timed out.
+    ArriveLate(Batch),
+    /// The producer receives a response.
+    Respond(Batch, Response),
+    /// A request ends with this result before the leader has validated its batch.
+    Fail(Batch, Response),
+    /// The response to a request is lost.
+    LoseResponse(Batch),
+    /// The time for the batch that begins with this record is up.
+    Expire(u8),
+    /// `max.message.bytes` is lowered to one record.
+    LowerLimit,
+    /// After an unclean election, the log has this number of batches.
+    Truncate(u8),
+    /// The producer was idle for `producer.id.expiration.ms`.
+    Forget,
+}
+
+/// The results of a request whose batch is not validated. After a timeout it may still arrive.
+const FAILURES: [Response; 4] =
+    [Response::NotSent, Response::Unknown, Response::Unavailable, Response::Rejected];
+
+impl Action {
+    pub(super) fn is_fault(self) -> bool {
+        !matches!(
+            self,
+            Self::Add(_)
+                | Self::Send(_)
+                | Self::Arrive(_)
+                | Self::ArriveLate(_)
+                | Self::Respond(..)
+        )
+    }
+}
+
+impl World {
+    /// Returns the actions that can happen.
+    pub(super) fn actions(&self, bounds: Bounds) -> Vec<Action> {
+        let mut actions = Vec::new();
+        if self.sender.wants_batch(&bounds.config()) {
+            let remaining = bounds.records - self.sender.next_position() as u8;
+            actions.extend((1..=remaining.min(2)).map(Action::Add));
+        }
+        actions.extend(self.next_request(bounds).map(Action::Send));
+        for &Exchange { batch, response } in &self.in_flight {
+            if let Some(response) = response {
+                actions.extend([Action::Respond(batch, response), Action::LoseResponse(batch)]);
+            } else {
+                actions.push(Action::Arrive(batch));
+                actions.extend(FAILURES.map(|response| Action::Fail(batch, response)));
+            }
+        }
+        actions.extend(self.late.iter().copied().map(Action::ArriveLate));
+        let queued = self.sender.batches.iter().filter(|batch| batch.is_queued());
+        actions.extend(queued.map(|batch| Action::Expire(batch.position as u8)));
+        if !self.leader.has_low_limit {
+            actions.push(Action::LowerLimit);
+        }
+        let batches = self.leader.log.len() as u8;
+        actions.extend((0..batches).map(Action::Truncate));
+        let is_idle = self.sender.batches.is_empty() && self.late.is_empty();
+        if is_idle && self.leader.forgotten < batches {
+            actions.push(Action::Forget);
+        }
+        actions.retain(|action| self.faults < bounds.faults || !action.is_fault());
+        // Two copies of a request may be late.
+        actions.dedup();
+        actions
+    }
+
+    /// Returns the batch that the producer would send now.
+    pub(super) fn next_request(&self, bounds: Bounds) -> Option<Batch> {
+        let effects = sender::step(&mut self.sender.clone(), &bounds.config(), Event::Ready);
+        effects.into_iter().find_map(request)
+    }
+
+    /// Applies an action. Returns the witnesses that it reaches.
+    pub(super) fn apply(&mut self, bounds: Bounds, action: Action) -> u64 {
+        self.faults += u8::from(action.is_fault());
+        let event = match action {
+            Action::Add(records) => Event::Added { records: records.into() },
+            Action::Send(_) => Event::Ready,
+            Action::Arrive(batch) => {
+                let length = self.leader.log.len();
+                let response = self.leader.receive(batch, bounds.is_transactional);
+                let exchange = self.in_flight.iter_mut().find(|it| it.batch == batch);
+                exchange.expect("the request is in flight").response = Some(response);
+                let is_acknowledged = matches!(response, Response::Written(_));
+                let is_duplicate = is_acknowledged && self.leader.log.len() == length;
+                return Witness::DuplicateRecognized.when(is_duplicate);
+            }
+            Action::ArriveLate(batch) => {
+                let length = self.leader.log.len();
+                let index = self.late.binary_search(&batch).expect("the request is late");
+                self.late.remove(index);
+                self.leader.receive(batch, bounds.is_transactional);
+                return Witness::LateRequestWritten.when(self.leader.log.len() > length);
+            }
+            Action::Respond(batch, response) => self.end_request(bounds, batch, response),
+            Action::Fail(batch, response) => {
+                if response == Response::Unknown {
+                    self.late.push(batch);
+                    self.late.sort_unstable();
+                }
+                self.end_request(bounds, batch, response)
+            }
+            Action::LoseResponse(batch) => self.end_request(bounds, batch, Response::Unknown),
+            Action::Expire(first) => {
+                self.note_expiry(first);
+                Event::Expired { position: first.into() }
+            }
+            Action::LowerLimit => {
+                self.leader.has_low_limit = true;
+                return 0;
+            }
+            Action::Truncate(batches) => {
+                self.truncate(batches);
+                return 0;
+            }
+            Action::Forget => {
+                self.leader.forgotten = self.leader.log.len() as u8;
+                self.leader.has_lost_state = true;
+                return 0;
+            }
+        };
+        self.step_sender(bounds, event)
+    }
+
+    fn end_request(&mut self, bounds: Bounds, batch: Batch, response: Response) -> Event {
+        self.in_flight.retain(|exchange| exchange.batch != batch);
+        self.note_response(bounds, batch, response);
+        Event::Responded { position: batch.first.into(), response }
+    }
+
+    fn truncate(&mut self, batches: u8) {
+        for record in self.leader.log.drain(usize::from(batches)..).flat_map(Batch::records) {
+            self.histories[record].was_removed = true;
+        }
+        self.leader.forgotten = self.leader.forgotten.min(batches);
+        self.leader.has_lost_state = true;
+        self.late.clear();
+        for exchange in &mut self.in_flight {
+            exchange.response.get_or_insert(Response::Unknown);
+        }
+    }
+
+    fn step_sender(&mut self, bounds: Bounds, event: Event) -> u64 {
+        let epoch = self.sender.epoch;
+        let mut seen = 0;
+        for effect in sender::step(&mut self.sender, &bounds.config(), event) {
+            if let Some(batch) = request(effect) {
+                seen |= Witness::Pipelined.when(!self.in_flight.is_empty());
+                self.in_flight.push(Exchange { batch, response: None });
+                self.in_flight.sort_unstable();
+            }
+            if let Effect::Report { position, records, result } = effect {
+                let first = position as usize;
+                self.check_report(bounds, first..first + records as usize, result);
+            }
+            seen |= Witness::of(effect);
+        }
+        seen | Witness::NewEpoch.when(self.sender.epoch != epoch)
+    }
+}
+
+fn request(effect: Effect) -> Option<Batch> {
+    let Effect::Send { position, records, epoch, sequence } = effect else { return None };
+    Some(Batch {
+        first: position as u8,
+        count: records as u8,
+        epoch: epoch as u8,
+        sequence: sequence as u8,
+    })
+}

@@ -1,0 +1,162 @@
+//! Evaluates the properties. They are checked against the log and the history of each record.
+
+use std::ops::Range;
+
+use super::model::Bounds;
+use super::state::{Batch, History, World};
+use crate::sender::properties::Property;
+use crate::sender::{Effect, Failure, Response};
+
+impl World {
+    /// Checks the properties of a state.
+    pub(super) fn check_state(&mut self, bounds: Bounds) {
+        let mut distinct = Vec::new();
+        for record in self.leader.records() {
+            self.require(Property::WrittenOnce, !distinct.contains(&record));
+            if !distinct.contains(&record) {
+                distinct.push(record);
+            }
+        }
+        self.require(Property::WrittenInOrder, distinct.is_sorted());
+        let added = &self.histories[..self.sender.next_position() as usize];
+        let can_continue = added.iter().all(|history| history.is_reported)
+            || !self.in_flight.is_empty()
+            || self.next_request(bounds).is_some();
+        self.require(Property::NothingIsStuck, can_continue);
+    }
+
+    /// Checks the report of a batch.
+    pub(super) fn check_report(
+        &mut self,
+        bounds: Bounds,
+        records: Range<usize>,
+        result: Result<i64, Failure>,
+    ) {
+        let log = self.leader.records();
+        for (index, record) in records.enumerate() {
+            let history = self.histories[record];
+            if let Ok(offset) = result {
+                let is_written = log.get(offset as usize + index) == Some(&record);
+                self.require(Property::DeliveredIsWritten, is_written || history.was_removed);
+            } else {
+                // A failure of any record prevents the commit of a transaction.
+                let is_doomed =
+                    bounds.is_transactional && self.histories.iter().any(|it| it.may_fail);
+                self.require(Property::FailsForCause, history.may_fail || is_doomed);
+            }
+            let may_fail = bounds.is_transactional && history.may_fail;
+            self.histories[record] = History { is_reported: true, may_fail, ..History::default() };
+        }
+    }
+
+    /// Records what the producer has learned from the end of a request.
+    pub(super) fn note_response(&mut self, bounds: Bounds, batch: Batch, response: Response) {
+        // Without a response, the producer cannot tell whether a new number would duplicate the
+        // record, or put it behind a later one. A leader without state may have accepted either.
+        let is_uncertain = self.leader.has_lost_state
+            || self.histories[batch.first.into()..].iter().any(|history| history.lacks_response);
+        for history in &mut self.histories[batch.records()] {
+            let is_final = match response {
+                Response::Written(_) | Response::NotSent => continue,
+                Response::Unknown | Response::Unavailable => false,
+                Response::OutOfOrder => is_uncertain,
+                Response::TooLarge => batch.count == 1,
+                Response::Rejected => true,
+            };
+            history.lacks_response |= response == Response::Unknown;
+            let is_attempt = matches!(response, Response::Unknown | Response::Unavailable);
+            history.requests += u8::from(is_attempt && !history.may_fail);
+            history.may_fail |= is_final || history.requests > bounds.retries;
+        }
+    }
+
+    /// Records that the time for the batch that begins with this record is up.
+    pub(super) fn note_expiry(&mut self, first: u8) {
+        let batch = self.sender.batches.iter().find(|batch| batch.position == u64::from(first));
+        let count = batch.map_or(0, |batch| batch.records as usize);
+        for history in &mut self.histories[first.into()..][..count] {
+            history.may_fail = true;
+        }
+    }
+
+    fn require(&mut self, property: Property, holds: bool) {
+        if !holds {
+            self.violations |= property.bit();
+        }
+    }
+}
+
+/// A situation that a search must reach for its result to be meaningful.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Witness {
+    /// A record is reported as delivered.
+    Delivered,
+    /// A batch is sent while another one is in flight.
+    Pipelined,
+    /// The leader acknowledges a batch that it has written before.
+    DuplicateRecognized,
+    /// The leader writes a batch whose request has timed out.
+    LateRequestWritten,
+    /// A batch is split.
+    Split,
+    /// The producer starts a new epoch.
+    NewEpoch,
+    /// A batch fails because it cannot be renumbered.
+    FailedAfterGap,
+}
+
+impl Witness {
+    /// All witnesses, in the order of reports.
+    pub const ALL: [Self; 7] = [
+        Self::Delivered,
+        Self::Pipelined,
+        Self::DuplicateRecognized,
+        Self::LateRequestWritten,
+        Self::Split,
+        Self::NewEpoch,
+        Self::FailedAfterGap,
+    ];
+
+    /// The name in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Delivered => "record delivered",
+            Self::Pipelined => "several batches in flight",
+            Self::DuplicateRecognized => "repeated batch recognized",
+            Self::LateRequestWritten => "late request written",
+            Self::Split => "batch split",
+            Self::NewEpoch => "new epoch",
+            Self::FailedAfterGap => "batch failed after a gap",
+        }
+    }
+
+    /// Whether a search within these bounds must reach it.
+    pub(super) fn required(self, bounds: Bounds) -> bool {
+        let Bounds { records, faults, retries, is_transactional } = bounds;
+        match self {
+            Self::Delivered => true,
+            Self::Pipelined => records >= 3,
+            Self::DuplicateRecognized => faults >= 1 && retries >= 1,
+            Self::LateRequestWritten => faults >= 1,
+            Self::Split => faults >= 1 && records >= 2,
+            Self::NewEpoch => faults >= 1 && records >= 2 && !is_transactional,
+            Self::FailedAfterGap => faults >= 1 && records >= 3 && retries >= 1,
+        }
+    }
+
+    /// Returns the witness's bit if it is reached, or 0.
+    pub(super) fn when(self, is_reached: bool) -> u64 {
+        u64::from(is_reached) << self as u8
+    }
+
+    pub(super) fn of(effect: Effect) -> u64 {
+        match effect {
+            Effect::Split { .. } => Self::Split.when(true),
+            Effect::Report { result, .. } => {
+                Self::Delivered.when(result.is_ok())
+                    | Self::FailedAfterGap.when(result == Err(Failure::FollowsGap))
+            }
+            Effect::Send { .. } | Effect::BackOff | Effect::RequestProducerId => 0,
+        }
+    }
+}

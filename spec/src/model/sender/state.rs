@@ -1,0 +1,116 @@
+//! States of the model.
+
+use std::ops::Range;
+
+use crate::producer::{self, Guard, Origin, Turn};
+use crate::sender::{self, Response};
+
+/// Maximum number of records.
+pub(super) const MAX_RECORDS: usize = 8;
+
+/// A state of the model.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct World {
+    pub(super) sender: sender::State,
+    /// The requests in flight, sorted, with the leader's response once there is one.
+    pub(super) in_flight: Vec<Exchange>,
+    /// The requests that have timed out before they arrived, sorted.
+    pub(super) late: Vec<Batch>,
+    pub(super) leader: Leader,
+    /// What has happened to each record. Only the properties read this.
+    pub(super) histories: [History; MAX_RECORDS],
+    pub(super) faults: u8,
+    /// The properties that the last step violates, a bit for each.
+    pub(super) violations: u8,
+}
+
+/// A batch in a request or in the log. Records are numbered from 0 as they are added.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Batch {
+    pub(super) first: u8,
+    pub(super) count: u8,
+    pub(super) epoch: u8,
+    pub(super) sequence: u8,
+}
+
+/// A request for which the producer waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Exchange {
+    pub(super) batch: Batch,
+    pub(super) response: Option<Response>,
+}
+
+/// The leader of the partition.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Leader {
+    pub(super) log: Vec<Batch>,
+    /// The number of batches at the start of the log whose producer state has expired.
+    pub(super) forgotten: u8,
+    /// Whether a batch of two records is too large.
+    pub(super) has_low_limit: bool,
+    /// Whether records or producer state were lost.
+    pub(super) has_lost_state: bool,
+}
+
+/// What has happened to a record.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct History {
+    /// The number of failed requests with the record that have left the client, until it may fail.
+    pub(super) requests: u8,
+    /// Whether the producer has received no response to one of them.
+    pub(super) lacks_response: bool,
+    /// Whether there is a reason to give the record up.
+    pub(super) may_fail: bool,
+    /// Whether an unclean election has removed it from the log.
+    pub(super) was_removed: bool,
+    pub(super) is_reported: bool,
+}
+
+impl Batch {
+    pub(super) fn records(self) -> Range<usize> {
+        usize::from(self.first)..usize::from(self.first + self.count)
+    }
+
+    fn header(self, is_transactional: bool) -> producer::Batch {
+        producer::Batch {
+            producer_id: 0,
+            epoch: self.epoch.into(),
+            first_sequence: self.sequence.into(),
+            offset_delta: i32::from(self.count) - 1,
+            timestamp: 0,
+            is_transactional,
+        }
+    }
+}
+
+impl Leader {
+    /// Returns the record at each offset.
+    pub(super) fn records(&self) -> Vec<usize> {
+        self.log.iter().flat_map(|batch| batch.records()).collect()
+    }
+
+    /// Validates a batch as a broker does, and appends it if it is the next one.
+    pub(super) fn receive(&mut self, batch: Batch, is_transactional: bool) -> Response {
+        if self.has_low_limit && batch.count > 1 {
+            return Response::TooLarge;
+        }
+        let mut producers = producer::State::default();
+        let mut end_offset = 0;
+        for (index, stored) in self.log.iter().enumerate() {
+            if index >= self.forgotten.into() {
+                producers.append(&stored.header(is_transactional), end_offset);
+            }
+            end_offset += i64::from(stored.count);
+        }
+        let header = batch.header(is_transactional);
+        match producers.check(&header, Origin::Producer, Some(Guard::UNVERIFIED)) {
+            Ok(Turn::Next) => {
+                self.log.push(batch);
+                Response::Written(end_offset)
+            }
+            Ok(Turn::Duplicate(stored)) => Response::Written(stored.first_offset()),
+            Err(producer::Refusal::OutOfOrder) => Response::OutOfOrder,
+            Err(_) => Response::Rejected,
+        }
+    }
+}
