@@ -75,8 +75,8 @@ struct Known {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Peer {
-    address: HostPort,
-    connection: Arc<Connection>,
+    pub(crate) address: HostPort,
+    pub(crate) connection: Arc<Connection>,
 }
 
 impl Client {
@@ -292,6 +292,17 @@ impl Client {
             To::Any | To::Controller | To::Node(_) => return,
         };
         self.known().coordinators.remove(&(key_type, key.to_owned()));
+    }
+
+    /// Returns a connection to a broker that was open a moment ago.
+    pub(crate) async fn peer(&self, id: i32) -> Result<Peer, Error> {
+        self.known().connections.retain(|peer| !peer.connection.is_closed());
+        self.find(To::Node(id), &Attempts::new(&self.options)).await
+    }
+
+    /// Stops using a connection after an error or a timeout. A newer one to the node remains.
+    pub(crate) fn disconnect(&self, peer: &Peer) {
+        self.known().connections.retain(|it| !Arc::ptr_eq(&it.connection, &peer.connection));
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {

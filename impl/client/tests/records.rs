@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use kraftig_client::{
-    Bootstrap, Client, Consumer, ConsumerOptions, Event, GroupOptions, GroupProtocol, HostPort,
-    NewRecord, Options, Partition, Producer, ProducerOptions, Source, Start, To,
+    Bootstrap, Client, Consumer, ConsumerOptions, Delivery, Event, GroupOptions, GroupProtocol,
+    HostPort, NewRecord, Options, Partition, Producer, ProducerOptions, Source, Start, To,
 };
 use kraftig_server::dev::DevNode;
 use kraftig_wire::Str;
@@ -60,45 +60,36 @@ fn forward(
     count
 }
 
-/// A connection ends while several batches are unacknowledged. The producer repeats them, without duplicates.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn records_are_written_once_and_in_order_if_connections_fail() {
-    const RECORDS: usize = 5000;
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let advertised = format!("PLAINTEXT://{address}");
-    let node = DevNode::start(&[("advertised.listeners", &advertised)]).unwrap();
-    let max_bytes = Arc::new(AtomicUsize::new(3000));
-    let connections =
-        forward(listener, node.bootstrap_servers().parse().unwrap(), max_bytes.clone());
-
+/// Writes the numbers below `count`. Returns whether each was delivered, in the order of the reports.
+async fn write_numbers(address: &str, options: ProducerOptions, count: usize) -> Vec<bool> {
     let backoff = Duration::from_millis(5);
     let client = Options { backoff, max_backoff: backoff, ..Options::default() };
-    let client = Arc::new(Client::new(bootstrap(&address), client));
-    let options =
-        ProducerOptions { batch_size: 200, linger: Duration::ZERO, ..ProducerOptions::default() };
-    let delivered = Arc::new(Mutex::new(Vec::new()));
-    let all = delivered.clone();
-    let producer = Producer::open(client, "t", options, move |delivery| {
-        delivery.result.unwrap();
-        all.lock().unwrap().extend(delivery.tags);
+    let client = Arc::new(Client::new(bootstrap(address), client));
+    let reports = Arc::new(Mutex::new(Vec::new()));
+    let all = reports.clone();
+    let producer = Producer::open(client, "t", options, move |delivery: Delivery<usize>| {
+        let is_delivered = delivery.result.is_ok();
+        all.lock().unwrap().extend(delivery.tags.into_iter().map(|tag| (tag, is_delivered)));
     });
     let producer = producer.await.unwrap();
-    for number in 0..RECORDS {
+    for number in 0..count {
         let value = number.to_string();
         let record = NewRecord { value: Some(value.as_bytes()), ..NewRecord::default() };
         producer.send(&record, number).await.unwrap();
     }
     producer.flush().await;
-    assert_eq!(*delivered.lock().unwrap(), (0..RECORDS).collect::<Vec<_>>());
-    assert!(connections.load(Ordering::Relaxed) > 5);
-    max_bytes.store(usize::MAX, Ordering::Relaxed);
+    let (tags, delivered): (Vec<_>, _) = reports.lock().unwrap().iter().copied().unzip();
+    assert_eq!(tags, (0..count).collect::<Vec<_>>());
+    delivered
+}
 
+/// Reads numbers from the start of the topic, until `last` or a larger one.
+async fn read_numbers(address: &str, last: usize) -> Vec<usize> {
     let source = Source::Partitions(vec![((TOPIC, 0), Start::Earliest)]);
     let options = ConsumerOptions::default();
-    let mut consumer = Consumer::new(bootstrap(&address), &Options::default(), options, source);
+    let mut consumer = Consumer::new(bootstrap(address), &Options::default(), options, source);
     let mut values = Vec::new();
-    while values.len() < RECORDS {
+    while values.last().is_none_or(|value| *value < last) {
         let Some(Event::Records(fetched)) = consumer.poll(Duration::from_secs(30)).await.unwrap()
         else {
             panic!("only {} records", values.len());
@@ -108,7 +99,52 @@ async fn records_are_written_once_and_in_order_if_connections_fail() {
             values.push(String::from_utf8(value).unwrap().parse::<usize>().unwrap());
         }
     }
-    assert_eq!(values, (0..RECORDS).collect::<Vec<_>>());
+    values
+}
+
+/// Writes numbers while connections end with several unacknowledged batches. Returns whether each
+/// was delivered, and the content of the topic.
+async fn write_over_failing_connections(retries: u32, count: usize) -> (Vec<bool>, Vec<usize>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let advertised = format!("PLAINTEXT://{address}");
+    let node = DevNode::start(&[("advertised.listeners", &advertised)]).unwrap();
+    let max_bytes = Arc::new(AtomicUsize::new(3000));
+    let connections =
+        forward(listener, node.bootstrap_servers().parse().unwrap(), max_bytes.clone());
+    let options =
+        ProducerOptions { batch_size: 200, linger: Duration::ZERO, retries, ..Default::default() };
+    let delivered = write_numbers(&address, options, count).await;
+    assert!(connections.load(Ordering::Relaxed) > 5);
+    max_bytes.store(usize::MAX, Ordering::Relaxed);
+    let last = delivered.iter().rposition(|is_delivered| *is_delivered).unwrap();
+    (delivered, read_numbers(&address, last).await)
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn records_are_written_once_and_in_order_if_connections_fail() {
+    let (delivered, values) = write_over_failing_connections(u32::MAX, 5000).await;
+    assert!(!delivered.contains(&false));
+    assert_eq!(values, (0..5000).collect::<Vec<_>>());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn batches_that_are_given_up_cause_no_duplicates() {
+    let (delivered, values) = write_over_failing_connections(0, 5000).await;
+    assert!(delivered.contains(&false));
+    assert!(values.is_sorted_by(|first, second| first < second), "{values:?}");
+    for number in (0..delivered.len()).filter(|number| delivered[*number]) {
+        assert!(values.binary_search(&number).is_ok(), "{number}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn batches_above_the_limit_of_the_topic_are_split() {
+    let node = DevNode::start(&[("message.max.bytes", "500")]).unwrap();
+    let address = node.bootstrap_servers();
+    let options = ProducerOptions { linger: Duration::from_mins(1), ..ProducerOptions::default() };
+    assert!(!write_numbers(&address, options, 3000).await.contains(&false));
+    assert_eq!(read_numbers(&address, 2999).await, (0..3000).collect::<Vec<_>>());
 }
 
 /// A member of a group, and its partitions.

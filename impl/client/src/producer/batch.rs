@@ -30,16 +30,15 @@ pub(super) struct Identity {
 impl Identity {
     /// A producer without sequence numbers.
     pub(super) const NONE: Self = Self { id: -1, epoch: -1, is_transactional: false };
-
-    pub(super) fn is_idempotent(self) -> bool {
-        self.id >= 0
-    }
 }
 
 /// A batch to which records are added. Each record has a tag, which the producer returns when the record is delivered.
 #[derive(Debug)]
 pub(super) struct Batch<T> {
+    /// The header and the records, until the batch is encoded.
     buffer: BytesMut,
+    /// The batch as it was last sent, with its producer and sequence number.
+    encoded: Option<(Bytes, (Identity, i32))>,
     base_timestamp: i64,
     max_timestamp: i64,
     pub(super) tags: Vec<T>,
@@ -56,6 +55,13 @@ pub(super) fn max_size(record: &NewRecord<'_>) -> usize {
     1 + 4 * MAX_VARINT + field(record.key) + field(record.value) + headers
 }
 
+/// Returns the size of a record's key, value and headers.
+pub(super) fn payload_size(record: &NewRecord<'_>) -> usize {
+    let size = |field: Option<&[u8]>| field.map_or(0, <[u8]>::len);
+    let headers: usize = record.headers.iter().map(|(key, value)| key.len() + size(*value)).sum();
+    size(record.key) + size(record.value) + headers
+}
+
 impl<T> Batch<T> {
     /// Creates an empty batch with a buffer for `capacity` bytes of records.
     pub(super) fn new(capacity: usize, timestamp: i64) -> Self {
@@ -63,6 +69,7 @@ impl<T> Batch<T> {
         buffer.put_bytes(0, HEADER_SIZE);
         Self {
             buffer,
+            encoded: None,
             base_timestamp: timestamp,
             max_timestamp: timestamp,
             tags: Vec::new(),
@@ -107,8 +114,46 @@ impl<T> Batch<T> {
         self.tags.push(tag);
     }
 
-    /// Returns the encoded batch.
+    /// Returns the encoded batch with this producer and sequence number. No record may follow.
     pub(super) fn encode(
+        &mut self,
+        number: (Identity, i32),
+        compression: (Compression, Option<i32>),
+    ) -> Bytes {
+        let bytes = match self.encoded.take() {
+            Some((bytes, last)) if last == number => bytes,
+            Some((bytes, _)) => renumber(bytes, number),
+            None => self.seal(number, compression),
+        };
+        self.encoded = Some((bytes.clone(), number));
+        bytes
+    }
+
+    /// Moves the records from `at` on into a new batch. The batch must have been encoded.
+    pub(super) fn split_off(&mut self, at: usize) -> Self {
+        const VALID: &str = "the producer has encoded the batch";
+        let (bytes, _) = self.encoded.take().expect(VALID);
+        let records = WireBatch::parse(&bytes).and_then(|it| it.records(usize::MAX)).expect(VALID);
+        let new = || Self { created: self.created, ..Self::new(0, self.base_timestamp) };
+        let mut halves = [new(), new()];
+        for (index, (record, tag)) in records.iter().zip(self.tags.drain(..)).enumerate() {
+            let record = record.expect(VALID);
+            let half = &mut halves[usize::from(index >= at)];
+            if half.tags.is_empty() {
+                (half.base_timestamp, half.max_timestamp) = (record.timestamp, record.timestamp);
+            }
+            let headers: Vec<_> = record.headers.iter().map(|it| (it.key, it.value)).collect();
+            let (key, value) = (record.key, record.value);
+            let copy = NewRecord { key, value, headers: &headers, ..NewRecord::default() };
+            half.push(&copy, record.timestamp, max_size(&copy), tag);
+        }
+        let [first, second] = halves;
+        *self = first;
+        second
+    }
+
+    /// Writes the header, and compresses the records.
+    fn seal(
         &mut self,
         (identity, sequence): (Identity, i32),
         (codec, level): (Compression, Option<i32>),
@@ -142,7 +187,7 @@ impl<T> Batch<T> {
 }
 
 /// Returns an encoded batch with another producer or sequence number.
-pub(super) fn renumber(batch: Bytes, identity: Identity, sequence: i32) -> Bytes {
+fn renumber(batch: Bytes, (identity, sequence): (Identity, i32)) -> Bytes {
     let mut bytes = BytesMut::from(batch);
     let mut fields = &mut bytes[PRODUCER_ID_AT..SEQUENCE_END];
     fields.put_i64(identity.id);
@@ -212,8 +257,8 @@ mod tests {
             batch.push(&second, 999, 0, 'b');
             assert_eq!(batch.tags, ['a', 'b']);
             let identity = Identity { id: 7, epoch: 1, is_transactional: true };
-            let bytes = batch.encode((identity, 5), (codec, None));
-            let bytes = renumber(bytes, Identity { epoch: 2, ..identity }, 0);
+            batch.encode((identity, 5), (codec, None));
+            let bytes = batch.encode((Identity { epoch: 2, ..identity }, 0), (codec, None));
             let batch = WireBatch::parse(&bytes).unwrap();
             batch.verify_crc().unwrap();
             batch.validate(10_000).unwrap();
@@ -231,5 +276,28 @@ mod tests {
             let found: Vec<_> = records[1].headers.iter().map(|it| (it.key, it.value)).collect();
             assert_eq!(found, headers);
         }
+    }
+
+    #[test]
+    fn halves_keep_their_records_and_memory() {
+        let headers: &[(&[u8], Option<&[u8]>)] = &[(b"h", None)];
+        let compression = (Compression::Zstd, None);
+        let mut batch = Batch::new(0, 30);
+        for (value, timestamp) in [(b"a", 30), (b"b", 20), (b"c", 10)] {
+            let record = NewRecord { value: Some(value), headers, ..NewRecord::default() };
+            batch.push(&record, timestamp, max_size(&record), value[0]);
+        }
+        let reserved = batch.reserved;
+        batch.encode((Identity::NONE, -1), compression);
+        let mut second = batch.split_off(1);
+        assert_eq!((&*batch.tags, &*second.tags), (&b"a"[..], &b"bc"[..]));
+        assert_eq!(batch.reserved + second.reserved, reserved);
+        let encoded = WireBatch::parse(&second.encode((Identity::NONE, -1), compression)).unwrap();
+        encoded.validate(10_000).unwrap();
+        assert_eq!(encoded.header().max_timestamp, 20);
+        let records = encoded.records(10_000).unwrap();
+        let found = records.iter().map(Result::unwrap);
+        let found: Vec<_> = found.map(|it| (it.value, it.timestamp, it.headers.len())).collect();
+        assert_eq!(found, [(Some(&b"b"[..]), 20, 1), (Some(&b"c"[..]), 10, 1)]);
     }
 }

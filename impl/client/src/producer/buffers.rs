@@ -8,6 +8,9 @@ use super::batch::Batch;
 use super::partitioner::{Sticky, partition_of};
 use super::{NewRecord, ProduceError, ProducerOptions};
 
+/// Maximum size of the buffer that a new batch allocates for further records.
+const MAX_PREALLOCATED: usize = 1 << 20;
+
 /// The batches of all partitions.
 pub(super) struct Buffers<T> {
     partitions: Vec<Buffer<T>>,
@@ -16,8 +19,8 @@ pub(super) struct Buffers<T> {
     sticky: Sticky,
     /// The memory of all records that are not delivered yet.
     reserved: usize,
-    /// Whether batches are sent before they are full.
-    pub(super) is_flushing: bool,
+    /// The number of flushes in progress. During a flush, batches are sent before they are full.
+    pub(super) flushes: usize,
 }
 
 struct Buffer<T> {
@@ -33,7 +36,7 @@ impl<T> Buffers<T> {
             available: Vec::new(),
             sticky: Sticky::default(),
             reserved: 0,
-            is_flushing: false,
+            flushes: 0,
         }
     }
 
@@ -95,7 +98,9 @@ impl<T> Buffers<T> {
             buffer.close();
         }
         let is_new = buffer.open.is_none();
-        let batch = buffer.open.get_or_insert_with(|| Batch::new(batch_size.max(size), timestamp));
+        let batch = buffer.open.get_or_insert_with(|| {
+            Batch::new(batch_size.min(MAX_PREALLOCATED).max(size), timestamp)
+        });
         batch.push(record, timestamp, size, tag);
         is_new
     }
@@ -115,17 +120,21 @@ impl<T> Buffers<T> {
         let due_at = buffer.open.as_ref()?.created + options.linger;
         // Callers may wait for memory.
         let is_short = self.reserved >= options.buffer_memory / 2;
-        if due_at <= now || self.is_flushing || is_short {
+        if due_at <= now || self.flushes > 0 || is_short {
             return buffer.open.take();
         }
         *due = due_at.min(*due);
         None
     }
 
-    /// Removes a batch that was created before `oldest`.
-    pub(super) fn take_expired(&mut self, oldest: Instant) -> Option<(usize, Batch<T>)> {
+    /// Removes a batch that was created before `oldest`, from one of the selected partitions.
+    pub(super) fn take_expired(
+        &mut self,
+        oldest: Instant,
+        is_selected: impl Fn(usize) -> bool,
+    ) -> Option<(usize, Batch<T>)> {
         self.partitions.iter_mut().enumerate().find_map(|(index, buffer)| {
-            let is_expired = |batch: &Batch<T>| batch.created < oldest;
+            let is_expired = |batch: &Batch<T>| batch.created < oldest && is_selected(index);
             let batch = match buffer.full.front() {
                 Some(batch) => is_expired(batch).then(|| buffer.full.pop_front()).flatten(),
                 None => buffer.open.take_if(|batch| is_expired(batch)),

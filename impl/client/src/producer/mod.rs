@@ -4,6 +4,7 @@ mod batch;
 mod buffers;
 mod options;
 mod partitioner;
+mod request;
 mod sender;
 mod transaction;
 
@@ -18,6 +19,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::{Client, Error};
 use buffers::Buffers;
 pub use options::ProducerOptions;
+use request::Throttles;
 use sender::Sender;
 use transaction::Transactions;
 
@@ -51,7 +53,8 @@ pub struct NewRecord<'a> {
 pub struct Delivery<T> {
     /// The partition.
     pub partition: i32,
-    /// The offset of the first record, or -1 if the broker no longer knows it.
+    /// The offset of the first record, or -1 if the broker no longer knows it. After an error, the
+    /// records may be in the log nevertheless.
     pub result: Result<i64, ProduceError>,
     /// The tags of the records, in the order of their offsets.
     pub tags: Vec<T>,
@@ -110,6 +113,7 @@ struct Shared<T> {
     delivered: Notify,
     on_delivery: OnDelivery<T>,
     transactions: Option<Transactions>,
+    throttles: Throttles,
 }
 
 type OnDelivery<T> = Box<dyn Fn(Delivery<T>) + Send + Sync>;
@@ -138,6 +142,7 @@ impl<T: Send + 'static> Producer<T> {
             delivered: Notify::new(),
             on_delivery: Box::new(on_delivery),
             transactions,
+            throttles: Throttles::default(),
         });
         let sender = Sender::start(client, shared.clone()).await?;
         Ok(Self { shared, sender: tokio::spawn(sender.run()) })
@@ -149,10 +154,12 @@ impl<T: Send + 'static> Producer<T> {
     }
 
     async fn add_when_possible(&self, record: &NewRecord<'_>, tag: T) -> Result<(), ProduceError> {
-        let Shared { options, .. } = &*self.shared;
+        let Shared { options, transactions, .. } = &*self.shared;
+        if let Some(transactions) = transactions {
+            transactions.check()?;
+        }
         let size = batch::max_size(record);
-        let payload = record.key.map_or(0, <[u8]>::len) + record.value.map_or(0, <[u8]>::len);
-        if payload > options.max_request_size {
+        if batch::payload_size(record) > options.max_request_size {
             return Err(ProduceError::TooLarge(options.max_request_size));
         }
         let Some(mut tag) = self.add(record, size, tag)? else { return Ok(()) };
@@ -192,18 +199,17 @@ impl<T: Send + 'static> Producer<T> {
 
     /// Sends all batches without further delay, and waits until they are delivered or have failed.
     pub async fn flush(&self) {
-        self.shared.buffers().is_flushing = true;
+        let _flush = Flush::begin(&self.shared);
         self.shared.work.notify_one();
         loop {
             let delivered = self.shared.delivered.notified();
             tokio::pin!(delivered);
             delivered.as_mut().enable();
             if self.shared.buffers().is_empty() {
-                break;
+                return;
             }
             delivered.await;
         }
-        self.shared.buffers().is_flushing = false;
     }
 
     /// Delivers all records, and commits their transaction if the producer has a transactional id. The next record begins a new one.
@@ -215,6 +221,22 @@ impl<T: Send + 'static> Producer<T> {
             Some(transactions) => transactions.commit().await,
             None => Ok(()),
         }
+    }
+}
+
+/// A call of [`Producer::flush`] that has neither returned nor been cancelled.
+struct Flush<'a, T>(&'a Shared<T>);
+
+impl<'a, T> Flush<'a, T> {
+    fn begin(shared: &'a Shared<T>) -> Self {
+        shared.buffers().flushes += 1;
+        Self(shared)
+    }
+}
+
+impl<T> Drop for Flush<'_, T> {
+    fn drop(&mut self) {
+        self.0.buffers().flushes -= 1;
     }
 }
 

@@ -1,9 +1,7 @@
 //! Sends the batches of a producer to the leaders of their partitions.
 //!
-//! Each idempotent batch has the sequence number that follows the previous batch, and the leader rejects any other. After a failure, a
-//! partition therefore waits for all its responses, and then repeats the failed batches in order, one at a time. If a batch is given up, the
-//! following ones start again with sequence number 0 in the producer's next epoch. A transactional producer cannot choose its epoch, so
-//! its following batches fail.
+//! [`kraftig_spec::sender`] decides which batch is sent, with which number, and when it is given
+//! up. This module has the records, the clock and the requests.
 
 use std::collections::BTreeMap;
 use std::future::poll_fn;
@@ -13,16 +11,16 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_spec::sender::{self, Config, Effect, Event, Failure, Mode, Position};
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
-use kraftig_wire::messages::produce_response::ProduceResponse;
 use kraftig_wire::{ErrorCode, Uuid};
 use tokio::time::{Instant, sleep_until};
 
-use super::batch::{Batch, Identity, renumber};
-use super::transaction::{TransactionalProduce, Transactions, UpTo};
+use super::batch::{Batch, Identity};
+use super::request::{Outcome, is_retriable, produce, send_until_final};
 use super::{ProduceError, Shared};
 use crate::attempts::Attempts;
 use crate::topic::{Topic, Topics};
@@ -31,11 +29,12 @@ use crate::{Client, Error, Options, To, check};
 pub(super) struct Sender<T> {
     client: Arc<Client>,
     shared: Arc<Shared<T>>,
+    config: Config,
     topic_id: Uuid,
     partitions: Vec<Partition<T>>,
     /// The identity of new partitions.
     identity: Identity,
-    requests: Requests<Response<T>>,
+    requests: Requests<Completion>,
     is_refreshing: bool,
     refresh_at: Instant,
     /// The number of refreshes since the last delivery.
@@ -43,43 +42,36 @@ pub(super) struct Sender<T> {
 }
 
 struct Partition<T> {
+    state: sender::State,
+    /// The batches of `state`.
+    batches: BTreeMap<Position, Pending<T>>,
     /// `None` until the next refresh, if a batch has failed.
     leader: Option<i32>,
-    identity: Identity,
-    next_sequence: i32,
-    /// The number of encoded batches.
-    encoded: u64,
-    /// The number of batches whose results were reported.
-    delivered: u64,
-    /// The batches that follow an unfinished one, by position.
-    finished: BTreeMap<u64, Finished<T>>,
-    in_flight: usize,
-    /// Whether the last batch was delivered. Only then are several batches sent at a time.
-    is_steady: bool,
-    /// Whether the leader has to accept a new sequence.
-    restarts_sequence: bool,
-    /// Failed batches by sequence number.
-    retries: Vec<Sent<T>>,
+    /// The last leader that the metadata has named.
+    former_leader: Option<i32>,
+    producer_id: i64,
+    /// The reason why batches wait, if there was no delivery since.
+    last_error: Option<Error>,
 }
 
-/// The tags, the memory and the result of a batch.
-type Finished<T> = (Vec<T>, usize, Result<i64, ProduceError>);
+struct Pending<T> {
+    batch: Batch<T>,
+    /// The error of the last request with the batch.
+    error: Option<Error>,
+}
 
-/// An encoded batch.
-struct Sent<T> {
+/// A batch in a request.
+struct Outgoing {
     partition: usize,
+    position: Position,
     bytes: Bytes,
-    /// The position among all batches of the partition, from 1.
-    position: u64,
-    tags: Vec<T>,
-    reserved: usize,
-    created: Instant,
-    attempts: u32,
 }
 
-enum Response<T> {
-    Produced(Vec<Sent<T>>, Result<ProduceResponse, Error>),
+/// The end of a request.
+enum Completion {
+    Produced(Vec<Outgoing>, Outcome),
     Refreshed(Result<Topic, Error>),
+    ProducerId(usize, Result<i64, Error>),
 }
 
 impl<T: Send + 'static> Sender<T> {
@@ -88,43 +80,25 @@ impl<T: Send + 'static> Sender<T> {
         client: Arc<Client>,
         shared: Arc<Shared<T>>,
     ) -> Result<Self, ProduceError> {
-        let after = shared.options.max_block;
-        let waiting = Options { timeout: after, ..client.options().clone() };
-        let mut attempts = Attempts::new(&waiting);
-        let topic = loop {
-            let error = match find(&client, &shared).await {
-                Ok(topic) if topic.leaders.iter().any(Option::is_some) => break topic,
-                Ok(_) => check(ErrorCode::LEADER_NOT_AVAILABLE.0, None).err(),
-                Err(error) if is_retriable(&error) && error.code().is_some() => Some(error),
-                Err(error) => return Err(error.into()),
-            };
-            if !attempts.next(error.as_ref()).await {
-                return Err(ProduceError::NoTopic { topic: shared.topic.clone(), after });
-            }
-        };
-        let identity = if let Some(transactions) = &shared.transactions {
-            transactions.identity
-        } else if shared.options.is_idempotent {
-            let request = InitProducerIdRequest {
-                transaction_timeout_ms: i32::MAX,
-                transactional_id: None,
-                producer_id: -1,
-                producer_epoch: -1,
-            };
-            let response = client.send(To::Any, &request, |response| response.error_code).await?;
-            check(response.error_code, None)?;
-            Identity { id: response.producer_id, epoch: response.producer_epoch, ..Identity::NONE }
+        let options = &shared.options;
+        let topic = wait_for_topic(&client, &shared).await?;
+        let (mode, identity) = if let Some(transactions) = &shared.transactions {
+            (Mode::Transactional, transactions.identity)
+        } else if options.is_idempotent {
+            let id = request_producer_id(&client).await?;
+            (Mode::Idempotent, Identity { id, epoch: 0, is_transactional: false })
         } else {
-            Identity::NONE
+            (Mode::Plain, Identity::NONE)
         };
         let mut sender = Self {
             client,
+            config: Config { mode, retries: options.retries, max_in_flight: options.max_in_flight },
             topic_id: topic.id,
             partitions: Vec::new(),
             identity,
             requests: Requests(Vec::new()),
             is_refreshing: false,
-            refresh_at: Instant::now() + shared.options.metadata_max_age,
+            refresh_at: Instant::now() + options.metadata_max_age,
             failures: 0,
             shared,
         };
@@ -137,16 +111,7 @@ impl<T: Send + 'static> Sender<T> {
         loop {
             let due = self.send_due();
             tokio::select! {
-                response = self.requests.next() => match response {
-                    Response::Produced(batches, response) => self.complete(batches, &response),
-                    Response::Refreshed(topic) => {
-                        self.is_refreshing = false;
-                        match topic {
-                            Ok(topic) => self.update(&topic),
-                            Err(_) => self.refresh_soon(),
-                        }
-                    }
-                },
+                completion = self.requests.next() => self.complete(completion),
                 () = shared.work.notified() => {}
                 () = sleep_until(due) => {}
             }
@@ -161,38 +126,29 @@ impl<T: Send + 'static> Sender<T> {
             self.is_refreshing = true;
             self.refresh_at = now + self.shared.options.metadata_max_age;
             let (client, shared) = (self.client.clone(), self.shared.clone());
-            let refresh = async move { Response::Refreshed(find(&client, &shared).await) };
-            self.requests.push(refresh);
+            self.requests.push(async move { Completion::Refreshed(find(&client, &shared).await) });
         }
-        let mut due =
-            if self.is_refreshing { now + Duration::from_secs(1) } else { self.refresh_at };
+        // Batches also expire while no request ends.
+        let mut due = now + Duration::from_secs(1);
+        if !self.is_refreshing {
+            due = due.min(self.refresh_at);
+        }
         loop {
-            let mut by_leader: BTreeMap<i32, Vec<Sent<T>>> = BTreeMap::new();
-            let mut new = Vec::new();
-            let mut buffers = self.shared.buffers();
-            for (index, partition) in self.partitions.iter_mut().enumerate() {
-                let Some(leader) = partition.leader else { continue };
-                // Further batches could overtake the one that waits until the transaction includes the partition.
-                let transactions = self.shared.transactions.as_ref();
-                let is_ready = transactions.is_none_or(|it| it.includes(index as i32));
-                let limit = if is_ready { self.shared.options.max_in_flight } else { 1 };
-                if partition.in_flight >= partition.max_in_flight(limit) {
+            let mut by_leader: BTreeMap<i32, Vec<Outgoing>> = BTreeMap::new();
+            let mut has_progress = false;
+            for index in 0..self.partitions.len() {
+                let Some(leader) = self.partitions[index].leader else { continue };
+                if let Some(until) = self.shared.throttles.until(leader).filter(|at| *at > now) {
+                    due = due.min(until);
                     continue;
                 }
-                if let Some(batch) = partition.next_retry() {
+                has_progress |= self.take_batch(index, now, &mut due);
+                if let Some(batch) = self.step(index, Event::Ready) {
+                    has_progress = true;
                     by_leader.entry(leader).or_default().push(batch);
-                } else if let Some(batch) = buffers.take(index, now, &self.shared.options, &mut due)
-                {
-                    new.push((leader, index, batch));
                 }
             }
-            drop(buffers);
-            for (leader, index, batch) in new {
-                let batch =
-                    self.partitions[index].encode(index, batch, self.shared.options.compression);
-                by_leader.entry(leader).or_default().push(batch);
-            }
-            if by_leader.is_empty() {
+            if !has_progress {
                 return due;
             }
             for (leader, batches) in by_leader {
@@ -201,8 +157,71 @@ impl<T: Send + 'static> Sender<T> {
         }
     }
 
+    /// Takes the next batch of a partition from the buffers, if it is due and can be sent.
+    fn take_batch(&mut self, index: usize, now: Instant, due: &mut Instant) -> bool {
+        let partition = &mut self.partitions[index];
+        // Further batches could overtake the one that waits until the transaction includes the partition.
+        let is_ready = partition.batches.is_empty()
+            || self.shared.transactions.as_ref().is_none_or(|it| it.includes(index as i32));
+        if !is_ready || !partition.state.wants_batch(&self.config) {
+            return false;
+        }
+        let batch = self.shared.buffers().take(index, now, &self.shared.options, due);
+        let Some(batch) = batch else { return false };
+        let records = batch.tags.len() as u32;
+        partition.batches.insert(partition.state.next_position(), Pending { batch, error: None });
+        self.step(index, Event::Added { records });
+        true
+    }
+
+    /// Applies an event to a partition and executes its effects. Returns the batch to send.
+    fn step(&mut self, index: usize, event: Event) -> Option<Outgoing> {
+        let mut outgoing = None;
+        for effect in sender::step(&mut self.partitions[index].state, &self.config, event) {
+            let partition = &mut self.partitions[index];
+            match effect {
+                Effect::Send { position, epoch, sequence, .. } => {
+                    let id = partition.producer_id;
+                    let number = match self.config.mode {
+                        Mode::Plain => (Identity::NONE, -1),
+                        Mode::Idempotent => (Identity { id, epoch, ..self.identity }, sequence),
+                        Mode::Transactional => (self.identity, sequence),
+                    };
+                    let batch = &mut partition.pending(position).batch;
+                    let bytes = batch.encode(number, self.shared.options.compression);
+                    outgoing = Some(Outgoing { partition: index, position, bytes });
+                }
+                Effect::Split { position, at } => {
+                    let batch =
+                        partition.pending(position).batch.split_off((at - position) as usize);
+                    partition.batches.insert(at, Pending { batch, error: None });
+                }
+                Effect::Report { position, result, .. } => self.report(index, position, result),
+                Effect::BackOff => {
+                    partition.leader = None;
+                    self.refresh_soon();
+                }
+                Effect::RequestProducerId => self.renew_producer_id(index, Duration::ZERO),
+            }
+        }
+        outgoing
+    }
+
+    fn report(&mut self, index: usize, position: Position, result: Result<i64, Failure>) {
+        let partition = &mut self.partitions[index];
+        let Pending { batch, error } =
+            partition.batches.remove(&position).expect("a batch is reported once");
+        let last = error.or_else(|| partition.last_error.clone());
+        let result = result.map_err(|failure| match (failure, last) {
+            (Failure::LastResponse, Some(error)) => ProduceError::Request(error),
+            (Failure::Expired, last) => self.expired(last),
+            (Failure::LastResponse | Failure::FollowsGap, _) => follows_gap(),
+        });
+        self.shared.deliver(index, batch.tags, batch.reserved, result);
+    }
+
     /// Sends batches to a leader, in one request unless that would be too large.
-    fn send(&mut self, leader: i32, batches: Vec<Sent<T>>) {
+    fn send(&mut self, leader: i32, batches: Vec<Outgoing>) {
         let mut batches = batches.into_iter().peekable();
         while let Some(first) = batches.next() {
             let mut size = first.bytes.len();
@@ -216,13 +235,14 @@ impl<T: Send + 'static> Sender<T> {
             let (client, shared) = (self.client.clone(), self.shared.clone());
             self.requests.push(async move {
                 let transactions = shared.transactions.as_ref();
-                Response::Produced(group, produce(&client, transactions, leader, request).await)
+                let outcome = produce(&client, transactions, &shared.throttles, leader, request);
+                Completion::Produced(group, outcome.await)
             });
         }
     }
 
-    fn request(&self, batches: &[Sent<T>]) -> ProduceRequest {
-        let data = |batch: &Sent<T>| PartitionProduceData {
+    fn request(&self, batches: &[Outgoing]) -> ProduceRequest {
+        let data = |batch: &Outgoing| PartitionProduceData {
             index: batch.partition as i32,
             records: Some(batch.bytes.clone()),
         };
@@ -238,82 +258,68 @@ impl<T: Send + 'static> Sender<T> {
         }
     }
 
-    fn complete(&mut self, batches: Vec<Sent<T>>, response: &Result<ProduceResponse, Error>) {
-        for batch in batches {
-            let partition = &mut self.partitions[batch.partition];
-            partition.in_flight -= 1;
-            match result(response, batch.partition) {
-                Ok(offset) => {
-                    partition.is_steady = true;
-                    self.failures = 0;
-                    self.finish(batch, Ok(offset));
+    fn complete(&mut self, completion: Completion) {
+        match completion {
+            Completion::Produced(batches, outcome) => {
+                for Outgoing { partition: index, position, .. } in batches {
+                    let (response, error) = outcome.classify(index);
+                    if error.is_none() {
+                        self.failures = 0;
+                    }
+                    let partition = &mut self.partitions[index];
+                    partition.last_error.clone_from(&error);
+                    partition.pending(position).error = error;
+                    self.step(index, Event::Responded { position, response });
                 }
-                Err(error) => self.fail(batch, error),
+            }
+            Completion::Refreshed(topic) => {
+                self.is_refreshing = false;
+                match topic {
+                    Ok(topic) => self.update(&topic),
+                    Err(error) => self.on_failed_refresh(&error),
+                }
+            }
+            Completion::ProducerId(index, Ok(id)) => {
+                self.partitions[index].producer_id = id;
+                self.step(index, Event::NewProducerId);
+            }
+            Completion::ProducerId(index, Err(error)) => {
+                self.partitions[index].last_error = Some(error);
+                self.renew_producer_id(index, self.client.options().max_backoff);
             }
         }
     }
 
-    fn fail(&mut self, batch: Sent<T>, error: Error) {
-        let options = &self.shared.options;
-        let partition = &mut self.partitions[batch.partition];
-        partition.is_steady = false;
-        // If an earlier batch has failed, the leader rejects the following ones, too.
-        let follows_failure = partition.restarts_sequence
-            || partition.retries.iter().any(|earlier| earlier.position < batch.position);
-        let may_be_accepted = follows_failure || !partition.identity.is_transactional;
-        let is_rejected =
-            is_sequence_error(&error) && partition.identity.is_idempotent() && may_be_accepted;
-        let can_retry = is_rejected || is_retriable(&error);
-        if can_retry && batch.attempts <= options.retries {
-            if batch.created.elapsed() >= options.delivery_timeout {
-                let after = options.delivery_timeout;
-                partition.restarts_sequence = true;
-                let error = ProduceError::Expired { after, last: Some(error) };
-                self.finish(batch, Err(error));
-                return;
-            }
-            partition.restarts_sequence |= is_rejected && !follows_failure;
-            partition.leader = None;
-            let at = partition.retries.partition_point(|it| it.position < batch.position);
-            partition.retries.insert(at, batch);
-            self.refresh_soon();
-        } else {
-            partition.restarts_sequence = true;
-            self.finish(batch, Err(error.into()));
-        }
+    fn renew_producer_id(&mut self, index: usize, delay: Duration) {
+        let client = self.client.clone();
+        self.requests.push(async move {
+            tokio::time::sleep(delay).await;
+            Completion::ProducerId(index, request_producer_id(&client).await)
+        });
     }
 
-    /// Reports the result for a batch after those of all earlier batches. If a response is lost, later batches may be acknowledged first.
-    fn finish(&mut self, batch: Sent<T>, result: Result<i64, ProduceError>) {
-        let partition = &mut self.partitions[batch.partition];
-        partition.finished.insert(batch.position, (batch.tags, batch.reserved, result));
-        while let Some(next) = partition.finished.remove(&(partition.delivered + 1)) {
-            let (tags, reserved, result) = next;
-            partition.delivered += 1;
-            self.shared.deliver(batch.partition, tags, reserved, result);
-        }
-    }
-
-    /// Gives up batches that could not be sent in time.
+    /// Gives up batches that could not be delivered in time.
     fn expire(&mut self, now: Instant) {
-        let after = self.shared.options.delivery_timeout;
-        let Some(oldest) = now.checked_sub(after) else { return };
-        let expired = || Err(ProduceError::Expired { after, last: None });
-        let mut batches = Vec::new();
-        for partition in &mut self.partitions {
-            while partition.retries.first().is_some_and(|batch| batch.created < oldest) {
-                partition.restarts_sequence = true;
-                batches.push(partition.retries.remove(0));
+        let Some(oldest) = now.checked_sub(self.shared.options.delivery_timeout) else { return };
+        for index in 0..self.partitions.len() {
+            let batches = self.partitions[index].batches.iter();
+            let expired = batches.take_while(|(_, pending)| pending.batch.created < oldest);
+            for position in expired.map(|(position, _)| *position).collect::<Vec<_>>() {
+                self.step(index, Event::Expired { position });
             }
-        }
-        for batch in batches {
-            self.finish(batch, expired());
         }
         loop {
-            let batch = self.shared.buffers().take_expired(oldest);
+            // The reports of a partition keep their order.
+            let is_idle = |index: usize| self.partitions[index].batches.is_empty();
+            let batch = self.shared.buffers().take_expired(oldest, is_idle);
             let Some((index, batch)) = batch else { return };
-            self.shared.deliver(index, batch.tags, batch.reserved, expired());
+            let error = self.expired(self.partitions[index].last_error.clone());
+            self.shared.deliver(index, batch.tags, batch.reserved, Err(error));
         }
+    }
+
+    fn expired(&self, last: Option<Error>) -> ProduceError {
+        ProduceError::Expired { after: self.shared.options.delivery_timeout, last }
     }
 
     /// Schedules a refresh of the leaders after a failure. The delay doubles until a batch is delivered.
@@ -327,113 +333,81 @@ impl<T: Send + 'static> Sender<T> {
         }
     }
 
+    fn on_failed_refresh(&mut self, error: &Error) {
+        for partition in self.partitions.iter_mut().filter(|it| it.leader.is_none()) {
+            partition.last_error = Some(error.clone());
+            // A request to the former leader fails for the same reason, and ends the batch.
+            if !is_retriable(error) {
+                partition.leader = partition.former_leader;
+            }
+        }
+        self.refresh_soon();
+    }
+
     fn update(&mut self, topic: &Topic) {
         self.topic_id = topic.id;
         self.shared.buffers().set_leaders(&topic.leaders);
-        let identity = self.identity;
+        let producer_id = self.identity.id;
         let count = topic.leaders.len().max(self.partitions.len());
-        self.partitions.resize_with(count, || Partition::new(identity));
-        for (partition, leader) in self.partitions.iter_mut().zip(&topic.leaders) {
-            partition.leader = *leader;
+        self.partitions.resize_with(count, || Partition::new(producer_id));
+        for (index, partition) in self.partitions.iter_mut().enumerate() {
+            // A topic that was created again may have fewer partitions.
+            let leader = topic.leaders.get(index);
+            partition.leader = leader.copied().flatten();
+            partition.former_leader = partition.leader.or(partition.former_leader);
+            if partition.leader.is_none() {
+                let code = match leader {
+                    Some(_) => ErrorCode::LEADER_NOT_AVAILABLE,
+                    None => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+                };
+                partition.last_error = Some(Error::Response { code, message: None });
+            }
         }
-        if topic.leaders.contains(&None) {
+        if self.partitions.iter().any(|partition| partition.leader.is_none()) {
             self.refresh_soon();
         }
     }
 }
 
 impl<T> Partition<T> {
-    fn new(identity: Identity) -> Self {
+    fn new(producer_id: i64) -> Self {
         Self {
+            state: sender::State::default(),
+            batches: BTreeMap::new(),
             leader: None,
-            identity,
-            next_sequence: 0,
-            encoded: 0,
-            delivered: 0,
-            finished: BTreeMap::new(),
-            in_flight: 0,
-            is_steady: false,
-            restarts_sequence: false,
-            retries: Vec::new(),
+            former_leader: None,
+            producer_id,
+            last_error: None,
         }
     }
 
-    fn max_in_flight(&self, limit: usize) -> usize {
-        let is_orderly = self.is_steady && self.retries.is_empty() && !self.restarts_sequence;
-        if is_orderly { limit } else { 1 }
-    }
-
-    /// Removes the first failed batch, to send it again. No other batch of the partition is in flight.
-    fn next_retry(&mut self) -> Option<Sent<T>> {
-        let can_restart = self.identity.is_idempotent() && !self.identity.is_transactional;
-        if std::mem::take(&mut self.restarts_sequence) && can_restart {
-            // Without sequence numbers, the partition can continue after its last epoch.
-            let next = |epoch| Identity { epoch, ..self.identity };
-            self.identity = self.identity.epoch.checked_add(1).map_or(Identity::NONE, next);
-            self.next_sequence = 0;
-            for index in 0..self.retries.len() {
-                let sequence = self.reserve_sequence(self.retries[index].tags.len());
-                let batch = &mut self.retries[index];
-                batch.bytes = renumber(std::mem::take(&mut batch.bytes), self.identity, sequence);
-            }
-        }
-        if self.retries.is_empty() {
-            return None;
-        }
-        let mut batch = self.retries.remove(0);
-        batch.attempts += 1;
-        self.in_flight += 1;
-        Some(batch)
-    }
-
-    fn encode(
-        &mut self,
-        partition: usize,
-        mut batch: Batch<T>,
-        compression: (kraftig_wire::batch::Compression, Option<i32>),
-    ) -> Sent<T> {
-        let sequence = self.reserve_sequence(batch.tags.len());
-        self.in_flight += 1;
-        self.encoded += 1;
-        Sent {
-            partition,
-            bytes: batch.encode((self.identity, sequence), compression),
-            position: self.encoded,
-            tags: batch.tags,
-            reserved: batch.reserved,
-            created: batch.created,
-            attempts: 1,
-        }
-    }
-
-    /// Returns the sequence number for a batch. After the largest one follows 0.
-    fn reserve_sequence(&mut self, records: usize) -> i32 {
-        if !self.identity.is_idempotent() {
-            return -1;
-        }
-        let sequence = self.next_sequence;
-        self.next_sequence = ((i64::from(sequence) + records as i64) & i64::from(i32::MAX)) as i32;
-        sequence
+    fn pending(&mut self, position: Position) -> &mut Pending<T> {
+        self.batches.get_mut(&position).expect("a batch is stored until its report")
     }
 }
 
-/// Sends a request once, after its partitions have been added to the transaction.
-async fn produce(
-    client: &Client,
-    transactions: Option<&Transactions>,
-    leader: i32,
-    request: ProduceRequest,
-) -> Result<ProduceResponse, Error> {
-    let attempts = Attempts::new(client.options());
-    let Some(transactions) = transactions else {
-        return client.send_once(To::Node(leader), &request, &attempts).await;
-    };
-    for topic in &request.topic_data {
-        let partitions = topic.partition_data.iter().map(|partition| partition.index);
-        transactions.add(&topic.name, partitions.collect()).await?;
+fn follows_gap() -> ProduceError {
+    let message = "An earlier batch of the partition has failed. This one cannot be sent again \
+        without the risk of a duplicate or a wrong order.";
+    let code = ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER;
+    Error::Response { code, message: Some(message.into()) }.into()
+}
+
+async fn wait_for_topic<T>(client: &Client, shared: &Shared<T>) -> Result<Topic, ProduceError> {
+    let after = shared.options.max_block;
+    let waiting = Options { timeout: after, ..client.options().clone() };
+    let mut attempts = Attempts::new(&waiting);
+    loop {
+        let error = match find(client, shared).await {
+            Ok(topic) if topic.leaders.iter().any(Option::is_some) => return Ok(topic),
+            Ok(_) => check(ErrorCode::LEADER_NOT_AVAILABLE.0, None).err(),
+            Err(error) if is_retriable(&error) && error.code().is_some() => Some(error),
+            Err(error) => return Err(error.into()),
+        };
+        if !attempts.next(error.as_ref()).await {
+            return Err(ProduceError::NoTopic { topic: shared.topic.clone(), after });
+        }
     }
-    let request: TransactionalProduce = UpTo(request);
-    client.send_once(To::Node(leader), &request, &attempts).await
 }
 
 async fn find<T>(client: &Client, shared: &Shared<T>) -> Result<Topic, Error> {
@@ -444,48 +418,16 @@ async fn find<T>(client: &Client, shared: &Shared<T>) -> Result<Topic, Error> {
     Ok(topic)
 }
 
-/// Returns the offset of a partition's batch. A batch that was written by an earlier attempt is delivered, too.
-fn result(response: &Result<ProduceResponse, Error>, partition: usize) -> Result<i64, Error> {
-    let response = response.as_ref().map_err(Clone::clone)?;
-    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
-    let Some(found) = partitions.find(|found| found.index == partition as i32) else {
-        return Err(Error::Response { code: ErrorCode::UNKNOWN_SERVER_ERROR, message: None });
+/// Requests the id of an idempotent producer. Its first epoch is 0.
+async fn request_producer_id(client: &Client) -> Result<i64, Error> {
+    let request = InitProducerIdRequest {
+        transaction_timeout_ms: i32::MAX,
+        transactional_id: None,
+        producer_id: -1,
+        producer_epoch: -1,
     };
-    if ErrorCode(found.error_code) == ErrorCode::DUPLICATE_SEQUENCE_NUMBER {
-        return Ok(-1);
-    }
-    check(found.error_code, found.error_message.as_ref()).map(|()| found.base_offset)
-}
-
-/// Returns whether the leader expects another sequence number.
-fn is_sequence_error(error: &Error) -> bool {
-    matches!(
-        error.code(),
-        Some(
-            ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER
-                | ErrorCode::UNKNOWN_PRODUCER_ID
-                | ErrorCode::INVALID_PRODUCER_EPOCH
-        )
-    )
-}
-
-/// Returns whether the same batch may be accepted a moment later.
-fn is_retriable(error: &Error) -> bool {
-    error.is_transient()
-        || matches!(error, Error::UnknownNode(_))
-        || matches!(
-            error.code(),
-            Some(
-                ErrorCode::CORRUPT_MESSAGE
-                    | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-                    | ErrorCode::UNKNOWN_TOPIC_ID
-                    | ErrorCode::REQUEST_TIMED_OUT
-                    | ErrorCode::NETWORK_EXCEPTION
-                    | ErrorCode::NOT_ENOUGH_REPLICAS
-                    | ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND
-                    | ErrorCode::KAFKA_STORAGE_ERROR
-            )
-        )
+    let response = send_until_final(client, To::Any, &request, |it| it.error_code).await?;
+    Ok(response.producer_id)
 }
 
 /// Requests in progress. They are polled in order, so requests to the same node are also sent in order.

@@ -19,11 +19,8 @@ use kraftig_wire::{DecodeError, EncodeError, ErrorCode, Message, Reader, Request
 
 use super::ProduceError;
 use super::batch::Identity;
-use crate::attempts::Attempts;
-use crate::{Client, Error, Options, To, check};
-
-/// Delay before a request is repeated while the coordinator ends the previous transaction, as in Kafka.
-const CONCURRENT_BACKOFF: Duration = Duration::from_millis(20);
+use super::request::send_until_final;
+use crate::{Client, Error, To};
 
 /// A request that is sent in no later version than `VERSION`.
 #[derive(Default)]
@@ -84,7 +81,10 @@ impl Transactions {
             producer_id: -1,
             producer_epoch: -1,
         };
-        let response = send(&client, &id, &request, |response| response.error_code).await?;
+        let response = send_until_final(&client, To::Transaction(&id), &request, |response| {
+            response.error_code
+        })
+        .await?;
         let identity = Identity {
             id: response.producer_id,
             epoch: response.producer_epoch,
@@ -112,7 +112,7 @@ impl Transactions {
             v3_and_below_topics: vec![topic],
             ..AddPartitionsToTxnRequest::default()
         });
-        send(&self.client, &self.id, &request, first_error).await?;
+        send_until_final(&self.client, To::Transaction(&self.id), &request, first_error).await?;
         self.open().partitions.extend(partitions);
         Ok(())
     }
@@ -120,6 +120,11 @@ impl Transactions {
     /// Records that a record was not delivered, so that no transaction is committed any more.
     pub(super) fn fail(&self, error: &ProduceError) {
         self.open().error.get_or_insert_with(|| error.clone());
+    }
+
+    /// Returns the error that prevents all further commits, if there is one.
+    pub(super) fn check(&self) -> Result<(), ProduceError> {
+        self.open().error.clone().map_or(Ok(()), Err)
     }
 
     /// Commits the current transaction. If a record has failed, aborts it and returns the record's error.
@@ -133,7 +138,10 @@ impl Transactions {
                 producer_epoch: self.identity.epoch,
                 committed: error.is_none(),
             });
-            let response = send(&self.client, &self.id, &request, |response| response.error_code);
+            let response =
+                send_until_final(&self.client, To::Transaction(&self.id), &request, |response| {
+                    response.error_code
+                });
             ended = response.await.map(drop).map_err(ProduceError::from);
             self.open().partitions.clear();
         }
@@ -143,24 +151,6 @@ impl Transactions {
 
     fn open(&self) -> MutexGuard<'_, Open> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-/// Sends a request to the coordinator, and fails if its response has an error.
-async fn send<R: Request>(
-    client: &Client,
-    id: &str,
-    request: &R,
-    error_code: fn(&R::Response) -> i16,
-) -> Result<R::Response, Error> {
-    let options = Options { backoff: CONCURRENT_BACKOFF, ..client.options().clone() };
-    let mut attempts = Attempts::new(&options);
-    loop {
-        let response = client.send(To::Transaction(id), request, error_code).await?;
-        let code = error_code(&response);
-        if code != ErrorCode::CONCURRENT_TRANSACTIONS.0 || !attempts.next(None).await {
-            return check(code, None).map(|()| response);
-        }
     }
 }
 

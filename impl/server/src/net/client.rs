@@ -227,6 +227,11 @@ impl Connection {
         self.end_reason()
     }
 
+    /// Returns whether the connection has ended. A further request would not be sent.
+    pub fn is_closed(&self) -> bool {
+        self.outgoing.is_closed()
+    }
+
     fn end_reason(&self) -> ClientError {
         self.ended.get().cloned().unwrap_or(ClientError::Closed)
     }
