@@ -95,6 +95,14 @@ pub(super) fn producer_options(properties: &Properties) -> Result<ProducerOption
     Ok(ProducerOptions::from_properties(properties)?)
 }
 
+/// Fails unless the broker has acknowledged all records.
+pub(super) fn check_delivered(acknowledged: u64, records: u64) -> Result<(), Failure> {
+    match records.saturating_sub(acknowledged) {
+        0 => Ok(()),
+        failed => fail(format!("{failed} of {records} records were not acknowledged.")),
+    }
+}
+
 /// Runs a future to completion. Connections are served by another thread, so the future may block.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     run_on(Builder::new_multi_thread().worker_threads(1), pin!(work))

@@ -2,9 +2,10 @@
 
 #![expect(clippy::cast_precision_loss, reason = "rates are approximate")]
 
+use std::io::{self, Write};
 use std::path::PathBuf;
 use std::pin::pin;
-use std::process::ExitCode;
+use std::process::{ExitCode, exit};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -12,9 +13,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use clap::Args;
 use kraftig_client::{Client, Delivery, NewRecord, Producer, Properties};
 use serde_json::{Value, json};
+use tracing::Level;
 
 use super::pace::Pace;
-use super::records::{Connection, block_on, client_options, interrupted, merge, producer_options};
+use super::records::{
+    Connection, block_on, check_delivered, client_options, interrupted, merge, producer_options,
+};
+use crate::logging;
 use crate::output::{Failure, Output};
 
 const EXAMPLES: &str = "\
@@ -87,9 +92,10 @@ impl VerifiableProducer {
                     Ok(offset) => {
                         count.fetch_add(1, Ordering::Relaxed);
                         let partition = delivery.partition;
+                        let offset = if *offset < 0 { -1 } else { offset + index };
                         print_event(
                             "producer_send_success",
-                            &json!({ "key": key, "value": value, "offset": offset + index, "partition": partition, "topic": topic }),
+                            &json!({ "key": key, "value": value, "offset": offset, "partition": partition, "topic": topic }),
                         );
                     }
                     Err(error) => print_error((key, value), &topic, error),
@@ -113,7 +119,7 @@ impl VerifiableProducer {
                 let record = NewRecord {
                     key: key.as_ref().map(String::as_bytes),
                     value: Some(value.as_bytes()),
-                    timestamp: first_ms.map(|first| first + now_ms() - started_ms),
+                    timestamp: first_ms.map(|first| first.saturating_add(now_ms() - started_ms)),
                     ..NewRecord::default()
                 };
                 sent += 1;
@@ -127,8 +133,8 @@ impl VerifiableProducer {
         };
         let mut signal = pin!(interrupted());
         let status = tokio::select! {
-            () = write => ExitCode::SUCCESS,
-            status = &mut signal => ExitCode::from(status),
+            () = write => None,
+            status = &mut signal => Some(ExitCode::from(status)),
         };
         producer.flush().await;
         print_event("shutdown_complete", &json!({}));
@@ -138,7 +144,10 @@ impl VerifiableProducer {
             "tool_data",
             &json!({ "sent": sent, "acked": acknowledged, "target_throughput": self.throughput, "avg_throughput": rate }),
         );
-        Ok(status)
+        match status {
+            Some(status) => Ok(status),
+            None => check_delivered(acknowledged, sent).map(|()| ExitCode::SUCCESS),
+        }
     }
 }
 
@@ -148,11 +157,15 @@ fn print_error((key, value): Sent, topic: &str, error: &kraftig_client::ProduceE
     print_event("producer_send_error", &fields);
 }
 
-/// Prints an event and its time.
+/// Prints an event and its time. Ends the process if that fails: the events are the tool's result.
 pub(super) fn print_event(name: &str, fields: &Value) {
     let fields = fields.to_string();
     let separator = if fields == "{}" { "" } else { "," };
-    println!(r#"{{"timestamp":{},"name":"{name}"{separator}{}"#, now_ms(), &fields[1..]);
+    let event = format!(r#"{{"timestamp":{},"name":"{name}"{separator}{}"#, now_ms(), &fields[1..]);
+    if let Err(error) = writeln!(io::stdout(), "{event}") {
+        logging::write(Level::ERROR, &format!("Cannot write the output: {error}"));
+        exit(1);
+    }
 }
 
 fn now_ms() -> i64 {

@@ -28,6 +28,21 @@ fn sorted(text: &str) -> Vec<&str> {
 }
 
 #[test]
+fn the_producer_fails_if_a_record_is_not_written() {
+    let node = Node::start();
+    node.run("topics --create --topic small --config max.message.bytes=200");
+    let input = format!("one\n{}\ntwo\n", "x".repeat(300));
+    let (why, status) = produce(&node, "--topic small --request-timeout-ms 60000", &input);
+    assert!(why.contains("1 of 3 records were not acknowledged"), "{why}");
+    assert_eq!(status, 1);
+    assert_eq!(node.run(&format!("{READ} small --max-messages 2")).0, "one\ntwo\n");
+    let call = "producer-perf-test --topic small --num-records 1 --throughput -1 --record-size 300";
+    assert_eq!(node.run(call).1, 1);
+    node.run("topics --create --topic keys --config cleanup.policy=compact");
+    assert_eq!(node.run("verifiable-producer --topic keys --max-messages 1").1, 1);
+}
+
+#[test]
 fn lines_become_records_and_lines_again() {
     let node = Node::start();
     let done = (String::new(), 0);

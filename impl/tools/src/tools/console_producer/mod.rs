@@ -4,10 +4,12 @@ mod json;
 mod lines;
 mod reader;
 
+use std::future::pending;
 use std::io::{self, BufRead, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::{ExitCode, exit};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use clap::Args;
 use kraftig_client::{Client, Delivery, ProduceError, Producer, ProducerOptions, Properties};
@@ -15,8 +17,8 @@ use kraftig_server::config;
 use tracing::Level;
 
 use super::records::{
-    Connection, block_on, client_options, interrupted, merge, producer_options, property,
-    warn_of_old_flags,
+    Connection, block_on, check_delivered, client_options, interrupted, merge, producer_options,
+    property, warn_of_old_flags,
 };
 use crate::logging;
 use crate::output::{Failure, Output, fail};
@@ -117,6 +119,22 @@ pub(crate) struct ConsoleProducer {
 /// The sizes of a record's key and value, for the message about an error.
 type Sizes = (Option<usize>, Option<usize>);
 
+/// What the reader of lines shares with the producer's task and the handler of signals.
+#[derive(Default)]
+struct Progress {
+    records: AtomicU64,
+    acknowledged: AtomicU64,
+    is_interrupted: AtomicBool,
+}
+
+impl Progress {
+    /// Fails unless all records so far are acknowledged.
+    fn check(&self) -> Result<(), Failure> {
+        let acknowledged = self.acknowledged.load(Ordering::Relaxed);
+        check_delivered(acknowledged, self.records.load(Ordering::Relaxed))
+    }
+}
+
 impl ConsoleProducer {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
         let old = [
@@ -172,22 +190,21 @@ impl ConsoleProducer {
         let options = producer_options(properties)?;
         let client = Client::new(self.connection.bootstrap(), client_options(properties)?);
         let client = Arc::new(client);
-        let failure = Arc::new(OnceLock::new());
+        let progress = Arc::new(Progress::default());
         let has_prompt = io::stdin().is_terminal() && io::stdout().is_terminal();
         let mut input = io::stdin().lock();
         let (mut line, mut number) = (Vec::new(), 0);
         // Without lines, the topic is not created.
         let mut producer: Option<Arc<Producer<Sizes>>> = None;
         let result = loop {
-            if has_prompt {
-                print!(">");
-                io::stdout().flush()?;
+            match read_line(&mut input, &mut line, has_prompt) {
+                Ok(0) => break Ok(()),
+                Ok(_) => number += 1,
+                Err(error) => break fail(format!("Cannot read the input: {error}")),
             }
-            line.clear();
-            if input.read_until(b'\n', &mut line)? == 0 {
+            if progress.is_interrupted.load(Ordering::Relaxed) {
                 break Ok(());
             }
-            number += 1;
             let text = line.strip_suffix(b"\n").unwrap_or(&line);
             let text = text.strip_suffix(b"\r").unwrap_or(text);
             let parsed = match format.parse(text, number) {
@@ -197,54 +214,74 @@ impl ConsoleProducer {
             };
             let producer = match &mut producer {
                 Some(producer) => producer,
-                none => none.insert(self.open(&client, &options, &failure).await?),
+                none => none.insert(self.open(&client, &options, &progress).await?),
             };
             let headers = parsed.headers();
             let record = parsed.record(&headers);
             let sizes = (record.key.map(<[u8]>::len), record.value.map(<[u8]>::len));
+            progress.records.fetch_add(1, Ordering::Relaxed);
             if let Err(error) = producer.send(&record, sizes).await {
                 report(&self.topic, sizes, &error);
-                let _ = failure.set(error);
             }
             if self.sync {
                 producer.flush().await;
-                if let Some(error) = failure.get() {
-                    break Err(Failure(error.to_string()));
-                }
+                progress.check()?;
             }
         };
         if let Some(producer) = producer {
             producer.flush().await;
         }
-        result
+        if progress.is_interrupted.load(Ordering::Relaxed) {
+            // The task that has received the signal sets the exit status.
+            pending::<()>().await;
+        }
+        result.and(progress.check())
     }
 
-    /// Opens the producer. From then on, a signal ends the process only after all records are delivered.
+    /// Opens the producer. From then on, a first signal ends the process only after all records
+    /// that were read are delivered or have failed.
     async fn open(
         &self,
         client: &Arc<Client>,
         options: &ProducerOptions,
-        failure: &Arc<OnceLock<ProduceError>>,
+        progress: &Arc<Progress>,
     ) -> Result<Arc<Producer<Sizes>>, Failure> {
-        let (topic, failure) = (self.topic.clone(), failure.clone());
-        let on_delivery = move |delivery: Delivery<Sizes>| {
-            if let Err(error) = delivery.result {
-                delivery.tags.iter().for_each(|sizes| report(&topic, *sizes, &error));
-                // With --sync, the first error ends the tool.
-                let _ = failure.set(error);
+        let (topic, delivered) = (self.topic.clone(), progress.clone());
+        let on_delivery = move |delivery: Delivery<Sizes>| match delivery.result {
+            Ok(_) => {
+                delivered.acknowledged.fetch_add(delivery.tags.len() as u64, Ordering::Relaxed);
             }
+            Err(error) => delivery.tags.iter().for_each(|sizes| report(&topic, *sizes, &error)),
         };
         let producer =
             Producer::open(client.clone(), &self.topic, options.clone(), on_delivery).await?;
         let producer = Arc::new(producer);
-        let on_signal = producer.clone();
+        let (on_signal, progress) = (producer.clone(), progress.clone());
         tokio::spawn(async move {
             let status = interrupted().await;
-            on_signal.flush().await;
+            progress.is_interrupted.store(true, Ordering::Relaxed);
+            tokio::select! {
+                () = on_signal.flush() => {}
+                _ = interrupted() => {}
+            }
+            if let Err(Failure(message)) = progress.check() {
+                logging::write(Level::ERROR, &message);
+            }
             exit(status.into());
         });
         Ok(producer)
     }
+}
+
+/// Reads a line with its end, and returns its size.
+fn read_line(input: &mut impl BufRead, line: &mut Vec<u8>, has_prompt: bool) -> io::Result<usize> {
+    if has_prompt {
+        let mut output = io::stdout();
+        output.write_all(b">")?;
+        output.flush()?;
+    }
+    line.clear();
+    input.read_until(b'\n', line)
 }
 
 /// Writes a record's error to standard error.

@@ -2,6 +2,7 @@
 
 mod stats;
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,7 +18,7 @@ use tracing::Level;
 
 use super::pace::Pace;
 use super::perf_metrics;
-use super::records::{block_on, client_config, client_options, merge, property};
+use super::records::{block_on, check_delivered, client_config, client_options, merge, property};
 use crate::client::address;
 use crate::logging;
 use crate::output::{Failure, Output, fail};
@@ -44,7 +45,7 @@ pub(crate) struct ProducerPerfTest {
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     num_records: u64,
     /// The size of each value in bytes. The values are random
-    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "BYTES", value_parser = clap::value_parser!(u32).range(1..=i64::from(i32::MAX)))]
     record_size: Option<u32>,
     /// A file with values, from which each record has a random one
     #[arg(long, value_name = "FILE")]
@@ -108,6 +109,7 @@ struct Sent {
 struct Summaries {
     total: Stats,
     steady: Option<Stats>,
+    acknowledged: u64,
 }
 
 impl ProducerPerfTest {
@@ -138,7 +140,7 @@ impl ProducerPerfTest {
             self.note(out, &format!("Warmup first {warmup} records. Steady state results will print after the complete test summary."));
         }
         let summaries = block_on(self.write(&mut payloads, &properties, warmup))?;
-        let Summaries { total, steady } = &mut *lock(&summaries);
+        let Summaries { total, steady, acknowledged } = &mut *lock(&summaries);
         let now = now_ms();
         for stats in std::iter::once(&mut *total).chain(steady) {
             out.line(if self.json { stats.json(now).to_string() } else { stats.summary(now) });
@@ -147,7 +149,7 @@ impl ProducerPerfTest {
             let metrics = total.metrics(self.num_records, now);
             out.line(perf_metrics::table("producer-metrics", &properties["client.id"], &metrics));
         }
-        Ok(ExitCode::SUCCESS)
+        check_delivered(*acknowledged, self.num_records).map(|()| ExitCode::SUCCESS)
     }
 
     /// Prints a line that the output as JSON omits.
@@ -165,7 +167,12 @@ impl ProducerPerfTest {
                 &format!("Reading payloads from: {}", std::path::absolute(file)?.display()),
             );
             let delimiter = self.payload_delimiter.replace("\\n", "\n");
-            let text = std::fs::read_to_string(file).unwrap_or_default();
+            let text = match std::fs::read_to_string(file) {
+                Err(error) if error.kind() != ErrorKind::NotFound => {
+                    return fail(format!("--payload-file {}: {error}", file.display()));
+                }
+                text => text.unwrap_or_default(),
+            };
             if text.is_empty() {
                 return fail("File does not exist or empty file provided.");
             }
@@ -206,12 +213,13 @@ impl ProducerPerfTest {
             Arc::new(Client::new(self.bootstrap(properties)?, client_options(properties)?));
         let interval = if self.json { i64::MAX } else { self.reporting_interval as i64 };
         let total = Stats::new(self.num_records, interval, false);
-        let summaries = Arc::new(Mutex::new(Summaries { total, steady: None }));
+        let summaries = Arc::new(Mutex::new(Summaries { total, steady: None, acknowledged: 0 }));
         let delivered = summaries.clone();
         let on_delivery = move |delivery: Delivery<Sent>| match delivery.result {
             Ok(_) => {
                 let now = now_ms();
                 let mut summaries = lock(&delivered);
+                summaries.acknowledged += delivery.tags.len() as u64;
                 for sent in delivery.tags {
                     summaries.total.record(now - sent.at_ms, sent.size, now);
                     if let Some(steady) = &mut summaries.steady {
@@ -242,6 +250,9 @@ impl ProducerPerfTest {
                 NewRecord { value: Some(value), timestamp: Some(at_ms), ..NewRecord::default() };
             if let Err(error) = producer.send(&record, Sent { at_ms, size: value.len() }).await {
                 report(1, &error);
+                if is_transactional {
+                    break;
+                }
             }
             if is_transactional
                 && now_ms() - *transaction_began_ms.get_or_insert(at_ms) >= transaction_ms
@@ -261,7 +272,7 @@ fn lock(summaries: &Mutex<Summaries>) -> MutexGuard<'_, Summaries> {
 }
 
 fn report(records: usize, error: &ProduceError) {
-    logging::write(Level::ERROR, &format!("{records} records are lost: {error}"));
+    logging::write(Level::ERROR, &format!("{records} records were not acknowledged: {error}"));
 }
 
 fn now_ms() -> i64 {

@@ -2,6 +2,8 @@
 
 #![expect(clippy::cast_precision_loss, reason = "rates are approximate")]
 
+use std::io::{self, Write};
+
 use serde_json::{Value, json};
 
 use super::now_ms;
@@ -77,10 +79,10 @@ impl Stats {
         self.window.add(latency_ms, bytes);
         if now - self.window_started_ms >= self.interval_ms {
             if self.is_steady && self.total.count == self.window.count {
-                println!("In steady state.");
+                print_progress("In steady state.");
             }
             if !self.is_silent {
-                println!("{}", self.progress(now));
+                print_progress(&self.progress(now));
             }
             self.window = Sums::default();
             self.window_started_ms = now;
@@ -146,6 +148,11 @@ impl Stats {
             ("record-send-total", self.total.count as f64),
         ]
     }
+}
+
+/// Prints a line. If that fails, so does the summary, which reports the error.
+fn print_progress(line: &str) {
+    let _ = writeln!(io::stdout(), "{line}");
 }
 
 #[cfg(test)]
