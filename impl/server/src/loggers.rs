@@ -3,7 +3,6 @@
 //! Each logger is a part of the program. Its name is the target of its events with dots instead of colons, as Kafka's tools expect it. A
 //! logger without a level inherits that of its closest ancestor.
 
-use std::fmt::{self, Write};
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use tracing::level_filters::LevelFilter;
@@ -43,17 +42,6 @@ const LEVELS: [(&str, LevelFilter); 6] = [
     ("TRACE", LevelFilter::TRACE),
 ];
 const INFO: u8 = 4;
-
-/// A client's text in a log line, with escaped control characters: after a line break, it could imitate other lines.
-pub(crate) struct OneLine<'a>(pub(crate) &'a str);
-
-impl fmt::Display for OneLine<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.chars().try_for_each(|c| {
-            if c.is_control() { write!(f, "{}", c.escape_default()) } else { f.write_char(c) }
-        })
-    }
-}
 
 /// Whether an event with this metadata is logged. `tracing` caches the result until [`set`] rebuilds its cache.
 pub fn is_enabled(metadata: &Metadata<'_>) -> bool {
@@ -128,12 +116,6 @@ mod tests {
         set("kraftig_server", None);
         set(ROOT, None);
         assert_eq!(level("kraftig_server.net"), "INFO");
-    }
-
-    #[test]
-    fn texts_of_clients_stay_in_their_line() {
-        assert_eq!(OneLine("CN=Zoë, \"a\\b\"").to_string(), "CN=Zoë, \"a\\b\"");
-        assert_eq!(OneLine("a\r\nINFO b\u{1b}").to_string(), r"a\r\nINFO b\u{1b}");
     }
 
     #[test]

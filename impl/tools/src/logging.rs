@@ -2,6 +2,8 @@
 //!
 //! Commands that run a node call [`Logging::prepare`] first. From then on, all output of the process to standard error has the log's
 //! format. This includes output before the log starts: configuration errors, panics, and the error that ends the command.
+//!
+//! Messages contain text of clients. It is escaped here, so that it cannot add or change lines.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::collections::HashMap;
@@ -25,7 +27,7 @@ use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_subscriber::Layer;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::fmt::time::{FormatTime, SystemTime};
-use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, MakeWriter};
 use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::SubscriberInitExt;
@@ -118,15 +120,15 @@ pub(crate) fn wants_json(args: &[String]) -> bool {
 /// Sets the format of standard error for the whole process.
 pub(crate) fn prepare(is_json: bool) {
     let format = if is_json { Format::Json } else { Format::Text };
-    let form = *FORM.get_or_init(|| Form { format, is_journal: is_journal() });
-    if form.format == Format::Json || form.is_journal {
-        panic::set_hook(Box::new(|panic| {
-            let backtrace = Backtrace::capture();
-            let is_captured = backtrace.status() == BacktraceStatus::Captured;
-            let backtrace = if is_captured { format!("\n{backtrace}") } else { String::new() };
-            write(Level::ERROR, &format!("{panic}{backtrace}"));
-        }));
-    }
+    FORM.get_or_init(|| Form { format, is_journal: is_journal() });
+    panic::set_hook(Box::new(|panic| {
+        let backtrace = Backtrace::capture();
+        let is_captured = backtrace.status() == BacktraceStatus::Captured;
+        let backtrace = if is_captured { format!("\n{backtrace}") } else { String::new() };
+        let thread = std::thread::current();
+        let thread = thread.name().unwrap_or("<unnamed>");
+        write(Level::ERROR, &format!("thread '{thread}' {panic}{backtrace}"));
+    }));
 }
 
 /// Returns whether `JOURNAL_STREAM` contains the device and the inode of standard error.
@@ -139,7 +141,9 @@ fn is_journal() -> bool {
 pub(crate) fn write(level: Level, message: &str) {
     let form = FORM.get().copied().unwrap_or_default();
     let text = match form.format {
-        Format::Text => message.to_owned(),
+        // Before the log starts, there are no clients.
+        Format::Text if NODE.get().is_none() => message.to_owned(),
+        Format::Text => indented(message),
         Format::Json => {
             let mut time = String::new();
             // Writing to a String cannot fail.
@@ -153,12 +157,44 @@ pub(crate) fn write(level: Level, message: &str) {
             if let Some(node) = NODE.get() {
                 line["node"] = node.0.into();
             }
-            line.to_string()
+            escaped(&line.to_string())
         }
     };
     let text = if form.is_journal { with_priority(level, &text) } else { text };
     // There is no other channel to report this error.
     let _ = writeln!(io::stderr(), "{text}");
+}
+
+/// Escapes the characters that end a line, control a terminal or reorder text. The escapes are
+/// those of JSON, so a JSON text keeps its meaning.
+fn escaped(text: &str) -> String {
+    let mut line = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '\n' => line.push_str("\\n"),
+            '\r' => line.push_str("\\r"),
+            '\t' => line.push_str("\\t"),
+            '\0'..='\u{1f}'
+            | '\u{7f}'..='\u{9f}'
+            | '\u{2028}'..='\u{202e}'
+            | '\u{2066}'..='\u{2069}' => {
+                // Writing to a String cannot fail.
+                let _ = write!(line, "\\u{:04x}", u32::from(character));
+            }
+            _ => line.push(character),
+        }
+    }
+    line
+}
+
+/// Escapes a message of several lines, such as a panic. All lines but the first are indented, so
+/// that none looks like an event.
+fn indented(message: &str) -> String {
+    let lines = message.split('\n').enumerate().map(|(index, line)| {
+        let indentation = if index == 0 || line.starts_with(' ') { "" } else { "  " };
+        format!("{indentation}{}", escaped(line))
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }
 
 /// Adds the journal's priority to each line of a text.
@@ -196,29 +232,30 @@ impl Logging {
                 }
             }
         }
-        // Log lines that cannot be written are dropped: the node continues without a reader of its log.
-        let lines =
-            tracing_subscriber::fmt::layer().with_writer(io::stderr).log_internal_errors(false);
-        let form = FORM.get().copied().unwrap_or_default();
-        let lines = match self.log_format {
-            Format::Text if form.is_journal => {
-                let lines = lines.with_timer(TimeAndNode(node));
-                lines.map_event_format(WithPriority).boxed()
-            }
-            Format::Text => lines.with_timer(TimeAndNode(node)).boxed(),
-            Format::Json => {
-                let lines = lines.json().flatten_event(true);
-                let lines = lines.map_event_format(|format| JsonOfNode(format, node));
-                if form.is_journal {
-                    lines.map_event_format(WithPriority).boxed()
-                } else {
-                    lines.boxed()
-                }
-            }
-        };
+        let lines = lines(FORM.get().copied().unwrap_or_default(), node, io::stderr);
         tracing_subscriber::registry().with(Enabled).with(Repeats::default()).with(lines).init();
         for why in ignored {
             tracing::warn!("a log level is ignored: {why}");
+        }
+    }
+}
+
+/// Returns the layer that writes a line for each event.
+fn lines<S, W>(form: Form, node: NodeId, writer: W) -> Box<dyn Layer<S> + Send + Sync>
+where
+    S: Subscriber + for<'a> LookupSpan<'a>,
+    W: for<'a> MakeWriter<'a> + Send + Sync + 'static,
+{
+    // Log lines that cannot be written are dropped: the node continues without a reader of its log.
+    let lines = tracing_subscriber::fmt::layer().with_writer(writer).log_internal_errors(false);
+    match form.format {
+        Format::Text => {
+            let lines = lines.with_timer(TimeAndNode(node));
+            lines.map_event_format(|format| OneLine(format, form)).boxed()
+        }
+        Format::Json => {
+            let lines = lines.json().flatten_event(true);
+            lines.map_event_format(|format| OneLine(JsonOfNode(format, node), form)).boxed()
         }
     }
 }
@@ -233,10 +270,10 @@ impl FormatTime for TimeAndNode {
     }
 }
 
-/// Adds the journal's priority to each line.
-struct WithPriority<F>(F);
+/// Writes an event as one escaped line, with its priority for the journal.
+struct OneLine<F>(F, Form);
 
-impl<S, N, F> FormatEvent<S, N> for WithPriority<F>
+impl<S, N, F> FormatEvent<S, N> for OneLine<F>
 where
     S: Subscriber + for<'a> LookupSpan<'a>,
     N: for<'a> FormatFields<'a> + 'static,
@@ -250,7 +287,11 @@ where
     ) -> fmt::Result {
         let mut line = String::new();
         self.0.format_event(context, Writer::new(&mut line), event)?;
-        writeln!(out, "{}", with_priority(*event.metadata().level(), &line))
+        let mut line = escaped(line.strip_suffix('\n').unwrap_or(&line));
+        if self.1.is_journal {
+            line = with_priority(*event.metadata().level(), &line);
+        }
+        writeln!(out, "{line}")
     }
 }
 
@@ -376,6 +417,41 @@ mod tests {
         assert_eq!(read("off").unwrap(), ["root FATAL"]);
         assert!(read("kraftig_server=loud").unwrap_err().contains("loud is no level"));
         assert!(read("info,hyper=debug").unwrap_err().contains("kraftig_server.net"));
+    }
+
+    const FORGED: &str = "Zoë\nINFO a\r\u{1b}[2K\u{b}\u{85}\u{2028}\u{2029}\u{202e}\0\n";
+
+    /// Returns the log of one event with [`FORGED`] in its message and in a field.
+    fn logged(form: Form) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let lines = lines(form, NodeId(1), file.reopen().unwrap());
+        let subscriber = tracing_subscriber::registry().with(lines);
+        tracing::subscriber::with_default(subscriber, || {
+            tracing::info!(client = %FORGED, "{FORGED}");
+        });
+        std::fs::read_to_string(file.path()).unwrap()
+    }
+
+    #[test]
+    fn text_of_clients_stays_in_its_line() {
+        for format in [Format::Text, Format::Json] {
+            for is_journal in [false, true] {
+                let log = logged(Form { format, is_journal });
+                let line = log.strip_suffix('\n').unwrap();
+                assert!(line.chars().all(|c| matches!(c, ' '..='~' | 'ë')), "{line:?}");
+                assert!(line.contains(r"Zoë\nINFO a\r"), "{line}");
+                assert_eq!(line.starts_with("<6>"), is_journal);
+            }
+        }
+        let log = logged(Form { format: Format::Json, is_journal: false });
+        let object: serde_json::Value = serde_json::from_str(&log).unwrap();
+        assert_eq!(object["message"], FORGED);
+    }
+
+    #[test]
+    fn messages_of_several_lines_are_indented() {
+        assert_eq!(indented("rule\n  do:   this"), "rule\n  do:   this");
+        assert_eq!(indented("panicked:\nINFO a\rb"), "panicked:\n  INFO a\\rb");
     }
 
     #[test]

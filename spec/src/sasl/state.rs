@@ -216,8 +216,7 @@ impl State {
         let enabled =
             Mechanism::find(name).filter(|mechanism| rules.mechanisms.contains_key(mechanism));
         let Some(mechanism) = enabled else {
-            let name: String =
-                name.chars().take(MAX_EXCERPT).flat_map(char::escape_debug).collect();
+            let name: String = name.chars().take(MAX_EXCERPT).collect();
             let reason = format!("Unsupported SASL mechanism {name}");
             return self.fail(Some(Response::UnsupportedMechanism), reason);
         };

@@ -205,7 +205,7 @@ fn requests_before_the_authentication_close_the_connection() {
         server.handshake(1, "plain\n"),
         Action::Refuse {
             response: unsupported,
-            reason: "Unsupported SASL mechanism plain\\n".to_owned()
+            reason: "Unsupported SASL mechanism plain\n".to_owned()
         }
     );
 }

@@ -174,7 +174,7 @@ fn described(resource_type: i8, resource: &str, name: &str, value: Option<&str>)
         _ => "resource",
     };
     let space = if resource.is_empty() { "" } else { " " };
-    let resource = format!("{space}{}", resource.escape_debug());
+    let resource = format!("{space}{resource}");
     match value {
         None => format!("{kind}{resource}: {name} removed"),
         Some(_) if resource_type == BROKER_RESOURCE => format!("{kind}{resource}: {name} set"),

@@ -6,8 +6,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::loggers::OneLine;
-
 /// Minimum interval between two lines for the same address and reason.
 const INTERVAL: Duration = Duration::from_mins(1);
 /// Maximum number of addresses and reasons. Above, new ones are not logged.
@@ -49,7 +47,6 @@ impl Failures {
         } else {
             format!(", and {more} more times since this was last logged")
         };
-        let reason = OneLine(reason);
         // Operators search for the first words.
         tracing::info!(
             "Failed {action} with /{ip} (channelId={local}-{peer}) ({reason}){repeated}"

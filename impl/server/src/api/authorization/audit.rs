@@ -8,8 +8,6 @@ use kraftig_spec::authorizer::{
 };
 use kraftig_spec::controller::record::Acl;
 
-use crate::loggers::OneLine;
-
 /// The reason for a decision.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Purpose {
@@ -56,13 +54,12 @@ impl fmt::Display for Line<'_> {
         let Self { decision, client, operation, resource: (resource_type, name), key } = self;
         write!(
             f,
-            "Principal = {} is {} operation = {} from host = {} on resource = {resource_type:?}:LITERAL:{} for request = {} with \
+            "Principal = {} is {} operation = {} from host = {} on resource = {resource_type:?}:LITERAL:{name} for request = {} with \
              resourceRefCount = 1 based on rule ",
-            OneLine(client.principal),
+            client.principal,
             if decision.is_allowed { "Allowed" } else { "Denied" },
             operation_name(*operation as i8),
             client.host,
-            OneLine(name),
             kraftig_wire::Api::by_key(*key).map_or("?", |api| api.name),
         )?;
         match decision.rule {
