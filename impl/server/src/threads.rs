@@ -9,7 +9,7 @@ use std::io;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
-use std::task::{Poll, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use rustix::thread::gettid;
@@ -247,7 +247,46 @@ async fn reserve(is_stopped: Arc<AtomicBool>) {
             before = now;
         }
         drop(stall);
+        wake_deferred().await;
     }
+}
+
+/// Schedules the tasks that tokio has deferred on this worker, because they have yielded or used up
+/// their budget. Other workers cannot take such tasks. On return, this worker has none.
+async fn wake_deferred() {
+    loop {
+        // This wakes them, but another thread may take over the worker in the meantime.
+        block_in_place(|| {});
+        if !defer().is_woken() {
+            return;
+        }
+        tokio::task::yield_now().await;
+    }
+}
+
+/// A waker that records its wakeup.
+#[derive(Default)]
+struct Flag(AtomicBool);
+
+impl Flag {
+    fn is_woken(&self) -> bool {
+        self.0.load(Ordering::SeqCst)
+    }
+}
+
+impl Wake for Flag {
+    fn wake(self: Arc<Self>) {
+        self.0.store(true, Ordering::SeqCst);
+    }
+}
+
+/// Lets tokio defer a waker. On a thread that is no worker, it is woken at once.
+fn defer() -> Arc<Flag> {
+    let flag = Arc::new(Flag::default());
+    let waker = Waker::from(flag.clone());
+    // The first poll is always pending.
+    let _ = pin!(tokio::task::yield_now()).poll(&mut Context::from_waker(&waker));
+    flag
 }
 
 /// Incremented in [`Monitor::stalls`] while it exists.
@@ -339,4 +378,22 @@ fn is_runnable(id: i32) -> bool {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn no_task_remains_deferred_on_the_reserve() {
+        let reserve = async {
+            for _ in 0..100 {
+                let task = defer();
+                assert!(!task.is_woken(), "this thread is a worker");
+                wake_deferred().await;
+                assert!(task.is_woken());
+            }
+        };
+        tokio::spawn(reserve).await.unwrap();
+    }
 }
