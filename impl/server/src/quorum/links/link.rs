@@ -321,8 +321,12 @@ impl Link {
 
     fn well(&mut self) {
         self.away = None;
-        if self.trouble.take().is_some() {
-            tracing::info!("quorum: {} is reachable again", self.peer);
+        if let Some((is_warning, _)) = self.trouble.take() {
+            if is_warning {
+                tracing::info!("quorum: {} is reachable again", self.peer);
+            } else {
+                tracing::debug!("quorum: {} is reachable again", self.peer);
+            }
             lock(&self.shared.foreign).remove(&self.peer.id);
         }
     }
@@ -331,7 +335,8 @@ impl Link {
         self.log_trouble(true, text);
     }
 
-    /// Logs an unreachable peer, as a warning only after [`UNREACHABLE_WARNING_DELAY`].
+    /// Logs an unreachable peer. Until [`UNREACHABLE_WARNING_DELAY`] it is a debug message, because
+    /// nodes do not start and stop at the same moment.
     fn cannot_reach(&mut self, error: &ClientError) {
         let since = *self.away.get_or_insert_with(Instant::now);
         self.log_trouble(since.elapsed() >= UNREACHABLE_WARNING_DELAY, &error.to_string());
@@ -345,7 +350,7 @@ impl Link {
         if is_warning {
             tracing::warn!("quorum: {}: {text}", self.peer);
         } else {
-            tracing::info!("quorum: {}: {text}", self.peer);
+            tracing::debug!("quorum: {}: {text}", self.peer);
         }
         self.trouble = trouble;
     }
