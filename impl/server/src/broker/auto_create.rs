@@ -8,7 +8,7 @@ use kraftig_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
 use kraftig_wire::messages::create_topics_response::CreateTopicsResponse;
-use kraftig_wire::{ErrorCode, Str, encode_request_frame};
+use kraftig_wire::{ErrorCode, Message, Str, encode_request_frame};
 
 use tokio::task::JoinHandle;
 
@@ -19,6 +19,7 @@ use crate::controller::{
 };
 use crate::net::RequestContext;
 use crate::net::client::{ClientError, Connection, decode_response};
+use crate::quotas::{self, ClientUsage};
 
 /// Maximum number of topics that are being created. Clients have to retry for further ones.
 const MAX_AT_ONCE: usize = 1000;
@@ -115,17 +116,28 @@ fn topic(config: &Config, name: &str) -> CreatableTopic {
     CreatableTopic { name: Str::from(name), ..topic }
 }
 
-/// Topics to create. The request of a client is forwarded with its identity, so that the controller can authorize it.
-struct Creation {
+/// Topics to create. The request of a client is forwarded with its identity, so that the controller can authorize it
+/// and apply its quota.
+struct Creation<'a> {
+    broker: &'a Broker,
     request: CreateTopicsRequest,
     client: Option<RequestContext>,
 }
 
-impl Question for Creation {
+impl Question for Creation<'_> {
     type Answer = CreateTopicsResponse;
 
     async fn here(&self, controller: &ControllerHandle) -> Option<CreateTopicsResponse> {
-        self.request.here(controller).await
+        let Some(client) = &self.client else { return self.request.here(controller).await };
+        // As for a forwarded request, the quota rejects topics, but does not pause the connection.
+        let client = RequestContext { connection: Arc::default(), ..client.clone() };
+        let (broker, request) = (self.broker, &self.request);
+        let usage = ClientUsage::new(&broker.dynamic.quotas, broker.metadata.load_full(), &client);
+        let version = CreateTopicsRequest::MAX_VERSION;
+        match quotas::create_topics(Some(&usage), controller, request, version).await {
+            Ok(response) => Some(response),
+            Err(error) => (!error.is_elsewhere()).then(|| create_topics::refuse(request, &error)),
+        }
     }
 
     async fn there(
@@ -163,7 +175,7 @@ async fn send_create_topics(
         timeout_ms: broker.config.broker.request_timeout_ms,
         validate_only: false,
     };
-    let creation = Creation { request, client };
+    let creation = Creation { broker, request, client };
     let response = broker.to_controller.send_request(&creation, broker.request_timeout()).await?;
     for created in response.topics {
         let error = ErrorCode(created.error_code);

@@ -9,9 +9,11 @@ use kraftig_wire::Str;
 
 /// Number of independent locks.
 pub(super) const SHARDS: usize = 16;
-/// Maximum number of meters per shard. Further clients share one meter, because clients choose their ids themselves.
+/// Maximum number of meters per shard. Clients choose their ids themselves, so further clients of a
+/// user share one meter. At twice the number, further users do.
 pub(super) const MAX_METERS: usize = 8192;
-/// Maximum length of a client id with a meter of its own. Together with `MAX_METERS`, it limits the memory.
+/// Maximum length of a client id that is stored in full. Together with `MAX_METERS`, it limits the
+/// memory.
 const MAX_ID_BYTES: usize = 256;
 /// Period over which throttle times are averaged.
 const AVERAGE_MS: u64 = 60_000;
@@ -100,7 +102,7 @@ impl Meters {
         let key = Key {
             quota,
             user: (scope != Scope::ClientId).then(|| user.clone()),
-            client_id: (scope != Scope::User).then(|| client_id.clone()),
+            client_id: (scope != Scope::User).then(|| self.shortened(client_id)),
         };
         let shard = &self.shards[self.hasher.hash_one(&key) as usize % SHARDS];
         let mut shard = lock(shard);
@@ -113,13 +115,23 @@ impl Meters {
             });
             shard.prune_at_ms = now_ms + windows.total_ms();
         }
-        let is_short = key.client_id.as_ref().is_none_or(|id| id.len() <= MAX_ID_BYTES);
-        let key = if is_short && shard.meters.len() < MAX_METERS {
+        let key = if shard.meters.len() < MAX_METERS {
             key
         } else {
-            Key { quota, user: None, client_id: None }
+            let of_user = Key { client_id: None, ..key };
+            let fits = shard.meters.len() < 2 * MAX_METERS || shard.meters.contains_key(&of_user);
+            if fits { of_user } else { Key { user: None, ..of_user } }
         };
         shard.meters.entry(key).or_default().clone()
+    }
+
+    /// Replaces the end of a long client id by its hash.
+    fn shortened(&self, client_id: &Str) -> Str {
+        if client_id.len() <= MAX_ID_BYTES {
+            return client_id.clone();
+        }
+        let beginning = &client_id[..client_id.floor_char_boundary(MAX_ID_BYTES)];
+        Str::from(format!("{beginning}...{:016x}", self.hasher.hash_one(client_id)))
     }
 
     /// Returns the state of all meters.

@@ -126,18 +126,36 @@ fn the_number_of_meters_is_limited() {
 }
 
 #[test]
-fn long_client_ids_are_not_stored() {
+fn long_client_ids_have_their_own_meters_but_are_not_stored() {
     let meters = Meters::default();
     let windows = Windows { count: 11, size_ms: 1000 };
-    for number in 0..1000 {
-        let client_id = Str::from(format!("{number:01000}"));
-        let clients = (Quota::Produce, Scope::ClientId);
-        let meter = meters.get(clients, &Str::default(), &client_id, (windows, 0));
-        lock(&meter).used.record(1.0, windows, 0);
+    let get = |user: &str, end: &str| {
+        let client_id = Str::from("€".repeat(1000) + end);
+        meters.get((Quota::Produce, Scope::UserAndClientId), &user.into(), &client_id, (windows, 0))
+    };
+    let meter = get("alice", "a");
+    assert!(Arc::ptr_eq(&meter, &get("alice", "a")));
+    assert!(!Arc::ptr_eq(&meter, &get("alice", "b")));
+    assert!(!Arc::ptr_eq(&meter, &get("bob", "a")));
+    assert!(meters.samples(|_| windows, 0).iter().all(|sample| sample.client_id.len() < 300));
+}
+
+#[test]
+fn a_user_with_many_client_ids_shares_no_meter_with_other_users() {
+    let meters = Meters::default();
+    let windows = Windows { count: 11, size_ms: 1000 };
+    let get = |user: &'static str, number: usize| {
+        let (user, client_id) = (Str::from_static(user), Str::from(number.to_string()));
+        meters.get((Quota::Produce, Scope::UserAndClientId), &user, &client_id, (windows, 0))
+    };
+    let most = SHARDS * MAX_METERS;
+    for number in 0..most + most / 4 {
+        get("eve", number);
     }
+    get("alice", 0);
     let samples = meters.samples(|_| windows, 0);
-    assert!(samples.len() <= SHARDS);
-    assert!(samples.iter().all(|sample| sample.client_id.is_empty()));
+    assert_eq!(samples.len(), most + SHARDS + 1);
+    assert_eq!(samples.iter().filter(|sample| &*sample.user == "alice").count(), 1);
 }
 
 #[test]

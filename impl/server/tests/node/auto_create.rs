@@ -5,14 +5,18 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_server::{Node, ServerOptions};
+use kraftig_wire::messages::alter_client_quotas_request::{
+    AlterClientQuotasRequest, EntityData, EntryData, OpData,
+};
 use kraftig_wire::messages::create_topics_request::CreateTopicsRequest;
 use kraftig_wire::messages::envelope_request::EnvelopeRequest;
 use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
-use kraftig_wire::{Message, Reader, Request, decode_request_header};
+use kraftig_wire::{ErrorCode, Message, Reader, Request, decode_request_header};
 
 use crate::relay::{self, Relay};
 use crate::separate::Cluster;
-use crate::{BROKER, connect};
+use crate::topics::create;
+use crate::{BROKER, connect, fresh};
 
 /// Records the requests that create topics, and their clients.
 #[derive(Default)]
@@ -61,4 +65,28 @@ async fn automatic_creation_is_requested_on_behalf_of_the_client() {
     broker.stop().await;
     relays.abort();
     controller.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn automatic_creation_on_the_active_controller_uses_the_quota_of_the_client() {
+    let (_dir, node) = fresh(&[("num.partitions", "5")]).await;
+    let mut client = connect(&node, BROKER).await;
+    let entry = EntryData {
+        entity: vec![EntityData { entity_type: "client-id".into(), entity_name: None }],
+        ops: vec![OpData { key: "controller_mutation_rate".into(), value: 0.001, remove: false }],
+    };
+    let quota = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
+    assert_eq!(client.ask(1, &quota).await.entries[0].error_code, 0);
+    let topic = MetadataRequestTopic { name: Some("t".into()), ..Default::default() };
+    let request = MetadataRequest {
+        topics: Some(vec![topic]),
+        allow_auto_topic_creation: true,
+        ..MetadataRequest::default()
+    };
+    while client.ask(4, &request).await.topics[0].error_code != 0 {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let created = client.ask(7, &create(&["next"], 1)).await;
+    assert_eq!(ErrorCode(created.topics[0].error_code), ErrorCode::THROTTLING_QUOTA_EXCEEDED);
+    node.stop().await;
 }
