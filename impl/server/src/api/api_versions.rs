@@ -13,6 +13,7 @@ use super::table;
 use crate::broker::Broker;
 use crate::net::RequestContext;
 use crate::net::client::in_common;
+use crate::quorum::REACHED_ITSELF;
 
 /// Returns the APIs of the listener.
 pub(super) fn handle(
@@ -26,6 +27,12 @@ pub(super) fn handle(
     if version >= 3 && !named {
         return ApiVersionsResponse {
             error_code: ErrorCode::INVALID_REQUEST.0,
+            ..ApiVersionsResponse::default()
+        };
+    }
+    if context.client_id.as_ref().is_some_and(|id| broker.quorum.is_own_check(id)) {
+        return ApiVersionsResponse {
+            error_code: REACHED_ITSELF.0,
             ..ApiVersionsResponse::default()
         };
     }

@@ -39,7 +39,7 @@ use crate::coordinator::{Coordinator, transactions};
 use crate::net::{Answer, RequestContext, RequestError, Service, TokenAccount, WaitsFor};
 use crate::quotas::{self, ClientUsage};
 use crate::storage::now_ms;
-use authorization::OF_BROKERS_SINCE;
+use authorization::{Access, OF_BROKERS_SINCE};
 use handler::{Call, Handler, Listeners};
 pub(crate) use requests::{Phase, Requests};
 pub(crate) use table::documentation;
@@ -59,7 +59,7 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    /// Returns the usage of a request if there are quotas, unless only nodes of the cluster send such requests.
+    /// Returns the usage of a request if there are quotas, unless a node of the cluster has sent it.
     fn usage<'a>(
         &'a self,
         header: &RequestHeader,
@@ -75,8 +75,12 @@ impl Services {
             WriteTxnMarkersRequest::KEY => true,
             key => table::by_key(key).is_some_and(|api| api.listeners == Listeners::Controllers),
         };
+        let (key, version) = (header.request_api_key, header.request_api_version);
+        let is_exempt = is_of_nodes
+            && Access::new(&self.broker, context, key, version)
+                .is_none_or(|access| access.may_replicate());
         let quotas = &self.broker.dynamic.quotas;
-        (!is_of_nodes).then(|| Arc::new(ClientUsage::new(quotas, image.clone(), context)))
+        (!is_exempt).then(|| Arc::new(ClientUsage::new(quotas, image.clone(), context)))
     }
 }
 

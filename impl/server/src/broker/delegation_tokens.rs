@@ -14,7 +14,7 @@ use crate::net::Principal;
 /// The first version with the requester of a token.
 const REQUESTER_SINCE: i16 = 3;
 
-/// Returns the tokens that the requested principals own or can renew, or all tokens. The authorizer removes those that the client may not
+/// Returns the tokens that the requested principals are involved in, or all tokens. The authorizer removes those that the client may not
 /// see.
 pub fn handle(
     image: &Image,
@@ -39,14 +39,18 @@ pub fn handle(
         owners.iter().map(|owner| text(&owner.principal_type, &owner.principal_name)).collect()
     });
     let is_requested = |token: &&DelegationToken| {
-        let is_renewable = |owner: &String| token.is_renewable_by(owner);
-        owners.as_ref().is_none_or(|owners| owners.iter().any(is_renewable))
+        owners.as_ref().is_none_or(|owners| owners.iter().any(|owner| involves(token, owner)))
     };
     let requested = image.delegation_tokens.values().map(AsRef::as_ref).filter(is_requested);
     DescribeDelegationTokenResponse {
         tokens: requested.map(|token| describe(token, secret_key, version)).collect(),
         ..DescribeDelegationTokenResponse::default()
     }
+}
+
+/// Whether a principal is the owner, the requester or a renewer of a token.
+pub(crate) fn involves(token: &DelegationToken, principal: &str) -> bool {
+    token.requester == principal || token.is_renewable_by(principal)
 }
 
 fn describe(token: &DelegationToken, secret_key: &str, version: i16) -> DescribedDelegationToken {

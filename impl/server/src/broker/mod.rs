@@ -248,7 +248,7 @@ pub(crate) fn partition_of(id: &str, count: usize) -> i32 {
 }
 
 /// Whether the topic is one of Kafka's internal topics.
-fn is_internal(name: &str) -> bool {
+pub(crate) fn is_internal(name: &str) -> bool {
     matches!(name, GROUPS_TOPIC | TRANSACTIONS_TOPIC | "__share_group_state")
 }
 

@@ -61,6 +61,19 @@ struct Terms {
     now: i64,
 }
 
+impl Terms {
+    /// Returns an error if the request may not write to a partition, whatever its records are.
+    fn check(&self, partition: &Partition) -> Result<(), ErrorCode> {
+        if !(-1..=1).contains(&self.acks) {
+            return Err(ErrorCode::INVALID_REQUIRED_ACKS);
+        }
+        if !self.internal_allowed && super::is_internal(&partition.topic) {
+            return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
+        }
+        Ok(())
+    }
+}
+
 /// Appends the records to all partitions, and then waits until they are replicated and flushed as `acks` and the topics require.
 /// Before the wait, calls `release` to release the memory of the request.
 pub async fn handle(
@@ -220,9 +233,11 @@ async fn verify(
         for (index, data) in topic.partition_data.iter().enumerate() {
             let header = data.records.as_deref().and_then(|bytes| BatchHeader::parse(bytes).ok());
             let header = header.filter(|one| one.is_transactional() && one.producer_id >= 0);
-            // Other errors are found by the append.
+            // The append reports the errors. A refused partition must not be added to the
+            // transaction, or it would receive a marker.
             if let Some(header) = header
                 && let Ok(partition) = replicas.find(named, data.index)
+                && terms.check(&partition).is_ok()
             {
                 producers.insert((header.producer_id, header.producer_epoch));
                 places.push((at, index));
@@ -272,12 +287,7 @@ async fn append(
     guard: Option<Guard>,
     buffer: &mut BytesMut,
 ) -> Result<Appended, Refusal> {
-    if !(-1..=1).contains(&terms.acks) {
-        return Err(ErrorCode::INVALID_REQUIRED_ACKS.into());
-    }
-    if !terms.internal_allowed && super::is_internal(&partition.topic) {
-        return Err(ErrorCode::INVALID_TOPIC_EXCEPTION.into());
-    }
+    terms.check(partition)?;
     let config = partition.config();
     let mut records = data.records.unwrap_or_default();
     let mut prepared = |limit| {

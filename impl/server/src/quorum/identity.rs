@@ -8,18 +8,28 @@ use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_quorum_request::{
     DescribeQuorumRequest, PartitionData, TopicData,
 };
-use kraftig_wire::{Request, Str};
+use kraftig_wire::{ErrorCode, Request, Str};
 use tokio::time::{sleep, timeout};
 
 use super::links::Peer;
 use super::messages::{PARTITION, TOPIC};
 use super::{Command, QuorumError};
-use crate::net::client::{ClientOptions, Connection};
+use crate::net::client::{ClientError, ClientOptions, Connection};
 
 /// The endpoint type of controllers in `DescribeCluster`.
 const CONTROLLERS: i8 = 2;
 /// Delay between two requests of [`watch`].
 pub(super) const RETRY: Duration = Duration::from_secs(5);
+/// The beginning of the client id of [`watch`]. The directory id of its node follows.
+const CLIENT_ID: &str = "own-address-check-";
+/// The response of a node to the `ApiVersions` request of its own [`watch`]. It ends the check before
+/// any request that needs authorization.
+pub(crate) const REACHED_ITSELF: ErrorCode = ErrorCode::DUPLICATE_VOTER;
+
+/// Whether a client id is that of the [`watch`] of the node with this directory.
+pub(super) fn is_own_check(client_id: &str, directory: DirectoryId) -> bool {
+    client_id.strip_prefix(CLIENT_ID).is_some_and(|id| id == directory.to_string())
+}
 
 /// Returns the cluster id of a voter, if available.
 pub(super) async fn cluster(connection: &Connection, limit: Duration) -> Option<Str> {
@@ -63,6 +73,7 @@ pub(super) async fn watch(
     retry: Duration,
     commands: Weak<mpsc::SyncSender<Command>>,
 ) {
+    let options = ClientOptions { client_id: format!("{CLIENT_ID}{}", local.directory), ..options };
     let mut met = None;
     while commands.strong_count() > 0 {
         let found = namesake(&own, local, &cluster_id, &options).await;
@@ -94,7 +105,10 @@ async fn namesake(
     cluster_id: &Str,
     options: &ClientOptions,
 ) -> Option<DirectoryId> {
-    let connection = Connection::open(&own.host, own.port, options).await.ok()?;
+    let connection = match Connection::open(&own.host, own.port, options).await {
+        Err(ClientError::ApiVersions(REACHED_ITSELF)) => return Some(local.directory),
+        connection => connection.ok()?,
+    };
     let found = node(&connection, options.connect_timeout).await?;
     if found.id != local.id || found.directory == DirectoryId::ABSENT {
         return None;

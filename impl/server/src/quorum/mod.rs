@@ -37,6 +37,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 use crate::net::client::SharedSecurity;
 pub use driver::{Driver, DriverOptions, World};
 pub use error::QuorumError;
+pub(crate) use identity::REACHED_ITSELF;
 pub use links::Peer;
 use links::{Addresses, Outcomes};
 pub use lost_voters::LostVotersError;
@@ -253,6 +254,7 @@ enum Command {
 /// A handle to the quorum's thread. Cloning it is cheap.
 #[derive(Clone, Debug)]
 pub struct QuorumHandle {
+    local: ReplicaKey,
     commands: Arc<mpsc::SyncSender<Command>>,
     status: watch::Receiver<QuorumStatus>,
     voters: watch::Receiver<Arc<Voters>>,
@@ -270,6 +272,11 @@ const QUEUE: usize = 1024;
 const PLACES: usize = QUEUE - 256;
 
 impl QuorumHandle {
+    /// Whether a client is this node, which checks who listens at its address in the voter set.
+    pub(crate) fn is_own_check(&self, client_id: &str) -> bool {
+        identity::is_own_check(client_id, self.local.directory)
+    }
+
     /// Appends batches of framed metadata records as the leader of `epoch`. Returns the base offset of the first batch when they are
     /// in the log. [`QuorumEvent::Committed`] follows when they are committed.
     pub fn append(

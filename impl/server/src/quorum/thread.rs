@@ -83,6 +83,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
     let mut driver = Driver::recover(options, world)?;
     driver.publish_voters();
     let handle = QuorumHandle {
+        local,
         commands,
         status: watched,
         voters: watched_voters,

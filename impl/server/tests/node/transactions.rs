@@ -234,6 +234,45 @@ async fn is_in_state(node: &Node, id: &str, state: &str) {
     }
 }
 
+/// Otherwise the markers of the transaction would be written to the log of a coordinator.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn producers_cannot_add_internal_topics_to_a_transaction() {
+    let (_dir, node) = fresh(&ALONE).await;
+    let mut producer = Producer::new(&node, Release::New, "x", MINUTE).await;
+    let name = Str::from_static("__transaction_state");
+    let topic = AddPartitionsToTxnTopic { name: name.clone(), partitions: vec![0] };
+    let add = AddPartitionsToTxnRequest {
+        v3_and_below_transactional_id: producer.id.clone(),
+        v3_and_below_producer_id: producer.number.0,
+        v3_and_below_producer_epoch: producer.number.1,
+        v3_and_below_topics: vec![topic],
+        ..AddPartitionsToTxnRequest::default()
+    };
+    let topics = producer.client.ask(3, &add).await.results_by_topic_v3_and_below;
+    let error = ErrorCode(topics[0].results_by_partition[0].partition_error_code);
+    assert_eq!(error, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+
+    // From version 12 on, the leader adds the partitions of a Produce request.
+    let data = PartitionProduceData { index: 0, records: Some(producer.batch().into()) };
+    let produce = ProduceRequest {
+        transactional_id: Some(producer.id.clone()),
+        acks: -1,
+        timeout_ms: MINUTE,
+        topic_data: vec![TopicProduceData {
+            name,
+            partition_data: vec![data],
+            ..Default::default()
+        }],
+    };
+    let topics = producer.client.ask(12, &produce).await.responses;
+    let error = ErrorCode(topics[0].partition_responses[0].error_code);
+    assert_eq!(error, ErrorCode::INVALID_TOPIC_EXCEPTION);
+    let describe = DescribeTransactionsRequest { transactional_ids: vec![producer.id.clone()] };
+    let described = producer.client.ask(0, &describe).await.transaction_states;
+    assert_eq!(&*described[0].transaction_state, "Empty");
+    node.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn readers_see_what_is_committed() {
     for release in [Release::Old, Release::New] {

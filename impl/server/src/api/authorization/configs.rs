@@ -1,6 +1,6 @@
 //! The configurations of topics, groups, brokers, loggers and client metrics.
 
-use kraftig_spec::authorizer::Operation::{self, AlterConfigs, DescribeConfigs};
+use kraftig_spec::authorizer::Operation::{self, AlterConfigs, ClusterAction, DescribeConfigs};
 use kraftig_spec::controller::record::{
     BROKER_LOGGER_RESOURCE, BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE,
     TOPIC_RESOURCE,
@@ -57,14 +57,18 @@ impl Authorize for DescribeConfigsRequest {
 }
 
 macro_rules! alter_request {
-    ($request:ty, $response:ident :: $name:ident) => {
+    ($request:ty, $response:ident :: $name:ident, $of_loggers:ident, $requires:literal) => {
         impl Authorize for $request {
-            const REQUIRES: &'static str = "topic, group or cluster: AlterConfigs";
+            const REQUIRES: &'static str = $requires;
 
             fn authorize(&mut self, access: &Access<'_>) -> Verdict<$response::$name> {
                 each(
                     &mut self.resources,
-                    |one| access.config(AlterConfigs, one.resource_type, &one.resource_name),
+                    |one| match one.resource_type {
+                        // Those of a controller: a broker changes its own before it forwards.
+                        BROKER_LOGGER_RESOURCE => access.cluster($of_loggers),
+                        other => access.config(AlterConfigs, other, &one.resource_name),
+                    },
                     |one, error| $response::AlterConfigsResourceResponse {
                         error_code: error.0,
                         error_message: Some(message(error)),
@@ -78,8 +82,15 @@ macro_rules! alter_request {
     };
 }
 
-alter_request!(AlterConfigsRequest, alter_configs_response::AlterConfigsResponse);
+alter_request!(
+    AlterConfigsRequest,
+    alter_configs_response::AlterConfigsResponse,
+    AlterConfigs,
+    "topic, group or cluster: AlterConfigs"
+);
 alter_request!(
     IncrementalAlterConfigsRequest,
-    incremental_alter_configs_response::IncrementalAlterConfigsResponse
+    incremental_alter_configs_response::IncrementalAlterConfigsResponse,
+    ClusterAction,
+    "topic, group or cluster: AlterConfigs. Loggers of controllers, cluster: ClusterAction"
 );

@@ -1,4 +1,4 @@
-//! Delegation tokens (KIP-48). The owner of a token needs no ACL.
+//! Delegation tokens (KIP-48). The owner, the requester and the renewers of a token need no ACL.
 
 use kraftig_spec::authorizer::Operation::{CreateTokens, Describe, DescribeTokens};
 use kraftig_spec::authorizer::ResourceType::{DelegationToken, User};
@@ -7,6 +7,7 @@ use kraftig_wire::messages::describe_delegation_token_request::DescribeDelegatio
 use kraftig_wire::messages::describe_delegation_token_response::DescribedDelegationToken;
 
 use super::{Access, Authorize, Verdict, whole, with_message};
+use crate::broker::delegation_tokens::involves;
 use crate::controller::delegation_tokens::{is_allowed, owner, refuse_creation};
 
 impl Authorize for CreateDelegationTokenRequest {
@@ -35,11 +36,9 @@ impl Authorize for DescribeDelegationTokenRequest {
 
 fn may_describe(access: &Access<'_>, token: &DescribedDelegationToken) -> bool {
     let client = access.principal();
-    let renewers = token.renewers.iter();
-    let mut principals = renewers
-        .map(|renewer| (&renewer.principal_type, &renewer.principal_name))
-        .chain([(&token.principal_type, &token.principal_name)]);
-    principals.any(|principal| principal == (&client.kind, &client.name))
+    // Older versions of the response lack the requester.
+    let stored = access.image.delegation_tokens.get(&*token.token_id);
+    stored.is_some_and(|stored| involves(stored, &[&*client.kind, ":", &*client.name].concat()))
         || access.allows(Describe, DelegationToken, &token.token_id)
         || access.allows(
             DescribeTokens,

@@ -30,6 +30,8 @@ use super::{Access, Authorize, Verdict, each, message, refused, whole, with};
 
 /// The first version of `FindCoordinator` with several keys.
 const BATCHED_SINCE: i16 = 4;
+/// The first version of `FindCoordinator` for share groups.
+const SHARE_SINCE: i16 = 6;
 /// The first version of `JoinGroup` in which a missing protocol is null.
 const NULL_PROTOCOL_SINCE: i16 = 7;
 
@@ -41,7 +43,7 @@ impl Authorize for FindCoordinatorRequest {
         let check = |key: &Str| match key_type {
             0 => access.group(Describe, key),
             1 => access.transactional_id(Describe, key),
-            2 => access.cluster(ClusterAction),
+            2 if access.version >= SHARE_SINCE => access.cluster(ClusterAction),
             // The handler rejects it.
             _ => Ok(()),
         };

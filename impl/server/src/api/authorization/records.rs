@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use kraftig_spec::authorizer::Operation::{ClusterAction, Delete, Describe, Read, Write};
 use kraftig_wire::ErrorCode;
+use kraftig_wire::batch::BatchHeader;
 use kraftig_wire::messages::delete_records_request::DeleteRecordsRequest;
 use kraftig_wire::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
@@ -34,9 +35,12 @@ impl Authorize for ProduceRequest {
     const REQUIRES: &'static str = "topic: Write; transactional id: Write";
 
     fn authorize(&mut self, access: &Access<'_>) -> Verdict<ProduceResponse> {
-        if let Some(id) = &self.transactional_id
-            && let Err(error) = access.transactional_id(Write, id)
-        {
+        let checked = match &self.transactional_id {
+            _ if !self.topic_data.iter().any(has_transactional_records) => Ok(()),
+            Some(id) => access.transactional_id(Write, id),
+            None => Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+        };
+        if let Err(error) = checked {
             let topics = self.topic_data.drain(..).map(|topic| refused(topic, error));
             return Verdict::Respond(with(|response: &mut ProduceResponse| {
                 response.responses = topics.collect();
@@ -49,6 +53,12 @@ impl Authorize for ProduceRequest {
             |response| &mut response.responses,
         )
     }
+}
+
+/// Reads only the first batch of each partition. The handler refuses partitions with several.
+fn has_transactional_records(topic: &TopicProduceData) -> bool {
+    let mut records = topic.partition_data.iter().filter_map(|data| data.records.as_deref());
+    records.any(|bytes| BatchHeader::parse(bytes).is_ok_and(|header| header.is_transactional()))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "`each` removes the topic from the request")]

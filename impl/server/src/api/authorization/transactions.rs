@@ -32,6 +32,7 @@ use kraftig_wire::messages::write_txn_markers_response::{
 };
 
 use super::{Access, Authorize, Verdict, refused, whole, with};
+use crate::broker::is_internal;
 
 /// The first version of `AddPartitionsToTxn` that only brokers send, to verify transactions (KIP-890).
 pub(in crate::api) const OF_BROKERS_SINCE: i16 = 4;
@@ -71,7 +72,12 @@ impl Authorize for AddPartitionsToTxnRequest {
         } else {
             let mut refused = refused(
                 topics,
-                |topic| access.topic(Write, &topic.name),
+                |topic| {
+                    if is_internal(&topic.name) {
+                        return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
+                    }
+                    access.topic(Write, &topic.name)
+                },
                 |topic, error| results(topic, |_| error),
             );
             if refused.is_empty() {

@@ -18,6 +18,7 @@ use kraftig_wire::messages::add_partitions_to_txn_response::{
 
 use super::errors::Known;
 use super::{CALLER, Coordinator, MAX_HOLD};
+use crate::broker::is_internal;
 use crate::broker::transactions::TransactionCoordinator;
 use crate::coordinator::concurrently::concurrently;
 
@@ -107,24 +108,23 @@ async fn errors(
         partitions.map(move |index| TopicPartition { topic: name.clone(), partition: *index })
     });
     let partitions: Vec<_> = partitions.collect();
-    let unknown: Vec<_> = {
+    let refusals: Vec<_> = {
         let image = coordinator.shared.broker.metadata.load();
-        let is_known = |at: &TopicPartition| {
-            let topic = image.topic(&at.topic);
-            topic.is_some_and(|topic| topic.partitions.contains_key(&at.partition))
-        };
-        partitions.iter().map(|at| !is_known(at)).collect()
-    };
-    if unknown.contains(&true) {
-        // Either all partitions are added, or none.
-        let error = |is_unknown| {
-            if is_unknown {
-                ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-            } else {
-                ErrorCode::OPERATION_NOT_ATTEMPTED
+        let refusal = |at: &TopicPartition| {
+            // Otherwise a producer could have markers written to the logs of coordinators.
+            if version < BATCHED_SINCE && is_internal(&at.topic) {
+                return Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
             }
+            let topic = image.topic(&at.topic);
+            let is_known = topic.is_some_and(|topic| topic.partitions.contains_key(&at.partition));
+            (!is_known).then_some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
         };
-        return unknown.into_iter().map(error).collect();
+        partitions.iter().map(refusal).collect()
+    };
+    if refusals.iter().any(Option::is_some) {
+        // Either all partitions are added, or none.
+        let error = |refusal: Option<_>| refusal.unwrap_or(ErrorCode::OPERATION_NOT_ATTEMPTED);
+        return refusals.into_iter().map(error).collect();
     }
     let count = partitions.len();
     let add = AddPartitions {

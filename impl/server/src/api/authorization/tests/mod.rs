@@ -4,6 +4,7 @@
 #[path = "../../../../../wire/tests/wire/frames.rs"]
 mod frames;
 mod responses;
+mod rules;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -48,13 +49,17 @@ struct Cluster {
 impl Cluster {
     /// Starts a node with an authorizer.
     async fn start() -> Self {
-        let (directory, config) = DevDirectory::create(&[
+        Self::start_with(&[]).await
+    }
+
+    async fn start_with(more: &[(&str, &str)]) -> Self {
+        let keys = [
             ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
             ("super.users", "User:admin"),
             ("offsets.topic.num.partitions", "1"),
             ("transaction.state.log.num.partitions", "1"),
-        ])
-        .unwrap();
+        ];
+        let (directory, config) = DevDirectory::create(&[&keys, more].concat()).unwrap();
         let node = Node::start(config, ServerOptions::default()).await.unwrap();
         Self { node, _directory: directory }
     }
@@ -68,15 +73,7 @@ impl Cluster {
         body: &[u8],
     ) -> Option<Bytes> {
         let services: Arc<Services> = self.node.services().upgrade().unwrap();
-        let name = if is_controller { "CONTROLLER" } else { "PLAINTEXT" };
-        let mut context = RequestContext {
-            listener: Arc::new(ListenerContext { name: name.to_owned(), is_controller }),
-            peer: SocketAddr::from(([10, 0, 0, 1], 1)),
-            principal: Principal { name: Str::from(user), ..Principal::ANONYMOUS },
-            client_id: None,
-            arrived: Instant::now(),
-            connection: Arc::new(ConnectionContext::default()),
-        };
+        let mut context = context(user, is_controller);
         let header = RequestHeader {
             request_api_key: key,
             request_api_version: version,
@@ -95,9 +92,19 @@ impl Cluster {
     }
 
     async fn ask<R: Request>(&self, version: i16, request: &R) -> R::Response {
+        self.ask_as("admin", false, version, request).await
+    }
+
+    async fn ask_as<R: Request>(
+        &self,
+        user: &str,
+        is_controller: bool,
+        version: i16,
+        request: &R,
+    ) -> R::Response {
         let mut body = BytesMut::new();
         request.encode(&mut body, version).unwrap();
-        let response = self.send("admin", false, (R::KEY, version), &body).await.unwrap();
+        let response = self.send(user, is_controller, (R::KEY, version), &body).await.unwrap();
         kraftig_wire::decode_all(response, version).unwrap()
     }
 
@@ -174,6 +181,18 @@ impl Cluster {
             }
         }
         probes
+    }
+}
+
+fn context(user: &str, is_controller: bool) -> RequestContext {
+    let name = if is_controller { "CONTROLLER" } else { "PLAINTEXT" };
+    RequestContext {
+        listener: Arc::new(ListenerContext { name: name.to_owned(), is_controller }),
+        peer: SocketAddr::from(([10, 0, 0, 1], 1)),
+        principal: Principal { name: Str::from(user), ..Principal::ANONYMOUS },
+        client_id: None,
+        arrived: Instant::now(),
+        connection: Arc::new(ConnectionContext::default()),
     }
 }
 
