@@ -1,6 +1,7 @@
 //! A node with all of its parts, which start and stop in the same order as in Kafka.
 
 mod announced;
+mod bootstrap;
 mod error;
 mod host_name;
 mod levels;
@@ -50,7 +51,7 @@ pub use error::NodeError;
 use levels::check_levels;
 pub use locks::check_zookeeper;
 use locks::{Locks, take_log_dirs};
-use options::{check_beginning, decisions, quorum_options, settings, snapshot_options};
+use options::{decisions, quorum_options, settings, snapshot_options};
 pub use stopped::{StoppedNode, check_unused};
 
 /// Options of a node that are not in its configuration.
@@ -259,6 +260,8 @@ impl Running {
         let begun = Instant::now();
         locks::verify(&config, &ensemble)?;
         let security = Arc::new(block_in_place(|| Security::new(&config))?);
+        let settings = Arc::new(settings(&config, &ensemble));
+        let first_records = bootstrap::records(&config, &settings)?;
         let bound = bind(&config)?;
         let listener = metrics::bind(&config)?;
         ensemble.assign_directory_ids()?;
@@ -267,9 +270,7 @@ impl Running {
         })?;
         config.voters.extend(voters);
 
-        let settings = Arc::new(settings(&config, &ensemble));
-        let decisions = decisions(&config, &bound, settings.clone())?;
-        check_beginning(&config, &decisions)?;
+        let decisions = decisions(&config, &bound, settings.clone(), first_records)?;
         let (mut tracer, mut of_controller) = (None, controller::Tracer::default());
         if let Some(directory) = &options.trace_dir {
             disk::create_dir(directory)?;

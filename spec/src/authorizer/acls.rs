@@ -6,6 +6,7 @@ use std::sync::Arc;
 use kraftig_mutable::mutable;
 use twox_hash::{XxHash3_64, XxHash3_128};
 
+use super::hosts::is_for_host;
 use super::sorted::Sorted;
 use super::{Client, LITERAL, PREFIXED, WILDCARD, WILDCARD_PRINCIPAL};
 use crate::controller::record::Acl;
@@ -87,7 +88,7 @@ impl<'a, 'q> PatternAcls<'a, 'q> {
             acls.in_range(key, key).filter(move |acl| {
                 Pattern::of(acl) == pattern
                     && acl.principal == principal
-                    && [client.host, WILDCARD].contains(&acl.host.as_str())
+                    && is_for_host(acl, client.host)
             })
         })
     }

@@ -3,9 +3,9 @@
 use kraftig_mutable::mutable;
 
 use super::acls::Acls;
+use super::hosts::is_for_host;
 use super::{
-    ALLOW, Client, Decision, LITERAL, Operation, ResourceType, Rule, Rules, WILDCARD,
-    WILDCARD_PRINCIPAL,
+    ALLOW, Client, Decision, LITERAL, Operation, ResourceType, Rule, Rules, WILDCARD_PRINCIPAL,
 };
 use crate::controller::record::Acl;
 
@@ -112,5 +112,5 @@ fn denies_all(acls: &Acls, allowing: &Acl, client: Client<'_>, operation: Operat
 /// Whether an ACL applies to a client.
 pub(crate) fn is_for(acl: &Acl, client: Client<'_>) -> bool {
     (acl.principal == client.principal || acl.principal == WILDCARD_PRINCIPAL)
-        && (acl.host == client.host || acl.host == WILDCARD)
+        && is_for_host(acl, client.host)
 }

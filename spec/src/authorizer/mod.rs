@@ -2,6 +2,7 @@
 
 mod acls;
 mod decision;
+mod hosts;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 mod names;
@@ -15,6 +16,8 @@ use std::collections::BTreeSet;
 pub use acls::Acls;
 pub(crate) use decision::is_for;
 pub use decision::{authorize, authorize_any};
+pub(crate) use hosts::check_host;
+pub use hosts::java_address;
 pub use names::{OPERATION_NAMES, RESOURCE_TYPE_NAMES, operation_name, resource_type_name};
 
 use crate::controller::record::Acl;

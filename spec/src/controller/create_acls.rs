@@ -9,7 +9,9 @@ use super::error::{ApiError, ErrorCode};
 use super::image::Image;
 use super::record::Record;
 use super::{Decision, MAX_RECORDS_PER_BATCH};
-use crate::authorizer::{ALLOW, CLUSTER, DENY, LITERAL, Operation, PREFIXED, ResourceType};
+use crate::authorizer::{
+    ALLOW, CLUSTER, DENY, LITERAL, Operation, PREFIXED, ResourceType, check_host,
+};
 use crate::types::Uuid;
 
 /// A `CreateAcls` request.
@@ -26,7 +28,7 @@ pub fn create_acls(image: &Image, request: &CreateAcls) -> Decision<Vec<Option<A
     let mut records = Vec::new();
     let mut response = Vec::new();
     for (id, acl) in &request.acls {
-        let error = check(acl).err();
+        let error = check_acl(acl).err();
         if error.is_none() && !image.acl_index.contains(acl) && created.insert(acl) {
             records.push(Record::AccessControlEntry { id: *id, acl: acl.clone() });
         }
@@ -40,7 +42,7 @@ pub fn create_acls(image: &Image, request: &CreateAcls) -> Decision<Vec<Option<A
 }
 
 /// Returns why an access control entry is invalid.
-fn check(acl: &Acl) -> Result<(), String> {
+pub fn check_acl(acl: &Acl) -> Result<(), String> {
     let Acl { resource_type, resource_name, pattern_type, principal, .. } = acl;
     if *resource_type == ResourceType::Cluster as i8 && resource_name != CLUSTER {
         return Err(format!("The only valid name for the CLUSTER resource is {CLUSTER}"));
@@ -64,7 +66,7 @@ fn check(acl: &Acl) -> Result<(), String> {
             "Could not parse principal from `{principal}` (no colon is present separating the principal type from the principal name)"
         ));
     }
-    Ok(())
+    check_host(&acl.host)
 }
 
 /// Returns the name of a number that only filters use, or of an unknown one.

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use kraftig_spec::authorizer::WILDCARD;
 use kraftig_spec::controller::record::Acl;
 use kraftig_spec::controller::{AclFilter, ApiError, DeleteAcls, describe_acls};
 use kraftig_wire::messages::create_acls_request::{AclCreation, CreateAclsRequest};
@@ -19,7 +18,6 @@ use kraftig_wire::{ErrorCode, Str};
 
 use super::Broker;
 use crate::controller::ControllerError;
-use crate::net::java_address;
 
 /// Adds ACLs. Each one succeeds or fails by itself.
 pub async fn create(
@@ -123,26 +121,15 @@ fn check_authorizer(broker: &Broker) -> Result<(), ControllerError> {
     Err(ControllerError::new(ErrorCode::SECURITY_DISABLED, "No Authorizer is configured."))
 }
 
-/// Returns why an ACL applies to no client, if it does not.
-fn mismatch(acl: &Acl) -> Option<String> {
-    let Acl { principal, host: named, resource_name, .. } = acl;
-    if !principal.starts_with("User:") {
-        return Some(format!(
+/// Returns a warning if an ACL applies to no client of this node. It is valid, because Kafka's
+/// brokers in the same cluster can have other types of principals.
+fn mismatch(Acl { principal, resource_name, .. }: &Acl) -> Option<String> {
+    (!principal.starts_with("User:")).then(|| {
+        format!(
             "The new ACL for {principal} on '{resource_name}' applies to no client: all principals have the type User. \
              Create one for User:NAME"
-        ));
-    }
-    let cause = match named.parse().map(java_address) {
-        _ if named == WILDCARD => return None,
-        Ok(address) if address == *named => return None,
-        Ok(address) => format!("the address is written differently. Create one for {address}"),
-        Err(_) => {
-            "names and networks match no address. Create one for each address, or for *".to_owned()
-        }
-    };
-    Some(format!(
-        "The new ACL for {principal} from host {named} on '{resource_name}' applies to no client: {cause}"
-    ))
+        )
+    })
 }
 
 fn acl(creation: &AclCreation) -> Acl {
@@ -211,28 +198,18 @@ mod tests {
 
     #[test]
     fn acls_for_no_client_cause_a_warning() {
-        let warning = |principal: &str, host: &str| {
+        let warning = |principal: &str| {
             mismatch(&Acl {
                 resource_type: 2,
                 resource_name: "t".to_owned(),
                 pattern_type: 3,
                 principal: principal.to_owned(),
-                host: host.to_owned(),
+                host: "*".to_owned(),
                 operation: 3,
                 permission_type: 3,
             })
         };
-        for host in ["*", "10.0.0.1", "0:0:0:0:0:0:0:1"] {
-            assert_eq!(warning("User:alice", host), None, "{host}");
-        }
-        for (principal, host, expected) in [
-            ("Group:admins", "*", "Create one for User:NAME"),
-            ("User:alice", "client.example.org", "names and networks match no address"),
-            ("User:alice", "10.0.0.0/8", "names and networks match no address"),
-            ("User:alice", "::1", "Create one for 0:0:0:0:0:0:0:1"),
-        ] {
-            let text = warning(principal, host).unwrap();
-            assert!(text.contains(expected), "{text}");
-        }
+        assert_eq!(warning("User:alice"), None);
+        assert!(warning("Group:admins").unwrap().contains("Create one for User:NAME"));
     }
 }

@@ -21,6 +21,7 @@ pub mod describe_quorum;
 mod driver;
 pub mod elect_leaders;
 pub(crate) mod envelope;
+mod invalid_acls;
 pub mod list_partition_reassignments;
 mod loader;
 pub mod messages;

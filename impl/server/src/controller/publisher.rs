@@ -13,9 +13,9 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::sleep;
 
-use super::Apply;
 use super::driver::Respond;
 use super::recently_fenced::RecentlyFenced;
+use super::{Apply, invalid_acls};
 
 /// Maximum time that a response waits for the disks of this node. Clients of other brokers do not depend on them.
 const MAX_WAIT: Duration = Duration::from_secs(2);
@@ -131,6 +131,9 @@ impl Publishing {
             for obstacle in obstacles(&new) {
                 tracing::warn!("this node follows, but could not lead the cluster: {obstacle}");
             }
+        }
+        if let Some(warning) = invalid_acls::warning(&old, &new) {
+            tracing::warn!("{warning}");
         }
         let has_changed = self.applied.as_ref().is_none_or(|applied| {
             !new.topics.ptr_eq(&applied.topics)

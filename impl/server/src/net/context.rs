@@ -9,14 +9,13 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
 use bytes::{BufMut, Bytes, BytesMut};
-use kraftig_spec::authorizer::Client;
+use kraftig_spec::authorizer::{Client, java_address};
 use kraftig_wire::messages::default_principal_data::DefaultPrincipalData;
 use kraftig_wire::{EncodeError, Message, Reader, Str};
 use tokio::sync::mpsc::error::SendError;
 use tokio::sync::{Mutex, Notify, mpsc};
 
 use super::allowed_topics::AllowedTopics;
-use super::java_address;
 
 /// The origin of a request.
 #[derive(Clone, Debug)]

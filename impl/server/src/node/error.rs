@@ -7,7 +7,7 @@ use kraftig_log::bootstrap::BootstrapError;
 use kraftig_log::checkpoint::CheckpointError;
 use kraftig_log::disk::DiskError;
 use kraftig_log::lock::LockError;
-use kraftig_log::meta_properties::EnsembleError;
+use kraftig_log::meta_properties::{EnsembleError, METADATA_DIR_NAME};
 use kraftig_log::quorum_state::QuorumStateError;
 
 use crate::broker::lifecycle::RegistrationError;
@@ -42,6 +42,25 @@ pub enum NodeError {
         path: PathBuf,
         /// The error.
         source: BootstrapError,
+    },
+    /// The metadata directory is formatted for a feature level that this node does not support.
+    #[error(
+        "{} is formatted for another release: {feature} is {level}, and this node serves levels {min} to {max}. \
+         The directory has no metadata yet. Delete meta.properties and {METADATA_DIR_NAME} in it, and format it \
+         again, with 'kraftig storage format' or with 'kafka-storage.sh format --release-version 4.2'",
+        .directory.display()
+    )]
+    FormattedLevel {
+        /// The directory.
+        directory: PathBuf,
+        /// The name of the feature.
+        feature: String,
+        /// Its level.
+        level: i16,
+        /// The lowest supported level.
+        min: i16,
+        /// The highest supported level.
+        max: i16,
     },
     /// The partitions cannot be opened.
     #[error(transparent)]

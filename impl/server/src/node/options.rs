@@ -1,23 +1,18 @@
 //! Derives the options of a node's parts from its configuration.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use kraftig_log::bootstrap;
-use kraftig_log::disk;
 use kraftig_log::meta_properties::{Ensemble, METADATA_DIR_NAME, random_uuid};
 use kraftig_spec::controller::record::RegisterController;
-use kraftig_spec::controller::{
-    Metadata, MetadataVersion, Record, Settings, activate, bootstrap_records,
-};
+use kraftig_spec::controller::{Record, Settings};
 use kraftig_spec::quorum;
 use kraftig_spec::types::{DirectoryId, NodeId, ReplicaKey};
 
 use super::announced::{endpoints, features};
 use super::{NodeError, QUORUM_TRACE, ServerOptions};
 use crate::config::{Config, HostPort};
-use crate::controller::{ControllerFailure, DecisionOptions, SnapshotOptions, records};
+use crate::controller::{DecisionOptions, SnapshotOptions};
 use crate::net::Bound;
 use crate::net::client::SharedSecurity;
 use crate::quorum::{LostVotersError, Peer, QuorumOptions, Retention, lost_voters};
@@ -34,34 +29,6 @@ pub(super) fn settings(config: &Config, ensemble: &Ensemble) -> Settings {
         // The controller determines the current version for each decision.
         kraft_version: 0,
     }
-}
-
-/// Checks that a new controller supports the feature levels for which it was formatted. A single controller would be elected immediately.
-pub(super) fn check_beginning(
-    config: &Config,
-    decisions: &DecisionOptions,
-) -> Result<(), NodeError> {
-    let is_alone = config.roles.controller
-        && matches!(&config.voters[..], [voter] if voter.id == config.node_id);
-    if is_alone && !disk::exists(&config.metadata_log_dir.join(METADATA_DIR_NAME))? {
-        let nothing = Metadata::default();
-        activate(&nothing, &decisions.bootstrap, &decisions.settings)
-            .map_err(ControllerFailure::from)?;
-    }
-    Ok(())
-}
-
-/// Returns the bootstrap records, for the first controller of a cluster.
-fn bootstrap_of(metadata_dir: &Path) -> Result<Vec<Record>, NodeError> {
-    let records = bootstrap::read(metadata_dir).map_err(|source| NodeError::Bootstrap {
-        path: metadata_dir.join(bootstrap::FILE_NAME),
-        source,
-    })?;
-    Ok(match records {
-        Some(records) => records.into_iter().map(records::from_wire).collect(),
-        // Kafka starts with the latest metadata.version and no other feature.
-        None => bootstrap_records(MetadataVersion::LATEST).into_iter().take(1).collect(),
-    })
 }
 
 pub(super) fn quorum_options(
@@ -121,10 +88,11 @@ pub(super) fn decisions(
     config: &Config,
     bound: &[Bound],
     settings: Arc<Settings>,
+    bootstrap: Vec<Record>,
 ) -> Result<DecisionOptions, NodeError> {
     Ok(DecisionOptions {
         settings,
-        bootstrap: bootstrap_of(&config.metadata_log_dir)?,
+        bootstrap,
         registration: RegisterController {
             controller_id: config.node_id,
             incarnation_id: random_uuid()?,

@@ -1,6 +1,7 @@
 //! Tests of a complete node through real sockets, in one process.
 
 mod auto_create;
+mod bootstrap_snapshot;
 mod client;
 mod cluster;
 mod configs;
@@ -20,6 +21,7 @@ mod partitions;
 mod ports;
 mod quorum;
 mod reads;
+mod registration;
 mod relay;
 mod replication;
 mod roles;

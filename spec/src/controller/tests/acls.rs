@@ -87,6 +87,14 @@ fn invalid_entries_fail_individually() {
 }
 
 #[test]
+fn an_entry_for_an_address_range_is_not_stored() {
+    let range = Acl { host: "127.0.0.0/8".to_owned(), ..acl(2, "t", 3) };
+    let (records, errors) = Controller::active().create_acls(vec![range]);
+    assert_eq!(records, 0);
+    assert_eq!(errors[0].as_ref().map(|error| error.code), Some(ErrorCode::InvalidRequest));
+}
+
+#[test]
 fn an_entry_exists_once() {
     let mut controller = Controller::active();
     assert_eq!(controller.create_acls(vec![acl(2, "t", 3), acl(2, "t", 3)]), (1, vec![None, None]));

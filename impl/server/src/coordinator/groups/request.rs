@@ -1,10 +1,11 @@
 //! Fields that several requests about groups have in common.
 
 use kraftig_log::meta_properties::random_uuid;
+use kraftig_spec::authorizer::java_address;
 use kraftig_spec::group::{Client, Text};
 use kraftig_wire::{ErrorCode, Str};
 
-use crate::net::{RequestContext, java_address};
+use crate::net::RequestContext;
 
 /// Maximum size of a text in a record, less the suffix of a member id.
 const MAX_PREFIX_BYTES: usize = i16::MAX as usize - 37;

@@ -48,15 +48,16 @@ impl Loaded {
         let inner = path.join(METADATA_DIR_NAME);
         let log = if inner.is_dir() { &inner } else { path };
         let latest = snapshot::list(log)?.into_iter().next_back();
-        if let Some(id) = latest {
-            self.read_snapshot(&snapshot::path(log, id), id, out)?;
-        }
         let mut segments = disk::list(log)?;
         segments.retain(|name| is_segment(Path::new(name)));
         // Names have a fixed number of digits.
         segments.sort();
         if latest.is_none() && segments.is_empty() {
             return fail(format!("{} contains no metadata log.", path.display()));
+        }
+        // The snapshot at offset 0 may have bootstrap records. Only those in the log are in effect.
+        if let Some(id) = latest.filter(|id| !id.is_none() || segments.is_empty()) {
+            self.read_snapshot(&snapshot::path(log, id), id, out)?;
         }
         for segment in segments {
             self.read_segment(&log.join(segment), out)?;

@@ -1,0 +1,58 @@
+//! The registration of a broker whose previous process still has a session.
+
+use std::sync::atomic::{AtomicU8, Ordering};
+
+use bytes::Bytes;
+use kraftig_server::{Node, ServerOptions};
+use kraftig_wire::messages::broker_registration_request::BrokerRegistrationRequest;
+use kraftig_wire::messages::broker_registration_response::BrokerRegistrationResponse;
+use kraftig_wire::messages::metadata_request::MetadataRequest;
+use kraftig_wire::{ErrorCode, Reader, Request, decode_request_header, encode_response_frame};
+
+use crate::ports::free_port;
+use crate::relay::{self, Relay};
+use crate::separate::Cluster;
+use crate::{BROKER, connect};
+
+/// Refuses registrations while the port accepts connections, as a controller does that probes it.
+struct Probing {
+    port: u16,
+    refusals: AtomicU8,
+}
+
+impl Relay for Probing {
+    fn answer(&self, request: &Bytes) -> Option<Bytes> {
+        let header = decode_request_header(&mut Reader::new(request.clone())).unwrap();
+        let (key, version) = (header.request_api_key, header.request_api_version);
+        if key != BrokerRegistrationRequest::KEY {
+            return None;
+        }
+        std::net::TcpStream::connect(("127.0.0.1", self.port)).ok()?;
+        // The second error ends the start of the broker.
+        let error = match self.refusals.fetch_add(1, Ordering::Relaxed) {
+            0 => ErrorCode::DUPLICATE_BROKER_REGISTRATION,
+            _ => ErrorCode::INCONSISTENT_CLUSTER_ID,
+        };
+        let response = BrokerRegistrationResponse { error_code: error.0, ..Default::default() };
+        let frame = encode_response_frame(header.correlation_id, key, version, &response);
+        Some(frame.unwrap().freeze().slice(4..))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_broker_does_not_accept_the_probes_for_its_previous_process() {
+    let cluster = Cluster::new(1, 1);
+    let controller = cluster.start(1).await;
+    let port = free_port();
+    let probing = Probing { port, refusals: AtomicU8::new(0) };
+    let (voters, relays) = relay::start(&controller, probing).await;
+    let listeners = format!("PLAINTEXT://127.0.0.1:{port}");
+    let config =
+        cluster.config(11, &[("controller.quorum.voters", &voters), ("listeners", &listeners)]);
+    let broker = Node::start(config, ServerOptions::default()).await.unwrap();
+    let metadata = connect(&broker, BROKER).await.ask(4, &MetadataRequest::default()).await;
+    assert_eq!(metadata.brokers[0].port, i32::from(port));
+    broker.stop().await;
+    relays.abort();
+    controller.stop().await;
+}
