@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kraftig_security::{ClientSecurity, Settings};
+use kraftig_security::{ClientSecurity, JavaOptions, Settings};
 use kraftig_server::config::{ConfigError, Properties};
 use kraftig_server::net::client::SharedSecurity;
 
@@ -69,7 +69,8 @@ pub enum InvalidOption {
 }
 
 impl Options {
-    /// Reads the keys of a client's properties file. Other keys are ignored.
+    /// Reads the keys of a client's properties file. Other keys are ignored. As in Java, the options in
+    /// `KAFKA_OPTS` and similar variables can name a JAAS file and a trust store.
     pub fn from_properties(properties: &Properties) -> Result<Self, InvalidOption> {
         let mut options = Self::default();
         if let Some(client_id) = properties.get("client.id") {
@@ -90,17 +91,18 @@ impl Options {
                 *option = Duration::from_millis(ms.into());
             }
         }
-        options.security = security(properties)?.into();
+        options.security = security(properties)?;
         Ok(options)
     }
 }
 
-fn security(properties: &Properties) -> Result<ClientSecurity, ConfigError> {
+fn security(properties: &Properties) -> Result<SharedSecurity, ConfigError> {
     let mut settings = Settings::default();
     for (key, value) in properties {
         settings.set(key, key, value.trim());
     }
-    Ok(ClientSecurity::from_client_settings(&settings)?)
+    let (security, tokens) = ClientSecurity::load(&settings, &JavaOptions::of_client)?;
+    Ok(SharedSecurity::new(security, tokens))
 }
 
 fn number(

@@ -2,7 +2,9 @@
 
 use kraftig_spec::sasl::{Login, Mechanism};
 
-use crate::{SettingError, Settings, jaas, tls};
+use crate::jaas::LoginModule;
+use crate::oauth::{TOKEN_URL, TokenSource};
+use crate::{JavaOptions, SettingError, Settings, classes, jaas, tls};
 
 const PROTOCOL: &str = "security.protocol";
 const PROTOCOLS: &str = "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
@@ -12,7 +14,6 @@ const MODULE: &str = "sasl.jaas.config";
 const JAAS_FILE: &str = "kraftig.jaas.file";
 /// The block of a JAAS file for clients.
 const BLOCK: &str = "KafkaClient";
-const TOKEN: &str = "sasl.oauthbearer.token.endpoint.url";
 
 /// How a client connects: with or without TLS, and with or without SASL.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +27,16 @@ pub struct ClientSecurity {
 impl ClientSecurity {
     /// Reads the keys of a client's properties file: `security.protocol`, `sasl.mechanism`, `sasl.jaas.config` and `ssl.*`.
     pub fn from_client_settings(settings: &Settings) -> Result<Self, SettingError> {
+        Self::load(settings, &|| Ok(JavaOptions::default())).map(|(security, _)| security)
+    }
+
+    /// Like [`Self::from_client_settings`], with the JAAS file and the trust store of the Java
+    /// options, which `java` reads if they are needed. Also returns the source of later OAuth
+    /// tokens. Blocks until it has the first one.
+    pub fn load(
+        settings: &Settings,
+        java: &dyn Fn() -> Result<JavaOptions, SettingError>,
+    ) -> Result<(Self, Option<TokenSource>), SettingError> {
         let protocol = settings.get(PROTOCOL).unwrap_or("PLAINTEXT");
         let (has_tls, has_sasl) = match protocol.to_ascii_uppercase().as_str() {
             "PLAINTEXT" => (false, false),
@@ -41,75 +52,85 @@ impl ClientSecurity {
                 ));
             }
         };
-        Ok(Self {
-            tls: has_tls.then(|| tls::Client::new(settings)).transpose()?,
-            login: has_sasl.then(|| login(settings)).transpose()?,
-        })
+        let (mut security, mut tokens) = (Self::default(), None);
+        if has_tls {
+            classes::check(settings, "ssl.")?;
+            security.tls = Some(tls::Client::new(&java()?.for_tls(settings))?);
+        }
+        if has_sasl {
+            classes::check(settings, "sasl.")?;
+            let (login, source) = login(settings, &java()?)?;
+            (security.login, tokens) = (Some(login), source);
+        }
+        Ok((security, tokens))
     }
 }
 
-fn login(settings: &Settings) -> Result<Login, SettingError> {
+fn login(
+    settings: &Settings,
+    java: &JavaOptions,
+) -> Result<(Login, Option<TokenSource>), SettingError> {
     let name = settings.get(MECHANISM).unwrap_or("GSSAPI");
     let Some(mechanism) = Mechanism::find(name) else {
         let rule = format!("This client does not support the SASL mechanism {name}.");
         let names = Mechanism::ALL.map(Mechanism::name).join(", ");
         return Err(settings.error(MECHANISM, rule, format!("Set {MECHANISM} to one of {names}.")));
     };
-    let class = jaas::class_of(mechanism);
-    let module = match (settings.get(MODULE), settings.get(JAAS_FILE)) {
-        (Some(text), _) => jaas::parse_module(text)
-            .map_err(|error| settings.error(MODULE, error.to_string(), error.way_out))?,
-        (None, Some(text)) => jaas::parse_file(text)
-            .map_err(|error| settings.error(JAAS_FILE, error.to_string(), error.way_out))?
-            .remove(BLOCK)
-            .and_then(|modules| modules.into_iter().find(|module| module.class == class))
-            .ok_or_else(|| {
-                let rule =
-                    format!("The JAAS file has no login module for {name} in a block {BLOCK}.");
-                settings.error(
-                    MODULE,
-                    rule,
-                    format!("Add {BLOCK} {{ {class} required ...; }}; to it."),
-                )
-            })?,
-        (None, None) => {
-            let rule = format!("The SASL mechanism {name} needs a login module.");
-            return Err(settings.error(MODULE, rule, example(mechanism)));
+    let module = module(settings, mechanism, java)?;
+    if mechanism == Mechanism::OauthBearer {
+        let mut oauth = settings.clone();
+        for (option, value) in &module.options {
+            oauth.set(&format!("jaas.{option}"), MODULE, value);
         }
-    };
-    if module.class != class {
-        let rule = format!("The login module in {MODULE} is not that of {name}.");
-        return Err(settings.error(MODULE, rule, example(mechanism)));
-    }
-    if mechanism == Mechanism::OauthBearer
-        && let Some(url) = settings.get(TOKEN)
-    {
-        return Ok(Login::OauthBearer { token: read_token(settings, url)? });
+        if let Some(mut source) = TokenSource::new(&java.for_oauth(&oauth))? {
+            let way_out = "Check the address, and the id and the secret of the client.";
+            let token = source.token().map_err(|rule| settings.error(TOKEN_URL, rule, way_out))?;
+            return Ok((Login::OauthBearer { token }, Some(source)));
+        }
     }
     let login = jaas::login(mechanism, &module)
         .map_err(|rule| settings.error(MODULE, rule, example(mechanism)))?;
-    login.ok_or_else(|| {
+    let login = login.ok_or_else(|| {
         let rule = format!("The login module in {MODULE} has no credentials.");
         settings.error(MODULE, rule, example(mechanism))
-    })
+    })?;
+    Ok((login, None))
 }
 
-/// Reads the token from a file.
-fn read_token(settings: &Settings, url: &str) -> Result<String, SettingError> {
-    let Some(path) = url.strip_prefix("file:") else {
-        let rule = "This client does not request OAuth tokens.";
-        return Err(settings.error(
-            TOKEN,
-            rule,
-            format!("Write the token to a file, and set {TOKEN}=file:///PATH."),
-        ));
+/// Returns the login module in `sasl.jaas.config`, or else that in the JAAS file.
+fn module(
+    settings: &Settings,
+    mechanism: Mechanism,
+    java: &JavaOptions,
+) -> Result<LoginModule, SettingError> {
+    let (name, class) = (mechanism.name(), jaas::class_of(mechanism));
+    // Java's client for PLAIN also accepts the credentials in the module of SCRAM.
+    let substitute =
+        (mechanism == Mechanism::Plain).then(|| jaas::class_of(Mechanism::ScramSha256));
+    let select = |modules: &[LoginModule]| {
+        let find = |class: &str| modules.iter().find(|module| module.class == class).cloned();
+        find(class).or_else(|| find(substitute?))
     };
-    let path = path.strip_prefix("//").unwrap_or(path);
-    let text = std::fs::read_to_string(path).map_err(|error| {
-        let rule = format!("Cannot read the token from {path}: {error}.");
-        settings.error(TOKEN, rule, "Correct the path, or the permissions of the file.")
-    })?;
-    Ok(text.trim().to_owned())
+    if let Some(text) = settings.get(MODULE) {
+        let module = jaas::parse_module(text)
+            .map_err(|error| settings.error(MODULE, error.to_string(), error.way_out))?;
+        let rule = format!("The login module in {MODULE} is not that of {name}.");
+        return select(&[module]).ok_or_else(|| settings.error(MODULE, rule, example(mechanism)));
+    }
+    let text = match settings.get(JAAS_FILE) {
+        Some(text) => jaas::expand(text, java)
+            .map_err(|(rule, way_out)| settings.error(JAAS_FILE, rule, way_out))?,
+        None => jaas::read_file(java)?.ok_or_else(|| {
+            let rule = format!("The SASL mechanism {name} needs a login module.");
+            settings.error(MODULE, rule, example(mechanism))
+        })?,
+    };
+    let blocks = jaas::parse_file(&text)
+        .map_err(|error| settings.error(JAAS_FILE, error.to_string(), error.way_out))?;
+    blocks.get(BLOCK).and_then(|modules| select(modules)).ok_or_else(|| {
+        let rule = format!("The JAAS file has no login module for {name} in a block {BLOCK}.");
+        settings.error(MODULE, rule, format!("Add {BLOCK} {{ {class} required ...; }}; to it."))
+    })
 }
 
 /// Describes how to write the login module.
@@ -145,6 +166,10 @@ mod tests {
         let module = format!("{PLAIN} username=a password=b;");
         for text in [
             format!("{sasl}\nsasl.jaas.config={module}"),
+            format!("{sasl}\nsasl.jaas.config={}", module.replace("plain.Plain", "scram.Scram")),
+            format!(
+                "{sasl}\nsasl.jaas.config={module}\nsasl.login.class=org.apache.kafka.common.security.authenticator.DefaultLogin"
+            ),
             format!("{sasl}\nkraftig.jaas.file=KafkaServer {{}}; KafkaClient {{ {module} }};"),
         ] {
             let security = client(&text).unwrap();
@@ -152,6 +177,24 @@ mod tests {
             assert_eq!(security.login, expected);
         }
         assert!(client("").unwrap().login.is_none());
+    }
+
+    #[test]
+    fn java_options_name_the_jaas_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(
+            &file,
+            format!("KafkaClient {{ {PLAIN} username=a password=\"${{p}}\"; }};"),
+        )
+        .unwrap();
+        let options = format!("-D{}={} -Dp='b c'", jaas::FILE_PROPERTY, file.path().display());
+        let mut settings = Settings::default();
+        settings.set(PROTOCOL, PROTOCOL, "sasl_plaintext");
+        settings.set(MECHANISM, MECHANISM, "PLAIN");
+        let java = || JavaOptions::of(&[("JAVA_TOOL_OPTIONS", &options)]);
+        let (security, _) = ClientSecurity::load(&settings, &java).unwrap();
+        let (username, password) = ("a".to_owned(), "b c".to_owned());
+        assert_eq!(security.login, Some(Login::Plain { username, password }));
     }
 
     #[test]
@@ -192,11 +235,12 @@ mod tests {
             ),
             (
                 format!(
-                    "{sasl}\nsasl.mechanism=OAUTHBEARER\nsasl.jaas.config={OAUTH};\n{TOKEN}=https://a"
+                    "{sasl}\nsasl.mechanism=OAUTHBEARER\nsasl.jaas.config={OAUTH};\n{TOKEN_URL}=http://localhost"
                 ),
-                TOKEN,
-                "request",
+                TOKEN_URL,
+                "no TLS",
             ),
+            (format!("{sasl}\nsasl.login.class=a.B"), "sasl.login.class", "Java classes"),
         ] {
             let error = client(&text).expect_err(&text);
             assert_eq!(error.key, key, "{text}");

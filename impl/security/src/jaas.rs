@@ -3,12 +3,14 @@
 //! Both have the syntax of Java's `StreamTokenizer`, with its peculiarities: an unquoted value cannot begin with a digit, and a slash outside
 //! of quotation marks begins a comment.
 
+mod file;
 mod login;
 mod tokens;
 
 use std::collections::BTreeMap;
 use std::fmt;
 
+pub use file::{FILE_PROPERTY, expand, read_file};
 pub use login::{class_of, login};
 use tokens::{Position, Token, Tokens};
 
@@ -76,9 +78,10 @@ pub fn parse_module(text: &str) -> Result<LoginModule, JaasError> {
     }
 }
 
-/// Parses a JAAS file. Returns the login modules of each block by its name.
+/// Parses a JAAS file. Returns the login modules of each block by its name. [`expand`] replaces
+/// placeholders.
 pub fn parse_file(text: &str) -> Result<BTreeMap<String, Vec<LoginModule>>, JaasError> {
-    let mut tokens = Tokens::new(text);
+    let mut tokens = Tokens::of_file(text);
     let mut blocks = BTreeMap::new();
     loop {
         let name = match tokens.next()? {

@@ -5,10 +5,12 @@
 #![forbid(unsafe_code)]
 
 mod certificate;
+pub mod classes;
 mod client;
 mod crypto;
 mod der;
 pub mod jaas;
+mod java;
 pub mod oauth;
 mod pattern;
 mod principal;
@@ -17,6 +19,7 @@ mod stores;
 pub mod tls;
 
 pub use client::ClientSecurity;
+pub use java::JavaOptions;
 pub use pattern::{JavaPattern, TooManySteps};
 pub use principal::{MappingRules, NoMatchingRule};
 pub use settings::{SettingError, Settings};

@@ -81,10 +81,27 @@ pub(crate) fn address(text: &str) -> Result<HostPort, String> {
 
 /// Reads the file of `--command-config`.
 pub(crate) fn client_properties(file: &Path) -> Result<Properties, Failure> {
-    if !file.exists() {
+    client_config(Some(file), &[])
+}
+
+/// Returns the configuration of a client: a file, and `overrides`, which have priority.
+pub(crate) fn client_config(
+    file: Option<&Path>,
+    overrides: &[(String, String)],
+) -> Result<Properties, Failure> {
+    if let Some(file) = file.filter(|file| !file.exists()) {
         return fail(format!("Properties file {} does not exists!", file.display()));
     }
-    Ok(config::read(file, &[], &mut Vec::new())?)
+    let mut warnings = Vec::new();
+    let properties = config::read_client(file, overrides, &mut warnings)?;
+    let url = "sasl.oauthbearer.token.endpoint.url";
+    if properties.get(url).is_some_and(|url| url.trim().starts_with("http:")) {
+        warnings.push(format!("{url} has no TLS, so the secret and the token are not encrypted"));
+    }
+    for warning in warnings {
+        logging::write(Level::WARN, &warning);
+    }
+    Ok(properties)
 }
 
 impl Bootstrap {

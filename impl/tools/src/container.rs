@@ -1,10 +1,14 @@
 //! `kraftig container`: runs a node with the environment variables of the image apache/kafka.
 
+mod bitnami;
+mod secrets;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Args;
+use kraftig_log::meta_properties::MetaProperties;
 use kraftig_server::ServerOptions;
 use kraftig_server::config::{self, Config, Properties, definitions};
 
@@ -20,7 +24,7 @@ pub(crate) struct Container {
 }
 
 /// The path of a mounted configuration file. Variables take precedence.
-const FILE: &str = "/mnt/shared/config/server.properties";
+const FILE: &str = "mnt/shared/config/server.properties";
 /// The default cluster id. It is the same for all nodes, so that they form one cluster.
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// Variables for the cluster id in order of precedence: those of apache/kafka and of Bitnami's image.
@@ -59,15 +63,6 @@ const DEFAULTS: [(&str, &str); 10] = [
     ("transaction.state.log.replication.factor", "1"),
     ("transaction.state.log.min.isr", "1"),
 ];
-/// The prefix of keys in Bitnami's image.
-const BITNAMI: &str = "KAFKA_CFG_";
-/// Defaults of that image.
-const BITNAMI_DEFAULTS: [(&str, &str); 4] = [
-    ("log.dirs", "/bitnami/kafka/data"),
-    ("offsets.topic.replication.factor", "1"),
-    ("transaction.state.log.replication.factor", "1"),
-    ("transaction.state.log.min.isr", "1"),
-];
 /// The volume of Confluent's image.
 const CONFLUENT_DATA: &str = "/var/lib/kafka/data";
 
@@ -90,18 +85,26 @@ impl Container {
     }
 
     fn start(&self, variables: &Variables, out: &mut Output) -> Result<ExitCode, Failure> {
-        let config = configuration(variables, Path::new(FILE))?;
+        let (config, users) = configuration(variables, Path::new("/"))?;
         self.logging.start(&levels(variables), config.node_id);
         let cluster_id = CLUSTER_IDS.iter().find_map(|name| variables.get(*name));
         let cluster_id = cluster_id.filter(|id| !id.is_empty());
-        format_new(&config, cluster_id.map(String::as_str), Some(CLUSTER_ID), out)?;
+        if !users.is_empty() && MetaProperties::read(&config.metadata_log_dir).is_ok() {
+            tracing::warn!(
+                "The users of SCRAM keep their passwords of the first start. To change one: kraftig configs --alter --user NAME"
+            );
+        }
+        format_new(&config, cluster_id.map(String::as_str), Some(CLUSTER_ID), &users, out)?;
         server::run(config, ServerOptions::default(), |_| {})
     }
 }
 
-fn configuration(variables: &Variables, file: &Path) -> Result<Config, Failure> {
+/// Returns the configuration, and the users of SCRAM for the first start. Mounted files are below
+/// `root`.
+fn configuration(variables: &Variables, root: &Path) -> Result<(Config, Vec<String>), Failure> {
     let mut warnings = Vec::new();
-    let mut config = Config::from_properties(properties(variables, file, &mut warnings)?)?;
+    let (properties, users) = properties(variables, root, &mut warnings)?;
+    let mut config = Config::from_properties(properties)?;
     if !config.is_set("log.dirs") && !config.is_set("log.dir") && Path::new(CONFLUENT_DATA).exists()
     {
         warnings.push(format!(
@@ -112,20 +115,28 @@ fn configuration(variables: &Variables, file: &Path) -> Result<Config, Failure> 
     for warning in &mut config.warnings {
         *warning = with_variables(warning, variables);
     }
-    Ok(config)
+    Ok((config, users))
 }
 
 /// Returns the configuration: that of the file, if there is one, overridden by the variables.
+/// Also returns the users of SCRAM.
 fn properties(
     variables: &Variables,
-    file: &Path,
+    root: &Path,
     warnings: &mut Vec<String>,
-) -> Result<Properties, Failure> {
+) -> Result<(Properties, Vec<String>), Failure> {
+    let mut variables = variables.clone();
+    secrets::resolve(&mut variables, root, warnings)?;
     let mut set = Properties::new();
     // In Bitnami's image, too, KAFKA_LISTENERS takes precedence over KAFKA_CFG_LISTENERS.
     for is_bitnami in [true, false] {
-        let named = variables.iter().filter(|(name, _)| name.starts_with(BITNAMI) == is_bitnami);
-        set.extend(named.filter_map(|(name, value)| Some((key(name)?, value.trim().to_owned()))));
+        let named =
+            variables.iter().filter(|(name, _)| name.starts_with(bitnami::PREFIX) == is_bitnami);
+        for (name, value) in named {
+            if let Some(key) = key(name) {
+                set.insert(key, unescape(name, value)?);
+            }
+        }
     }
     let is_controller = set.get("process.roles").is_some_and(|roles| roles == "controller");
     if is_controller && set.get(ADVERTISED).is_some_and(String::is_empty) {
@@ -137,30 +148,56 @@ fn properties(
     {
         set.insert("listeners".to_owned(), on_every_interface(advertised));
     }
-    if variables.keys().any(|name| name.starts_with(BITNAMI)) {
-        for (key, value) in BITNAMI_DEFAULTS {
-            set.entry(key.to_owned()).or_insert_with(|| value.to_owned());
-        }
-    }
+    let users = bitnami::configure(&variables, root, &mut set)?;
+    let file = root.join(FILE);
     if file.exists() {
         let set: Vec<_> = set.into_iter().collect();
-        return Ok(config::read(file, &set, warnings)?);
+        return Ok((config::read(&file, &set, warnings)?, users));
     }
     if set.is_empty() {
         set.extend(DEFAULTS.map(|(key, value)| (key.to_owned(), value.to_owned())));
     }
     config::resolve(&mut set, warnings)?;
-    Ok(set)
+    Ok((set, users))
+}
+
+/// Resolves the escapes in a value: the images write it into a properties file. A line break
+/// without a backslash stays in the value.
+fn unescape(variable: &str, value: &str) -> Result<String, Failure> {
+    let mut line = "key=".to_owned();
+    let mut is_escaped = false;
+    for next in value.trim().replace("\r\n", "\n").chars() {
+        match next {
+            '\n' | '\r' if !is_escaped => line.push_str("\\n"),
+            _ => line.push(next),
+        }
+        is_escaped = next == '\\' && !is_escaped;
+    }
+    let mut parsed = kraftig_log::properties::parse(&line)
+        .map_err(|error| Failure(format!("{variable}, {error}. Write a backslash twice.")))?;
+    Ok(parsed.pop().map(|property| property.value).unwrap_or_default())
+}
+
+/// Reads a file that a variable names, without its last line breaks.
+fn read_file(variable: &str, path: &Path) -> Result<String, Failure> {
+    let text = std::fs::read_to_string(path).map_err(|error| {
+        let path = path.display();
+        Failure(format!(
+            "Cannot read {path} for {variable}: {error}. Mount it, or correct the variable."
+        ))
+    })?;
+    Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 
 const ADVERTISED: &str = "advertised.listeners";
 
 /// Returns the key that a variable sets: `KAFKA_LOG_DIRS` is `log.dirs`, two `_` stand for `_`, and three for `-`.
 fn key(variable: &str) -> Option<String> {
-    if OTHER_VARIABLES.contains(&variable) {
+    if OTHER_VARIABLES.contains(&variable) || bitnami::is_own_variable(variable) {
         return None;
     }
-    let name = variable.strip_prefix(BITNAMI).or_else(|| variable.strip_prefix("KAFKA_"))?;
+    let name =
+        variable.strip_prefix(bitnami::PREFIX).or_else(|| variable.strip_prefix("KAFKA_"))?;
     Some(name.to_lowercase().replace('_', ".").replace("...", "-").replace("..", "_"))
 }
 
@@ -217,7 +254,7 @@ mod tests {
     }
 
     fn of(variables: &[(&str, &str)]) -> Properties {
-        properties(&set(variables), Path::new("/no/such/file"), &mut Vec::new()).unwrap()
+        properties(&set(variables), Path::new("/no/such/root"), &mut Vec::new()).unwrap().0
     }
 
     #[test]
@@ -253,7 +290,7 @@ mod tests {
             ("KAFKA_CONFIG_PROVIDERS_ENV_CLASS", class),
             ("KAFKA_BROKER_RACK", "${env:PATH}"),
         ]);
-        let config = configuration(&variables, Path::new("/no/such/file")).unwrap();
+        let (config, _) = configuration(&variables, Path::new("/no/such/root")).unwrap();
         assert_eq!(config.rack, std::env::var("PATH").ok());
     }
 
@@ -295,7 +332,7 @@ mod tests {
             ("KAFKA_NUM_PARTITIONS", "3"),
             ("KAFKA_KRAFT_CLUSTER_ID", "4L6g3nShT-eMCtK--X86sw"),
         ];
-        let config = configuration(&set(&variables), Path::new("/no/such/file")).unwrap();
+        let (config, _) = configuration(&set(&variables), Path::new("/no/such/root")).unwrap();
         assert_eq!(config.log_dirs, [Path::new("/bitnami/kafka/data")]);
         assert_eq!(config.topics.num_partitions, 3);
         assert_eq!(config.value("offsets.topic.replication.factor").as_deref(), Some("1"));
@@ -337,15 +374,108 @@ mod tests {
         ] {
             let mut variables = set(variables);
             let Failure(message) =
-                configuration(&variables, Path::new("/no/such/file")).unwrap_err();
+                configuration(&variables, Path::new("/no/such/root")).unwrap_err();
             let message = with_variables(&message, &variables);
             let advised = message.lines().filter_map(|line| line.trim().split_once('='));
             let advised: Variables =
                 advised.map(|(name, value)| (name.into(), value.into())).collect();
             assert!(advised.keys().all(|name| name.starts_with("KAFKA_")), "{message}");
             variables.extend(advised);
-            let config = configuration(&variables, Path::new("/no/such/file")).unwrap();
+            let (config, _) = configuration(&variables, Path::new("/no/such/root")).unwrap();
             assert_eq!(config.check_served(), Ok(()), "{message}");
+        }
+    }
+
+    #[test]
+    fn values_have_the_escapes_of_properties_files() {
+        for (value, expected) in [
+            ("a \\\n   b", "a b"),
+            (r#"a\nb \"c\" \\s \u00e9"#, "a\nb \"c\" \\s \u{e9}"),
+            ("-----BEGIN\n#a=b\r\n-----END\n", "-----BEGIN\n#a=b\n-----END"),
+            ("=a\\\\\nb", "=a\\\nb"),
+        ] {
+            assert_eq!(of(&[("KAFKA_A", value)])["a"], expected);
+        }
+        assert!(unescape("KAFKA_A", "\\user").unwrap_err().0.starts_with("KAFKA_A"));
+    }
+
+    /// The variables of Kafka's compose files with TLS.
+    #[test]
+    fn stores_and_passwords_are_in_the_directory_of_secrets() {
+        let root = tempfile::tempdir().unwrap();
+        let secrets = root.path().join("etc/kafka/secrets");
+        let mut variables = set(&[
+            ("KAFKA_ADVERTISED_LISTENERS", "SSL://localhost:9093"),
+            ("KAFKA_SSL_KEYSTORE_FILENAME", "keys.jks"),
+            ("KAFKA_SSL_KEYSTORE_CREDENTIALS", "a"),
+            ("KAFKA_SSL_KEY_CREDENTIALS", "b"),
+            ("KAFKA_SSL_TRUSTSTORE_FILENAME", "trust.jks"),
+            ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "c"),
+            ("KAFKA_SSL_CLIENT_AUTH", "required"),
+        ]);
+        let Failure(missing) = properties(&variables, root.path(), &mut Vec::new()).unwrap_err();
+        assert!(missing.contains("secrets/a for KAFKA_SSL_KEYSTORE_CREDENTIALS"), "{missing}");
+        std::fs::create_dir_all(&secrets).unwrap();
+        for name in ["a", "b", "c"] {
+            std::fs::write(secrets.join(name), format!("of {name}\n")).unwrap();
+        }
+        let (set, _) = properties(&variables, root.path(), &mut Vec::new()).unwrap();
+        let passwords =
+            ["keystore", "key", "truststore"].map(|of| &set[&format!("ssl.{of}.password")]);
+        assert_eq!(passwords, ["of a", "of b", "of c"]);
+        assert_eq!(Path::new(&set["ssl.truststore.location"]), secrets.join("trust.jks"));
+        assert!(!set.contains_key("ssl.keystore.filename"));
+        // The image does not use this trust store, so it need not exist.
+        variables.remove("KAFKA_SSL_CLIENT_AUTH");
+        let mut warnings = Vec::new();
+        let (set, _) = properties(&variables, root.path(), &mut warnings).unwrap();
+        assert_eq!((set.get("ssl.truststore.location"), warnings.len()), (None, 1));
+    }
+
+    #[test]
+    fn users_and_certificates_of_bitnamis_image() {
+        let mut variables = set(&[
+            ("KAFKA_CFG_NODE_ID", "0"),
+            ("KAFKA_CFG_PROCESS_ROLES", "controller,broker"),
+            ("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS", "0@kafka:9093"),
+            ("KAFKA_CFG_LISTENERS", "SASL_SSL://:9092,CONTROLLER://:9093"),
+            (
+                "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP",
+                "CONTROLLER:SASL_PLAINTEXT,SASL_SSL:SASL_SSL",
+            ),
+            ("KAFKA_CFG_CONTROLLER_LISTENER_NAMES", "CONTROLLER"),
+            ("KAFKA_CFG_INTER_BROKER_LISTENER_NAME", "SASL_SSL"),
+            ("KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL", "PLAIN"),
+            ("KAFKA_CFG_SASL_MECHANISM_INTER_BROKER_PROTOCOL", "SCRAM-SHA-512"),
+            ("KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH", "requested"),
+            ("KAFKA_CLIENT_LISTENER_NAME", "SASL_SSL"),
+            ("KAFKA_CLIENT_USERS", "a@b,c"),
+            ("KAFKA_CLIENT_PASSWORDS", "1\",2"),
+            ("KAFKA_CONTROLLER_PASSWORD", "3"),
+            ("KAFKA_INTER_BROKER_PASSWORD", "4"),
+            ("KAFKA_CERTIFICATE_PASSWORD", "5"),
+        ]);
+        let root = Path::new("/no/such/root");
+        let (config, scram) = configuration(&variables, root).unwrap();
+        assert_eq!((&config.warnings, &config.security.missing_login_module), (&Vec::new(), &None));
+        let users = |listener: &str| {
+            let sasl = config.security.listeners[listener].sasl.as_ref().unwrap();
+            let users = &sasl.mechanisms[&kraftig_spec::sasl::Mechanism::Plain].users;
+            users.iter().map(|(name, password)| format!("{name}={password}")).collect::<Vec<_>>()
+        };
+        assert_eq!(users("SASL_SSL"), ["a@b=1\"", "c=2", "user=4"]);
+        assert_eq!(users("CONTROLLER"), ["controller_user=3"]);
+        assert_eq!(scram.len(), 5);
+        assert_eq!(scram[4], "SCRAM-SHA-512=[name=\"user\",password=\"4\"]");
+        let tls = &config.security.listeners["SASL_SSL"].tls;
+        assert_eq!(
+            (tls.get("ssl.key.password"), tls.get("ssl.client.auth")),
+            (Some("5"), Some("requested"))
+        );
+        for name in ["KAFKA_INTER_BROKER_PASSWORD", "KAFKA_CLIENT_PASSWORDS"] {
+            variables.remove(name);
+            let Failure(message) = configuration(&variables, root).unwrap_err();
+            assert!(message.contains(name), "{message}");
         }
     }
 }

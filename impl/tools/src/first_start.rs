@@ -6,15 +6,16 @@ use kraftig_log::meta_properties::{DirState, Ensemble, random_uuid};
 use kraftig_server::config::Config;
 
 use crate::output::{Failure, Output, fail};
-use crate::storage::NewNode;
+use crate::storage::{NewNode, scram};
 
 /// Formats the log directories of a node that has never been started. If any directory is formatted or damaged, none is formatted: an empty
 /// one may belong to a disk that is not mounted, and the start rejects it. `cluster_id` must match the directories. Without it, the cluster
-/// id is `by_default`, or a new one if the node is a cluster by itself.
+/// id is `by_default`, or a new one if the node is a cluster by itself. `scram_users` are values of `--add-scram`.
 pub(crate) fn format_new(
     config: &Config,
     cluster_id: Option<&str>,
     by_default: Option<&str>,
+    scram_users: &[String],
     out: &mut Output,
 ) -> Result<(), Failure> {
     config.check_served()?;
@@ -41,7 +42,9 @@ pub(crate) fn format_new(
             );
         }
     };
-    NewNode::latest(cluster_id, config.node_id)?.format(&directories, metadata, false, out)
+    let mut node = NewNode::latest(cluster_id, config.node_id)?;
+    node.credentials = scram::records(scram_users, node.version)?;
+    node.format(&directories, metadata, false, out)
 }
 
 /// Returns whether the node can be a cluster by itself. A controller without a broker needs brokers elsewhere.
@@ -70,7 +73,7 @@ mod tests {
         let dirs = format!("{0}/a,{0}/b", base.path().display());
         let text = format!("controller.listener.names=C\nlog.dirs={dirs}\n{lines}");
         let config = Config::from_properties(parse_properties(text.as_bytes()).unwrap()).unwrap();
-        format_new(&config, id, None, &mut Output::new()).map_err(|Failure(why)| why)?;
+        format_new(&config, id, None, &[], &mut Output::new()).map_err(|Failure(why)| why)?;
         Ok(files.map(|file| file.exists()))
     }
 

@@ -143,3 +143,22 @@ fn unsecured_tokens_have_claims() {
         token(wrong).expect_err(wrong);
     }
 }
+
+#[test]
+fn placeholders_in_files_are_replaced_or_refused() {
+    let directory = tempfile::tempdir().unwrap();
+    let option = format!("-D{FILE_PROPERTY}==file:${{user.home}}/jaas -Dp=a\"\\${{q}} -Dempty");
+    let home = directory.path().to_str().unwrap();
+    let java = crate::JavaOptions::of(&[("KAFKA_OPTS", &option), ("HOME", home)]).unwrap();
+    let read = |options: &str| {
+        let block = format!("A {{ b.C required {options}; }};");
+        std::fs::write(format!("{home}/jaas"), [b"// \xe9\n", block.as_bytes()].concat()).unwrap();
+        read_file(&java).map(|text| parse_file(&text.unwrap()).unwrap()["A"][0].options.clone())
+    };
+    let expected = options(&[("user_a@b", "<a\"\\${q}>"), ("c", "x*"), ("d", "")]);
+    assert_eq!(read("\"user_a@b\"=\"<${p}>\" c=x* d=\"\""), Ok(expected));
+    for (value, shown) in [("${q}", "${q}"), ("${empty}", "${NAME}"), ("a${secret}", "${NAME}")] {
+        let error = read(&format!("user_a=\"{value}\"")).unwrap_err();
+        assert!(error.rule.contains("user_a") && error.rule.contains(shown), "{error}");
+    }
+}

@@ -34,11 +34,18 @@ impl Token {
 pub(super) struct Tokens<'a> {
     rest: Peekable<Chars<'a>>,
     position: Position,
+    /// Whether words can contain `*`, as in JAAS files.
+    has_stars: bool,
 }
 
 impl<'a> Tokens<'a> {
     pub(super) fn new(text: &'a str) -> Self {
-        Self { rest: text.chars().peekable(), position: Position { line: 1, column: 1 } }
+        let position = Position { line: 1, column: 1 };
+        Self { rest: text.chars().peekable(), position, has_stars: false }
+    }
+
+    pub(super) fn of_file(text: &'a str) -> Self {
+        Self { has_stars: true, ..Self::new(text) }
     }
 
     pub(super) fn position(&self) -> Position {
@@ -50,6 +57,8 @@ impl<'a> Tokens<'a> {
         self.skip_blanks();
         let start = self.position;
         let Some(first) = self.take() else { return Ok((start, None)) };
+        let has_stars = self.has_stars;
+        let is_letter = |c: char| is_letter(c) || has_stars && c == '*';
         let token = match first {
             '"' | '\'' => Token::Text(self.quoted(first, start)?),
             '-' if !self.rest.peek().is_some_and(|next| is_digit(*next)) => Token::Symbol('-'),

@@ -1,15 +1,15 @@
-//! The place where an OAuth server publishes its keys, and a thread that reads them.
+//! The current keys of an OAuth server: those in a file, or those that a thread downloads.
 
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{Duration, Instant};
-use std::{fmt, fs, thread};
+use std::{fmt, thread};
 
-use ureq::Agent;
+use serde_json::Value;
 
-use super::https;
 use super::keys::{self, Key};
+use super::location::{Location, MAX_BYTES, Web, read_file};
 use crate::{SettingError, Settings};
 
 const URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
@@ -21,15 +21,15 @@ const MAX_RETRY: &str = "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms";
 const MIN_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum time between two reads, whatever the configuration says.
 const MIN_DELAY: Duration = Duration::from_millis(100);
-/// Maximum time for one request.
-const TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum size of a key set.
-const MAX_BYTES: u64 = 1 << 20;
 
 /// The current keys of an OAuth server. They are updated until this is dropped.
-pub(super) struct Endpoint {
-    keys: Arc<RwLock<Arc<Vec<Key>>>>,
-    update_requests: SyncSender<()>,
+pub(super) enum Endpoint {
+    /// The file is read for each token, so a removed key is invalid at once.
+    File(PathBuf),
+    Web {
+        keys: Arc<RwLock<Arc<Vec<Key>>>>,
+        update_requests: SyncSender<()>,
+    },
 }
 
 /// The times between updates.
@@ -43,13 +43,8 @@ struct Intervals {
     min: Duration,
 }
 
-enum Source {
-    File(PathBuf),
-    Web { agent: Agent, url: String },
-}
-
 impl Endpoint {
-    /// Starts to read the keys. If they are in a file, it must be valid now. The node also starts while the server is unavailable.
+    /// Reads the keys. Without them, the node would reject valid tokens, which ends Java clients.
     pub(super) fn new(settings: &Settings) -> Result<Self, SettingError> {
         let duration = |key, default| match settings.get(key).map(|text| text.trim().parse()) {
             None => Ok(Duration::from_millis(default)),
@@ -66,45 +61,53 @@ impl Endpoint {
             max_retry: duration(MAX_RETRY, 10_000)?,
             min: MIN_INTERVAL,
         };
-        let source = Source::new(settings)?;
-        let keys = match &source {
-            Source::File(_) => Some(source.read().map_err(|reason| {
-                let way_out = "Set it to the URL of the server's key set (JWKS).";
-                settings.error(URL, format!("Cannot read the keys: {reason}"), way_out)
-            })?),
-            Source::Web { .. } => None,
+        let endpoint = match Location::new(settings, URL)? {
+            Some(Location::File(path)) => {
+                let endpoint = Self::File(path);
+                endpoint.keys().map(|_| endpoint)
+            }
+            Some(Location::Web(web)) => Self::start(web, intervals, settings.source(URL)),
+            None => {
+                Err("Signed tokens cannot be verified without the keys of the OAuth server".into())
+            }
         };
-        Self::start(source, keys, intervals, settings.source(URL)).map_err(|error| {
-            settings.error(URL, format!("Cannot start a thread: {error}"), "Stop other processes.")
-        })
+        let way_out =
+            "Set it to the URL of the server's key set (JWKS), https://... or file:///...";
+        endpoint.map_err(|rule| settings.error(URL, rule, way_out))
     }
 
-    /// Starts the thread that updates the keys. Without `keys`, it reads them at once.
-    fn start(
-        source: Source,
-        keys: Option<Vec<Key>>,
-        intervals: Intervals,
-        name: &str,
-    ) -> std::io::Result<Self> {
+    /// Downloads the keys, and starts the thread that updates them.
+    fn start(web: Web, intervals: Intervals, name: &str) -> Result<Self, String> {
+        let keys = Arc::default();
+        let updater = Updater { web, keys: Arc::clone(&keys), intervals, name: name.to_owned() };
+        updater.first_update().map_err(|reason| format!("Cannot read the keys: {reason}"))?;
         let (update_requests, requests) = sync_channel(1);
-        let first_delay = if keys.is_some() { intervals.refresh } else { Duration::ZERO };
-        let keys = Arc::new(RwLock::new(Arc::new(keys.unwrap_or_default())));
-        let updater = Updater { source, keys: keys.clone(), intervals, name: name.to_owned() };
         thread::Builder::new()
             .name("oauth-keys".to_owned())
-            .spawn(move || updater.run(&requests, first_delay))?;
-        Ok(Self { keys, update_requests })
+            .spawn(move || updater.run(&requests))
+            .map_err(|error| format!("Cannot start a thread: {error}"))?;
+        Ok(Self::Web { keys, update_requests })
     }
 
-    /// Returns the keys as they were read last.
-    pub(super) fn keys(&self) -> Arc<Vec<Key>> {
-        self.keys.read().unwrap_or_else(PoisonError::into_inner).clone()
+    /// Returns the current keys, or the reason why there are none.
+    pub(super) fn keys(&self) -> Result<Arc<Vec<Key>>, String> {
+        match self {
+            Self::File(path) => read_file(path)
+                .and_then(|json| keys::parse(&json))
+                .map(Arc::new)
+                .map_err(|reason| format!("Cannot read the keys: {reason}")),
+            Self::Web { keys, .. } => {
+                Ok(keys.read().unwrap_or_else(PoisonError::into_inner).clone())
+            }
+        }
     }
 
     /// Reads the keys again soon.
     pub(super) fn request_update(&self) {
-        // If the queue is full, an update is pending already.
-        let _ = self.update_requests.try_send(());
+        if let Self::Web { update_requests, .. } = self {
+            // If the queue is full, an update is pending already.
+            let _ = update_requests.try_send(());
+        }
     }
 }
 
@@ -115,7 +118,7 @@ impl fmt::Debug for Endpoint {
 }
 
 struct Updater {
-    source: Source,
+    web: Web,
     keys: Arc<RwLock<Arc<Vec<Key>>>>,
     intervals: Intervals,
     /// The configuration key with the URL. The URL itself may contain a password.
@@ -123,12 +126,27 @@ struct Updater {
 }
 
 impl Updater {
+    /// Downloads the keys. Retries for at most the longest delay: the server may be starting, too.
+    fn first_update(&self) -> Result<(), String> {
+        let started = Instant::now();
+        let mut delay = self.intervals.retry;
+        loop {
+            match self.update() {
+                Err(reason) if started.elapsed() + delay <= self.intervals.max_retry => {
+                    self.warn(&reason, delay);
+                    thread::sleep(delay);
+                    delay = delay.saturating_mul(2);
+                }
+                result => return result,
+            }
+        }
+    }
+
     /// Reads the keys regularly and on request, until the other end of the queue is dropped.
-    fn run(&self, requests: &Receiver<()>, first_delay: Duration) {
+    fn run(&self, requests: &Receiver<()>) {
         let Intervals { refresh, retry, max_retry, min } = self.intervals;
         let mut last = Instant::now();
-        let mut delay = first_delay;
-        let mut next_retry = retry;
+        let (mut delay, mut next_retry) = (refresh, retry);
         loop {
             match requests.recv_timeout(delay.saturating_sub(last.elapsed())) {
                 Ok(()) => {
@@ -138,97 +156,86 @@ impl Updater {
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
-            let result = self.source.read();
+            let result = self.update();
             last = Instant::now();
             match result {
-                Ok(keys) => {
-                    *self.keys.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(keys);
-                    (delay, next_retry) = (refresh, retry);
-                }
+                Ok(()) => (delay, next_retry) = (refresh, retry),
                 Err(reason) => {
                     delay = next_retry.min(max_retry);
                     next_retry = delay.saturating_mul(2);
-                    let (name, ms) = (&self.name, delay.as_millis());
-                    tracing::warn!(
-                        "Cannot read the keys for OAUTHBEARER from {name}: {reason}. The next attempt is in {ms} ms"
-                    );
+                    self.warn(&reason, delay);
                 }
             }
         }
     }
-}
 
-impl Source {
-    fn new(settings: &Settings) -> Result<Self, SettingError> {
-        let url = settings.get(URL).map(str::trim).filter(|url| !url.is_empty());
-        let Some(url) = url else {
-            return Err(settings.error(
-                URL,
-                "Signed tokens cannot be verified without the keys of the OAuth server",
-                "Set it to the URL of the server's key set (JWKS), https://... or file:///...",
-            ));
+    /// Replaces the keys by those of the server. They remain if it sends no key set.
+    fn update(&self) -> Result<(), String> {
+        let Web { agent, url } = &self.web;
+        let mut response = agent.get(url).call().map_err(|error| error.to_string())?;
+        let json = response.body_mut().with_config().limit(MAX_BYTES).read_to_vec();
+        let json = json.map_err(|error| error.to_string())?;
+        let is_set =
+            || serde_json::from_slice(&json).is_ok_and(|set: Value| set["keys"].is_array());
+        let (keys, result) = match keys::parse(&json) {
+            Ok(keys) => (keys, Ok(())),
+            // A set without a usable key revokes the former keys, too.
+            Err(reason) if is_set() => (Vec::new(), Err(reason)),
+            Err(reason) => return Err(reason),
         };
-        let (scheme, rest) = url.split_once(':').unwrap_or_default();
-        if scheme.eq_ignore_ascii_case("file") {
-            return Ok(Self::File(rest.strip_prefix("//").unwrap_or(rest).into()));
-        }
-        if !scheme.eq_ignore_ascii_case("https") {
-            return Err(settings.error(
-                URL,
-                "The URL must have the scheme https or file. Without TLS, an attacker could replace the keys",
-                "Write https://... or file:///...",
-            ));
-        }
-        let config = Agent::config_builder()
-            .https_only(true)
-            .timeout_global(Some(TIMEOUT))
-            // As in Java, the environment sets no proxy.
-            .proxy(None);
-        Ok(Self::Web { agent: https::agent(config.build(), settings)?, url: url.to_owned() })
+        *self.keys.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(keys);
+        result
     }
 
-    fn read(&self) -> Result<Vec<Key>, String> {
-        match self {
-            Self::File(path) => {
-                let json =
-                    fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?;
-                keys::parse(&json)
-            }
-            Self::Web { agent, url } => {
-                let mut response = agent.get(url).call().map_err(|error| error.to_string())?;
-                let body = response.body_mut().with_config().limit(MAX_BYTES).read_to_vec();
-                keys::parse(&body.map_err(|error| error.to_string())?)
-            }
-        }
+    fn warn(&self, reason: &str, delay: Duration) {
+        let (name, ms) = (&self.name, delay.as_millis());
+        tracing::warn!(
+            "Cannot read the keys for OAUTHBEARER from {name}: {reason}. The next attempt is in {ms} ms"
+        );
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::location::serve;
     use super::*;
 
+    const KEYS: &str = include_str!("../../tests/data/oauth/keys.json");
+
     #[test]
-    fn keys_are_read_again_on_request() {
+    fn a_changed_file_applies_at_once() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("keys.json");
-        let set = |ids: &[&str]| {
-            let key = |id: &&str| format!(r#"{{"kty":"RSA","kid":"{id}","n":"AQ","e":"AQ"}}"#);
-            let keys: Vec<_> = ids.iter().map(key).collect();
-            fs::write(&path, format!(r#"{{"keys":[{}]}}"#, keys.join(","))).unwrap();
-        };
-        set(&["a"]);
-        let hour = Duration::from_hours(1);
-        let min = Duration::from_millis(1);
-        let intervals = Intervals { refresh: hour, retry: hour, max_retry: hour, min };
-        let source = Source::File(path.clone());
-        let keys = source.read().unwrap();
-        let endpoint = Endpoint::start(source, Some(keys), intervals, "").unwrap();
-        assert_eq!(endpoint.keys().len(), 1);
-        set(&["a", "b"]);
+        std::fs::write(&path, KEYS).unwrap();
+        let mut settings = Settings::default();
+        settings.set(URL, URL, &format!("file:{}", path.display()));
+        let endpoint = Endpoint::new(&settings).unwrap();
+        assert!(!endpoint.keys().unwrap().is_empty());
+        std::fs::write(&path, r#"{"keys":[]}"#).unwrap();
+        endpoint.keys().unwrap_err();
+    }
+
+    #[test]
+    fn keys_are_downloaded_at_the_start_and_on_request() {
+        let responses = [(503, ""), (200, KEYS), (200, r#"{"keys":[]}"#)];
+        let (settings, _) =
+            serve(URL, responses.map(|(status, body)| (status, body.into())).into());
+        let Ok(Some(Location::Web(web))) = Location::new(&settings, URL) else { panic!() };
+        let (hour, min) = (Duration::from_hours(1), Duration::from_millis(1));
+        let intervals = Intervals { refresh: hour, retry: min, max_retry: hour, min };
+        let endpoint = Endpoint::start(web, intervals, "").unwrap();
+        assert!(!endpoint.keys().unwrap().is_empty());
         endpoint.request_update();
-        while endpoint.keys().len() < 2 {
+        while !endpoint.keys().unwrap().is_empty() {
             thread::yield_now();
         }
+    }
+
+    #[test]
+    fn the_start_fails_without_keys() {
+        let (mut settings, _) = serve(URL, vec![(404, String::new())]);
+        settings.set(MAX_RETRY, MAX_RETRY, "0");
+        assert!(Endpoint::new(&settings).unwrap_err().rule.contains("404"));
     }
 
     #[test]

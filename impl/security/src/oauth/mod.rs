@@ -1,17 +1,22 @@
-//! Validation of the tokens of OAUTHBEARER (RFC 7628), which are JSON Web Tokens (RFC 7519).
+//! Validation and retrieval of the tokens of OAUTHBEARER (RFC 7628), which are JSON Web Tokens (RFC 7519).
 
 mod endpoint;
 mod error;
 mod https;
 mod keys;
+mod location;
 mod signed;
+mod source;
 #[cfg(test)]
 mod tests;
 mod token;
 mod unsecured;
 
 pub use error::OauthError;
+pub use source::TokenSource;
+pub(crate) use source::URL as TOKEN_URL;
 
+use crate::classes::{SIGNED_VALIDATORS, UNSECURED_VALIDATOR, is_one_of};
 use crate::{SettingError, Settings};
 use signed::Signed;
 use unsecured::Unsecured;
@@ -43,13 +48,15 @@ pub struct Claims {
 
 impl Validator {
     /// Reads the settings `sasl.oauthbearer.*` and `sasl.server.callback.handler.class`, and the options of the login module, which have
-    /// the prefix `jaas.`. The keys for signed tokens are read on another thread until the validator is dropped.
+    /// the prefix `jaas.`. Blocks until it has the keys for signed tokens. Those of a server are
+    /// updated on another thread until the validator is dropped.
     pub fn new(settings: &Settings) -> Result<Self, SettingError> {
         let is_set = |key| settings.get(key).is_some_and(|value| !value.trim().is_empty());
-        if settings.get(HANDLER).map(str::trim) == Some(SIGNED) {
+        let handler = settings.get(HANDLER).unwrap_or_default();
+        if is_one_of(handler, SIGNED_VALIDATORS) {
             return Signed::new(settings).map(Rules::Signed).map(Self);
         }
-        if is_set(HANDLER) {
+        if is_set(HANDLER) && !is_one_of(handler, &[UNSECURED_VALIDATOR]) {
             return Err(settings.error(
                 HANDLER,
                 "This node does not load Java classes",
@@ -60,14 +67,15 @@ impl Validator {
         if is_set(URL) {
             return Err(settings.error(
                 URL,
-                format!("It has no effect without {HANDLER}"),
+                format!("It has no effect unless {HANDLER} is the validator of signed tokens"),
                 format!("Set {HANDLER}={SIGNED}, with the prefix of the listener and mechanism."),
             ));
         }
         Unsecured::new(settings).map(Rules::Unsecured).map(Self)
     }
 
-    /// Validates a token at a time in milliseconds since 1970. This takes no I/O.
+    /// Validates a token at a time in milliseconds since 1970. If the keys are in a file, this
+    /// reads it.
     pub fn validate(&self, token: &str, now_ms: i64) -> Result<Claims, OauthError> {
         match &self.0 {
             Rules::Unsecured(rules) => rules.validate(token, now_ms),

@@ -61,15 +61,17 @@ impl Signed {
 
     pub(super) fn validate(&self, token: &str, now_ms: i64) -> Result<Claims, OauthError> {
         let token = Token::decode(token)?;
-        verify(&self.endpoint.keys(), &token).map_err(|rejection| match rejection {
-            Rejection::Invalid(error) => error,
-            Rejection::UnknownKey => {
-                self.endpoint.request_update();
-                OauthError::invalid_token(
-                    "the key of its signature is unknown. The keys are read again",
-                )
-            }
-        })?;
+        verify(&self.endpoint.keys().map_err(OauthError::invalid_token)?, &token).map_err(
+            |rejection| match rejection {
+                Rejection::Invalid(error) => error,
+                Rejection::UnknownKey => {
+                    self.endpoint.request_update();
+                    OauthError::invalid_token(
+                        "the key of its signature is unknown. The keys are read again",
+                    )
+                }
+            },
+        )?;
         let refuse = |reason: &str| Err(OauthError::invalid_token(reason));
         let expires_at_ms = required("exp", token.time_ms("exp")?)?;
         let issued_at_ms = required("iat", token.time_ms("iat")?)?;

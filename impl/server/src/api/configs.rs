@@ -42,7 +42,10 @@ fn handle<'a, R: AlterRequest + Authorize + Clone>(
             Verdict::Respond(response) => return call.refuse::<R>(&response),
         };
         let (controller, id) = (&call.broker.controller, call.broker.id());
-        let result = of_controller::handle(controller, id, &*request).await;
+        let result = match of_broker::check_security(call.broker, &request.altered()) {
+            Ok(()) => of_controller::handle(controller, id, &*request).await,
+            Err(error) => Err(error),
+        };
         let (mut response, is_elsewhere) = match result {
             Ok(response) => (response, false),
             Err(error) => (of_controller::refuse(&*request, &error), error.is_elsewhere()),

@@ -14,7 +14,7 @@ use kraftig_spec::controller::{
 use kraftig_wire::ErrorCode;
 
 use super::Broker;
-use crate::config::dynamic;
+use crate::config::{dynamic, security_key};
 use crate::controller::ControllerError;
 use crate::controller::alter_configs::alter_loggers;
 
@@ -149,5 +149,30 @@ fn check_broker(broker: &Broker, altered: &AlteredResource) -> Result<(), Contro
             set
         }
     };
-    broker.dynamic.check(&image, &set, is_own).map_err(|error| invalid(error.rule))
+    broker.dynamic.check(&image, &set, &names(altered), is_own).map_err(|error| {
+        // The other messages are those of Kafka.
+        let is_of_listener =
+            error.key.starts_with("listener") && security_key(&error.key).is_some();
+        let has_advice = is_own && is_of_listener;
+        invalid(if has_advice {
+            format!("{}. {}", error.rule.trim_end_matches('.'), error.way_out)
+        } else {
+            error.rule
+        })
+    })
+}
+
+/// Validates changes of TLS and SASL for this node that a client sends to its controller listener.
+pub fn check_security(broker: &Broker, request: &AlterConfigs) -> Result<(), ControllerError> {
+    let own = ConfigResource::broker(broker.id());
+    let altered = request.resources.iter().find(|altered| altered.resource == own);
+    let altered = altered.filter(|one| names(one).iter().any(|key| security_key(key).is_some()));
+    altered.map_or(Ok(()), |altered| check_broker(broker, altered))
+}
+
+fn names(altered: &AlteredResource) -> Vec<&str> {
+    match &altered.changes {
+        ConfigChanges::All(configs) => configs.iter().map(|(name, _)| name.as_str()).collect(),
+        ConfigChanges::Each(changes) => changes.iter().map(|one| one.name.as_str()).collect(),
+    }
 }

@@ -8,7 +8,7 @@ use kraftig_spec::controller::{ConfigResource, Image};
 use kraftig_spec::quota::ClientQuotas;
 use kraftig_spec::types::Offset;
 
-use crate::config::{Config, ConfigError, Properties, dynamic};
+use crate::config::{Config, ConfigError, ListenerSecurity, Properties, dynamic, security_key};
 use crate::net::{Limits, Security, Usage};
 use crate::quotas::Quotas;
 use crate::storage::ReplicaManager;
@@ -77,17 +77,23 @@ impl DynamicConfig {
         if reloaded.is_empty() && is_equal(&own) && is_equal(&ConfigResource::all_brokers()) {
             return;
         }
-        let [of_all, own] = self.legal(new, &mut |error| {
+        let [of_all, mut own] = self.legal(new, &mut |error| {
             tracing::error!("Ignoring the invalid dynamic value of {}: {}", error.key, error.rule);
         });
         self.replicas.throttle(&of_all, &own);
-        let config = match self.at_start.with_changes(&of_all, &own) {
-            Ok(config) => Arc::new(config),
-            Err(error) => {
-                tracing::error!("Cannot apply the dynamic configuration: {}", error.rule);
-                return;
+        let changed = self.at_start.with_changes(&of_all, &own).map(Arc::new);
+        let changed = changed.inspect(|config| {
+            if !reloaded.is_empty() {
+                self.apply_security(config, &reloaded, old.end == Offset::ZERO);
             }
-        };
+        });
+        // A variable may have lost its value. That must not hold back the other keys.
+        let changed = changed.or_else(|error| {
+            tracing::error!("Cannot apply the dynamic value of {}: {}", error.key, error.rule);
+            own.retain(|key, _| security_key(key).is_none());
+            self.at_start.with_changes(&of_all, &own).map(Arc::new)
+        });
+        let Ok(config) = changed else { return };
         // Stored under the lock, so that no limits are created from an outdated configuration.
         let limits = self.limits.lock().unwrap_or_else(PoisonError::into_inner);
         self.current.store(config.clone());
@@ -95,16 +101,28 @@ impl DynamicConfig {
         for limits in &*limits {
             limits.change(&config.sockets);
         }
-        drop(limits);
-        let is_first = old.end == Offset::ZERO;
-        for name in self.at_start.security.listeners.keys().filter(|name| is_set(&reloaded, name)) {
+    }
+
+    /// Applies users and certificates. As in Kafka, each change for this broker reloads the stores
+    /// of all listeners.
+    fn apply_security(&self, config: &Config, written: &[&str], is_first: bool) {
+        self.security.change_users(config);
+        if let Err(error) = config.check_security_change(&self.at_start, written) {
+            tracing::error!("{} {}", error.rule, error.way_out);
+        }
+        let is_requested = written.iter().any(|key| security_key(key).is_some());
+        let listeners = self.at_start.security.listeners.iter();
+        for (name, _) in listeners.filter(|(_, listener)| listener.protocol.has_tls()) {
             let loaded = if is_first {
-                self.security.restore(&config, name)
+                self.security.restore(config, name)
             } else {
-                self.security.reload(&config, name)
+                self.security.reload(config, name)
             };
             match loaded {
-                Ok(()) => tracing::info!("Loaded the certificates of listener {name} again"),
+                Ok(()) if is_requested => {
+                    tracing::info!("Loaded the certificates of listener {name} again");
+                }
+                Ok(()) => {}
                 Err(error) => {
                     tracing::error!("Cannot change the certificates of listener {name}: {error}");
                 }
@@ -132,7 +150,14 @@ impl DynamicConfig {
     }
 
     /// Validates `set` as the complete dynamic configuration of this broker or of all brokers.
-    pub fn check(&self, image: &Image, set: &Properties, is_own: bool) -> Result<(), ConfigError> {
+    /// `written` are the keys in the request.
+    pub fn check(
+        &self,
+        image: &Image,
+        set: &Properties,
+        written: &[&str],
+        is_own: bool,
+    ) -> Result<(), ConfigError> {
         dynamic::check(set, is_own)?;
         let [of_all, own] = self.set(image);
         let new = if is_own {
@@ -142,8 +167,13 @@ impl DynamicConfig {
         };
         let (new, current) = (new?, self.current());
         current.check_change_to(&new)?;
+        // A path that is set again may name a file with new content.
+        let reloaded = new.check_security_change(&self.at_start, written)?;
         for (name, security) in &new.security.listeners {
-            if current.security.listeners.get(name).is_some_and(|now| now.tls != security.tls) {
+            let has_changed = |now: &Arc<ListenerSecurity>| now.tls != security.tls;
+            if reloaded.contains(name.as_str())
+                || is_own && current.security.listeners.get(name).is_some_and(has_changed)
+            {
                 self.security.check_change_to(&new, name)?;
             }
         }
@@ -162,12 +192,6 @@ fn written<'a>(old: &'a Image, new: &'a Image, resource: &ConfigResource) -> Vec
     let removed = old.into_iter().flatten();
     let removed = removed.filter(|(key, _)| new.is_none_or(|new| !new.contains_key(*key)));
     changed.chain(removed).map(|(key, _)| &**key).collect()
-}
-
-/// Returns whether one of the keys configures the certificates of a listener.
-fn is_set(keys: &[&str], listener: &str) -> bool {
-    let prefix = format!("listener.name.{}.ssl.", listener.to_lowercase());
-    keys.iter().any(|key| key.starts_with(&prefix))
 }
 
 #[cfg(test)]
@@ -193,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn setting_the_same_value_again_reloads_the_certificates_of_one_listener() {
+    fn setting_the_same_value_again_is_a_change() {
         let own = ConfigResource::broker(NodeId(1));
         let first = set(&Image::default(), STORE, Some("a"));
         let other = set(&first, "log.retention.ms", Some("1"));
@@ -204,6 +228,5 @@ mod tests {
         assert_eq!(written(&other, &again, &own), [STORE]);
         assert_eq!(written(&again, &removed, &own), [STORE]);
         assert!(written(&removed, &removed, &own).is_empty());
-        assert!(is_set(&[STORE], "TLS") && !is_set(&[STORE], "TLS2") && !is_set(&["a"], "TLS"));
     }
 }

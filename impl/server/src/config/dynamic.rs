@@ -2,21 +2,25 @@
 
 use super::definitions::{self, Rule, Update, synonyms};
 use super::error::ConfigError;
-use super::{Config, Properties, values};
+use super::{Config, Properties, providers, values};
 
 /// Kafka has a separate message for this number of threads.
 const CLEANER_THREADS: &str = "log.cleaner.threads";
 
 impl Config {
-    /// Returns this configuration with the dynamic keys for all brokers and for this one.
+    /// Returns this configuration with the dynamic keys for all brokers and for this one. Reads
+    /// the values of their variables.
     pub fn with_changes(&self, of_all: &Properties, own: &Properties) -> Result<Self, ConfigError> {
         let mut properties = self.originals.clone();
+        let mut dynamic = of_all.clone();
+        dynamic.extend(own.clone());
         for (key, value) in of_all.iter().chain(own) {
             // A former value of a synonym with a higher priority would override the new one.
             for other in synonyms(key) {
                 properties.remove(*other);
             }
-            properties.insert(key.clone(), value.clone());
+            let value = providers::resolve_dynamic(key, value, &self.originals, &dynamic)?;
+            properties.insert(key.clone(), value);
         }
         Self::from_properties(properties)
     }

@@ -4,8 +4,8 @@ use std::fmt;
 use std::path::PathBuf;
 
 use kraftig_log::properties::PropertiesError;
+use kraftig_security::jaas::FILE_PROPERTY;
 
-use super::security::JAVA_JAAS_FILE;
 use super::typos::is_of_authorizer;
 use super::{FileError, definitions};
 
@@ -66,7 +66,7 @@ impl fmt::Display for ConfigError {
 pub(super) fn is_secret(key: &str) -> bool {
     definitions::resolve(key).is_none_or(definitions::Definition::is_sensitive)
         && !is_of_authorizer(key)
-        && key != JAVA_JAAS_FILE
+        && ![FILE_PROPERTY, "javax.net.ssl.trustStore", "javax.net.ssl.keyStore"].contains(&key)
 }
 
 /// Why a configuration file cannot be loaded.

@@ -216,6 +216,12 @@ fn endpoints(
             let rule = format!("Error creating broker listeners from '{shown}': {why}");
             ConfigError::new(key, Some(&set), rule, way_out)
         };
+        if entry.matches("://").count() > 1 {
+            return Err(refuse(
+                format!("Unable to parse {entry} to a broker endpoint: it contains :// twice"),
+                "Write each listener as NAME://host:port, with commas between them. If a script inserts host or port, check its variable: Kubernetes sets KAFKA_PORT=tcp://IP:PORT for a service named kafka.",
+            ));
+        }
         let (name, host, port) = split_endpoint(entry).map_err(|why| match why {
             NoHostPort::Form => refuse(
                 format!("Unable to parse {entry} to a broker endpoint"),

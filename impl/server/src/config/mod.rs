@@ -28,6 +28,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use kraftig_security::JavaOptions;
 use kraftig_spec::types::NodeId;
 
 pub use error::{ConfigError, LoadError};
@@ -41,6 +42,7 @@ pub use sections::{
 };
 pub use security::{
     ListenerSecurity, MechanismConfig, QuotaConfig, SaslConfig, SecurityConfig, TokenConfig,
+    security_key,
 };
 pub use transactions::TransactionsConfig;
 pub use typos::nearest;
@@ -71,9 +73,29 @@ pub fn read(
     overrides: &[(String, String)],
     warnings: &mut Vec<String>,
 ) -> Result<Properties, LoadError> {
+    let mut properties = read_file(path, warnings)?;
+    properties.extend(overrides.iter().cloned());
+    resolve(&mut properties, warnings)?;
+    Ok(properties)
+}
+
+/// Like [`read`], for a client. It may have no file, and reads the JAAS file itself.
+pub fn read_client(
+    path: Option<&Path>,
+    overrides: &[(String, String)],
+    warnings: &mut Vec<String>,
+) -> Result<Properties, LoadError> {
+    let mut properties =
+        path.map(|path| read_file(path, warnings)).transpose()?.unwrap_or_default();
+    properties.extend(overrides.iter().cloned());
+    providers::resolve(&mut properties, &providers::environment, warnings)?;
+    Ok(properties)
+}
+
+fn read_file(path: &Path, warnings: &mut Vec<String>) -> Result<Properties, LoadError> {
     let bytes =
         std::fs::read(path).map_err(|source| LoadError::Io { path: path.to_owned(), source })?;
-    let mut properties = parse_file(&bytes).map_err(|source| {
+    let properties = parse_file(&bytes).map_err(|source| {
         let path = path.to_owned();
         match source {
             FileError::Syntax(source) => LoadError::Syntax { path, source },
@@ -81,16 +103,15 @@ pub fn read(
         }
     })?;
     file::warn_of_habits(&properties, warnings);
-    properties.extend(overrides.iter().cloned());
-    resolve(&mut properties, warnings)?;
     Ok(properties)
 }
 
-/// Replaces variables by the values of config providers, and adds the JAAS file that the variable `KAFKA_OPTS` names.
+/// Replaces variables by the values of config providers, and adds the JAAS file that the Java options name.
 /// [`Config::from_properties`] does not do that.
 pub fn resolve(properties: &mut Properties, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
-    providers::resolve(properties, &|name| std::env::var(name).ok(), warnings)?;
-    security::read_jaas_file(properties, &std::env::var("KAFKA_OPTS").unwrap_or_default())
+    providers::check_passwords(properties)?;
+    providers::resolve(properties, &providers::environment, warnings)?;
+    security::read_jaas_file(properties, &JavaOptions::of_node)
 }
 
 /// A valid configuration. Times are in milliseconds and sizes in bytes, as in the keys.

@@ -1,22 +1,26 @@
 //! Variables in values, `${provider:[path:]key}`, and the config providers that resolve them (KIP-297, KIP-421): the environment,
 //! properties files, and directories with a file for each key.
 //!
-//! There are two differences to Kafka. It leaves unknown variables unchanged, and would create a log directory with the name `${env:DATA}`;
-//! here they are errors. It also supports other Java classes.
+//! There are two differences to Kafka. It leaves unknown variables unchanged, and would create a log directory with the name `${env:DATA}`
+//! or accept it as a password; here they are errors. It also supports other Java classes.
 
 use std::fs;
+use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
 use kraftig_log::properties::{self, Encoding};
 use regex::Regex;
 
 use super::error::is_secret;
+use super::security::{JAAS_FILE, definition_of, security_key};
 use super::values::entries;
-use super::{ConfigError, Properties};
+use super::{ConfigError, Properties, definitions};
 
 const PROVIDERS: &str = "config.providers";
 pub(super) const PREFIX: &str = "config.providers.";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
+/// Maximum size of a file with values.
+const MAX_FILE_BYTES: u64 = 16 << 20;
 
 /// A variable `${provider:[path:]key}` in a value.
 #[derive(Debug, PartialEq, Eq)]
@@ -81,6 +85,72 @@ pub(super) fn resolve(
         }
         resolved.push_str(rest);
         *value = resolved;
+    }
+    Ok(())
+}
+
+/// Returns the value of an environment variable of this process.
+pub(super) fn environment(name: &str) -> Option<String> {
+    std::env::var(name).ok()
+}
+
+/// Returns the value of a dynamic key with the values of its variables. Keys of TLS and SASL can
+/// have variables. The providers are those of the node's `file`. Those in the `dynamic` keys have no
+/// limits on what they read, so they resolve only passwords, which `DescribeConfigs` does not show.
+pub(super) fn resolve_dynamic(
+    key: &str,
+    value: &str,
+    file: &Properties,
+    dynamic: &Properties,
+) -> Result<String, ConfigError> {
+    if security_key(key).is_none() || !value.contains("${") {
+        return Ok(value.to_owned());
+    }
+    let sources = if is_password(key) { &[dynamic, file][..] } else { &[file][..] };
+    let all = sources.iter().flat_map(|source| source.iter());
+    let mut properties: Properties = all
+        .filter(|(key, _)| key.starts_with(PREFIX))
+        .map(|(key, value)| (key.clone(), value.clone()))
+        .collect();
+    let names: Vec<&str> =
+        sources.iter().filter_map(|one| Some(one.get(PROVIDERS)?.as_str())).collect();
+    properties.insert(PROVIDERS.to_owned(), names.join(","));
+    properties.insert(key.to_owned(), value.to_owned());
+    check_passwords(&properties)?;
+    let mut warnings = Vec::new();
+    resolve(&mut properties, &environment, &mut warnings)?;
+    if !warnings.is_empty() && !is_password(key) {
+        let rule = format!("{key} has a variable whose config provider is not in the node's file.");
+        return Err(ConfigError::new(key, Some(value), rule, "Write the value itself."));
+    }
+    Ok(properties.remove(key).unwrap_or_default())
+}
+
+fn is_password(key: &str) -> bool {
+    definitions::find(key).or(definition_of(key)).is_some_and(definitions::Definition::is_sensitive)
+}
+
+/// Checks that no password is a placeholder that no provider replaces: its text is no secret.
+pub(super) fn check_passwords(properties: &Properties) -> Result<(), ConfigError> {
+    let providers = Providers { settings: properties.clone(), environment: &environment };
+    let is_unresolved = |text: &str| {
+        let name = text.trim().strip_prefix("${").and_then(|text| text.strip_suffix('}'));
+        name.is_some_and(|name| {
+            name.chars().all(|c| c.is_ascii_alphanumeric() || ":/._-".contains(c))
+                && name.split_once(':').is_none_or(|(name, _)| providers.class(name).is_none())
+        })
+    };
+    let passwords = properties.iter().filter(|(key, _)| is_password(key) && *key != JAAS_FILE);
+    for (key, value) in passwords {
+        // The values of a login module are in quotation marks.
+        if value.split(['"', '\'']).any(is_unresolved) {
+            let rule =
+                format!("{key} has a placeholder ${{...}} that no config provider replaces.");
+            let way_out = format!(
+                "Write the value itself, or ${{env:NAME}} with {PROVIDERS}=env and {PROVIDERS}.env.class={PACKAGE}EnvVarConfigProvider. Java options apply only to JAAS files."
+            );
+            return Err(ConfigError::new(key, Some(value), rule, way_out));
+        }
     }
     Ok(())
 }
@@ -237,7 +307,15 @@ impl Providers<'_> {
 }
 
 fn read(file: &Path) -> Result<Vec<u8>, Unresolved> {
-    fs::read(file).or_else(|error| {
+    let read = || -> io::Result<_> {
+        let mut bytes = Vec::new();
+        fs::File::open(file)?.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+        if bytes.len() as u64 > MAX_FILE_BYTES {
+            return Err(io::ErrorKind::FileTooLarge.into());
+        }
+        Ok(bytes)
+    };
+    read().or_else(|error| {
         let shown = file.display();
         let way_out = format!("Let the node's user read {shown}, or write the value itself.");
         unresolved(format!("Could not read {shown}: {error}"), way_out)
@@ -322,6 +400,25 @@ mod tests {
             }
             assert_eq!(messages.len(), 1, "{messages:?}");
             assert!(messages[0].contains(words) && !messages[0].contains("secret"), "{messages:?}");
+        }
+    }
+
+    #[test]
+    fn a_placeholder_is_no_password() {
+        let jaas = "listener.name.a.plain.sasl.jaas.config";
+        for (key, value, is_valid) in [
+            (jaas, "a required user_a=\"${secret}\";", false),
+            (jaas, "a required user_a='${vault:secret}';", false),
+            ("delegation.token.secret.key", "${secret} ", false),
+            (jaas, "a required user_a=\"${env:A}\" user_b=\"pa${ss}word\";", true),
+            ("broker.rack", "${a}", true),
+        ] {
+            let class = format!("{PACKAGE}EnvVarConfigProvider");
+            let properties =
+                [(PROVIDERS, "env"), ("config.providers.env.class", &class), (key, value)];
+            let checked = check_passwords(&properties.map(|(a, b)| (a.into(), b.into())).into());
+            assert_eq!(checked.is_ok(), is_valid, "{value}");
+            assert!(checked.err().is_none_or(|error| !error.to_string().contains("{secret")));
         }
     }
 

@@ -1,6 +1,7 @@
 //! The security of the listeners, the authorizer, quotas and delegation tokens.
 
 mod authorizer;
+mod changes;
 mod listener;
 mod login_modules;
 mod names;
@@ -18,9 +19,10 @@ use super::Properties;
 use super::error::ConfigError;
 use super::listeners::{Listeners, SecurityProtocol};
 use super::values::Values;
+pub use changes::security_key;
 pub(super) use listener::used;
 use login_modules::LoginModules;
-pub(super) use login_modules::{JAVA_JAAS_FILE, read_jaas_file};
+pub(super) use login_modules::{JAAS_FILE, read_jaas_file};
 pub(super) use scope::{definition_of, is_for_listener};
 
 /// The security configuration of a node.
@@ -52,6 +54,8 @@ pub struct ListenerSecurity {
     pub sasl: Option<SaslConfig>,
     /// The credentials of this node for connections to this listener of other nodes.
     pub login: Option<Login>,
+    /// The settings for the OAuth tokens of this node, if it uses them instead of `login`.
+    pub tokens: Option<Settings>,
 }
 
 /// The configuration of SASL on a listener.

@@ -1,5 +1,7 @@
 //! Checks for features of Kafka that this node does not support.
 
+use kraftig_security::classes;
+
 use super::definitions::{self, Definition, Effect};
 use super::replication::RACK_AWARE;
 use super::security::definition_of;
@@ -37,8 +39,9 @@ fn check_default(
     key: &str,
     value: Option<&str>,
 ) -> Result<(), ConfigError> {
+    let is_built_in = value.is_some_and(|class| classes::is_built_in(definition.name, class));
     match definition.effect {
-        Effect::OnlyDefault(reason) if value != definition.default_value() => {
+        Effect::OnlyDefault(reason) if value != definition.default_value() && !is_built_in => {
             let rule = format!("Unsupported value for configuration {key}: {reason}");
             Err(ConfigError::new(key, value, rule, format!("Remove {key}.")))
         }

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kraftig_spec::sasl::{
-    Action, Event, Found, Lookup, Mechanism, Response, Rules, Secret, State, TokenOwner, User, step,
+    Action, Event, Found, Lookup, Response, Rules, Secret, State, TokenOwner, User, step,
 };
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::sasl_authenticate_request::SaslAuthenticateRequest;
@@ -21,10 +21,15 @@ use kraftig_wire::{
     DecodeError, ErrorCode, Message, Reader, Request, Str, decode_request_header,
     encode_response_frame,
 };
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
 
 use super::security::SecuredListener;
 use super::{Answer, Principal, RequestContext, Service, TokenAccount};
 pub(super) use token_credentials::TokenCredentials;
+
+/// Limits the threads that validate OAuth tokens. They may block on a file with keys.
+static VALIDATIONS: Semaphore = Semaphore::const_new(2);
 
 /// The authentication of one connection on a listener with SASL.
 #[derive(Debug)]
@@ -157,11 +162,8 @@ impl Authentication {
     async fn look_up<S: Service>(&mut self, lookup: Lookup, service: &S) -> Found {
         match lookup {
             Lookup::Password { username } => {
-                let sasl = self.listener.config.sasl.as_ref();
-                let config = sasl.and_then(|sasl| sasl.mechanisms.get(&Mechanism::Plain));
-                let password = config.and_then(|config| config.users.get(&username));
-                password
-                    .map_or(Found::Nothing, |password| Found::Password(Secret(password.clone())))
+                let password = self.listener.plain.load().users.get(&username).cloned();
+                password.map_or(Found::Nothing, |password| Found::Password(Secret(password)))
             }
             Lookup::Scram { hash, username } => {
                 match (service.scram_credential(hash, &username), nonce()) {
@@ -182,10 +184,16 @@ impl Authentication {
                 }
             }
             Lookup::OauthToken(token) => {
-                let Some(validator) = &self.listener.oauth else { return Found::Nothing };
+                let Some(validator) = self.listener.oauth.clone() else { return Found::Nothing };
+                let permit = VALIDATIONS.acquire().await;
                 let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 let now_ms = since_1970.as_millis() as i64;
-                match validator.validate(&token.0, now_ms) {
+                let validate = move || {
+                    let _permit = permit;
+                    validator.validate(&token.0, now_ms)
+                };
+                let Ok(result) = spawn_blocking(validate).await else { return Found::Nothing };
+                match result {
                     Ok(claims) => Found::OauthClaims(TokenOwner {
                         name: claims.principal,
                         valid_for_ms: claims.expires_at_ms.saturating_sub(now_ms),

@@ -17,7 +17,6 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::task::Poll;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use kraftig_spec::sasl::Login;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use kraftig_wire::messages::response_header::ResponseHeader;
@@ -140,7 +139,7 @@ impl Connection {
         let security = options.security.current();
         let session = Session {
             queue,
-            login: security.login.clone(),
+            security: options.security.clone(),
             client_id: options.client_id.clone(),
             max_response_bytes: options.max_response_bytes,
             ended: ended.clone(),
@@ -259,7 +258,7 @@ pub(crate) fn decode_response<R: Request>(
 /// What the task of a connection needs besides the socket.
 struct Session {
     queue: mpsc::Receiver<Outgoing>,
-    login: Option<Login>,
+    security: SharedSecurity,
     client_id: String,
     max_response_bytes: usize,
     ended: Arc<OnceLock<ClientError>>,
@@ -294,22 +293,19 @@ impl Session {
         &mut self,
         mut writer: Writer<'_, impl AsyncWrite + Unpin>,
     ) -> Result<(), ClientError> {
-        let mut renewal = match &self.login {
-            Some(login) => authenticate(&mut writer, login, &self.client_id).await?,
-            None => None,
-        };
+        let mut renewal = authenticate(&mut writer, &self.security, &self.client_id).await?;
         loop {
-            let next = match (renewal, &self.login) {
-                (Some(at), Some(login)) => tokio::select! {
+            let next = match renewal {
+                Some(at) => tokio::select! {
                     biased;
                     () = sleep_until(at) => {
                         // Queued requests wait meanwhile.
-                        renewal = authenticate(&mut writer, login, &self.client_id).await?;
+                        renewal = authenticate(&mut writer, &self.security, &self.client_id).await?;
                         continue;
                     }
                     next = self.queue.recv() => next,
                 },
-                _ => self.queue.recv().await,
+                None => self.queue.recv().await,
             };
             let Some(Outgoing { frame, request }) = next else { return Ok(()) };
             writer.send(&frame, request).await?;

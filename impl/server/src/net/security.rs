@@ -1,16 +1,16 @@
-//! The security of this node's listeners, and of its connections to other nodes. Certificates can be replaced while the node runs.
+//! The security of this node's listeners, and of its connections to other nodes. Certificates and users can be replaced while the node runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use kraftig_security::{ClientSecurity, SettingError, oauth, tls};
+use kraftig_security::{ClientSecurity, JavaOptions, SettingError, oauth, tls};
 use kraftig_spec::sasl::Mechanism;
 
 use super::authentication::TokenCredentials;
 use super::client::SharedSecurity;
 use super::failures::Failures;
-use crate::config::{Config, ConfigError, ListenerSecurity, SecurityProtocol};
+use crate::config::{Config, ConfigError, ListenerSecurity, MechanismConfig, SecurityProtocol};
 
 /// A listener with its loaded certificates.
 #[derive(Debug)]
@@ -19,6 +19,8 @@ pub struct SecuredListener {
     pub(super) config: Arc<ListenerSecurity>,
     /// The TLS configuration of new connections, or `None` without TLS.
     pub(super) tls: Option<ArcSwap<tls::Server>>,
+    /// The current users of PLAIN.
+    pub(super) plain: ArcSwap<MechanismConfig>,
     /// The validator of OAUTHBEARER tokens, or `None` if the listener does not accept them.
     pub(super) oauth: Option<Arc<oauth::Validator>>,
     /// The credentials of the delegation tokens that clients have used.
@@ -34,11 +36,13 @@ impl SecuredListener {
             None => (SecurityProtocol::Plaintext, kraftig_security::Settings::default()),
             Some(settings) => (SecurityProtocol::Ssl, settings.clone()),
         };
-        let config = ListenerSecurity { protocol, tls: settings, sasl: None, login: None };
+        let config =
+            ListenerSecurity { protocol, tls: settings, sasl: None, login: None, tokens: None };
         let tls = tls.map(|settings| ArcSwap::from_pointee(tls::Server::new(settings).unwrap()));
         Arc::new(Self {
             config: Arc::new(config),
             tls,
+            plain: ArcSwap::default(),
             oauth: None,
             token_credentials: TokenCredentials::default(),
             failures: Failures::default(),
@@ -55,6 +59,7 @@ pub struct Security {
     brokers: SharedSecurity,
     /// The security of connections to controllers.
     controllers: SharedSecurity,
+    java: JavaOptions,
 }
 
 /// The loaded configurations of one listener.
@@ -72,20 +77,32 @@ impl Security {
             return Err(error.clone());
         }
         let (brokers, controllers) = (SharedSecurity::default(), SharedSecurity::default());
-        let mut security = Self { listeners: BTreeMap::new(), brokers, controllers };
+        let mut protocols = config.security.listeners.values().map(|listener| listener.protocol);
+        let is_secured = protocols.any(|protocol| protocol != SecurityProtocol::Plaintext);
+        let java = is_secured.then(JavaOptions::of_node).transpose()?.unwrap_or_default();
+        let mut security = Self { listeners: BTreeMap::new(), brokers, controllers, java };
         for (name, listener) in &config.security.listeners {
-            let Loaded { server, client } = load(config, name)?;
+            let Loaded { server, client } = load(config, name, &security.java)?;
             if config.listeners.all.iter().any(|one| one.name == *name) {
                 let secured = SecuredListener {
                     config: listener.clone(),
                     tls: server.map(ArcSwap::from_pointee),
-                    oauth: oauth_validator(listener)?,
+                    plain: ArcSwap::from_pointee(plain(listener).unwrap_or_default()),
+                    oauth: oauth_validator(listener, &security.java)?,
                     token_credentials: TokenCredentials::default(),
                     failures: Failures::default(),
                 };
                 security.listeners.insert(name.clone(), Arc::new(secured));
             }
-            security.change_client(config, name, client);
+            let Some(client) = client else { continue };
+            let tokens = listener.tokens.as_ref().map(|settings| security.java.for_oauth(settings));
+            let tokens = tokens.as_ref().map(oauth::TokenSource::new).transpose()?.flatten();
+            let shared = SharedSecurity::new(client, tokens);
+            if is_inter_broker(config, name) {
+                security.brokers = shared;
+            } else {
+                security.controllers = shared;
+            }
         }
         Ok(security)
     }
@@ -118,8 +135,17 @@ impl Security {
 
     /// Loads the certificates that a listener had before the node was restarted. Those in the node's file may have expired since.
     pub(crate) fn restore(&self, new: &Config, name: &str) -> Result<(), ConfigError> {
-        self.replace(new, name, load(new, name)?);
+        self.replace(new, name, load(new, name, &self.java)?);
         Ok(())
+    }
+
+    /// Replaces the users of PLAIN on all listeners. The next authentications use them.
+    pub(crate) fn change_users(&self, new: &Config) {
+        for (name, listener) in &self.listeners {
+            if let Some(config) = new.security.listeners.get(name).and_then(|one| plain(one)) {
+                listener.plain.store(Arc::new(config));
+            }
+        }
     }
 
     fn replace(&self, new: &Config, name: &str, Loaded { server, client }: Loaded) {
@@ -127,11 +153,14 @@ impl Security {
         if let (Some(tls), Some(server)) = (tls, server) {
             tls.store(Arc::new(server));
         }
-        self.change_client(new, name, client);
+        let shared = if is_inter_broker(new, name) { &self.brokers } else { &self.controllers };
+        if let Some(client) = client {
+            shared.change_tls(client.tls);
+        }
     }
 
     fn load_change(&self, new: &Config, name: &str) -> Result<Loaded, ConfigError> {
-        let loaded = load(new, name)?;
+        let loaded = load(new, name, &self.java)?;
         let tls = self.listeners.get(name).and_then(|listener| listener.tls.as_ref());
         if let (Some(tls), Some(server)) = (tls, &loaded.server) {
             let old = tls.load();
@@ -147,23 +176,20 @@ impl Security {
         }
         Ok(loaded)
     }
+}
 
-    fn change_client(&self, config: &Config, name: &str, client: Option<ClientSecurity>) {
-        let Some(client) = client else { return };
-        if is_inter_broker(config, name) {
-            self.brokers.change(client);
-        } else {
-            self.controllers.change(client);
-        }
-    }
+fn plain(listener: &ListenerSecurity) -> Option<MechanismConfig> {
+    listener.sasl.as_ref()?.mechanisms.get(&Mechanism::Plain).cloned()
 }
 
 fn oauth_validator(
     listener: &ListenerSecurity,
+    java: &JavaOptions,
 ) -> Result<Option<Arc<oauth::Validator>>, SettingError> {
     let sasl = listener.sasl.as_ref();
     let mechanism = sasl.and_then(|sasl| sasl.mechanisms.get(&Mechanism::OauthBearer));
-    let validator = mechanism.map(|mechanism| oauth::Validator::new(&mechanism.oauth));
+    let validator =
+        mechanism.map(|mechanism| oauth::Validator::new(&java.for_oauth(&mechanism.oauth)));
     Ok(validator.transpose()?.map(Arc::new))
 }
 
@@ -173,7 +199,7 @@ fn is_inter_broker(config: &Config, name: &str) -> bool {
 }
 
 /// Loads the key stores of a listener, as far as this node listens on it or connects to it.
-fn load(config: &Config, name: &str) -> Result<Loaded, ConfigError> {
+fn load(config: &Config, name: &str, java: &JavaOptions) -> Result<Loaded, ConfigError> {
     let Some(security) = config.security.listeners.get(name) else {
         return Ok(Loaded { server: None, client: None });
     };
@@ -182,9 +208,10 @@ fn load(config: &Config, name: &str) -> Result<Loaded, ConfigError> {
     let is_inter_broker = is_inter_broker(config, name);
     let connects =
         is_inter_broker || config.listeners.controller_names.first().is_some_and(|one| one == name);
+    let settings = java.for_tls(&security.tls);
     let load = || -> Result<Loaded, SettingError> {
-        let server = (has_tls && listens).then(|| tls::Server::new(&security.tls)).transpose()?;
-        let client = (has_tls && connects).then(|| tls::Client::new(&security.tls)).transpose()?;
+        let server = (has_tls && listens).then(|| tls::Server::new(&settings)).transpose()?;
+        let client = (has_tls && connects).then(|| tls::Client::new(&settings)).transpose()?;
         if let (Some(server), Some(client)) = (&server, &client)
             && is_inter_broker
         {

@@ -79,7 +79,7 @@ impl Server {
         start.logging.start("info", config.node_id);
         if start.format_new {
             let cluster_id = std::env::var("CLUSTER_ID").ok().filter(|id| !id.is_empty());
-            format_new(&config, cluster_id.as_deref(), None, out)?;
+            format_new(&config, cluster_id.as_deref(), None, &[], out)?;
         }
         let options = ServerOptions { trace: start.trace, trace_dir: start.trace_dir };
         run(config, options, |_| {})

@@ -4,7 +4,7 @@ pub(crate) mod features;
 mod format;
 mod info;
 pub(crate) mod mapping;
-mod scram;
+pub(crate) mod scram;
 mod together;
 mod voters;
 

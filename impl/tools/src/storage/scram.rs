@@ -14,7 +14,7 @@ use crate::output::{Failure, fail};
 use crate::tools::scram::{DEFAULT_ITERATIONS, ITERATIONS, new_salt};
 
 /// Returns the records for `MECHANISM=[name=USER,password=PASSWORD]`, or an error if the cluster would not support them.
-pub(super) fn records(
+pub(crate) fn records(
     arguments: &[String],
     version: MetadataVersion,
 ) -> Result<Vec<MetadataRecord>, Failure> {

@@ -9,7 +9,8 @@ use kraftig_client::{Bootstrap, HostPort, Options, ProducerOptions, Properties};
 use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::client::{address, client_properties, run_on};
+pub(super) use crate::client::client_config;
+use crate::client::{address, run_on};
 use crate::output::{Failure, Output, fail};
 
 /// The brokers to contact, and the configuration of the client.
@@ -37,16 +38,6 @@ impl Connection {
     ) -> Result<Properties, Failure> {
         client_config(self.command_config.as_deref().or(old_file), properties)
     }
-}
-
-/// Returns the configuration of a client: a file, and `properties`, which have priority.
-pub(super) fn client_config(
-    file: Option<&Path>,
-    properties: &[(String, String)],
-) -> Result<Properties, Failure> {
-    let mut all = file.map(client_properties).transpose()?.unwrap_or_default();
-    all.extend(properties.iter().cloned());
-    Ok(all)
 }
 
 /// Returns the configuration of the connections. `retries` applies to records, not to other requests.

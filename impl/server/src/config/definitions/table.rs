@@ -42,6 +42,9 @@ const ALTER_LOG_DIRS: Effect =
 const CONNECTION_SETUP: Effect =
     NoEffect("`controller.quorum.request.timeout.ms` applies to new connections between nodes.");
 const JAVA: Effect = OnlyDefault("This node does not load Java classes.");
+const KAFKAS_CLASSES: Effect = OnlyDefault(
+    "This node does not load Java classes. It accepts the names of those that Kafka uses by default, and for OAuth tokens from a file or for client credentials.",
+);
 const JITTER: Effect = NoEffect("Segments are closed after `log.roll.ms`, without jitter.");
 const METRICS: Effect = NoEffect("`kraftig.metrics.listener` enables metrics.");
 const PURGATORY: Effect = NoEffect("This node has no purgatory for delayed requests.");
@@ -50,8 +53,10 @@ const REPLICATION_QUOTAS: Effect =
 const JAVA_CRYPTOGRAPHY: Effect =
     NoEffect("Selects cryptographic algorithms and providers of Java.");
 const KERBEROS: Effect = NoEffect("This node does not support Kerberos (GSSAPI).");
-const LOGIN_REFRESH: Effect =
-    NoEffect("This node does not request OAuth tokens for its own connections.");
+const LOGIN_REFRESH: Effect = NoEffect(
+    "A request for an OAuth token may take 10 s, and is repeated after 1 s, or after 80 % of the token's lifetime.",
+);
+const ASSERTIONS: Effect = NoEffect("This node does not request OAuth tokens with assertions.");
 const SHARED_THREADS: Effect = NoEffect("The threads of `num.network.threads` do this work.");
 const SHARE_GROUPS: Effect = NoEffect("This node does not support share groups.");
 const STREAMS_GROUPS: Effect = NoEffect("This node does not support streams groups.");
@@ -640,7 +645,7 @@ pub(super) static SECTIONS: &[Section] = &[
         title: "TLS",
         introduction: "These keys apply to listeners with `SSL` or `SASL_SSL`, and to connections of this node to others. A key for one \
             listener has a prefix with its name in lower case, such as `listener.name.internal.ssl.keystore.location`, and takes \
-            precedence. Only keys with the prefix can change while the node runs.",
+            precedence. The keys of the stores need the prefix to change while the node runs.",
         keys: &[
             key("ssl.keystore.type", String, Value("JKS"), Any, PerListener,
                 TakesEffect("Format of the keystore: `JKS`, `JCEKS`, `PKCS12` or `PEM`. With `JKS`, a PKCS12 file works, too.")),
@@ -657,28 +662,28 @@ pub(super) static SECTIONS: &[Section] = &[
             key("ssl.truststore.type", String, Value("JKS"), Any, PerListener,
                 TakesEffect("Format of the truststore: `JKS`, `JCEKS`, `PKCS12` or `PEM`.")),
             key("ssl.truststore.location", String, Null, Any, PerListener,
-                TakesEffect("File with the certificates that this node trusts. Default: those of the operating system.")),
+                TakesEffect("File with the certificates that this node trusts. Default: `-Djavax.net.ssl.trustStore`, or those of the operating system.")),
             key("ssl.truststore.password", Password, Null, Any, PerListener, TakesEffect("Password of the truststore.")),
             key("ssl.truststore.certificates", Password, Null, Any, PerListener,
                 TakesEffect("Trusted certificates as PEM text, instead of a file.")),
             key("ssl.client.auth", String, Value("none"), OneOf(&["required", "requested", "none"]), PerBroker,
-                AtStart("Whether clients need a certificate. For `SASL_SSL`, only the key with the prefix of the listener applies.")),
+                TakesEffect("Whether clients need a certificate. For `SASL_SSL`, only the key with the prefix of the listener applies.")),
             key("ssl.principal.mapping.rules", String, Value("DEFAULT"), Any, ReadOnly,
                 TakesEffect("Rules that derive the name of a user from the subject of its certificate: \
                     `RULE:^CN=([^,]+),.*$/$1/L,DEFAULT`. The first rule that matches the whole subject applies. In this file, write each \
                     backslash twice.")),
             key("ssl.endpoint.identification.algorithm", String, Value("https"), Any, PerBroker,
-                AtStart("`https`: this node verifies the host names in the certificates of other nodes. Empty: it does not.")),
+                TakesEffect("`https`: this node verifies the host names in the certificates of other nodes. Empty: it does not.")),
             key("ssl.enabled.protocols", List, Value("TLSv1.2,TLSv1.3"), ListOrEmpty(&[]), PerBroker,
-                AtStart("Versions of TLS: `TLSv1.2`, `TLSv1.3`.")),
-            key("ssl.protocol", String, Value("TLSv1.3"), Any, PerBroker, AtStart("Highest version of TLS.")),
+                TakesEffect("Versions of TLS: `TLSv1.2`, `TLSv1.3`.")),
+            key("ssl.protocol", String, Value("TLSv1.3"), Any, PerBroker, TakesEffect("Highest version of TLS.")),
             key("ssl.cipher.suites", List, Value(""), ListOrEmpty(&[]), PerBroker,
-                AtStart("Cipher suites by their names in Java, such as `TLS_AES_256_GCM_SHA384`. Default: all secure ones.")),
+                TakesEffect("Cipher suites by their names in Java, such as `TLS_AES_256_GCM_SHA384`. Default: all secure ones.")),
             key("ssl.allow.dn.changes", Boolean, Value("false"), Any, ReadOnly,
                 TakesEffect("Allow a new certificate with another subject while the node runs.")),
             key("ssl.allow.san.changes", Boolean, Value("false"), Any, ReadOnly,
                 TakesEffect("Allow a new certificate without all former host names while the node runs.")),
-            key("ssl.engine.factory.class", Class, Null, Any, PerBroker, JAVA),
+            key("ssl.engine.factory.class", Class, Null, Any, PerBroker, KAFKAS_CLASSES),
             key("ssl.keymanager.algorithm", String, Value("SunX509"), Any, PerBroker, JAVA_CRYPTOGRAPHY),
             key("ssl.provider", String, Null, Any, PerBroker, JAVA_CRYPTOGRAPHY),
             key("ssl.secure.random.implementation", String, Null, Any, PerBroker, JAVA_CRYPTOGRAPHY),
@@ -696,7 +701,7 @@ pub(super) static SECTIONS: &[Section] = &[
                 AtStart("Mechanisms for clients: `PLAIN`, `SCRAM-SHA-256`, `SCRAM-SHA-512`, `OAUTHBEARER`. The default, Kerberos, is not \
                     supported.")),
             key("sasl.jaas.config", Password, Null, Any, PerBroker,
-                AtStart("Login module. Must have the prefix of a listener and a mechanism.")),
+                TakesEffect("Login module. Must have the prefix of a listener and a mechanism. Only the users of `PLAIN` can change while the node runs.")),
             internal("kraftig.jaas.file", Password, Null, Any, ReadOnly,
                 TakesEffect("Text of a JAAS file, whose login modules apply if `sasl.jaas.config` is not set. Default: the file that \
                     `-Djava.security.auth.login.config=FILE` in the variable `KAFKA_OPTS` names. Apache Kafka does not have this key.")),
@@ -715,13 +720,13 @@ pub(super) static SECTIONS: &[Section] = &[
                     `org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler` accepts signed tokens. Default: \
                     unsigned ones, for tests. Other classes are not supported.")),
             key("sasl.oauthbearer.jwks.endpoint.url", String, Null, Any, ReadOnly,
-                TakesEffect("File or HTTPS address of the public keys (JWKS) that verify tokens.")),
+                TakesEffect("File or HTTPS address of the public keys (JWKS) that verify tokens. A file is read for each token.")),
             key("sasl.oauthbearer.jwks.endpoint.refresh.ms", Long, Value("3600000"), Any, ReadOnly,
-                TakesEffect("Interval at which these keys are read again.")),
+                TakesEffect("Interval at which these keys are downloaded again.")),
             key("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Long, Value("100"), Any, ReadOnly,
                 TakesEffect("Delay before a failed read is repeated.")),
             key("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Long, Value("10000"), Any, ReadOnly,
-                TakesEffect("Maximum of this delay.")),
+                TakesEffect("Maximum of this delay, and of the time for which a starting node retries.")),
             key("sasl.oauthbearer.expected.issuer", String, Null, Any, ReadOnly, TakesEffect("Required issuer (`iss`) of tokens.")),
             key("sasl.oauthbearer.expected.audience", List, Value(""), ListOrEmpty(&[]), ReadOnly,
                 TakesEffect("Audiences, one of which a token must name (`aud`).")),
@@ -737,11 +742,11 @@ pub(super) static SECTIONS: &[Section] = &[
             key("sasl.oauthbearer.jwt.validator.class", Class, Value("org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator"), Any, ReadOnly,
                 TakesEffect("The default and `org.apache.kafka.common.security.oauthbearer.BrokerJwtValidator` are equivalent. Other \
                     classes are not supported.")),
-            key("sasl.client.callback.handler.class", Class, Null, Any, ReadOnly, JAVA),
-            key("sasl.login.callback.handler.class", Class, Null, Any, ReadOnly, JAVA),
-            key("sasl.login.class", Class, Null, Any, ReadOnly, JAVA),
+            key("sasl.client.callback.handler.class", Class, Null, Any, ReadOnly, KAFKAS_CLASSES),
+            key("sasl.login.callback.handler.class", Class, Null, Any, ReadOnly, KAFKAS_CLASSES),
+            key("sasl.login.class", Class, Null, Any, ReadOnly, KAFKAS_CLASSES),
             key("sasl.oauthbearer.jwt.retriever.class", Class, Value("org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever"), Any, ReadOnly,
-                JAVA),
+                KAFKAS_CLASSES),
             key("sasl.kerberos.kinit.cmd", String, Value("/usr/bin/kinit"), Any, PerBroker, KERBEROS),
             key("sasl.kerberos.min.time.before.relogin", Long, Value("60000"), Any, PerBroker, KERBEROS),
             key("sasl.kerberos.principal.to.local.rules", List, Value("DEFAULT"), ListOrEmpty(&[]), PerBroker, KERBEROS),
@@ -757,21 +762,25 @@ pub(super) static SECTIONS: &[Section] = &[
             key("sasl.login.retry.backoff.max.ms", Long, Value("10000"), Any, ReadOnly, LOGIN_REFRESH),
             key("sasl.login.retry.backoff.ms", Long, Value("100"), Any, ReadOnly, LOGIN_REFRESH),
             key("sasl.oauthbearer.assertion.algorithm", String, Value("RS256"), OneOfIgnoringCase(&["ES256", "RS256"]), ReadOnly,
-                LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.claim.aud", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.claim.exp.seconds", Int, Value("300"), Between(0, 86400), ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.claim.iss", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.claim.jti.include", Boolean, Value("false"), Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.claim.nbf.seconds", Int, Value("60"), Between(0, 3600), ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.claim.sub", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.file", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.private.key.file", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.private.key.passphrase", Password, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.assertion.template.file", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.client.credentials.client.id", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.client.credentials.client.secret", Password, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.scope", String, Null, Any, ReadOnly, LOGIN_REFRESH),
-            key("sasl.oauthbearer.token.endpoint.url", String, Null, Any, ReadOnly, LOGIN_REFRESH),
+                ASSERTIONS),
+            key("sasl.oauthbearer.assertion.claim.aud", String, Null, Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.claim.exp.seconds", Int, Value("300"), Between(0, 86400), ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.claim.iss", String, Null, Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.claim.jti.include", Boolean, Value("false"), Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.claim.nbf.seconds", Int, Value("60"), Between(0, 3600), ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.claim.sub", String, Null, Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.file", String, Null, Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.private.key.file", String, Null, Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.private.key.passphrase", Password, Null, Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.assertion.template.file", String, Null, Any, ReadOnly, ASSERTIONS),
+            key("sasl.oauthbearer.client.credentials.client.id", String, Null, Any, ReadOnly,
+                TakesEffect("Id with which this node requests tokens. Default: the option `clientId` of the login module.")),
+            key("sasl.oauthbearer.client.credentials.client.secret", Password, Null, Any, ReadOnly,
+                TakesEffect("Secret for this id. Default: the option `clientSecret`.")),
+            key("sasl.oauthbearer.scope", String, Null, Any, ReadOnly,
+                TakesEffect("Scope of the requested tokens. Default: the option `scope`.")),
+            key("sasl.oauthbearer.token.endpoint.url", String, Null, Any, ReadOnly,
+                TakesEffect("File or HTTPS address from which this node gets its tokens for connections to other nodes.")),
         ],
     },
     Section {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kraftig_security::jaas::LoginModule;
-use kraftig_security::{MappingRules, Settings, jaas};
+use kraftig_security::{MappingRules, Settings, classes, jaas};
 use kraftig_spec::sasl::{Login, Mechanism};
 
 use super::super::values::Values;
@@ -17,6 +17,8 @@ const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const CLIENT_AUTH: &str = "ssl.client.auth";
 const MAPPING_RULES: &str = "ssl.principal.mapping.rules";
 const VALIDATOR: &str = "sasl.server.callback.handler.class";
+const LOGIN_HANDLER: &str = "sasl.login.callback.handler.class";
+const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 const JWT_VALIDATOR: &str = "sasl.oauthbearer.jwt.validator.class";
 const OAUTH_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer.";
 /// Kafka's validators for brokers.
@@ -53,8 +55,13 @@ pub(super) fn all(
         let Some(protocol) = listeners.protocols.get(&name).copied() else { continue };
         let scope = Scope::of_listener(properties, values, &name, warnings)?;
         let listener = Listener { name: &name, scope, modules };
-        let mut security =
-            ListenerSecurity { protocol, tls: Settings::default(), sasl: None, login: None };
+        let mut security = ListenerSecurity {
+            protocol,
+            tls: Settings::default(),
+            sasl: None,
+            login: None,
+            tokens: None,
+        };
         if protocol.has_tls() {
             security.tls = listener.tls(protocol, warnings)?;
         }
@@ -68,7 +75,8 @@ pub(super) fn all(
             if is_for_controllers
                 || name == listeners.inter_broker_name && has_role(values, "broker")
             {
-                security.login = listener.login(key, security.sasl.is_some(), warnings)?;
+                let mechanism = listener.own_mechanism(key, security.sasl.is_some())?;
+                (security.login, security.tokens) = listener.login(key, mechanism, warnings)?;
             }
         }
         all.insert(name, Arc::new(security));
@@ -180,8 +188,16 @@ impl Listener<'_> {
             }
             Mechanism::ScramSha256 | Mechanism::ScramSha512 => {}
         }
-        if scope.has_own(VALIDATOR) {
-            let key = scope.own_key(VALIDATOR);
+        let class = scope.values.text(VALIDATOR);
+        if class.is_some_and(|class| !classes::is_default_server_handler(mechanism, class)) {
+            let key = scope.source(VALIDATOR);
+            if !scope.has_own(VALIDATOR) {
+                warnings.push(format!(
+                    "Ignoring {key} for {}: it lacks the prefix of a listener and a mechanism",
+                    mechanism.name()
+                ));
+                return Ok(Some(config));
+            }
             let rule = format!(
                 "Unsupported value for configuration {VALIDATOR}: This node does not load Java classes."
             );
@@ -190,13 +206,8 @@ impl Listener<'_> {
         Ok(Some(config))
     }
 
-    /// Returns the credentials of this node as a client. `key` selects the mechanism.
-    fn login(
-        &self,
-        key: &str,
-        is_server: bool,
-        warnings: &mut Vec<String>,
-    ) -> Result<Option<Login>, ConfigError> {
+    /// Returns the mechanism of this node as a client, which `key` selects.
+    fn own_mechanism(&self, key: &str, is_server: bool) -> Result<Mechanism, ConfigError> {
         let scope = &self.scope;
         let name = scope.values.text(key).unwrap_or_default();
         let enabled = scope.values.list(MECHANISMS).iter().map(String::as_str);
@@ -237,16 +248,38 @@ impl Listener<'_> {
             );
             return Err(scope.error(key, rule, way_out));
         }
-        let scope = scope.of_mechanism(name, warnings)?;
+        Ok(mechanism)
+    }
+
+    /// Returns the credentials of this node as a client, or else the settings for its OAuth tokens.
+    fn login(
+        &self,
+        key: &str,
+        mechanism: Mechanism,
+        warnings: &mut Vec<String>,
+    ) -> Result<(Option<Login>, Option<Settings>), ConfigError> {
+        let scope = self.scope.of_mechanism(mechanism.name(), warnings)?;
         let Some(module) = self.modules.find(self.name, mechanism, &scope)? else {
-            return Ok(None);
+            return Ok((None, None));
         };
         let source = scope.own_key("sasl.jaas.config");
         let login = jaas::login(mechanism, &module).map_err(|rule| {
             ConfigError::new(&source, None, rule, "Correct the options of the login module.")
         })?;
+        let is_oauth = mechanism == Mechanism::OauthBearer;
+        let handler = scope.values.text(LOGIN_HANDLER).unwrap_or_default();
+        let has_only_url = login.is_none() && handler.is_empty() && scope.values.is_set(TOKEN_URL);
+        if is_oauth && (classes::obtains_tokens(handler) || has_only_url) {
+            let mut settings = oauth_settings(&scope, &module);
+            settings.set(LOGIN_HANDLER, &scope.source(LOGIN_HANDLER), handler);
+            return Ok((None, Some(settings)));
+        }
         if login.is_none() {
-            let missing = "username=\"NAME\" password=\"PASSWORD\"";
+            let missing = if is_oauth {
+                format!("set {}", scope.own_key(TOKEN_URL))
+            } else {
+                "add username=\"NAME\" password=\"PASSWORD\" to the login module".to_owned()
+            };
             let what = format!("{source} has no credentials for this node");
             if key == TO_CONTROLLERS {
                 let rule =
@@ -255,20 +288,22 @@ impl Listener<'_> {
                     &source,
                     None,
                     rule,
-                    format!("Add {missing} to the login module."),
+                    format!("For its own credentials, {missing}."),
                 ));
             }
-            warnings.push(format!("{what}, so it cannot connect to other brokers: add {missing}"));
+            warnings.push(format!("{what}, so it cannot connect to other brokers: {missing}"));
         }
-        Ok(login)
+        Ok((login, None))
     }
 }
 
 /// Returns the settings of the validator for tokens.
 fn oauth(scope: &Scope<'_>, module: &LoginModule) -> Result<Settings, ConfigError> {
-    let mut settings = scope.settings("sasl.oauthbearer.");
+    let mut settings = oauth_settings(scope, module);
     let key = scope.own_key(VALIDATOR);
-    if let Some(class) = scope.values.text(VALIDATOR) {
+    let is_default =
+        |class: &&str| classes::is_default_server_handler(Mechanism::OauthBearer, class);
+    if let Some(class) = scope.values.text(VALIDATOR).filter(|class| !is_default(class)) {
         if !scope.has_own(VALIDATOR) {
             let rule = format!(
                 "{VALIDATOR} must have the prefix of a listener and a mechanism. Without it, Kafka accepts unsigned tokens."
@@ -285,11 +320,17 @@ fn oauth(scope: &Scope<'_>, module: &LoginModule) -> Result<Settings, ConfigErro
         let way_out = format!("Remove {}.", scope.source(JWT_VALIDATOR));
         return Err(scope.error(JWT_VALIDATOR, rule, way_out));
     }
+    Ok(settings)
+}
+
+/// Returns `sasl.oauthbearer.*`, and the options of the login module with the prefix `jaas.`.
+fn oauth_settings(scope: &Scope<'_>, module: &LoginModule) -> Settings {
+    let mut settings = scope.settings("sasl.oauthbearer.");
     let source = scope.own_key("sasl.jaas.config");
     for (option, value) in &module.options {
         settings.set(&format!("jaas.{option}"), &source, value);
     }
-    Ok(settings)
+    settings
 }
 
 fn supported() -> String {

@@ -3,7 +3,8 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-use kraftig_security::jaas::{self, LoginModule};
+use kraftig_security::jaas::{self, FILE_PROPERTY, LoginModule};
+use kraftig_security::{JavaOptions, SettingError};
 use kraftig_spec::sasl::Mechanism;
 
 use super::super::values::Values;
@@ -11,49 +12,33 @@ use super::super::{ConfigError, Properties};
 use super::scope::Scope;
 
 /// The key with the text of a JAAS file.
-const JAAS_FILE: &str = "kraftig.jaas.file";
+pub(in super::super) const JAAS_FILE: &str = "kraftig.jaas.file";
 const MODULE: &str = "sasl.jaas.config";
-/// Java's name for the path of the JAAS file.
-pub(in super::super) const JAVA_JAAS_FILE: &str = "java.security.auth.login.config";
 /// The block for all listeners without a block of their own.
 const COMMON_BLOCK: &str = "KafkaServer";
 
-/// Keys that contain the security protocols of a node or a client.
-const PROTOCOLS: [&str; 4] = [
-    "listeners",
-    "listener.security.protocol.map",
-    "security.inter.broker.protocol",
-    "security.protocol",
-];
+/// Keys that contain the security protocols of a node.
+const PROTOCOLS: [&str; 3] =
+    ["listeners", "listener.security.protocol.map", "security.inter.broker.protocol"];
 
-/// Reads the JAAS file that `java_options` (the variable `KAFKA_OPTS`) names, and adds its text to the properties. Without SASL, the file is
-/// not needed, and may not exist.
+/// Adds the text of the JAAS file to the properties, with the values of its placeholders. Without
+/// SASL, the file is not needed, and may not exist.
 pub(in super::super) fn read_jaas_file(
     properties: &mut Properties,
-    java_options: &str,
+    java: &dyn Fn() -> Result<JavaOptions, SettingError>,
 ) -> Result<(), ConfigError> {
-    let has_sasl =
-        PROTOCOLS.iter().filter_map(|key| properties.get(*key)).any(|text| text.contains("SASL"));
-    let option = format!("-D{JAVA_JAAS_FILE}=");
-    let path = java_options.split_whitespace().rev().find_map(|word| word.strip_prefix(&option));
-    let Some(path) = path.filter(|_| has_sasl && !properties.contains_key(JAAS_FILE)) else {
+    let mut protocols = PROTOCOLS.iter().filter_map(|key| properties.get(*key));
+    if !protocols.any(|text| text.to_uppercase().contains("SASL")) {
         return Ok(());
-    };
-    let refuse = |rule: String, way_out: &str| {
-        let way_out = format!("{way_out} The variable KAFKA_OPTS names the file.");
-        ConfigError::new(JAVA_JAAS_FILE, Some(path), rule, way_out)
-    };
-    // Java also accepts a URL, and a second equals sign: then it reads no other file.
-    let file = path.strip_prefix('=').unwrap_or(path);
-    let file = file.strip_prefix("file://").or(file.strip_prefix("file:")).unwrap_or(file);
-    let text = std::fs::read_to_string(file).map_err(|error| {
-        refuse(
-            format!("Cannot read the JAAS file: {error}"),
-            "Correct the path or its permissions.",
-        )
-    })?;
-    jaas::parse_file(&text).map_err(|error| refuse(error.to_string(), error.way_out))?;
-    properties.insert(JAAS_FILE.to_owned(), text);
+    }
+    let text =
+        match properties.get(JAAS_FILE) {
+            Some(text) => Some(jaas::expand(text, &java()?).map_err(|(rule, way_out)| {
+                ConfigError::new(JAAS_FILE, Some(text), rule, way_out)
+            })?),
+            None => jaas::read_file(&java()?)?,
+        };
+    properties.extend(text.map(|text| (JAAS_FILE.to_owned(), text)));
     Ok(())
 }
 
@@ -96,7 +81,9 @@ impl LoginModules {
             return Ok(Some(module));
         }
         let block = format!("{}.{COMMON_BLOCK}", listener.to_lowercase());
-        let found = self.blocks.get(&block).or_else(|| self.blocks.get(COMMON_BLOCK));
+        // As in Java, an empty block counts as missing.
+        let find = |name: &str| self.blocks.get(name).filter(|modules| !modules.is_empty());
+        let found = find(&block).or_else(|| find(COMMON_BLOCK));
         let Some(modules) = found else {
             let rule = format!(
                 "Could not find a '{COMMON_BLOCK}' or '{block}' entry in the JAAS configuration."
@@ -105,7 +92,7 @@ impl LoginModules {
                 format!("Rename {} to {key}.", scope.source(MODULE))
             } else {
                 format!(
-                    "Write {example} Or name a JAAS file with such an entry by -D{JAVA_JAAS_FILE}=FILE in the variable KAFKA_OPTS."
+                    "Write {example} Or name a JAAS file with such an entry by -D{FILE_PROPERTY}=FILE in the variable KAFKA_OPTS."
                 )
             };
             self.missing.get_or_init(|| ConfigError::new(&key, None, rule, way_out));
@@ -116,7 +103,9 @@ impl LoginModules {
         for module in modules.iter().filter(|module| module.class == class).rev() {
             options.extend(module.options.clone());
         }
-        if !modules.iter().any(|module| module.class == class) {
+        // The users of SCRAM are in the metadata, so a listener needs no options for it.
+        let is_scram = matches!(mechanism, Mechanism::ScramSha256 | Mechanism::ScramSha512);
+        if !is_scram && !modules.iter().any(|module| module.class == class) {
             let rule = format!(
                 "The JAAS file has no login module for {} on listener {listener}.",
                 mechanism.name()

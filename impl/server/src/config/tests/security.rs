@@ -83,7 +83,8 @@ fn the_jaas_file_applies_to_listeners_without_a_login_module() {
     let load = |lines: &str, options: &str| {
         let mut properties =
             parse_properties(format!("{}{lines}", super::COMBINED).as_bytes()).unwrap();
-        security::read_jaas_file(&mut properties, options)?;
+        let variable = |name: &str| (name == "KAFKA_OPTS").then(|| options.to_owned());
+        security::read_jaas_file(&mut properties, &|| JavaOptions::from_variables(&variable))?;
         Config::from_properties(properties)
     };
     let login_of =
@@ -261,4 +262,79 @@ fn the_authorizer_has_super_users() {
     assert_eq!(config.warnings, Vec::<String>::new());
     assert_eq!(config.security.early_start_listeners.iter().collect::<Vec<_>>(), ["CONTROLLER"]);
     assert!(with("").unwrap().security.authorizer.is_none());
+}
+
+#[test]
+fn kafkas_own_classes_may_be_named() {
+    let lines = format!(
+        "sasl.enabled.mechanisms=PLAIN,OAUTHBEARER\nsasl.mechanism.inter.broker.protocol=OAUTHBEARER\n\
+         ssl.engine.factory.class=@ssl.DefaultSslEngineFactory\n\
+         listener.name.in.plain.sasl.server.callback.handler.class=@plain.internals.PlainServerCallbackHandler\n\
+         listener.name.in.oauthbearer.sasl.jaas.config={OAUTH} required clientId=a;\n\
+         listener.name.in.oauthbearer.sasl.login.callback.handler.class=@oauthbearer.secured.OAuthBearerLoginCallbackHandler\n\
+         listener.name.in.sasl.oauthbearer.token.endpoint.url=file:///token"
+    );
+    let config = with(&sasl(&lines.replace('@', "org.apache.kafka.common.security."))).unwrap();
+    assert_eq!((config.check_served(), &config.warnings), (Ok(()), &Vec::new()));
+    let tokens = config.security.listeners["IN"].tokens.as_ref().unwrap();
+    assert_eq!(tokens.get("sasl.oauthbearer.token.endpoint.url"), Some("file:///token"));
+    assert_eq!(tokens.get("jaas.clientId"), Some("a"));
+    with("sasl.login.class=a.B").unwrap().check_served().unwrap_err();
+}
+
+#[test]
+fn a_dynamic_change_takes_effect_or_is_refused() {
+    let config = with(&sasl(
+        "listener.security.protocol.map=IN:SASL_SSL,CONTROLLER:SSL\nssl.keystore.location=/a\n\
+         listener.name.controller.ssl.keystore.location=/b",
+    ))
+    .unwrap();
+    let users = format!("{PLAIN} required username=a password=b user_c=d;");
+    let other_login = format!("{PLAIN} required username=a password=c;");
+    for (key, value, expected) in [
+        ("listener.name.in.ssl.keystore.location", "/new", Some(&["IN"][..])),
+        ("listener.name.IN.ssl.keystore.location", "/a", Some(&["IN"])),
+        ("listener.name.ssl.keystore.location", "/b", Some(&["CONTROLLER"])),
+        ("listener.name.other.ssl.keystore.location", "/a", Some(&["IN"])),
+        ("ssl.client.auth", "required", Some(&["CONTROLLER", "IN"])),
+        ("listener.name.IN.ssl.keystore.location", "/b", None),
+        ("listener.name.other.ssl.truststore.location", "/new", None),
+        ("listener.name.in.plain.sasl.jaas.config", &users, Some(&[])),
+        ("listener.name.IN.plain.sasl.jaas.config", &users, None),
+        ("sasl.jaas.config", &users, None),
+        ("listener.name.in.plain.sasl.jaas.config", &other_login, None),
+        ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256", None),
+        ("listener.name.in.connections.max.reauth.ms", "1000", None),
+    ] {
+        let own = Properties::from([(key.to_owned(), value.to_owned())]);
+        let new = config.with_changes(&Properties::new(), &own).unwrap();
+        let reloaded = new.check_security_change(&config, &[key]).map(Vec::from_iter);
+        assert_eq!(reloaded.as_deref().ok(), expected, "{key}={value}");
+    }
+}
+
+#[test]
+fn dynamic_keys_can_have_variables() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("a"), "value").unwrap();
+    let tls = "listener.security.protocol.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT\n";
+    let provider = "config.providers=dir\nconfig.providers.dir.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider\n";
+    let value = |file: &str, dynamic: &str, name: &str| {
+        let own =
+            format!("{dynamic}listener.name.plaintext.{name}=${{dir:{}:a}}", dir.path().display());
+        let own = parse_properties(own.as_bytes()).unwrap();
+        let new =
+            with(&format!("{tls}{file}")).unwrap().with_changes(&Properties::new(), &own).ok()?;
+        new.security.listeners["PLAINTEXT"].tls.get(name).map(str::to_owned)
+    };
+    let (password, shown) = ("ssl.key.password", "ssl.keystore.location");
+    assert_eq!(value(provider, "", shown).as_deref(), Some("value"));
+    assert_eq!(value("", provider, password).as_deref(), Some("value"));
+    assert_eq!((value("", provider, shown), value("", "", password)), (None, None));
+}
+
+#[test]
+fn a_listener_has_one_scheme() {
+    let error = with("listeners=PLAINTEXT://:tcp://127.0.0.1:9092,CONTROLLER://:9093").unwrap_err();
+    assert!(error.rule.contains(":// twice") && error.way_out.contains("KAFKA_PORT"), "{error}");
 }

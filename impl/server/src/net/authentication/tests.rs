@@ -3,6 +3,7 @@ use std::path::Path;
 
 use kraftig_log::disk::DiskError;
 use kraftig_security::Settings;
+use kraftig_spec::sasl::Mechanism;
 use kraftig_wire::messages::heartbeat_request::HeartbeatRequest;
 use kraftig_wire::{decode_all, encode_request_frame};
 use tokio::sync::Semaphore;
@@ -59,7 +60,7 @@ impl Client {
         let users = [("alice".to_owned(), "secret".to_owned())].into();
         let plain = MechanismConfig { users, ..MechanismConfig::default() };
         let sasl = SaslConfig {
-            mechanisms: [(Mechanism::Plain, plain)].into(),
+            mechanisms: [(Mechanism::Plain, plain.clone())].into(),
             failure_delay_ms: 70,
             max_receive_bytes: 1000,
         };
@@ -68,10 +69,12 @@ impl Client {
             tls: Settings::default(),
             sasl: Some(sasl),
             login: None,
+            tokens: None,
         };
         let listener = SecuredListener {
             config: Arc::new(config),
             tls: None,
+            plain: Arc::new(plain).into(),
             oauth: None,
             token_credentials: TokenCredentials::default(),
             failures: super::super::failures::Failures::default(),

@@ -12,7 +12,7 @@ use tokio::io::AsyncWrite;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::{ClientError, PendingRequest, Writer, decode_response};
+use super::{ClientError, PendingRequest, SharedSecurity, Writer, decode_response};
 
 /// The version of `SaslHandshake` requests. Tokens are sent in `SaslAuthenticate` requests after it.
 const HANDSHAKE_VERSION: i16 = 1;
@@ -23,13 +23,14 @@ const CORRELATION_ID: i32 = i32::MAX;
 /// The minimum time between two authentications that servers permit.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Authenticates the connection. Returns when this has to be repeated, or `None` if the session has no time limit. No other request may be
+/// Authenticates the connection if it uses SASL. Returns when this has to be repeated, or `None` if the session has no time limit. No other request may be
 /// sent meanwhile.
 pub(super) async fn authenticate<W: AsyncWrite + Unpin>(
     writer: &mut Writer<'_, W>,
-    login: &Login,
+    security: &SharedSecurity,
     client_id: &str,
 ) -> Result<Option<Instant>, ClientError> {
+    let Some(login) = &security.login().await? else { return Ok(None) };
     let began = Instant::now();
     let request = SaslHandshakeRequest { mechanism: Str::from_static(login.mechanism().name()) };
     let response = exchange(writer, client_id, HANDSHAKE_VERSION, &request).await?;

@@ -4,8 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
-use kraftig_security::ClientSecurity;
+use kraftig_security::oauth::TokenSource;
+use kraftig_security::{ClientSecurity, tls};
+use kraftig_spec::sasl::Login;
+use tokio::sync::Mutex;
+use tokio::task::spawn_blocking;
 
+use super::ClientError;
 use crate::config::Config;
 
 /// Options for opening connections.
@@ -40,22 +45,41 @@ impl ClientOptions {
 
 /// The security of new connections. It changes for all clones when certificates are reloaded.
 #[derive(Clone, Debug, Default)]
-pub struct SharedSecurity(Arc<ArcSwap<ClientSecurity>>);
+pub struct SharedSecurity {
+    current: Arc<ArcSwap<ClientSecurity>>,
+    /// The source of OAuth tokens, which replace the credentials in `current`.
+    tokens: Option<Arc<Mutex<TokenSource>>>,
+}
 
 impl From<ClientSecurity> for SharedSecurity {
     fn from(security: ClientSecurity) -> Self {
-        Self(Arc::new(ArcSwap::from_pointee(security)))
+        Self::new(security, None)
     }
 }
 
 impl SharedSecurity {
-    /// Returns the security of a new connection.
-    pub(crate) fn current(&self) -> Arc<ClientSecurity> {
-        self.0.load_full()
+    /// Creates the security of connections. With `tokens`, each authentication uses a current token.
+    pub fn new(security: ClientSecurity, tokens: Option<TokenSource>) -> Self {
+        let tokens = tokens.map(|tokens| Arc::new(Mutex::new(tokens)));
+        Self { current: Arc::new(ArcSwap::from_pointee(security)), tokens }
     }
 
-    /// Replaces the security of new connections.
-    pub(crate) fn change(&self, security: ClientSecurity) {
-        self.0.store(Arc::new(security));
+    /// Returns the security of a new connection.
+    pub(crate) fn current(&self) -> Arc<ClientSecurity> {
+        self.current.load_full()
+    }
+
+    /// Replaces the TLS configuration of new connections.
+    pub(crate) fn change_tls(&self, tls: Option<tls::Client>) {
+        self.current.store(Arc::new(ClientSecurity { tls, login: self.current().login.clone() }));
+    }
+
+    /// Returns the credentials for an authentication, or `None` without SASL.
+    pub(super) async fn login(&self) -> Result<Option<Login>, ClientError> {
+        let Some(tokens) = &self.tokens else { return Ok(self.current().login.clone()) };
+        let mut tokens = tokens.clone().lock_owned().await;
+        let token =
+            spawn_blocking(move || tokens.token()).await.map_err(|_| ClientError::Closed)?;
+        Ok(Some(Login::OauthBearer { token: token.map_err(ClientError::Authentication)? }))
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kraftig_security::ClientSecurity;
+use kraftig_spec::sasl::Login;
 use kraftig_wire::messages::api_versions_response::ApiVersion;
 use kraftig_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use kraftig_wire::messages::sasl_authenticate_request::SaslAuthenticateRequest;
