@@ -17,6 +17,7 @@
 mod attempts;
 mod client;
 mod consumer;
+mod duration;
 mod error;
 mod options;
 mod partitions;
@@ -27,6 +28,7 @@ pub use client::{Bootstrap, Client, To};
 pub use consumer::{
     Consumer, ConsumerOptions, Event, Fetched, GroupOptions, GroupProtocol, Source, Start,
 };
+pub use duration::parse_duration;
 pub use error::{Error, check};
 pub use kraftig_server::config::{HostPort, Properties};
 pub use kraftig_server::net::client::{ClientError as ConnectionError, Connection};

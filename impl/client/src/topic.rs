@@ -11,6 +11,8 @@ use crate::{Client, Error, To, check};
 pub(crate) enum Topics<'a> {
     All,
     Named(&'a [Str]),
+    /// The same, but the cluster never creates them.
+    Existing(&'a [Str]),
     WithIds(&'a [Uuid]),
 }
 
@@ -22,6 +24,7 @@ pub(crate) struct Topic {
     pub(crate) is_internal: bool,
     /// The leader of each partition. `None` if it has none at the moment.
     pub(crate) leaders: Vec<Option<i32>>,
+    pub(crate) leader_epochs: Vec<i32>,
     /// The reason why the partitions are unknown, or `NONE`.
     pub(crate) error: ErrorCode,
 }
@@ -35,10 +38,12 @@ impl Client {
         let request = MetadataRequest {
             topics: match topics {
                 Topics::All => None,
-                Topics::Named(names) => Some(names.iter().map(by_name).collect()),
+                Topics::Named(names) | Topics::Existing(names) => {
+                    Some(names.iter().map(by_name).collect())
+                }
                 Topics::WithIds(ids) => Some(ids.iter().map(by_id).collect()),
             },
-            allow_auto_topic_creation: true,
+            allow_auto_topic_creation: !matches!(topics, Topics::Existing(_)),
             ..MetadataRequest::default()
         };
         let metadata = self.send(To::Any, &request, |response| response.error_code).await?;
@@ -59,6 +64,7 @@ impl From<MetadataResponseTopic> for Topic {
             name: topic.name.unwrap_or_default().detach(),
             id: topic.topic_id,
             is_internal: topic.is_internal,
+            leader_epochs: partitions.iter().map(|partition| partition.leader_epoch).collect(),
             leaders: partitions.into_iter().map(|partition| leader(partition.leader_id)).collect(),
             error: ErrorCode(topic.error_code),
         }

@@ -1,8 +1,6 @@
-//! Fetches records from the leaders of partitions. Each leader has a task, which fetches the next records while the previous ones are
-//! processed.
+//! Fetches records from the leader of partitions.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::Bytes;
 use kraftig_wire::batch::{
@@ -10,12 +8,12 @@ use kraftig_wire::batch::{
 };
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use kraftig_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
-use kraftig_wire::{ErrorCode, Uuid};
-use tokio::sync::mpsc;
+use kraftig_wire::{ErrorCode, Str, Uuid};
 
-use super::ConsumerOptions;
-use crate::attempts::Attempts;
-use crate::{Client, Error, Partition, To, check};
+use super::leader::{Leader, Outcome};
+use super::partition::Target;
+use super::{ConsumerOptions, by_topic};
+use crate::{Error, Partition, check};
 
 /// The type of an abort marker in the key of a control record.
 const ABORT: [u8; 2] = [0, 0];
@@ -45,157 +43,121 @@ impl Fetched {
         records.filter(move |record| record.as_ref().map_or(true, is_new))
     }
 
+    /// Returns the consumer's position before this batch.
+    pub fn first_offset(&self) -> i64 {
+        self.first_offset
+    }
+
     pub(super) fn is_visible(&self) -> bool {
         self.records.is_some()
     }
 }
 
-/// Why a task has stopped.
-#[derive(Debug)]
-pub(super) struct Failure {
-    /// `None` if the error applies to all partitions of the leader.
-    pub(super) partition: Option<Partition>,
-    pub(super) error: Error,
-}
-
-/// A partition to fetch.
-#[derive(Debug)]
-pub(super) struct Target {
-    pub(super) partition: Partition,
-    pub(super) topic_id: Uuid,
-    pub(super) offset: i64,
-}
-
-/// Fetches records until an error occurs, or the consumer no longer receives them.
-pub(super) async fn run(
-    client: Arc<Client>,
-    leader: i32,
-    mut targets: Vec<Target>,
-    options: ConsumerOptions,
-    results: mpsc::Sender<Result<Vec<Fetched>, Failure>>,
-) {
-    loop {
-        let mut fetched = Vec::new();
-        let result = fetch(&client, leader, &mut targets, &options, &mut fetched).await;
-        if !fetched.is_empty() && results.send(Ok(fetched)).await.is_err() {
-            return;
-        }
-        if let Err(failure) = result {
-            // The consumer may have stopped.
-            let _ = results.send(Err(failure)).await;
-            return;
-        }
-        // A response may be full before it contains the last partitions.
-        targets.rotate_left(1);
-    }
-}
-
-async fn fetch(
-    client: &Client,
-    leader: i32,
-    targets: &mut [Target],
-    options: &ConsumerOptions,
-    fetched: &mut Vec<Fetched>,
-) -> Result<(), Failure> {
-    let request = request(targets, options);
-    let attempts = Attempts::new(client.options());
-    let response = client.send_once(To::Node(leader), &request, &attempts).await;
-    let response = response.and_then(|it| check(it.error_code, None).map(|()| it));
-    let response = response.map_err(|error| Failure { partition: None, error })?;
+/// Fetches partitions from their offsets. A throttled response may omit partitions.
+pub(super) async fn fetch(
+    leader: &Leader<'_>,
+    offsets: &[(&Target, i64)],
+    may_wait: bool,
+) -> Result<BTreeMap<Partition, Result<Outcome, Error>>, Error> {
+    let options = leader.options;
+    let response = leader.send(&request(offsets, options, may_wait)).await?;
+    check(response.error_code, None)?;
+    let names: BTreeMap<Uuid, &Str> =
+        offsets.iter().map(|(target, _)| (target.topic_id, &target.partition.0)).collect();
+    let offsets: BTreeMap<&Partition, i64> =
+        offsets.iter().map(|(target, offset)| (&target.partition, *offset)).collect();
+    let limit = leader.client.options().max_response_bytes;
+    let mut results = BTreeMap::new();
     for topic in response.responses {
+        // Newer versions have no names, older ones no ids.
+        let by_id = names.get(&topic.topic_id).copied().filter(|_| topic.topic.is_empty());
+        let name = by_id.unwrap_or(&topic.topic);
         for data in topic.partitions {
-            let is_it = |target: &&mut Target| {
-                let (name, index) = &target.partition;
-                // Newer versions have no names, older ones no ids.
-                let is_topic = match topic.topic_id {
-                    Uuid::ZERO => *name == topic.topic,
-                    id => target.topic_id == id,
-                };
-                is_topic && *index == data.partition_index
-            };
-            let Some(target) = targets.iter_mut().find(is_it) else { continue };
-            let limit = client.options().max_response_bytes;
-            let result = check(data.error_code, None)
-                .and_then(|()| read(data, target, options, limit, fetched));
-            result.map_err(|error| Failure { partition: Some(target.partition.clone()), error })?;
+            let requested = offsets.get_key_value(&(name.clone(), data.partition_index));
+            let Some((&partition, &offset)) = requested else { continue };
+            let end =
+                if options.read_committed { data.last_stable_offset } else { data.high_watermark };
+            let batches = check(data.error_code, None)
+                .and_then(|()| read(data, partition, offset, options, limit));
+            results.insert(partition.clone(), batches.map(|it| Outcome::Records(it, end)));
         }
     }
-    Ok(())
+    Ok(results)
 }
 
-fn request(targets: &[Target], options: &ConsumerOptions) -> FetchRequest {
-    let mut topics: Vec<FetchTopic> = Vec::new();
-    for target in targets {
-        let (name, index) = &target.partition;
+fn request(offsets: &[(&Target, i64)], options: &ConsumerOptions, may_wait: bool) -> FetchRequest {
+    let partitions = offsets.iter().map(|&(target, fetch_offset)| {
+        // The leader rejects another epoch than its own. So the position is validated after each
+        // change of the leader, and the request needs no last fetched epoch.
         let partition = FetchPartition {
-            partition: *index,
-            current_leader_epoch: -1,
-            fetch_offset: target.offset,
+            partition: target.partition.1,
+            current_leader_epoch: target.leader_epoch,
+            fetch_offset,
             last_fetched_epoch: -1,
             log_start_offset: -1,
             partition_max_bytes: options.max_partition_bytes,
             ..FetchPartition::default()
         };
-        match topics.iter_mut().find(|topic| topic.topic == *name) {
-            Some(topic) => topic.partitions.push(partition),
-            None => topics.push(FetchTopic {
-                topic: name.clone(),
-                topic_id: target.topic_id,
-                partitions: vec![partition],
-            }),
-        }
-    }
+        ((target.partition.0.clone(), target.topic_id), partition)
+    });
+    let topic = |(topic, topic_id), partitions| FetchTopic { topic, topic_id, partitions };
     FetchRequest {
         replica_id: -1,
-        max_wait_ms: options.max_wait.as_millis() as i32,
+        max_wait_ms: if may_wait { options.max_wait.as_millis() as i32 } else { 0 },
         min_bytes: options.min_bytes,
         max_bytes: options.max_bytes,
         isolation_level: options.read_committed.into(),
         session_id: 0,
         session_epoch: -1,
-        topics,
+        topics: by_topic(partitions, topic),
         ..FetchRequest::default()
     }
 }
 
-/// Reads the batches of a partition, and advances its offset.
+/// Reads the batches of a partition. A damaged batch is an error only if it is the first one, so
+/// that the records before it are returned.
 fn read(
     data: PartitionData,
-    target: &mut Target,
+    partition: &Partition,
+    mut offset: i64,
     options: &ConsumerOptions,
     limit: usize,
-    fetched: &mut Vec<Fetched>,
-) -> Result<(), Error> {
+) -> Result<Vec<Fetched>, Error> {
     let mut aborted = Aborted::new(data.aborted_transactions.unwrap_or_default());
     let mut rest = data.records.unwrap_or_default();
-    let checks_crc = options.checks_crc;
-    loop {
-        let (name, index) = &target.partition;
-        let corrupt = |error: BatchError| Error::Response {
-            code: ErrorCode::CORRUPT_MESSAGE,
-            message: Some(format!("{name}-{index} at offset {}: {error}", target.offset).into()),
+    let mut fetched = Vec::new();
+    let damage = loop {
+        let (header, batch) = match next_batch(&mut rest, options.checks_crc, limit) {
+            Ok(Some(next)) => next,
+            Ok(None) if rest.is_empty() => return Ok(fetched),
+            Ok(None) => break "the response has no complete batch".to_owned(),
+            Err(error) => break error.to_string(),
         };
-        let Some((header, batch)) = next_batch(&mut rest, checks_crc, limit).map_err(corrupt)?
-        else {
-            return Ok(());
+        let records = match batch.records(limit) {
+            Ok(records) => records,
+            Err(error) => break error.to_string(),
         };
-        let records = batch.records(limit).map_err(corrupt)?;
         let is_hidden = options.read_committed && aborted.contain(batch.header(), &records)
             || batch.header().is_control();
         // Messages of magic 0 have no timestamp.
         let has_timestamp = header.batch().is_some() || header.max_timestamp() >= 0;
         // The first batch may start before the requested offset.
-        let next_offset = header.next_offset().max(target.offset);
+        let next_offset = header.next_offset().max(offset);
         fetched.push(Fetched {
-            partition: target.partition.clone(),
+            partition: partition.clone(),
             timestamp_type: has_timestamp.then(|| batch.header().timestamp_type()),
             leader_epoch: batch.header().leader_epoch,
             next_offset,
-            first_offset: target.offset,
+            first_offset: offset,
             records: (!is_hidden).then_some(records),
         });
-        target.offset = next_offset;
+        offset = next_offset;
+    };
+    if fetched.is_empty() {
+        let message = Some(format!("at offset {offset}: {damage}").into());
+        return Err(Error::Response { code: ErrorCode::CORRUPT_MESSAGE, message });
     }
+    Ok(fetched)
 }
 
 /// Removes the first batch. Returns `None` if it is incomplete.
@@ -253,7 +215,6 @@ impl Aborted {
 mod tests {
     use bytes::BytesMut;
     use kraftig_spec::producer::Marker;
-    use kraftig_wire::Str;
     use kraftig_wire::batch::{BatchBuilder, marker_batch, set_base_offset_and_epoch};
 
     use super::*;
@@ -300,17 +261,33 @@ mod tests {
                 ..PartitionData::default()
             };
             let partition = (Str::from_static("t"), 0);
-            let mut target = Target { partition, topic_id: Uuid::ZERO, offset: first_offset };
             let options = ConsumerOptions { read_committed, ..ConsumerOptions::default() };
-            let mut fetched = Vec::new();
-            read(data, &mut target, &options, 1000, &mut fetched).unwrap();
+            let fetched = read(data, &partition, first_offset, &options, 1000).unwrap();
             let values = fetched.iter().flat_map(Fetched::records);
-            let values: Vec<_> = values.map(|it| it.unwrap().value.unwrap().to_vec()).collect();
+            let values: Vec<_> = values.map(|it| it.unwrap().value.unwrap()).collect();
             let expected: Vec<_> = expected.iter().map(|value| value.as_bytes()).collect();
-            assert_eq!(
-                (values, target.offset),
-                (expected.iter().map(|it| it.to_vec()).collect(), 7)
-            );
+            assert_eq!((values, fetched.last().unwrap().next_offset), (expected, 7));
         }
+    }
+
+    #[test]
+    fn the_records_before_a_damaged_batch_are_returned() {
+        let mut batch = BatchBuilder::new(0, 0, 5);
+        batch.push(None, Some(b"value"));
+        let batch = batch.build();
+        let mut damaged = batch.to_vec();
+        damaged[66] ^= 1;
+        let count = |records: &[&[u8]]| {
+            let data = PartitionData {
+                records: Some(records.concat().into()),
+                ..PartitionData::default()
+            };
+            let fetched = read(data, &("t".into(), 0), 0, &ConsumerOptions::default(), 1000);
+            fetched.map(|fetched| fetched.len()).map_err(|error| error.code())
+        };
+        assert_eq!(count(&[]), Ok(0));
+        assert_eq!(count(&[&batch[..], &damaged[..]]), Ok(1));
+        assert_eq!(count(&[&damaged[..], &batch[..]]), Err(Some(ErrorCode::CORRUPT_MESSAGE)));
+        assert_eq!(count(&[&batch[..65]]), Err(Some(ErrorCode::CORRUPT_MESSAGE)));
     }
 }

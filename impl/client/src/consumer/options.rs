@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use crate::options::parse;
-use crate::{InvalidOption, Properties};
+use crate::{InvalidOption, Properties, parse_duration};
+
+const RESET: &str = "auto.offset.reset";
 
 /// The configuration of a consumer. The defaults are those of Kafka.
 #[derive(Clone, Debug)]
@@ -41,6 +43,26 @@ pub enum Start {
     Latest,
     /// An offset.
     At(i64),
+}
+
+/// The first offset of a partition, which its leader finds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Reset {
+    Earliest,
+    Latest,
+    /// The first record that is not older than this.
+    Before(Duration),
+}
+
+/// The keys that only [`Consumer::from_properties`](super::Consumer::from_properties) reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ExtraOptions {
+    /// `auto.offset.reset=by_duration:...`. Replaces [`ConsumerOptions::reset`].
+    pub(super) reset_duration: Option<Duration>,
+    /// `allow.auto.create.topics`.
+    pub(super) creates_topics: bool,
+    /// `exclude.internal.topics`.
+    pub(super) excludes_internal: bool,
 }
 
 /// The configuration of a member of a consumer group.
@@ -89,6 +111,43 @@ impl Default for ConsumerOptions {
     }
 }
 
+impl Default for ExtraOptions {
+    fn default() -> Self {
+        Self { reset_duration: None, creates_topics: true, excludes_internal: true }
+    }
+}
+
+impl ExtraOptions {
+    /// Reads all keys of a consumer.
+    pub(super) fn from_properties(
+        properties: &Properties,
+    ) -> Result<(ConsumerOptions, Self), InvalidOption> {
+        let reset = |value: &str| match value.to_ascii_lowercase().as_str() {
+            "earliest" | "latest" | "none" => Some(None),
+            other => {
+                let ms = parse_duration(other.strip_prefix("by_duration:")?)?;
+                Some(Some(Duration::from_millis(ms.try_into().ok()?)))
+            }
+        };
+        let rule = "write earliest, latest, none, or a duration such as by_duration:P1DT12H";
+        let is_set = |key| parse(properties, key, "write true or false", flag);
+        let extra = Self {
+            reset_duration: parse(properties, RESET, rule, reset)?.flatten(),
+            creates_topics: is_set("allow.auto.create.topics")?.unwrap_or(true),
+            excludes_internal: is_set("exclude.internal.topics")?.unwrap_or(true),
+        };
+        let mut others = properties.clone();
+        if extra.reset_duration.is_some() {
+            others.remove(RESET);
+        }
+        Ok((ConsumerOptions::from_properties(&others)?, extra))
+    }
+}
+
+fn flag(value: &str) -> Option<bool> {
+    value.to_ascii_lowercase().parse().ok()
+}
+
 impl GroupOptions {
     /// Returns the default configuration for a group.
     pub fn new(id: impl Into<String>) -> Self {
@@ -115,7 +174,7 @@ impl ConsumerOptions {
             _ => None,
         };
         let rule = "write earliest, latest or none";
-        if let Some(reset) = parse(properties, "auto.offset.reset", rule, reset)? {
+        if let Some(reset) = parse(properties, RESET, rule, reset)? {
             options.reset = reset;
         }
         let isolation = |value: &str| match value.to_ascii_lowercase().as_str() {
@@ -137,7 +196,6 @@ impl ConsumerOptions {
                 *option = bytes;
             }
         }
-        let flag = |value: &str| value.to_ascii_lowercase().parse::<bool>().ok();
         if let Some(checks) = parse(properties, "check.crcs", "write true or false", flag)? {
             options.checks_crc = checks;
         }
@@ -196,6 +254,19 @@ mod tests {
         assert_eq!(read("enable.auto.commit=false").unwrap().auto_commit, None);
         for wrong in ["auto.offset.reset=first", "isolation.level=1", "group.protocol=x"] {
             assert!(read(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_reset_may_be_a_duration() {
+        let read = |value: &str| {
+            let properties = Properties::from([(RESET.to_owned(), value.to_owned())]);
+            ExtraOptions::from_properties(&properties).map(|(_, extra)| extra.reset_duration)
+        };
+        assert_eq!(read("by_duration:PT1M30S").unwrap(), Some(Duration::from_secs(90)));
+        assert_eq!(read("earliest").unwrap(), None);
+        for wrong in ["by_duration", "by_duration:", "by_duration:1h", "by_duration:-PT1S"] {
+            assert!(read(wrong).unwrap_err().to_string().contains("such as by_duration:P1DT12H"));
         }
     }
 }

@@ -33,19 +33,8 @@ pub(super) fn parse_date(text: &str) -> Result<i64, String> {
 
 /// Parses `PnDTnHnMnS` and returns milliseconds.
 pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
-    let pattern = r"(?i)^([+-])?P(?:([+-]?[0-9]{1,9})D)?(?:T(?:([+-]?[0-9]{1,9})H)?(?:([+-]?[0-9]{1,9})M)?(?:([+-]?[0-9]{1,9})(?:[.,]([0-9]{1,3})[0-9]{0,6})?S)?)?$";
-    let found = captures(pattern, text)
-        .filter(|found| (2..=5).any(|index| found.get(index).is_some()))
-        .ok_or("write it as PnDTnHnMnS, for example P7D or PT1H30M")?;
-    let number = |index| number(&found, index);
-    let fraction = found
-        .get(6)
-        .map_or(0, |digits| format!("{:0<3}", digits.as_str()).parse::<i64>().unwrap_or_default());
-    let is_negative = found.get(5).is_some_and(|seconds| seconds.as_str().starts_with('-'));
-    let fraction = if is_negative { -fraction } else { fraction };
-    let seconds = ((number(2) * 24 + number(3)) * 60 + number(4)) * 60 + number(5);
-    let ms = seconds * 1000 + fraction;
-    Ok(if found.get(1).is_some_and(|sign| sign.as_str() == "-") { -ms } else { ms })
+    kraftig_client::parse_duration(text)
+        .ok_or_else(|| "write it as PnDTnHnMnS, for example P7D or PT1H30M".to_owned())
 }
 
 fn captures<'a>(pattern: &str, text: &'a str) -> Option<Captures<'a>> {
@@ -73,22 +62,6 @@ mod tests {
         }
         for wrong in ["", "2024-01-01", "2023-02-29T00:00:00.000", "2024-13-01T00:00:00.000"] {
             assert!(parse_date(wrong).is_err(), "{wrong}");
-        }
-    }
-
-    #[test]
-    fn durations_are_milliseconds() {
-        for (text, ms) in [
-            ("P1D", 86_400_000),
-            ("PT1H30M", 5_400_000),
-            ("pt0.5s", 500),
-            ("-PT1M", -60_000),
-            ("P1DT-1H", 82_800_000),
-        ] {
-            assert_eq!(parse_duration(text), Ok(ms), "{text}");
-        }
-        for wrong in ["", "P", "PT", "1D", "P1H"] {
-            assert!(parse_duration(wrong).is_err(), "{wrong}");
         }
     }
 }
