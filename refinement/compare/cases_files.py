@@ -94,6 +94,7 @@ def dumps(directory: str) -> list[Row]:
         (f"dump-log --cluster-metadata-decoder --skip-record-metadata {metadata}", "REGISTER_BROKER_RECORD"),
         (f"dump-log {metadata}", "baseOffset: "),
         (f"dump-log --cluster-metadata-decoder --files {directory}/__cluster_metadata-0/*.checkpoint,{directory}/bootstrap.checkpoint", "SnapshotHeader"),
+        (f"dump-log --transaction-log-decoder --files {directory}/__transaction_state-*/*.log", "transactionalId"),
         (f"dump-log --deep-iteration {data}", "| offset: "),
         (f"dump-log --print-data-log {data}", "payload: "),
         (f"dump-log --print-data-log --skip-record-metadata {data}", "Käse"),

@@ -18,7 +18,7 @@ from table import Case, Difference, Group
 ALLOWED = (
     Difference("each tool creates its own topics and groups", r"\$MY|my-[ab]", "my"),
     Difference("random ids", r"(Topic: my(?:\.moved)?\tTopicId: )\S+", r"\1ID"),
-    Difference("Kafka's tool writes these warnings to its log, which is off", r"^(New offset \(|Cannot read \S+ yet).*"),
+    Difference("Kafka's tool writes these warnings to its log, which is off", r"^(New offset \(|.* Waiting\.$).*"),
     Difference("replicas are placed from a random broker on", r"(Topic: (?:my.sized|__consumer_offsets)\s+)(TopicId: \S+|Partition: \d+\s.*)", r"\1"),
     Difference("Kafka's tool also lists a release that is not published yet", ", 4.3-IV0"),
 )

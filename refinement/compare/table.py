@@ -122,8 +122,9 @@ def difference(found: dict[str, Any], wanted: Case) -> str:
     """Returns how the results differ from the first one, or what it lacks; nothing if they are as they must be."""
     (reference, first), *others = found.items()
     if wanted.own_message:
-        failures = (f"{name} must fail with {wanted.has!r}: {shown(result)}" for name, result in found.items() if not (result.failed and re.search(wanted.has, str(result))))
         statuses = tuple(int(result.status[0].split()[1]) for result in found.values())
+        failed = {name: (result.failed or statuses == wanted.statuses) and re.search(wanted.has, str(result)) for name, result in found.items()}
+        failures = (f"{name} must fail with {wanted.has!r}: {shown(result)}" for name, result in found.items() if not failed[name])
         return next(failures, "") or ("" if len(set(statuses)) == 1 or statuses == wanted.statuses else f"the statuses are {statuses}")
     if wanted.own_stderr:
         found = {name: result._replace(err=[wanted.has]) if wanted.has in str(result) else result for name, result in found.items()}

@@ -11,6 +11,7 @@ mod dump_log;
 mod features;
 mod first_start;
 mod install_tools;
+mod internal_records;
 mod json_bytes;
 mod logging;
 mod metadata_quorum;

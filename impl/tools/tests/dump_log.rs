@@ -89,3 +89,28 @@ fn files_that_are_not_logs_are_refused() {
     let output = dump(&file("5.index", &[0; 800]), &[]);
     assert!(text(&output.stdout).ends_with("5.index is empty.\n"), "{output:?}");
 }
+
+#[test]
+fn records_of_internal_topics() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("0.log");
+    let mut batch = BatchBuilder::new(0, 0, 0);
+    for key in [&b"\0\x02\0\x01g"[..], b"\0\0\0\x01x"] {
+        batch.push(Some(key), None);
+    }
+    fs::write(&file, batch.build()).unwrap();
+    let records = |decoder: &str| -> Vec<String> {
+        let output = dump(&file, &[decoder, "--skip-record-metadata"]);
+        text(&output.stdout).lines().skip(3).map(str::to_owned).collect()
+    };
+    let groups = records("--offsets-decoder");
+    assert_eq!(groups[0], r#"| key: {"type":"2","data":{"group":"g"}} payload: <DELETE>"#);
+    assert!(groups[1].starts_with("| key: Error at offset 1, skipping. "), "{groups:?}");
+    assert_eq!(
+        records("--transaction-log-decoder"),
+        [
+            "| key: Unknown record type 2 at offset 0, skipping.",
+            r#"| key: {"type":"0","data":{"transactionalId":"x"}} payload: <DELETE>"#
+        ]
+    );
+}

@@ -14,6 +14,8 @@ use serde_json::{Value, json};
 
 use super::printer::Printer;
 use super::{DumpLog, Findings, absolute, base_offset};
+use crate::internal_records::{self, InternalTopic};
+use crate::json_bytes;
 use crate::output::{Failure, fail};
 
 /// Maximum decompressed size of a batch.
@@ -110,6 +112,12 @@ pub(super) fn dump(
                 findings.add(&heading, format!("  {last} is followed by {}", record.offset));
             }
             last_offset = Some(record.offset);
+            if options.internal_topic().is_some() && record.key.is_none() {
+                return fail(format!(
+                    "The record at offset {} of {name} has no key, so it is not from an internal topic. Omit the decoder.",
+                    record.offset
+                ));
+            }
             let line = || record_line(&batch, &record, options);
             printer.entry("record", line, || record_json(&batch, &record, options));
         }
@@ -185,6 +193,14 @@ fn record_line(batch: &Batch, record: &Record, options: &DumpLog) -> String {
     if options.prints_data() && !header.is_control() {
         if options.cluster_metadata_decoder {
             let _ = write!(line, " payload: {}", metadata(record));
+        } else if let Some(topic) = options.internal_topic() {
+            let _ = match internal(topic, record) {
+                Ok((key, value)) => {
+                    let value = value.as_deref().unwrap_or("<DELETE>");
+                    write!(line, "{prefix}key: {key} payload: {value}")
+                }
+                Err(why) => write!(line, "{prefix}key: {why}"),
+            };
         } else {
             if let Some(key) = record.key {
                 let _ = write!(line, "{prefix}key: {}", String::from_utf8_lossy(key));
@@ -220,14 +236,19 @@ fn batch_json(batch: &Batch, position: u64) -> Value {
 }
 
 fn record_json(batch: &Batch, record: &Record, options: &DumpLog) -> Value {
-    let text = |bytes: Option<&[u8]>| json!(bytes.map(String::from_utf8_lossy));
+    let text = json_bytes::encode;
+    // A record that cannot be decoded has a message instead.
+    let parsed =
+        |text: String| serde_json::from_str::<Value>(&text).unwrap_or_else(|_| json!(text));
     let mut object = json!({ "offset": record.offset, "timestamp": record.timestamp });
     if batch.header().is_control() {
         object["control"] = json!(control(record).trim_start());
     } else if options.cluster_metadata_decoder {
-        // A record that cannot be decoded has a message instead.
-        let decoded = metadata(record);
-        object["value"] = serde_json::from_str(&decoded).unwrap_or_else(|_| json!(decoded));
+        object["value"] = parsed(metadata(record));
+    } else if let Some(topic) = options.internal_topic() {
+        let (key, value) = internal(topic, record).unwrap_or_else(|why| (why.clone(), Some(why)));
+        object["key"] = parsed(key);
+        object["value"] = value.map(parsed).into();
     } else if options.print_data_log {
         let headers = record.headers.iter();
         let headers =
@@ -277,6 +298,19 @@ fn metadata(record: &Record) -> String {
             decoded.to_json(version)
         ),
         Err(error) => format!("Error at {}, skipping. {error}", record.offset),
+    }
+}
+
+/// Returns the key and the value of a record of an internal topic as JSON, or a message.
+fn internal(topic: InternalTopic, record: &Record) -> Result<(String, Option<String>), String> {
+    let (key, offset) = (record.key.unwrap_or_default(), record.offset);
+    match topic.decode(key, record.value) {
+        Ok(Some(decoded)) => Ok(decoded.dumped()),
+        Ok(None) => {
+            let key_type = internal_records::prefix(key).unwrap_or_default();
+            Err(format!("Unknown record type {key_type} at offset {offset}, skipping."))
+        }
+        Err(error) => Err(format!("Error at offset {offset}, skipping. {error}")),
     }
 }
 

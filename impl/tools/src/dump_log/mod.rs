@@ -11,6 +11,7 @@ use std::process::ExitCode;
 
 use clap::Args;
 
+use crate::internal_records::InternalTopic;
 use crate::output::{Failure, Output};
 pub(crate) use log::{Batches, DECOMPRESSED_LIMIT};
 use printer::Printer;
@@ -23,6 +24,12 @@ pub(crate) struct DumpLog {
     /// Decode records as those of the metadata log
     #[arg(long)]
     cluster_metadata_decoder: bool,
+    /// Decode records as those of `__consumer_offsets`
+    #[arg(long, conflicts_with_all = ["cluster_metadata_decoder", "transaction_log_decoder"])]
+    offsets_decoder: bool,
+    /// Decode records as those of `__transaction_state`
+    #[arg(long, conflicts_with = "cluster_metadata_decoder")]
+    transaction_log_decoder: bool,
     /// Print the keys and values of records. Implied by the decoders
     #[arg(long)]
     print_data_log: bool,
@@ -38,7 +45,7 @@ pub(crate) struct DumpLog {
     /// Only compare an index with its log, without printing it
     #[arg(long)]
     verify_index_only: bool,
-    /// Print a JSON object for each batch, record or entry, one in a line. Keys and values are read as UTF-8
+    /// Print a JSON object for each batch, record or entry, one in a line. Bytes that are not UTF-8 are in Base64
     #[arg(long)]
     json: bool,
 }
@@ -89,7 +96,12 @@ impl DumpLog {
     }
 
     fn prints_data(&self) -> bool {
-        self.print_data_log || self.cluster_metadata_decoder
+        self.print_data_log || self.cluster_metadata_decoder || self.internal_topic().is_some()
+    }
+
+    fn internal_topic(&self) -> Option<InternalTopic> {
+        let groups = self.offsets_decoder.then_some(InternalTopic::Groups);
+        groups.or(self.transaction_log_decoder.then_some(InternalTopic::Transactions))
     }
 }
 

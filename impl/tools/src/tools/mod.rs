@@ -15,6 +15,7 @@ mod console_consumer;
 mod console_producer;
 mod consumer_groups;
 mod consumer_perf_test;
+mod consuming;
 mod delegation_tokens;
 mod delete_records;
 mod exceptions;

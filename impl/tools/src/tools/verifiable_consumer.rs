@@ -1,16 +1,16 @@
 //! `kraftig verifiable-consumer`: the flags and the output of `kafka-verifiable-consumer.sh`.
 
 use std::path::PathBuf;
-use std::pin::pin;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use kraftig_client::{Consumer, ConsumerOptions, Event, Fetched, Partition, Properties, Source};
+use kraftig_client::{Consumer, Event, Fetched, Partition, Source};
 use kraftig_wire::Str;
 use serde_json::{Value, json};
 
-use super::records::{Connection, block_on, client_options, interrupted, merge};
+use super::consuming;
+use super::records::{Connection, block_on, merge};
 use super::verifiable_producer::print_event;
 use crate::output::{Failure, Output, fail};
 
@@ -56,7 +56,7 @@ pub(crate) struct VerifiableConsumer {
     /// Commit offsets every 5 seconds, instead of after each batch
     #[arg(long)]
     enable_autocommit: bool,
-    /// The position without a committed offset: earliest, latest or none
+    /// The position without a committed offset: earliest, latest, none or by_duration:PnDTnHnMnS
     #[arg(long, value_name = "POSITION", default_value = "earliest")]
     reset_policy: String,
     /// The former name of --command-config
@@ -95,25 +95,30 @@ impl VerifiableConsumer {
                 merge(&mut properties, key, value, "");
             }
         }
-        block_on(self.read(&properties))
+        block_on(async {
+            let source = Source::Topics(vec![Str::from(&self.topic)]);
+            let mut consumer = consuming::open(&self.connection, &properties, source)?;
+            print_event("startup_complete", &json!({}));
+            let result = self.read(&mut consumer).await;
+            let partitions = consumer.partitions();
+            let result = consuming::close(consumer, result).await;
+            if !partitions.is_empty() {
+                print_event("partitions_revoked", &json!({ "partitions": list(&partitions) }));
+            }
+            print_event("shutdown_complete", &json!({}));
+            result
+        })
     }
 
-    async fn read(&self, properties: &Properties) -> Result<ExitCode, Failure> {
-        let options = ConsumerOptions::from_properties(properties)?;
-        let source = Source::Topics(vec![Str::from(&self.topic)]);
-        let bootstrap = self.connection.bootstrap();
-        print_event("startup_complete", &json!({}));
-        let mut consumer = Consumer::new(bootstrap, &client_options(properties)?, options, source);
+    async fn read(&self, consumer: &mut Consumer) -> Result<ExitCode, Failure> {
         let mut remaining = u64::try_from(self.max_messages).unwrap_or(u64::MAX);
-        let mut signal = pin!(interrupted());
-        let mut status = ExitCode::SUCCESS;
+        let mut signal = consuming::stop_signal();
+        let mut committed = Ok(());
         while remaining > 0 {
             let event = tokio::select! {
+                biased;
+                status = &mut signal => return Ok(status?.into()),
                 event = consumer.poll(Duration::MAX) => event?,
-                signal = &mut signal => {
-                    status = ExitCode::from(signal);
-                    break;
-                }
             };
             match event {
                 Some(Event::Assigned(partitions)) => {
@@ -123,24 +128,21 @@ impl VerifiableConsumer {
                     print_event("partitions_revoked", &json!({ "partitions": list(&partitions) }));
                 }
                 Some(Event::Records(fetched)) => {
-                    let next = self.print(&fetched, &mut remaining)?;
+                    let next = self.print(&fetched, &mut remaining).inspect_err(|_| {
+                        consumer.seek(&fetched.partition, fetched.first_offset());
+                    })?;
                     if next < fetched.next_offset {
                         consumer.seek(&fetched.partition, next);
                     }
                     if !self.enable_autocommit {
-                        commit(&mut consumer).await;
+                        committed = commit(consumer).await;
                     }
                 }
                 None => {}
             }
         }
-        let partitions = consumer.partitions();
-        consumer.close().await?;
-        if !partitions.is_empty() {
-            print_event("partitions_revoked", &json!({ "partitions": list(&partitions) }));
-        }
-        print_event("shutdown_complete", &json!({}));
-        Ok(status)
+        // A later commit includes the offsets of a failed one, but none follows the last.
+        committed.map(|()| ExitCode::SUCCESS)
     }
 
     /// Prints the events for records until the maximum is reached. Returns the next offset.
@@ -176,8 +178,9 @@ impl VerifiableConsumer {
     }
 }
 
-async fn commit(consumer: &mut Consumer) {
-    let fields = match consumer.commit().await {
+async fn commit(consumer: &mut Consumer) -> Result<(), Failure> {
+    let result = consumer.commit().await;
+    let fields = match &result {
         Ok(offsets) => {
             let offset = |((topic, partition), offset): (&Partition, &i64)| json!({ "topic": &**topic, "partition": partition, "offset": offset });
             let offsets: Vec<Value> = offsets.iter().map(offset).collect();
@@ -186,6 +189,7 @@ async fn commit(consumer: &mut Consumer) {
         Err(error) => json!({ "offsets": [], "error": error.to_string(), "success": false }),
     };
     print_event("offsets_committed", &fields);
+    Ok(result.map(drop)?)
 }
 
 fn list(partitions: &[Partition]) -> Vec<Value> {

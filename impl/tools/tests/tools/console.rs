@@ -10,7 +10,7 @@ use super::*;
 const READ: &str = "console-consumer --from-beginning --topic";
 
 /// Calls the producer with this standard input. Returns the standard error and the exit status.
-fn produce(node: &Node, flags: &str, input: &str) -> (String, i32) {
+pub(super) fn produce(node: &Node, flags: &str, input: &str) -> (String, i32) {
     let address = node.0.bootstrap_servers();
     let mut program = Command::new(env!("CARGO_BIN_EXE_kraftig"));
     program.args(["console-producer", "--bootstrap-server", &address]).args(flags.split(' '));
@@ -61,7 +61,7 @@ fn lines_become_records_and_lines_again() {
     let record: Value = serde_json::from_str(&json).unwrap();
     assert_eq!((&record["key"], &record["timestampType"]), (&"k".into(), &"CreateTime".into()));
 
-    let call = "console-consumer --topic keyed --partition 0 --offset 1 --timeout-ms 2000";
+    let call = "console-consumer --topic keyed --partition 0 --offset 1 --max-messages 1";
     assert_eq!(node.run(call), ("null\n".to_owned(), 0));
     let (why, status) = produce(&node, "--topic keyed --reader-property parse.key=true", "x");
     assert!(why.contains("No key separator found on line number 1: 'x'"), "{why}");

@@ -5,6 +5,7 @@ mod brokers;
 mod client_metrics;
 mod configs;
 mod console;
+mod console_consumer;
 mod consumer_groups;
 mod json;
 mod metadata_shell;

@@ -24,7 +24,8 @@ fn rates_are_measured() {
         assert_eq!((columns[2], columns[4]), ("1.9073", "20000"));
     }
     let read = "consumer-perf-test --topic t --num-records 20001 --timeout 300 --hide-header";
-    let (text, _) = node.run(read);
+    let (text, status) = node.run(read);
+    assert_eq!(status, 1);
     assert!(text.starts_with("WARNING: Exiting before consuming the expected number"), "{text}");
 }
 

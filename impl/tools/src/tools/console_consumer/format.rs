@@ -4,9 +4,31 @@ use std::io::{self, Write};
 
 use kraftig_client::{Fetched, Properties};
 use kraftig_wire::batch::{Record, TimestampType};
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
+use crate::json_bytes;
 use crate::output::{Failure, fail};
+use crate::tools::format_properties::flag;
+
+pub(super) const PROPERTIES: &[&str] = &[
+    "key.deserializer",
+    "value.deserializer",
+    "headers.deserializer",
+    "print.timestamp",
+    "print.partition",
+    "print.offset",
+    "print.delivery",
+    "print.epoch",
+    "print.headers",
+    "print.key",
+    "print.value",
+    "key.separator",
+    "line.separator",
+    "headers.separator",
+    "null.literal",
+];
+/// The deserializers.
+pub(super) const JSON_PROPERTIES: &[&str] = PROPERTIES.split_at(3).0;
 
 /// The columns of a line.
 pub(super) struct Format {
@@ -60,10 +82,10 @@ impl Type {
         })
     }
 
-    /// Returns the text for a field, or `None` if the field has another size.
+    /// Returns the text for a field, or `None` if the field is not of this type.
     fn text(self, field: &[u8]) -> Option<String> {
         Some(match self {
-            Self::Bytes => String::from_utf8_lossy(field).into_owned(),
+            Self::Bytes => str::from_utf8(field).ok()?.to_owned(),
             Self::Short => i16::from_be_bytes(field.try_into().ok()?).to_string(),
             Self::Integer => i32::from_be_bytes(field.try_into().ok()?).to_string(),
             Self::Long => i64::from_be_bytes(field.try_into().ok()?).to_string(),
@@ -96,9 +118,7 @@ fn java_number(size: f64, plain: String, scientific: String) -> String {
 
 impl Format {
     pub(super) fn from_properties(properties: &Properties) -> Result<Self, Failure> {
-        let flag = |key: &str, default: bool| {
-            properties.get(key).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
-        };
+        let flag = |key: &str, default: bool| flag(properties, key, default);
         let text = |key: &str, default: &str| {
             properties.get(key).cloned().unwrap_or_else(|| default.to_owned())
         };
@@ -206,10 +226,11 @@ impl Format {
 
     /// Returns a record as a JSON object.
     pub(super) fn json(&self, fetched: &Fetched, record: &Record<'_>) -> Value {
-        let text = |field: Option<&[u8]>, kind: Type| field.and_then(|field| kind.text(field));
+        let text = |field: Option<&[u8]>, kind: Type| {
+            field.map(|it| kind.text(it).map_or_else(|| json_bytes::base64(it), Value::from))
+        };
         let header = |header: kraftig_wire::batch::Header<'_>| {
-            let key = String::from_utf8_lossy(header.key).into_owned();
-            Value::Object(Map::from_iter([(key, json!(text(header.value, self.header_type)))]))
+            json_bytes::encode_header(header.key, text(header.value, self.header_type).into())
         };
         json!({
             "topic": &*fetched.partition.0,

@@ -1,29 +1,33 @@
 //! `kraftig console-consumer`: the flags and the output of `kafka-console-consumer.sh`.
 
+mod buffer;
 mod format;
+mod formatter;
+mod printer;
 
-use std::io::{self, BufWriter, Write};
+use std::fs::File;
+use std::io;
+use std::os::fd::AsFd;
 use std::path::PathBuf;
-use std::pin::pin;
 use std::process::ExitCode;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use kraftig_client::{Consumer, ConsumerOptions, Event, Fetched, Properties, Source, Start};
+use kraftig_client::{Properties, Source, Start};
 use kraftig_server::config;
 use kraftig_wire::Str;
-use tokio::time::Instant;
 use tracing::Level;
 
+use super::consuming;
 use super::filter::TopicFilter;
-use super::records::{
-    Connection, block_on, client_options, interrupted, merge, property, warn_of_old_flags,
-};
+use super::records::{Connection, block_on, merge, property, warn_of_old_flags};
 use crate::logging;
 use crate::output::{Failure, Output, fail};
-use format::Format;
+use buffer::Buffer;
+use formatter::{Class, Formatter};
+use printer::Printer;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -31,6 +35,8 @@ Examples:
   kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --group readers --max-messages 10
   kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --partition 0 --offset 42
   kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --formatter-property print.key=true
+  kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --command-property auto.offset.reset=by_duration:PT1H
+  kraftig console-consumer --bootstrap-server localhost:9092 --topic __consumer_offsets --formatter OffsetsMessageFormatter
 
 Properties of the format: print.timestamp, print.partition, print.offset, print.epoch, print.headers, print.key, print.value, key.separator,
 line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer";
@@ -74,7 +80,7 @@ pub(crate) struct ConsoleConsumer {
     /// Exit after this number of records
     #[arg(long, value_name = "COUNT", allow_hyphen_values = true)]
     max_messages: Option<i32>,
-    /// Exit if no record arrives for this time
+    /// Exit if no record arrives for this time. The status is 1 unless all partitions are read to their end
     #[arg(long, value_name = "MS", allow_hyphen_values = true)]
     timeout_ms: Option<i64>,
     /// Continue if a record cannot be printed
@@ -92,9 +98,9 @@ pub(crate) struct ConsoleConsumer {
     /// A file with such properties
     #[arg(long, value_name = "FILE")]
     formatter_config: Option<PathBuf>,
-    /// The class that prints records: `DefaultMessageFormatter`, `LoggingMessageFormatter` or `NoOpMessageFormatter`
+    /// The class that prints records: `DefaultMessageFormatter`, `LoggingMessageFormatter`, `NoOpMessageFormatter`, or for the internal topics `OffsetsMessageFormatter`, `GroupMetadataMessageFormatter` and `TransactionLogMessageFormatter`
     #[arg(long, value_name = "CLASS")]
-    formatter: Option<Formatter>,
+    formatter: Option<Class>,
     /// The same as --formatter-property key.deserializer=CLASS
     #[arg(long, value_name = "CLASS")]
     key_deserializer: Option<String>,
@@ -118,7 +124,7 @@ pub(crate) struct ConsoleConsumer {
         conflicts_with = "command_config"
     )]
     consumer_config: Option<PathBuf>,
-    /// Print a JSON object for each record
+    /// Print a JSON object for each record, which console-producer --json reads
     #[arg(long)]
     json: bool,
 }
@@ -143,31 +149,6 @@ impl FromStr for Offset {
     }
 }
 
-/// What is written for each record.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Formatter {
-    Default,
-    /// The same, and a line in the log.
-    Logging,
-    Nothing,
-}
-
-impl FromStr for Formatter {
-    type Err = String;
-
-    fn from_str(class: &str) -> Result<Self, String> {
-        match class.rsplit('.').next() {
-            Some("DefaultMessageFormatter") => Ok(Self::Default),
-            Some("LoggingMessageFormatter") => Ok(Self::Logging),
-            Some("NoOpMessageFormatter") => Ok(Self::Nothing),
-            _ => {
-                Err("Java classes cannot be loaded, and there is no equivalent of this one"
-                    .to_owned())
-            }
-        }
-    }
-}
-
 impl ConsoleConsumer {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
         let old = [
@@ -176,11 +157,24 @@ impl ConsoleConsumer {
             (!self.property.is_empty(), "--property", "--formatter-property"),
         ];
         warn_of_old_flags(out, "Option", &old);
-        let format = Format::from_properties(&self.format_properties()?)?;
+        let class = self.formatter.unwrap_or(Class::Default);
+        let limit = |value: Option<i64>| value.and_then(|value| u64::try_from(value).ok());
+        let mut printer = Printer {
+            formatter: Formatter::new(class, self.json, &self.format_properties()?)?,
+            // `Stdout` has a buffer, which would hide how much has been written.
+            buffer: Buffer::new(File::from(io::stdout().as_fd().try_clone_to_owned()?)),
+            max_records: limit(self.max_messages.map(i64::from)).unwrap_or(u64::MAX),
+            timeout: limit(self.timeout_ms).map_or(Duration::MAX, Duration::from_millis),
+            skips_errors: self.skip_message_on_error,
+        };
         let properties = self.consumer_properties()?;
-        let mut count = 0;
-        let result = block_on(self.print(&format, &properties, &mut count));
-        eprintln!("Processed a total of {count} messages");
+        let result = block_on(async {
+            let mut consumer = consuming::open(&self.connection, &properties, self.source()?)?;
+            let result = printer.run(&mut consumer).await;
+            consuming::close(consumer, result).await
+        });
+        let count = printer.buffer.written;
+        logging::write(Level::INFO, &format!("Processed a total of {count} messages"));
         if self.enable_systest_events {
             out.line("shutdown_complete");
         }
@@ -223,6 +217,10 @@ impl ConsoleConsumer {
                 ));
             }
         }
+        if let Some(Offset(Start::Earliest)) = self.offset {
+            // The oldest records may be deleted before they are fetched.
+            merge(&mut properties, "auto.offset.reset", None::<String>, "earliest");
+        }
         merge(&mut properties, "client.id", None::<String>, "console-consumer");
         let isolation_level = self.isolation_level.clone();
         merge(&mut properties, "isolation.level", isolation_level, "read_uncommitted");
@@ -242,119 +240,5 @@ impl ConsoleConsumer {
             None => Start::Latest,
         };
         Ok(Source::Partitions(vec![((topic, partition), start)]))
-    }
-
-    async fn print(
-        &self,
-        format: &Format,
-        properties: &Properties,
-        count: &mut u64,
-    ) -> Result<ExitCode, Failure> {
-        let mut options = ConsumerOptions::from_properties(properties)?;
-        options.on_missing = Some(|topic, error| {
-            let text = format!("Cannot read {topic} yet: {error} Trying again.");
-            logging::write(Level::WARN, &text);
-        });
-        let client = client_options(properties)?;
-        let mut consumer =
-            Consumer::new(self.connection.bootstrap(), &client, options, self.source()?);
-        let timeout = self.timeout_ms.and_then(|ms| u64::try_from(ms).ok());
-        let timeout = timeout.map_or(Duration::MAX, Duration::from_millis);
-        let max = self.max_messages.and_then(|max| u64::try_from(max).ok()).unwrap_or(u64::MAX);
-        let mut out = BufWriter::with_capacity(64 << 10, io::stdout().lock());
-        let mut signal = pin!(interrupted());
-        let mut last_record = Instant::now();
-        let mut status = ExitCode::SUCCESS;
-        let mut is_open = true;
-        while *count < max {
-            // The output is complete whenever the consumer waits.
-            is_open = consumer.is_ready() || !is_closed(out.flush())?;
-            if !is_open {
-                break;
-            }
-            let event = tokio::select! {
-                event = consumer.poll(timeout.saturating_sub(last_record.elapsed())) => event?,
-                signal = &mut signal => {
-                    status = ExitCode::from(signal);
-                    break;
-                }
-            };
-            match event {
-                Some(Event::Records(fetched)) => {
-                    last_record = Instant::now();
-                    let next = self.write(&fetched, format, max, count, &mut out);
-                    let Some(next) = next? else {
-                        is_open = false;
-                        break;
-                    };
-                    if next < fetched.next_offset {
-                        consumer.seek(&fetched.partition, next);
-                    }
-                }
-                Some(Event::Assigned(_) | Event::Revoked(_)) => {}
-                None => break,
-            }
-        }
-        if is_open {
-            is_closed(out.flush())?;
-        }
-        consumer.close().await?;
-        Ok(status)
-    }
-
-    /// Writes records until the maximum is reached. Returns the next offset, or `None` if the reader of the output has closed it.
-    fn write(
-        &self,
-        fetched: &Fetched,
-        format: &Format,
-        max: u64,
-        count: &mut u64,
-        out: &mut impl Write,
-    ) -> Result<Option<i64>, Failure> {
-        for record in fetched.records() {
-            let record = record?;
-            if *count == max {
-                return Ok(Some(record.offset));
-            }
-            *count += 1;
-            let result = match self.formatter.unwrap_or(Formatter::Default) {
-                Formatter::Nothing => Ok(()),
-                _ if self.json => writeln!(out, "{}", format.json(fetched, &record)),
-                _ => format.write(fetched, &record, out),
-            };
-            match result {
-                Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                    let (topic, partition) = &fetched.partition;
-                    let text = format!(
-                        "Cannot print {topic}-{partition} at offset {}: {error}",
-                        record.offset
-                    );
-                    if !self.skip_message_on_error {
-                        return fail(text + ". To continue, use --skip-message-on-error.");
-                    }
-                    logging::write(Level::ERROR, &text);
-                }
-                result => {
-                    if is_closed(result)? {
-                        return Ok(None);
-                    }
-                }
-            }
-            if self.formatter == Some(Formatter::Logging) {
-                logging::write(Level::INFO, &format.json(fetched, &record).to_string());
-            }
-        }
-        Ok(Some(fetched.next_offset))
-    }
-}
-
-/// Returns whether the reader of the output has closed it, as `head` does.
-fn is_closed(result: io::Result<()>) -> Result<bool, Failure> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
-            eprintln!("Unable to write to standard out, closing consumer.");
-            Ok(true)
-        }
-        result => Ok(result.map(|()| false)?),
     }
 }

@@ -8,15 +8,16 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::{ArgGroup, Args};
-use kraftig_client::{Consumer, ConsumerOptions, Event, Properties, Source};
+use kraftig_client::{Consumer, Event, Properties, Source};
 use kraftig_wire::Str;
 use serde_json::{Value, json};
 
+use super::consuming;
 use super::filter::TopicFilter;
 use super::perf_metrics;
-use super::records::{Connection, block_on, client_options, merge, property};
+use super::records::{Connection, block_on, merge, property};
 use super::time;
-use crate::output::{Failure, Output};
+use crate::output::{Failure, Output, fail};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -70,7 +71,7 @@ pub(crate) struct ConsumerPerfTest {
     /// Print a line for each interval, instead of a summary
     #[arg(long)]
     show_detailed_stats: bool,
-    /// Exit if no record arrives for this time
+    /// Exit with status 1 if no record arrives for this time
     #[arg(long, value_name = "MS", default_value_t = 10_000)]
     timeout: u64,
     /// Interval of --show-detailed-stats
@@ -179,10 +180,6 @@ impl ConsumerPerfTest {
                 if self.show_detailed_stats { "time, threadId" } else { "start.time, end.time" };
             out.line(format!("{time}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"));
         }
-        block_on(self.read(&properties, out)).map(|()| ExitCode::SUCCESS)
-    }
-
-    async fn read(&self, properties: &Properties, out: &mut Output) -> Result<(), Failure> {
         let source = match &self.include {
             Some(include) => {
                 let filter = TopicFilter::parse(include)?;
@@ -190,10 +187,20 @@ impl ConsumerPerfTest {
             }
             None => Source::Topics(vec![Str::from(self.topic.as_deref().unwrap_or_default())]),
         };
-        let options = ConsumerOptions::from_properties(properties)?;
-        let has_group = options.group.is_some();
-        let bootstrap = self.connection.bootstrap();
-        let mut consumer = Consumer::new(bootstrap, &client_options(properties)?, options, source);
+        block_on(async {
+            let mut consumer = consuming::open(&self.connection, &properties, source)?;
+            let result = self.read(&mut consumer, &properties, out).await;
+            consuming::close(consumer, result).await.map(|()| ExitCode::SUCCESS)
+        })
+    }
+
+    async fn read(
+        &self,
+        consumer: &mut Consumer,
+        properties: &Properties,
+        out: &mut Output,
+    ) -> Result<(), Failure> {
+        let has_group = self.group.as_ref().is_some_and(|group| !group.is_empty());
         let count = self.num_records.or(self.messages).unwrap_or_default();
         let start = Progress { at_ms: now_ms(), records: 0, bytes: 0, rebalance_ms: 0 };
         let (mut now, mut reported) = (start, start);
@@ -236,9 +243,25 @@ impl ConsumerPerfTest {
                 reported = now;
             }
         }
+        self.print_summary(&start, &now, count, &properties["client.id"], out);
+        if now.records < count {
+            let why = consumer.why_not_at_end();
+            let why = why.as_deref().unwrap_or("There are no further records.");
+            return fail(format!("Only {} of {count} records have arrived. {why}", now.records));
+        }
+        Ok(())
+    }
+
+    fn print_summary(
+        &self,
+        start: &Progress,
+        now: &Progress,
+        count: u64,
+        client_id: &str,
+        out: &mut Output,
+    ) {
         if self.json {
-            out.line(now.json(&start));
-            return Ok(consumer.close().await?);
+            return out.line(now.json(start));
         }
         if now.records < count {
             out.line(format!("WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use the --timeout option to increase the timeout.", self.timeout));
@@ -246,13 +269,12 @@ impl ConsumerPerfTest {
         if !self.show_detailed_stats {
             let time = |ms: i64| time::format(&self.date_format, ms);
             let (start_time, end_time) = (time(start.at_ms), time(now.at_ms));
-            out.line(format!("{start_time}, {end_time}, {}", now.columns(&start)));
+            out.line(format!("{start_time}, {end_time}, {}", now.columns(start)));
         }
         if self.print_metrics {
             let group = "consumer-fetch-manager-metrics";
-            out.line(perf_metrics::table(group, &properties["client.id"], &now.metrics(&start)));
+            out.line(perf_metrics::table(group, client_id, &now.metrics(start)));
         }
-        Ok(consumer.close().await?)
     }
 }
 

@@ -1,0 +1,127 @@
+//! Selects the text for each record: Kafka's formatter classes, or JSON.
+
+use std::io::{self, Write};
+use std::str::FromStr;
+
+use kraftig_client::{Fetched, Properties};
+use kraftig_wire::batch::Record;
+use tracing::Level;
+
+use super::format::{self, Format};
+use crate::internal_records::{CLASSIC_GROUP_TYPES, InternalTopic, OFFSET_TYPES, prefix};
+use crate::logging;
+use crate::output::{Failure, Output};
+use crate::tools::format_properties::warn_of_ignored;
+
+const PACKAGE: &str = "org.apache.kafka.tools.consumer";
+
+const CLASSES: [(&str, Class); 6] = [
+    ("DefaultMessageFormatter", Class::Default),
+    ("LoggingMessageFormatter", Class::Logging),
+    ("NoOpMessageFormatter", Class::Nothing),
+    ("OffsetsMessageFormatter", Class::Internal(InternalTopic::Groups, OFFSET_TYPES)),
+    ("GroupMetadataMessageFormatter", Class::Internal(InternalTopic::Groups, CLASSIC_GROUP_TYPES)),
+    ("TransactionLogMessageFormatter", Class::Internal(InternalTopic::Transactions, &[0])),
+];
+
+/// The value of --formatter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Class {
+    Default,
+    /// The same, and a line in the log.
+    Logging,
+    Nothing,
+    /// Decodes the records whose keys have these types, and omits the others.
+    Internal(InternalTopic, &'static [i16]),
+}
+
+impl FromStr for Class {
+    type Err = String;
+
+    fn from_str(class: &str) -> Result<Self, String> {
+        let name = class.rsplit(['.', '$']).next().unwrap_or(class);
+        match CLASSES.iter().find(|(known, _)| *known == name) {
+            // The inner classes of Kafka 3 had another output, which scripts may parse.
+            Some(_) if class.contains('$') => {
+                Err(format!("Kafka 4 has replaced it by {PACKAGE}.{name}, which prints JSON"))
+            }
+            Some((_, class)) => Ok(*class),
+            None if name.starts_with("ShareGroup") => {
+                Err("share groups are not supported".to_owned())
+            }
+            None => Err(format!(
+                "Java classes cannot be loaded. Use one of those in {PACKAGE}: {}",
+                CLASSES.map(|(name, _)| name).join(", ")
+            )),
+        }
+    }
+}
+
+pub(super) struct Formatter {
+    class: Class,
+    format: Format,
+    is_json: bool,
+    /// The text after a record of an internal topic.
+    separator: String,
+}
+
+impl Formatter {
+    pub(super) fn new(
+        class: Class,
+        is_json: bool,
+        properties: &Properties,
+    ) -> Result<Self, Failure> {
+        let (user, known): (&str, &[&str]) = match class {
+            Class::Nothing => ("this formatter", &[]),
+            Class::Internal(..) => ("this formatter", &["line.separator"]),
+            _ if is_json => ("the formatter of JSON", format::JSON_PROPERTIES),
+            _ => ("the formatter", format::PROPERTIES),
+        };
+        warn_of_ignored(properties, user, known);
+        // Kafka's formatters print nothing between their objects.
+        let default = if is_json || Output::is_terminal() { "\n" } else { "" };
+        let separator = properties.get("line.separator").map_or(default, |it| it).to_owned();
+        Ok(Self { class, format: Format::from_properties(properties)?, is_json, separator })
+    }
+
+    /// Appends the text for a record. Fails if the record does not have the expected format.
+    pub(super) fn write(
+        &self,
+        fetched: &Fetched,
+        record: &Record<'_>,
+        out: &mut Vec<u8>,
+    ) -> io::Result<()> {
+        match self.class {
+            Class::Nothing => {}
+            Class::Internal(topic, types) => {
+                let is_selected = |key: &&[u8]| prefix(key).is_none_or(|it| types.contains(&it));
+                if let Some(key) = record.key.filter(is_selected)
+                    && let Some(decoded) =
+                        topic.decode(key, record.value).map_err(io::Error::other)?
+                {
+                    write!(out, "{}{}", decoded.formatted(), self.separator)?;
+                }
+            }
+            _ if self.is_json => writeln!(out, "{}", self.format.json(fetched, record))?,
+            _ => self.format.write(fetched, record, out)?,
+        }
+        if self.class == Class::Logging {
+            logging::write(Level::INFO, &self.format.json(fetched, record).to_string());
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn classes_of_kafka_3_work_or_name_their_successor() {
+        assert_eq!("kafka.tools.NoOpMessageFormatter".parse(), Ok(Class::Nothing));
+        let old = "kafka.coordinator.group.GroupMetadataManager$OffsetsMessageFormatter";
+        let successor = "org.apache.kafka.tools.consumer.OffsetsMessageFormatter";
+        assert!(old.parse::<Class>().unwrap_err().contains(successor));
+        assert_eq!(successor.parse(), Ok(Class::Internal(InternalTopic::Groups, OFFSET_TYPES)));
+    }
+}

@@ -1,0 +1,55 @@
+//! What the tools that read records have in common.
+
+use std::process::exit;
+use std::time::Duration;
+
+use kraftig_client::{Consumer, Properties, Source};
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+use tracing::Level;
+
+use super::records::{Connection, client_options, interrupted};
+use crate::logging;
+use crate::output::Failure;
+
+/// Creates a consumer that writes its warnings to standard error.
+pub(super) fn open(
+    connection: &Connection,
+    properties: &Properties,
+    source: Source,
+) -> Result<Consumer, Failure> {
+    let key = "partition.assignment.strategy";
+    if properties.get(key).is_some_and(|classes| !classes.contains("RangeAssignor")) {
+        logging::write(Level::WARN, &format!("Ignoring {key}: only RangeAssignor is supported."));
+    }
+    let client = client_options(properties)?;
+    let mut consumer =
+        Consumer::from_properties(connection.bootstrap(), &client, properties, source)?;
+    consumer.on_warning(|text| logging::write(Level::WARN, text));
+    Ok(consumer)
+}
+
+/// Commits the positions and leaves the group, also after a failure. Returns the first error.
+pub(super) async fn close<T>(consumer: Consumer, result: Result<T, Failure>) -> Result<T, Failure> {
+    let closed = consumer.close().await;
+    if let (Err(_), Err(error)) = (&result, &closed) {
+        logging::write(Level::ERROR, &error.to_string());
+    }
+    let value = result?;
+    closed?;
+    Ok(value)
+}
+
+/// Returns the exit status after SIGINT or SIGTERM. A second signal ends the process at once,
+/// because the output or the last commit may block.
+pub(super) fn stop_signal() -> oneshot::Receiver<u8> {
+    let (sender, receiver) = oneshot::channel();
+    tokio::spawn(async move {
+        // The tool may be stopping already.
+        let _ = sender.send(interrupted().await);
+        // `timeout` and other wrappers send a signal to the process and again to its group.
+        sleep(Duration::from_secs(1)).await;
+        exit(interrupted().await.into());
+    });
+    receiver
+}
