@@ -15,6 +15,9 @@ duplicated, lost, or out of order, no consumer skips or repeats records within a
 clients must continue, old and new; all replicas must be identical, the traces of all nodes must replay, and no node may have logged an error. After the
 first seed, anomalies are planted into the history, which the judge must find.
 
+kraftig's console producers and consumers run as processes, with a second topic (histories_console_judge.py): a producer writes no line twice, and all lines
+in their order if it exits with 0. A consumer prints each record once. So does a group whose members are restarted, unless one could not commit.
+
 Disks are filled only if a tmpfs can be mounted, clocks are set only if libfaketime is available; otherwise a line lists the faults that are left out.
 Environment: KRAFTIG and KRAFTIG_CHECK as in crash.py. Needs confluent-kafka.
 """
@@ -27,11 +30,14 @@ from typing import Any
 
 from confluent_kafka.admin import ConfigResource, NewTopic
 
+import histories_console
+import histories_console_judge as console_judge
 import histories_judge as judge
 import nemesis_clocks
 import nemesis_links
 from cluster import Cluster, batches
 from histories_clients import MAX_RECORD_BYTES, PARTITIONS, TOPIC, Churn, Client, Group, History, Reader, Writer, committed, wait
+from histories_console import Consoles
 from histories_planted import PLANTED
 from nemesis_brokers import BrokerFaults
 from nemesis_history import dump
@@ -59,7 +65,7 @@ PROPERTIES: dict[str, Any] = {
     # A deleted topic that is recreated by a late request of a client would have one replica, which has no guarantees.
     "auto_create_topics_enable": "false",
 }  # fmt: skip
-OFFSETS = "__consumer_offsets"
+OFFSETS, LINES = "__consumer_offsets", histories_console.TOPIC
 HOLD_S = (0.5, 7)  # duration of a fault: shorter and longer than the timeouts of sessions and replicas
 # Only if disks can be filled.
 FULL = r"The disk of \S+ is full"
@@ -91,6 +97,7 @@ class Run(BrokerFaults):
                 node.clock = nemesis_clocks.Clock(node.base / "clock")
         self.history = History(self.base / "history.jsonl")
         self.clients: list[Client] = []
+        self.consoles = Consoles(self.base / "console", ",".join(self.servers), seed)
 
     def begin(self, kind: type, name: str, *args: object, **how: object) -> Any:
         self.clients.append(kind(self.history, name, ",".join(self.servers), *args, **how).start())
@@ -101,10 +108,12 @@ class Run(BrokerFaults):
         self.cluster.start()
         # Allows brokers whose clock is an hour slow to accept new records.
         config = {"max.message.bytes": str(MAX_RECORD_BYTES), "message.timestamp.after.max.ms": str(1 << 40)}
-        new = NewTopic(TOPIC, len(PARTITIONS), 3, config=config)
+        new = [NewTopic(topic, len(PARTITIONS), 3, config=config) for topic in (TOPIC, LINES)]
         client = admin(*self.cluster.brokers.values())
-        client.create_topics([new], operation_timeout=LIMIT_S)[TOPIC].result()
-        self.cluster.in_sync(TOPIC)
+        for created in client.create_topics(new, operation_timeout=LIMIT_S).values():
+            created.result()
+        self.cluster.in_sync(TOPIC, LINES)
+        self.consoles.start()
         self.writers = [self.begin(Writer, f"writer-{i}", 0.02) for i in (1, 2, 3)] + [self.begin(Writer, "writer-alone", 0.01, alone=True)]
         self.readers = [self.begin(Reader, "reader-1"), self.begin(Reader, "reader-near", **{"client.rack": f"rack-{max(self.cluster.brokers)}"})]
         self.readers.append(self.begin(Reader, "reader-hops", hops=True))
@@ -140,7 +149,7 @@ class Run(BrokerFaults):
             rounds += 1
             if self.promise == "power" or rounds % 3 == 0:
                 # A killed broker counts until it is back in the ISR. By then, all brokers with a replaced registration have also stopped serving.
-                self.cluster.in_sync(TOPIC, OFFSETS)
+                self.cluster.in_sync(TOPIC, LINES, OFFSETS)
                 committed(self.history, ",".join(self.servers))
             else:
                 time.sleep(self.rng.uniform(0, 3))
@@ -155,7 +164,8 @@ class Run(BrokerFaults):
             wait(f"{writer.name} continues", lambda: writer.acknowledged_at > since)
         for writer in self.writers:
             writer.end()
-        self.cluster.in_sync(TOPIC, OFFSETS)
+        self.consoles.stop_writing()
+        self.cluster.in_sync(TOPIC, LINES, OFFSETS)
         self.ends = self.last_records()
         for p, end in self.ends.items():
             self.history.add("end", partition=p, offset=end)
@@ -167,6 +177,7 @@ class Run(BrokerFaults):
         wait("the group has everything", lambda: committed(self.history, ",".join(self.servers)) == self.ends)
         for client in self.clients:
             client.end()
+        self.consoles.finish()
         self.cluster.in_sync(TOPIC, OFFSETS)
         self.history.add("settings", **self.settings())
         self.cluster.stop()
@@ -211,6 +222,13 @@ class Run(BrokerFaults):
             print(f"    records that their producers sent again in a new epoch: {len(again)}", flush=True)
         judge.expect_nothing(judge.judge(ops))
 
+    def printed(self) -> None:
+        ops = self.consoles.history.operations
+        by = judge.by_kind(ops)
+        statuses = {kind: dict(collections.Counter(op["status"] for op in by[kind])) for kind in ("wrote", "read")}
+        print(f"    {len(console_judge.topic(by))} lines, printed {len(by['printed'])} times; exit statuses: {statuses}", flush=True)
+        judge.expect_nothing(judge.judge(ops, console_judge.RULES))
+
     def replicas(self, topic: str, p: int) -> dict[int, dict[int, bytes]]:
         """Returns the batches of all replicas, up to the high watermark, or up to the shortest log if no replica has stored one."""
         found = {}
@@ -246,6 +264,8 @@ class Run(BrokerFaults):
             ops = [*few]
             plant(ops)
             judge.must_find(name, judge.judge(ops), plant.__name__)
+        for change, name, ops in console_judge.planted(self.consoles.history.operations):
+            judge.must_find(name, judge.judge(ops, console_judge.RULES), change)
         replicas = self.replicas(TOPIC, 0)
         log = replicas[max(replicas)]
         at = sorted(log)[len(log) // 2]
@@ -256,11 +276,12 @@ class Run(BrokerFaults):
             judge.must_find(judge.ERROR, judge.judge_log(1, said + line, FULL), line)
 
     def clear(self) -> None:
-        for client in self.clients:
+        for client in self.clients + self.consoles.clients:
             client.over.set()
         self.cluster.kill()
         self.links.close()
         self.history.flush()
+        self.consoles.history.flush()
 
 
 def seed(number: int) -> None:
@@ -268,6 +289,7 @@ def seed(number: int) -> None:
     disturbed = check(f"seed {number}: start", r.start) and check(f"seed {number}: faults", r.disturb)
     if disturbed and check(f"seed {number}: all go on and come to the end", r.settle):
         good = check(f"seed {number}: what clients saw", r.seen)
+        good = check(f"seed {number}: what the console tools wrote and printed", r.printed) and good
         good = check(f"seed {number}: replicas are the same", r.same) and good
         good = check(f"seed {number}: the traces of all replay together", r.replay) and good
         if good and number == a.seed:
