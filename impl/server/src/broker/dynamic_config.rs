@@ -124,7 +124,11 @@ impl DynamicConfig {
                 }
                 Ok(()) => {}
                 Err(error) => {
-                    tracing::error!("Cannot change the certificates of listener {name}: {error}");
+                    tracing::error!(
+                        "Cannot change the certificates of listener {name}: {} {}",
+                        error.rule,
+                        error.way_out
+                    );
                 }
             }
         }
