@@ -232,6 +232,7 @@ part_stock() {
     step_with_stock 'comparisons find differences' python refinement/compare --break --only 'configs: topics' 'features: as 3.9' 'uneven cluster:' 'kraftig '
     step_with_stock 'every metadata record of stock' python $clients/metadata_records.py
     step_with_stock 'stock Kafka judges the authorizer' refinement/apache/judge_authorizer
+    step_with_stock 'keys, certificates and stores beside stock' python refinement/security/matrix/compare_keys.py
     step_with_stock 'transactions, longer' python $clients/transactions.py
     step_with_stock 'replication with a broker of stock' python $clients/replication.py --quick --nodes kks
     step_with_stock 'replication with a broker of ours' python $clients/replication.py --quick --nodes ssk

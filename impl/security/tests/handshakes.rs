@@ -259,3 +259,42 @@ fn certificates_change_only_with_the_same_names() {
     assert_eq!(check(server("other-names", &[])).unwrap_err(), names);
     assert_eq!(check(server("other-names", &[("ssl.allow.san.changes", "true")])), Ok(()));
 }
+
+/// `refinement/security/matrix` has created the files with keytool and openssl.
+#[tokio::test]
+async fn recorded_cases_end_as_with_kafka() {
+    let cases = std::fs::read_to_string(format!("{DATA}/matrix/cases.jsonl")).unwrap();
+    assert!(cases.lines().count() > 40);
+    for line in cases.lines() {
+        let case: serde_json::Value = serde_json::from_str(line).unwrap();
+        let [server, client] = ["server", "client"].map(|side| {
+            let mut settings = Settings::default();
+            for (key, value) in case[side].as_object().unwrap() {
+                let directory = if key.ends_with("location") {
+                    format!("{DATA}/matrix/")
+                } else {
+                    String::new()
+                };
+                settings.set(key, key, &(directory + value.as_str().unwrap()));
+            }
+            settings
+        });
+        let result = match (Server::new(&server), Client::new(&client)) {
+            (Ok(server), Ok(client)) => match connect(&server, &client, "localhost").await {
+                (Ok(peer), Ok(_)) => Ok(peer.principal.unwrap_or_else(|| "ANONYMOUS".to_owned())),
+                (accepted, received) => Err(format!("{:?} {received:?}", accepted.err())),
+            },
+            (Err(error), _) | (_, Err(error)) => Err(error.rule),
+        };
+        let name = &case["name"];
+        match case["error"].as_str() {
+            Some(cause) => assert!(
+                result.as_ref().is_err_and(|error| error.contains(cause)),
+                "{name}: {result:?}"
+            ),
+            None => {
+                assert_eq!(result.as_deref(), Ok(case["principal"].as_str().unwrap()), "{name}")
+            }
+        }
+    }
+}

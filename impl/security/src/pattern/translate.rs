@@ -73,13 +73,12 @@ impl<'a> Translator<'a> {
                 }
                 '\\' => self.escape_outside_class()?,
                 '*' | '+' | '?' | '{' => self.quantifier(c)?,
-                '|' => c.into(),
                 '.' if self.has('s') => "(?s:.)".to_owned(),
                 '.' if self.has('d') => r"[^\n]".to_owned(),
                 '.' => r"[^\n\r\x85\x{2028}\x{2029}]".to_owned(),
                 '^' | '$' if self.has('m') => format!("(?m:{c})"),
                 // Java's `$` also matches before a final line break, which would need backtracking.
-                '^' | '$' => c.into(),
+                '^' | '$' | '|' => c.into(),
                 c => self.literal(c),
             };
             self.out += &translated;

@@ -111,7 +111,7 @@ fn pbes2(algorithm: &[u8], data: &[u8], password: &str) -> Result<Option<Vec<u8>
     }
     if let Some(scrypt) = derivation.scrypt() {
         let factor = u64::from(scrypt.block_size) * u64::from(scrypt.parallelization);
-        if factor.saturating_mul(scrypt.cost_parameter.into()) > MAX_SCRYPT_COST {
+        if factor.saturating_mul(scrypt.cost_parameter) > MAX_SCRYPT_COST {
             return Err(StoreError::format("its parameters of scrypt need too much memory"));
         }
     }

@@ -134,7 +134,7 @@ mod tests {
         let mut settings = Settings::default();
         settings.set("ssl.truststore.location", "", &format!("{DATA}/trust.jks"));
         let trust = Trust::load(&settings).unwrap().unwrap();
-        let verdicts = include_str!("../../tests/data/java.tsv");
+        let verdicts = include_str!("../../../tests/data/java.tsv");
         assert!(verdicts.lines().count() > 20);
         for line in verdicts.lines() {
             let [name, client, server, subject] = line.split('\t').collect::<Vec<_>>()[..] else {
