@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::delays::{self, REPORT_AFTER};
 use crate::{Error, Options};
 
 /// The attempts to send a request.
 pub(crate) struct Attempts<'a> {
     options: &'a Options,
+    start: Instant,
     deadline: Instant,
     /// The number of completed attempts.
     count: u32,
@@ -18,8 +20,30 @@ pub(crate) struct Attempts<'a> {
 
 impl<'a> Attempts<'a> {
     pub(crate) fn new(options: &'a Options) -> Self {
-        let deadline = Instant::now() + options.timeout;
-        Self { options, deadline, count: 0, delay: options.backoff }
+        let start = Instant::now();
+        Self { options, start, deadline: start + options.timeout, count: 0, delay: options.backoff }
+    }
+
+    /// Returns the time since the first attempt.
+    pub(crate) fn elapsed(&self) -> Duration {
+        self.start.elapsed()
+    }
+
+    /// Returns the time that remains for all further attempts.
+    pub(crate) fn remaining(&self) -> Duration {
+        self.within(self.options.timeout)
+    }
+
+    /// Returns whether another attempt follows if the current one fails.
+    pub(crate) fn has_next(&self) -> bool {
+        self.count < self.options.retries && Instant::now() + self.delay < self.deadline
+    }
+
+    /// Reports the error of an attempt, if the attempts have failed for a while and continue.
+    pub(crate) fn report(&self, error: &Error) {
+        if self.has_next() && self.elapsed() >= REPORT_AFTER {
+            delays::report_repeated(error, self.remaining());
+        }
     }
 
     /// Returns the remaining time, or `timeout` if that is shorter.
@@ -29,14 +53,16 @@ impl<'a> Attempts<'a> {
 
     /// Waits until the next attempt is due. Returns false if the number of attempts or their time is used up.
     pub(crate) async fn next(&mut self, error: Option<&Error>) -> bool {
-        let next = Instant::now() + self.delay;
-        if self.count >= self.options.retries || next >= self.deadline {
+        if !self.has_next() {
             return false;
         }
-        if let (0, Some(error), Some(on_retry)) = (self.count, error, self.options.on_retry) {
-            on_retry(error, self.within(self.options.timeout));
+        if let Some(error) = error {
+            self.report(error);
         }
-        tokio::time::sleep_until(next).await;
+        if let (0, Some(error), Some(on_retry)) = (self.count, error, self.options.on_retry) {
+            on_retry(error, self.remaining());
+        }
+        tokio::time::sleep(self.delay).await;
         self.count += 1;
         self.delay = (self.delay * 2).min(self.options.max_backoff);
         true

@@ -13,8 +13,14 @@ use kraftig_wire::{ErrorCode, Request, Str};
 use tokio::time::timeout;
 
 use crate::attempts::Attempts;
-use crate::error::{breaks, is_transient};
-use crate::{Error, Options, check};
+use crate::delays::{self, REPORT_AFTER};
+use crate::error::{breaks, is_transient, may_connect_later};
+use crate::{Error, Options, check, listener};
+
+/// The keys of Fetch, `JoinGroup` and `SyncGroup`, whose responses a broker delays on purpose.
+const DELAYED_APIS: [i16; 3] = [1, 11, 14];
+/// The time after which a missing response of these APIs is reported.
+const REPORT_DELAYED_AFTER: Duration = Duration::from_secs(10);
 
 /// The addresses that a client contacts first.
 #[derive(Clone, Debug)]
@@ -71,6 +77,8 @@ struct Known {
     nodes: BTreeMap<i32, HostPort>,
     /// The node id of each coordinator, by the type and the value of its key.
     coordinators: BTreeMap<(i8, String), i32>,
+    /// Whether a node has responded to a request. The security of the client is right then.
+    has_response: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -103,9 +111,19 @@ impl Client {
     ) -> Result<R::Response, Error> {
         let mut attempts = Attempts::new(&self.options);
         loop {
-            let result = self.send_once(to, request, &attempts).await;
-            let is_transient = match &result {
-                Ok(response) => is_transient(ErrorCode(error_code(response))),
+            let mut result = self.attempt(to, request, &attempts).await;
+            let is_transient = match &mut result {
+                Ok(response) => {
+                    let code = ErrorCode(error_code(response));
+                    if is_transient(code) {
+                        attempts.report(&Error::Response { code, message: None });
+                    }
+                    is_transient(code)
+                }
+                Err(Error::Timeout { after, .. }) => {
+                    *after = attempts.elapsed();
+                    true
+                }
                 Err(error) => error.is_transient(),
             };
             if !is_transient || !attempts.next(result.as_ref().err()).await {
@@ -121,42 +139,101 @@ impl Client {
         self.learn(self.send(To::Any, &request, |response| response.error_code).await?)
     }
 
+    /// Sends a request once, for a caller that has its own rules for further attempts.
     pub(crate) async fn send_once<R: Request>(
         &self,
         to: To<'_>,
         request: &R,
         attempts: &Attempts<'_>,
     ) -> Result<R::Response, Error> {
-        let peer = self.find(to, attempts).await?;
-        self.exchange(&peer, request, attempts).await
+        let found = self.find(to, attempts).await;
+        let peer = found.inspect_err(|error| self.report(error, &delays::trying_again(None)))?;
+        self.exchange(&peer, to, request, attempts).await
+    }
+
+    /// Sends a request as one of `attempts`.
+    pub(crate) async fn attempt<R: Request>(
+        &self,
+        to: To<'_>,
+        request: &R,
+        attempts: &Attempts<'_>,
+    ) -> Result<R::Response, Error> {
+        let peer = self.find(to, attempts).await.inspect_err(|error| {
+            let next =
+                attempts.has_next().then(|| delays::trying_again(Some(attempts.remaining())));
+            self.report(error, &next.unwrap_or_default());
+        })?;
+        self.exchange(&peer, to, request, attempts).await
+    }
+
+    /// Reports the addresses that could not be reached. `next` describes the next attempt, and is
+    /// empty if there is none. Of a final error, only what its message lacks is reported.
+    fn report(&self, error: &Error, next: &str) {
+        let Error::Unreachable(failures) = error else { return };
+        let next = if error.is_transient() { next } else { "" };
+        for (address, why) in failures {
+            let is_advertised = self.is_advertised(address);
+            if is_advertised || !next.is_empty() {
+                delays::report_unreachable(address, why, is_advertised, next);
+            }
+        }
     }
 
     async fn exchange<R: Request>(
         &self,
         peer: &Peer,
+        to: To<'_>,
         request: &R,
         attempts: &Attempts<'_>,
     ) -> Result<R::Response, Error> {
+        if R::KEY == DescribeClusterRequest::KEY && self.is_wrong_kind(peer) {
+            return Err(listener::not_a_broker(&peer.address));
+        }
         let within = attempts.within(self.options.request_timeout);
-        let response = timeout(within, peer.connection.send(request)).await;
-        match response {
-            Ok(Ok(response)) => Ok(response),
-            Ok(Err(source)) => Err(self.failed(peer, Some(source), within)),
-            Err(_) => Err(self.failed(peer, None, within)),
+        let limit =
+            if DELAYED_APIS.contains(&R::KEY) { REPORT_DELAYED_AFTER } else { REPORT_AFTER };
+        let response = timeout(within, peer.connection.send(request));
+        let on_slow = || report_no_response(&peer.address, to, R::NAME, limit);
+        match delays::unless_slow(response, limit, on_slow).await {
+            Ok(Ok(response)) => {
+                self.known().has_response = true;
+                Ok(response)
+            }
+            Ok(Err(source)) => Err(self.failed(peer, source, attempts).await),
+            Err(_) => {
+                // A response that arrives after its timeout delays all others of the connection.
+                self.known().remove(&peer.address);
+                Err(Error::Timeout { address: peer.address.clone(), after: within })
+            }
         }
     }
 
-    /// Returns the error of a request that has failed, or has timed out if there is no `source`. Closes the connection if it is unusable.
-    fn failed(&self, peer: &Peer, source: Option<ClientError>, after: Duration) -> Error {
-        // A response that arrives after its timeout delays all others of the connection.
-        if source.as_ref().is_none_or(breaks) {
-            self.known().remove(&peer.address);
-        }
-        let address = peer.address.clone();
-        match source {
-            Some(source) => Error::Connection { address, source },
-            None => Error::Timeout { address, after },
-        }
+    /// Returns the error of a request that has failed. Closes the connection if it is unusable.
+    fn failed<'a>(
+        &'a self,
+        peer: &'a Peer,
+        mut source: ClientError,
+        attempts: &'a Attempts<'_>,
+    ) -> BoxFuture<'a, Error> {
+        Box::pin(async move {
+            let address = peer.address.clone();
+            if breaks(&source) {
+                self.known().remove(&address);
+            } else if matches!(source, ClientError::NotServed(_)) && self.is_wrong_kind(peer) {
+                return listener::not_a_broker(&address);
+            }
+            let may_lack_sasl = matches!(source, ClientError::Closed)
+                && !self.known().has_response
+                && self.options.security.current().login.is_none();
+            if may_lack_sasl {
+                let options = self.connection_options(attempts);
+                let probe = listener::missing_sasl(&address, &options);
+                if let Ok(Some(missing)) = timeout(options.connect_timeout, probe).await {
+                    source = missing;
+                }
+            }
+            Error::Connection { address, source }
+        })
     }
 
     /// Returns a connection to the receiver of a request.
@@ -193,10 +270,20 @@ impl Client {
             addresses.extend(others.cloned().collect::<Vec<_>>());
         }
         let mut failures = Vec::new();
-        for address in addresses {
-            match self.connect(&address, attempts).await {
+        for (index, address) in addresses.iter().enumerate() {
+            match self.connect(address, attempts).await {
                 Err(Error::Unreachable(failure)) => failures.extend(failure),
-                result => return result,
+                Ok(peer) if self.is_wrong_kind(&peer) && index + 1 < addresses.len() => {
+                    self.known().remove(address);
+                }
+                result => {
+                    for (address, why) in &failures {
+                        if !may_connect_later(why) {
+                            delays::report_unreachable(address, why, false, "Skipping it.");
+                        }
+                    }
+                    return result;
+                }
             }
         }
         Err(Error::Unreachable(failures))
@@ -228,7 +315,8 @@ impl Client {
             coordinator_keys,
             ..FindCoordinatorRequest::default()
         };
-        let response = self.exchange(&self.any(attempts).await?, &request, attempts).await?;
+        let response =
+            self.exchange(&self.any(attempts).await?, To::Any, &request, attempts).await?;
         let none = Error::Response { code: ErrorCode::COORDINATOR_NOT_AVAILABLE, message: None };
         let found = response.coordinators.first().ok_or(none)?;
         check(found.error_code, found.error_message.as_ref())?;
@@ -243,14 +331,18 @@ impl Client {
         if let Some(peer) = open {
             return Ok(peer);
         }
-        let options = ClientOptions {
-            client_id: self.options.client_id.clone(),
-            connect_timeout: attempts.within(self.options.connect_timeout),
-            max_response_bytes: self.options.max_response_bytes,
-            resets: false,
-            security: self.options.security.clone(),
+        let options = self.connection_options(attempts);
+        let opened = Connection::open(&address.host, address.port, &options);
+        let on_slow = || {
+            let advice = if self.is_advertised(address) {
+                delays::ADVERTISED
+            } else {
+                "It may be overloaded, behind a firewall, or no Kafka listener. "
+            };
+            let cause = format!("{address} does not respond to a new connection");
+            delays::report(&cause, &format!("{advice}Still waiting."));
         };
-        match Connection::open(&address.host, address.port, &options).await {
+        match delays::unless_slow(opened, REPORT_AFTER, on_slow).await {
             Ok(connection) => {
                 let peer = Peer { address: address.clone(), connection: Arc::new(connection) };
                 self.known().connections.push(peer.clone());
@@ -263,6 +355,26 @@ impl Client {
         }
     }
 
+    fn connection_options(&self, attempts: &Attempts<'_>) -> ClientOptions {
+        ClientOptions {
+            client_id: self.options.client_id.clone(),
+            connect_timeout: attempts.within(self.options.connect_timeout),
+            max_response_bytes: self.options.max_response_bytes,
+            resets: false,
+            security: self.options.security.clone(),
+        }
+    }
+
+    /// Returns whether the client has received an address from the cluster.
+    fn is_advertised(&self, address: &HostPort) -> bool {
+        !self.bootstrap.addresses().contains(address)
+    }
+
+    /// Returns whether the peer is a controller, while the client expects brokers.
+    fn is_wrong_kind(&self, peer: &Peer) -> bool {
+        matches!(self.bootstrap, Bootstrap::Brokers(_)) && listener::is_controller(&peer.connection)
+    }
+
     fn cluster_request(&self) -> DescribeClusterRequest {
         let endpoint_type = self.bootstrap.endpoint_type();
         DescribeClusterRequest { endpoint_type, ..DescribeClusterRequest::default() }
@@ -270,7 +382,7 @@ impl Client {
 
     async fn describe(&self, attempts: &Attempts<'_>) -> Result<DescribeClusterResponse, Error> {
         let peer = self.any(attempts).await?;
-        self.learn(self.exchange(&peer, &self.cluster_request(), attempts).await?)
+        self.learn(self.exchange(&peer, To::Any, &self.cluster_request(), attempts).await?)
     }
 
     fn learn(&self, cluster: DescribeClusterResponse) -> Result<DescribeClusterResponse, Error> {
@@ -297,7 +409,8 @@ impl Client {
     /// Returns a connection to a broker that was open a moment ago.
     pub(crate) async fn peer(&self, id: i32) -> Result<Peer, Error> {
         self.known().connections.retain(|peer| !peer.connection.is_closed());
-        self.find(To::Node(id), &Attempts::new(&self.options)).await
+        let found = self.find(To::Node(id), &Attempts::new(&self.options)).await;
+        found.inspect_err(|error| self.report(error, &delays::trying_again(None)))
     }
 
     /// Stops using a connection after an error or a timeout. A newer one to the node remains.
@@ -316,6 +429,17 @@ impl Known {
         self.connections.retain(|peer| peer.address != *address);
         self.nodes.retain(|_, node| node != address);
     }
+}
+
+fn report_no_response(address: &HostPort, to: To<'_>, request: &str, after: Duration) {
+    let advice = match to {
+        To::Controller => format!(
+            "There may be no active controller: see `kraftig quorum explain --bootstrap-controller {address}`. "
+        ),
+        _ => String::new(),
+    };
+    let cause = format!("{address} has not responded to {request} for {} s", after.as_secs());
+    delays::report(&cause, &format!("{advice}Still waiting."));
 }
 
 /// An invalid port becomes 0, which accepts no connections.

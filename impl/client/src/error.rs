@@ -1,5 +1,6 @@
 //! Why a request has failed.
 
+use std::io;
 use std::time::Duration;
 
 use kraftig_server::config::HostPort;
@@ -21,7 +22,7 @@ pub enum Error {
         source: ClientError,
     },
     /// A node did not respond in time.
-    #[error("{address}: No answer within {} s.", .after.as_secs_f32())]
+    #[error("{address}: No answer within {} s.", (.after.as_secs_f32() * 10.0).round() / 10.0)]
     Timeout {
         /// The address of the node.
         address: HostPort,
@@ -50,8 +51,26 @@ fn describe(code: ErrorCode, message: Option<&str>) -> String {
 }
 
 fn list(failures: &[(HostPort, ClientError)]) -> String {
-    let failures = failures.iter().map(|(address, why)| format!("{address}: {why}"));
+    let failures = failures.iter().map(|(address, why)| connection_failure(address, why));
     failures.collect::<Vec<_>>().join("; ")
+}
+
+/// Describes why a connection could not be opened.
+pub(crate) fn connection_failure(address: &HostPort, why: &ClientError) -> String {
+    match why {
+        ClientError::Connect { source, .. } => format!("{address}: {source}"),
+        ClientError::Closed => format!(
+            "{address}: {why} before its first response. It may be starting or stopping, or its listener may need another security.protocol"
+        ),
+        ClientError::Tls(error) if is_closed(error) => format!(
+            "{address}: {why}. If its listener has no TLS, set security.protocol to PLAINTEXT or SASL_PLAINTEXT"
+        ),
+        why => format!("{address}: {why}"),
+    }
+}
+
+fn is_closed(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset)
 }
 
 /// Returns the error in a response, or in a part of it.
@@ -97,7 +116,7 @@ pub(crate) fn breaks(error: &ClientError) -> bool {
     !matches!(error, ClientError::NotServed(_) | ClientError::Encode(_))
 }
 
-fn may_connect_later(error: &ClientError) -> bool {
+pub(crate) fn may_connect_later(error: &ClientError) -> bool {
     matches!(
         error,
         ClientError::Connect { .. }

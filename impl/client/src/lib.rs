@@ -10,6 +10,7 @@
 //! * [`Client::send_to_leaders`] splits a request for partitions among their leaders.
 //! * [`Client::cluster`] returns the nodes. A request for every node is sent to each of them.
 //! * [`Producer`] writes records to a topic. [`Consumer`] reads them, also as a member of a group.
+//! * [`report_delays`] shows the user why a client waits. Without it, clients print nothing.
 //! * [`check`] turns the error in a response into an [`Error`].
 //!
 //! Connections are those between kraftig's nodes ([`Connection`]), also with TLS and SASL. Brokers must be of Kafka 3.0 or later.
@@ -17,8 +18,10 @@
 mod attempts;
 mod client;
 mod consumer;
+mod delays;
 mod duration;
 mod error;
+mod listener;
 mod options;
 mod partitions;
 mod producer;
@@ -28,6 +31,7 @@ pub use client::{Bootstrap, Client, To};
 pub use consumer::{
     Consumer, ConsumerOptions, Event, Fetched, GroupOptions, GroupProtocol, Source, Start,
 };
+pub use delays::report_delays;
 pub use duration::parse_duration;
 pub use error::{Error, check};
 pub use kraftig_server::config::{HostPort, Properties};

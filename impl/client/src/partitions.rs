@@ -31,7 +31,7 @@ impl Client {
         let mut attempts = Attempts::new(self.options());
         while !pending.is_empty() {
             let topics: BTreeSet<&Str> = pending.iter().map(|(topic, _)| topic).collect();
-            let metadata = match self.send_once(To::Any, &metadata_of(topics), &attempts).await {
+            let metadata = match self.attempt(To::Any, &metadata_of(topics), &attempts).await {
                 Ok(metadata) => metadata,
                 Err(error) if error.is_transient() && attempts.next(Some(&error)).await => continue,
                 Err(error) => return Err(error),
@@ -50,7 +50,7 @@ impl Client {
             }
             for (leader, partitions) in by_leader {
                 let response =
-                    self.send_once(To::Node(leader), &request(&partitions), &attempts).await;
+                    self.attempt(To::Node(leader), &request(&partitions), &attempts).await;
                 let missing = match &response {
                     Ok(_) => response_error(ErrorCode::UNKNOWN_SERVER_ERROR),
                     Err(error) => error.clone(),

@@ -65,7 +65,7 @@ impl SharedSecurity {
     }
 
     /// Returns the security of a new connection.
-    pub(crate) fn current(&self) -> Arc<ClientSecurity> {
+    pub fn current(&self) -> Arc<ClientSecurity> {
         self.current.load_full()
     }
 
