@@ -55,12 +55,12 @@ ELECTION = [
     r"No majority: only 1 of 3 voters are with node .*",
     r"Node \d leads epoch \d+; .*",
     # On a busy machine.
-    r"No leader: \d of 3 voters cannot be reached \(.*\b\d does not answer.*\), so there is no majority\.",
+    r"No leader: \d of 3 voters cannot be reached \(.*\b\d (does|do) not answer.*\), so there is no majority\.",
 ]
 
 
 def refuses(*ids):
-    return ", ".join(f"{i} refuses connections" for i in sorted(ids))
+    return f"{ids[0]} refuses connections" if len(ids) == 1 else f"nodes {min(ids)} and {max(ids)} refuse connections"
 
 
 def status(tool):
@@ -174,7 +174,7 @@ def paused_once(which):
     stopped = {"follower": others[:1], "leader": [lead], "two": [lead, others[0]]}[which]
     for i in stopped:
         ours[i].pause()
-    silent = ", ".join(f"{i} does not answer" for i in sorted(stopped))
+    silent = f"nodes {min(stopped)} and {max(stopped)} do not answer" if which == "two" else f"{stopped[0]} does not answer"
     if which == "two":
         says(ours, rf"No leader: 2 of 3 voters cannot be reached \({silent}\), so there is no majority\.")
         same = False

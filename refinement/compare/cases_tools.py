@@ -6,7 +6,7 @@
 import json
 from dataclasses import replace
 
-from table import Case, Row
+from table import Case, Row, case
 
 
 def wrong(command: str, named: str) -> Case:
@@ -14,9 +14,9 @@ def wrong(command: str, named: str) -> Case:
     return Case(command, named, own_message=True)
 
 
-def unnoticed(case: Case) -> Case:
+def unnoticed(row: Row) -> Case:
     """A failure after which Kafka's tool exits with 0, and ours with 1."""
-    return replace(case, statuses=(0, 1))
+    return replace(case(row), statuses=(0, 1))
 
 
 def wrong_usage(command: str, named: str) -> Case:
@@ -48,6 +48,8 @@ TOPICS: list[Row] = [
     ("topics --list", "orders"),
     "topics --list --exclude-internal",
     "topics --list --topic 'ord.*'",
+    ("topics -list --list word --topic orders", "orders"),
+    ("topics --list --topic orders --bootstrap-server PLAINTEXT://$BROKER", "orders"),
     ("topics --describe", "Leader: none"),
     ("topics --describe --topic orders", "PartitionCount: 2"),
     ("topics --describe --topic 'ord.*|lost'", "lost"),
@@ -84,6 +86,7 @@ TOPICS: list[Row] = [
     wrong("topics --list --nope", "nope"),
     wrong("topics --create", "topic"),
     wrong("topics --create --topic a --partitions pear", "pear"),
+    wrong("topics --describe --topic orders --topic lost", "topic"),
     wrong("topics --list --describe", "--list"),
     down("topics --list"),
 ]
@@ -108,7 +111,7 @@ CONFIGS: list[Row] = [
     "configs --describe --entity-type users --entity-name alice",
     "configs --describe --entity-type users",
     wrong("configs --alter --entity-type topics --entity-name nope --add-config flush.ms=1", "UnknownTopic|does not host"),
-    "configs --describe --entity-type topics --entity-name nope",
+    unnoticed("configs --describe --entity-type topics --entity-name nope"),
     wrong("configs --describe", "entity.type"),
     wrong("configs --entity-type topics", "--alter"),
     wrong("configs --describe --entity-type pears", "pears"),
@@ -142,20 +145,20 @@ CONSUMER_GROUPS: list[Row] = [
     "consumer-groups --reset-offsets --group $MY --topic orders --to-latest --execute",
     ("consumer-groups --describe --group $MY", "orders"),
     "consumer-groups --delete-offsets --group $MY --topic orders:0",
-    "consumer-groups --delete-offsets --group $MY --topic nope",
+    unnoticed("consumer-groups --delete-offsets --group $MY --topic nope"),
     ("consumer-groups --delete --group $MY", "was successful"),
-    ("consumer-groups --reset-offsets --group live --topic orders --to-latest --execute", "inactive"),
-    "consumer-groups --delete --group live",
-    refused("consumer-groups --describe --group nope", "Group nope not found"),
-    "consumer-groups --delete --group nope",
-    wrong("consumer-groups --reset-offsets --group readers --topic nope --to-latest --dry-run", "does not host|do not exist"),
+    unnoticed(("consumer-groups --reset-offsets --group live --topic orders --to-latest --execute", "inactive")),
+    unnoticed("consumer-groups --delete --group live"),
+    unnoticed(refused("consumer-groups --describe --group nope", "Group nope not found")),
+    unnoticed("consumer-groups --delete --group nope"),
+    unnoticed(wrong("consumer-groups --reset-offsets --group readers --topic nope --to-latest --dry-run", "does not host|does not exist")),
     wrong("consumer-groups", "--list"),
     wrong("consumer-groups --describe", "--group"),
     wrong("consumer-groups --list --nope", "nope"),
     wrong("consumer-groups --list --state pear", "pear"),
     wrong("consumer-groups --reset-offsets --group readers --to-latest", "--topic"),
     wrong("unaddressed consumer-groups --list", "bootstrap-server"),
-    down("consumer-groups --list --timeout 2000"),
+    unnoticed(down("consumer-groups --list --timeout 2000")),
 ]
 
 GET_OFFSETS: list[Row] = [
@@ -182,9 +185,9 @@ GET_OFFSETS: list[Row] = [
 DELETE_RECORDS: list[Row] = [
     (offsets("old", 4), "low_watermark: 4"),
     (offsets("old", 2), "low_watermark: 4"),
-    (offsets("old", 11), "error"),
+    unnoticed((offsets("old", 11), "error")),
     (offsets("old", -1), "low_watermark: 10"),
-    wrong(f"{offsets('nope', 1)} --command-config $IMPATIENT", "nope-0"),
+    unnoticed(wrong(f"{offsets('nope', 1)} --command-config $IMPATIENT", "nope-0")),
     wrong("delete-records", "offset-json-file"),
     wrong("delete-records --offset-json-file $DIR/nope", "nope"),
     wrong("delete-records --offset-json-file '{\"pear\": 1}'", "partitions"),

@@ -19,6 +19,8 @@ ALLOWED = (
     Difference("each tool creates its own topics and groups", r"\$MY|my-[ab]", "my"),
     Difference("random ids", r"(Topic: my(?:\.moved)?\tTopicId: )\S+", r"\1ID"),
     Difference("Kafka's tool writes these warnings to its log, which is off", r"^(New offset \(|.* Waiting\.$).*"),
+    Difference("Kafka's tool writes the causes of delays to its log", r"^Warning: .*(Trying again( for up to \d+ s)?|Still waiting|Skipping it|advertised\.listeners)\.$"),
+    Difference("kraftig warns of what it ignores", r"^Warning: (Ignoring |--\S+ takes no value|--\S+ is given more than once|No ACL of ).*"),
     Difference("replicas are placed from a random broker on", r"(Topic: (?:my.sized|__consumer_offsets)\s+)(TopicId: \S+|Partition: \d+\s.*)", r"\1"),
     Difference("Kafka's tool also lists a release that is not published yet", ", 4.3-IV0"),
 )

@@ -32,7 +32,7 @@ class Case:
     name: str = ""
     own_message: bool = False  # each tool must fail with the same status, and a message of its own that matches the pattern `has`
     own_stderr: bool = False  # the standard error need not be equal, if it or the standard output contains `has`
-    statuses: tuple[int, int] | None = None  # with `own_message`: those of Kafka's tool and of ours, if they may differ
+    statuses: tuple[int, int] | None = None  # those of Kafka's tool and of ours, if they may differ
     stdin: str = ""
 
     @property
@@ -126,6 +126,9 @@ def difference(found: dict[str, Any], wanted: Case) -> str:
         failed = {name: (result.failed or statuses == wanted.statuses) and re.search(wanted.has, str(result)) for name, result in found.items()}
         failures = (f"{name} must fail with {wanted.has!r}: {shown(result)}" for name, result in found.items() if not failed[name])
         return next(failures, "") or ("" if len(set(statuses)) == 1 or statuses == wanted.statuses else f"the statuses are {statuses}")
+    if wanted.statuses and [result.status for result in found.values()] == [[f"status {status}"] for status in wanted.statuses]:
+        found = {name: result._replace(status=first.status) for name, result in found.items()}
+        (reference, first), *others = found.items()
     if wanted.own_stderr:
         found = {name: result._replace(err=[wanted.has]) if wanted.has in str(result) else result for name, result in found.items()}
         (reference, first), *others = found.items()

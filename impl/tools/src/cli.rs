@@ -6,11 +6,12 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser, Subcommand};
 use tracing::Level;
 
+use crate::arguments::{self, Translated};
 use crate::logging;
 use crate::output::{Failure, Output};
 use crate::{
     completions, container, dev, dump_log, features, install_tools, metadata_quorum, names,
-    playground, quickstart, quorum, server, storage, tools,
+    playground, quickstart, quorum, server, storage, successors, tools,
 };
 
 /// An Apache Kafka 4.2 node: broker, controller, or both.
@@ -117,11 +118,23 @@ impl Cli {
     /// Parses the command line of this process. Exits if it is invalid.
     pub(crate) fn read() -> Self {
         let args = names::command_line(std::env::args_os());
-        if names::requests_version(&args) {
-            println!("{}", names::KAFKA_VERSION);
-            std::process::exit(0);
+        let Translated { args, warnings, requests_version } = arguments::translate(args)
+            .unwrap_or_else(|why| {
+                logging::write(Level::ERROR, &format!("error: {why}"));
+                std::process::exit(1)
+            });
+        if requests_version {
+            let mut out = Output::new();
+            out.line(names::KAFKA_VERSION);
+            std::process::exit(i32::from(out.finish(Ok(ExitCode::SUCCESS)) != ExitCode::SUCCESS));
         }
-        Self::try_parse_from(&args).unwrap_or_else(|error| {
+        let parsed = Self::try_parse_from(&args);
+        if !parsed.as_ref().is_err_and(|error| error.kind() == ErrorKind::UnknownArgument) {
+            for warning in warnings {
+                logging::write(Level::WARN, &format!("Warning: {warning}"));
+            }
+        }
+        parsed.unwrap_or_else(|error| {
             let args = args.iter().map(|arg| arg.to_string_lossy().into_owned());
             let args: Vec<String> = args.collect();
             if let Some(why) = tools::wrong_call(&args, &error) {
@@ -130,7 +143,9 @@ impl Cli {
             }
             let why = match error.kind() {
                 ErrorKind::UnknownArgument => storage::missing_id(&args),
-                ErrorKind::InvalidSubcommand => server::missing_start(&args),
+                ErrorKind::InvalidSubcommand => {
+                    server::missing_start(&args).or_else(|| successors::of_command(&args))
+                }
                 _ => None,
             };
             let error = match why {

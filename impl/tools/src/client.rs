@@ -1,7 +1,6 @@
 //! The nodes that a tool contacts.
 
 use std::fmt;
-use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 use std::time::Duration;
@@ -13,8 +12,8 @@ use kraftig_wire::{Request, Str};
 use tokio::runtime::Builder;
 use tracing::Level;
 
-use crate::logging;
 use crate::output::{Failure, fail};
+use crate::{arguments, logging};
 
 /// Timeout for a response.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,14 +43,12 @@ pub(crate) fn client(
     file: Option<&Path>,
 ) -> Result<Client, Failure> {
     let properties = file.map(client_properties).transpose()?.unwrap_or_default();
-    let mut options = Options::from_properties(&properties)?;
-    if io::stderr().is_terminal() {
-        options.on_retry = Some(|error, remaining| {
-            let seconds = remaining.as_secs();
-            logging::write(Level::WARN, &format!("{error}\nTrying again for {seconds} s."));
-        });
-    }
-    Ok(Client::new(bootstrap, options))
+    Ok(Client::new(bootstrap, Options::from_properties(&properties)?))
+}
+
+/// Makes all clients write to standard error why they wait.
+pub(crate) fn report_delays() {
+    kraftig_client::report_delays(|why| logging::write(Level::WARN, &format!("Warning: {why}")));
 }
 
 /// The nodes to contact.
@@ -70,13 +67,23 @@ pub(crate) struct Bootstrap {
     options: Options,
 }
 
-/// Parses `HOST:PORT`.
+/// Parses `HOST:PORT`. As in Kafka, `PROTOCOL://` before it is ignored, and an empty host is this
+/// machine.
 pub(crate) fn address(text: &str) -> Result<HostPort, String> {
+    let trimmed = text.trim();
+    let rest = trimmed.split_once("://").map_or(trimmed, |(_, rest)| rest);
     // The last colon is the separator, so IPv6 addresses need no brackets.
-    let parts = text.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
-    let (host, port) = parts.ok_or_else(|| format!("{text} is not HOST:PORT"))?;
-    let host = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
-    Ok(HostPort { host: host.to_owned(), port })
+    let parts = rest.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse().ok()?)));
+    let wrong = || format!("{text} is not HOST:PORT");
+    let (host, port) = parts.ok_or_else(wrong)?;
+    let host = host.strip_prefix('[').unwrap_or(host);
+    let host = host.strip_suffix(']').unwrap_or(host);
+    if host.contains(|c: char| c.is_whitespace() || "/;\"'".contains(c)) {
+        return Err(
+            wrong() + ". Write addresses without quotation marks, and with commas between them"
+        );
+    }
+    Ok(HostPort { host: if host.is_empty() { "localhost" } else { host }.to_owned(), port })
 }
 
 /// Reads the file of `--command-config`.
@@ -93,7 +100,10 @@ pub(crate) fn client_config(
         return fail(format!("Properties file {} does not exists!", file.display()));
     }
     let mut warnings = Vec::new();
-    let properties = config::read_client(file, overrides, &mut warnings)?;
+    let mut properties = config::read_client(file, overrides, &mut warnings)?;
+    if let Some(addresses) = properties.get_mut("bootstrap.servers") {
+        *addresses = arguments::tidy_list(addresses);
+    }
     let url = "sasl.oauthbearer.token.endpoint.url";
     if properties.get(url).is_some_and(|url| url.trim().starts_with("http:")) {
         warnings.push(format!("{url} has no TLS, so the secret and the token are not encrypted"));
@@ -185,4 +195,29 @@ pub(crate) fn run_on<T>(
     work: Pin<&mut dyn Future<Output = Result<T, Failure>>>,
 ) -> Result<T, Failure> {
     runtime.enable_all().build()?.block_on(work)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_those_of_kafka() {
+        for (text, expected) in [
+            ("a:1", "a:1"),
+            (" a_b.c:1\r", "a_b.c:1"),
+            ("PLAINTEXT://a:1", "a:1"),
+            ("SASL_SSL://10.0.0.1:09092", "10.0.0.1:9092"),
+            ("://a:1", "a:1"),
+            ("PLAINTEXT://:1", "localhost:1"),
+            (":1", "localhost:1"),
+            ("::1:2", "[::1]:2"),
+            ("tcp://[fe80::1%lo]:2", "[fe80::1%lo]:2"),
+        ] {
+            assert_eq!(address(text).unwrap().to_string(), expected);
+        }
+        for wrong in ["", "a", "a:", "a:65536", "a:-1", "SSL://a", "a:1 b:2", "a:1;b:2", "a:1/"] {
+            assert!(address(wrong).unwrap_err().contains("is not HOST:PORT"), "{wrong}");
+        }
+    }
 }

@@ -20,9 +20,9 @@ const CONFIGS: [(&str, &str); 3] = [
 
 #[derive(Args)]
 pub(crate) struct InstallTools {
-    /// An existing directory, such as /usr/local/bin
+    /// A directory, such as /usr/local/bin. It is created if necessary
     dir: PathBuf,
-    /// Arrange DIR like Kafka's archive, and create it if necessary: the links in bin, and configurations to start from in config/kraft.
+    /// Arrange DIR like Kafka's archive: the links in bin, and configurations to start from in config/kraft.
     /// Existing configurations are not changed
     #[arg(long)]
     with_config: bool,
@@ -36,10 +36,9 @@ impl InstallTools {
             fs::create_dir_all(&bin).map_err(|error| cannot_create(&bin, &error))?;
             install_configs(&self.dir, out)?;
             install_links(&bin, &mut foreign, out)?;
-        } else if self.dir.is_dir() {
-            install_links(&self.dir, &mut foreign, out)?;
         } else {
-            return fail(format!("{} is not a directory.", self.dir.display()));
+            fs::create_dir_all(&self.dir).map_err(|error| cannot_create(&self.dir, &error))?;
+            install_links(&self.dir, &mut foreign, out)?;
         }
         if foreign.is_empty() {
             return Ok(ExitCode::SUCCESS);

@@ -1,5 +1,6 @@
 //! `kraftig`: a Kafka node and its tools in one binary.
 
+mod arguments;
 mod cli;
 mod client;
 mod completions;
@@ -22,6 +23,7 @@ mod quickstart;
 mod quorum;
 mod server;
 mod storage;
+mod successors;
 #[allow(clippy::doc_markdown, reason = "many comments are help texts, which are not Markdown")]
 mod tools;
 
@@ -29,6 +31,7 @@ use std::process::ExitCode;
 
 /// Runs the command of this process's arguments.
 pub fn main() -> ExitCode {
+    client::report_delays();
     let mut out = output::Output::new();
     let result = cli::Cli::read().run(&mut out);
     out.finish(result)

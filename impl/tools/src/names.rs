@@ -45,31 +45,7 @@ pub(crate) fn command_line(args: impl IntoIterator<Item = OsString>) -> Vec<OsSt
     {
         *daemon = "--daemon".into();
     }
-    if let Some(tool) = tool(&args) {
-        let flags: Vec<&str> = tool.get_arguments().filter_map(|flag| flag.get_long()).collect();
-        for arg in &mut args[2..] {
-            // Kafka's tools accept long flags after a single hyphen, too.
-            let flag = arg.to_str().and_then(|arg| arg.strip_prefix('-'));
-            let name = flag.map(|flag| flag.split('=').next().unwrap_or(flag));
-            if let (Some(flag), Some(name)) = (flag, name)
-                && name.len() > 1
-                && flags.contains(&name)
-            {
-                *arg = format!("--{flag}").into();
-            }
-        }
-    }
     args
-}
-
-/// Returns whether a tool is called for its version, which is that of Kafka.
-pub(crate) fn requests_version(args: &[OsString]) -> bool {
-    args.iter().skip(2).any(|arg| arg == "--version") && tool(args).is_some()
-}
-
-/// Returns the definition of the tool that a command line calls.
-fn tool(args: &[OsString]) -> Option<clap::Command> {
-    tools::named(args.get(1)?.to_str()?)
 }
 
 #[cfg(test)]
@@ -80,8 +56,8 @@ mod tests {
     fn scripts_are_commands() {
         for (call, command) in [
             ("kraftig topics --list", "kraftig topics --list"),
-            ("/opt/bin/kafka-topics.sh -list --topic=-x", "kraftig topics --list --topic=-x"),
-            ("kafka-topics --create -topic=a", "kraftig topics --create --topic=a"),
+            ("/opt/bin/kafka-topics.sh --list --topic=-x", "kraftig topics --list --topic=-x"),
+            ("kafka-topics --create --topic=a", "kraftig topics --create --topic=a"),
             ("kafka-server-start.sh a.properties", "kraftig server start a.properties"),
             ("kafka-server-start.sh -daemon a", "kraftig server start --daemon a"),
             ("kafka-server-stop --node-id=1", "kraftig server stop --node-id=1"),

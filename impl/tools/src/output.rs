@@ -12,11 +12,17 @@ use crate::logging;
 /// results in exit status 1.
 pub(crate) struct Output {
     error: Option<io::Error>,
+    has_failed: bool,
 }
 
 impl Output {
     pub(crate) fn new() -> Self {
-        Self { error: None }
+        Self { error: None, has_failed: false }
+    }
+
+    /// Makes the exit status 1. For a command that has printed an error, and continues.
+    pub(crate) fn set_failed(&mut self) {
+        self.has_failed = true;
     }
 
     /// Writes a line. If the log of the node is JSON, the line is written to the log.
@@ -61,6 +67,7 @@ impl Output {
                 logging::write(Level::ERROR, &format!("Cannot write the output: {error}"));
                 ExitCode::FAILURE
             }
+            (Ok(_), None) if self.has_failed => ExitCode::FAILURE,
             (Ok(code), None) => code,
         }
     }

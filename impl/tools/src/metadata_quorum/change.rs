@@ -20,6 +20,8 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
 const GRACE: Duration = Duration::from_secs(5);
 /// Delay before the active controller is looked up again.
 const BACKOFF: Duration = Duration::from_millis(100);
+/// The time after which a missing leader is reported.
+const REPORT_AFTER: Duration = Duration::from_secs(2);
 /// The end of the error message of a leader with static voters.
 const STATIC_VOTERS: &str = "because the kraft.version feature is 0";
 /// The errors of a node that is no longer the leader. It has not changed anything.
@@ -59,7 +61,7 @@ impl AddController {
         };
         let request = voter(properties)?;
         if !self.dry_run {
-            block_on(change(bootstrap, &request, |answer| {
+            block_on(change(bootstrap, &request, out, |answer| {
                 (answer.error_code, answer.error_message)
             }))?;
         }
@@ -96,7 +98,7 @@ impl RemoveController {
             voter_directory_id: directory,
         };
         if !dry_run {
-            block_on(change(bootstrap, &request, |answer| {
+            block_on(change(bootstrap, &request, out, |answer| {
                 (answer.error_code, answer.error_message)
             }))?;
         }
@@ -167,9 +169,11 @@ fn voter(properties: Properties) -> Result<AddRaftVoterRequest, Failure> {
 async fn change<R: Request>(
     bootstrap: &Bootstrap,
     request: &R,
+    out: &Output,
     outcome: impl Fn(R::Response) -> (i16, Option<Str>),
 ) -> Result<(), Failure> {
     let deadline = Instant::now() + CHANGE_TIMEOUT;
+    let mut report_at = Some(Instant::now() + REPORT_AFTER);
     loop {
         let client = bootstrap.client(CHANGE_TIMEOUT + GRACE);
         let why = match client.send(To::Controller, request, |_| 0).await {
@@ -191,6 +195,9 @@ async fn change<R: Request>(
         };
         if Instant::now() > deadline {
             return Err(why);
+        }
+        if report_at.take_if(|at| Instant::now() > *at).is_some() {
+            out.warn(format!("Warning: {} Trying again.", why.0));
         }
         tokio::time::sleep(BACKOFF).await;
     }

@@ -192,7 +192,7 @@ impl Controller {
 pub(super) fn reason(survey: &Survey) -> Finding {
     let voters: Vec<&Controller> = survey.controllers.iter().filter(|one| one.is_voter).collect();
     let Some(cluster_id) = &survey.cluster_id else {
-        let troubles = voters.iter().filter_map(|voter| named(voter, "")).collect::<Vec<_>>();
+        let troubles = troubles(&voters, "");
         return none(format!(
             "No leader can be seen: no controller responds ({}).",
             troubles.join(", ")
@@ -224,8 +224,7 @@ pub(super) fn reason(survey: &Survey) -> Finding {
 
 fn of_voters(voters: &[&Controller], voter_source: VoterSource, cluster_id: &str) -> Finding {
     let majority = voters.len() / 2 + 1;
-    let troubles: Vec<String> =
-        voters.iter().filter_map(|voter| named(voter, cluster_id)).collect();
+    let troubles = troubles(voters, cluster_id);
     let present: Vec<(&Controller, &Answer)> = voters
         .iter()
         .filter(|voter| voter.trouble(cluster_id).is_none())
@@ -271,6 +270,25 @@ fn of_voters(voters: &[&Controller], voter_source: VoterSource, cluster_id: &str
         ));
     }
     none(without_leader(voters, &present, cluster_id, epoch))
+}
+
+/// Returns the reasons why voters cannot take part. Voters with a common reason are named together.
+fn troubles(voters: &[&Controller], cluster_id: &str) -> Vec<String> {
+    let plural = |voter: &Controller| match (voter.id, &voter.outcome) {
+        (Some(_), Outcome::Refused) => Some("refuse connections"),
+        (Some(_), Outcome::Silent) => Some("do not answer"),
+        _ => None,
+    };
+    let describe = |voter: &&Controller| {
+        let Some(trouble) = plural(voter) else { return named(voter, cluster_id) };
+        let alike = voters.iter().filter(|other| plural(other) == Some(trouble));
+        match &alike.map(|other| other.name()).collect::<Vec<_>>()[..] {
+            [others @ .., last] if !others.is_empty() => (others[0] == voter.name())
+                .then(|| format!("nodes {} and {last} {trouble}", others.join(", "))),
+            _ => named(voter, cluster_id),
+        }
+    };
+    voters.iter().filter_map(describe).collect()
 }
 
 fn named(voter: &Controller, cluster_id: &str) -> Option<String> {

@@ -33,6 +33,7 @@ Examples:
     /// The exit status is 1 if there is no such node. Brokers of Apache Kafka and other programs are never stopped.
     #[command(after_help = "\
 Examples:
+  kraftig server stop server.properties
   kraftig server stop
   kraftig server stop --node-id 1")]
     Stop(stop::Stop),

@@ -11,12 +11,16 @@ use clap::{Args, Parser as _};
 use kraftig_server::config::Config;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 
+use super::Start;
 use crate::cli::Cli;
 use crate::names;
 use crate::output::{Failure, Output, fail};
 
 #[derive(Args)]
 pub(crate) struct Stop {
+    /// Stop only nodes that `server start` runs with this server.properties
+    #[arg(conflicts_with_all = ["process_role", "node_id"])]
+    file: Option<PathBuf>,
     /// Stop only nodes that `server start` runs with exactly these process.roles: broker, controller, or broker,controller
     #[arg(long, value_name = "ROLES")]
     process_role: Option<String>,
@@ -32,8 +36,12 @@ impl Stop {
                 "When both node-id and process-role are provided, the value for node-id will take precedence",
             );
         }
-        let nodes = running()?;
-        let selected: Vec<&Node> = nodes.iter().filter(|node| self.selects(node)).collect();
+        let find = |file: &PathBuf| {
+            file.canonicalize().map_err(|why| Failure(format!("{}: {why}", file.display())))
+        };
+        let file = self.file.as_ref().map(find).transpose()?;
+        let mut selected = running()?;
+        selected.retain(|node| self.selects(node) && (file.is_none() || node.file() == file));
         if selected.is_empty() {
             out.line("No kafka server to stop");
             return Ok(ExitCode::FAILURE);
@@ -93,11 +101,19 @@ impl Node {
         is_node.then_some(Self { pid, process, args })
     }
 
+    fn start(&self) -> Option<Start> {
+        Cli::try_parse_from(&self.args).ok()?.into_start()
+    }
+
+    /// Returns the canonical path of the file of a node that `server start` runs.
+    fn file(&self) -> Option<PathBuf> {
+        let working_directory = fs::read_link(directory(self.pid).join("cwd")).ok()?;
+        working_directory.join(self.start()?.file).canonicalize().ok()
+    }
+
     /// Returns the configuration of a node that `server start` runs, if it can still be read.
     fn config(&self) -> Option<Config> {
-        let start = Cli::try_parse_from(&self.args).ok()?.into_start()?;
-        let working_directory = fs::read_link(directory(self.pid).join("cwd")).ok()?;
-        Config::load(&working_directory.join(&start.file), &start.overrides).ok()
+        Config::load(&self.file()?, &self.start()?.overrides).ok()
     }
 }
 

@@ -289,6 +289,10 @@ impl NewNode {
                         directory.display()
                     ));
                     out.warn(format!("{}: {why}", directory.join("meta.properties").display()));
+                    // Start scripts use the flag, and a broker can start with a failed disk.
+                    if !ignore_formatted {
+                        out.set_failed();
+                    }
                 }
             }
         }

@@ -75,6 +75,9 @@ impl BrokerApiVersions {
         let mut objects = Vec::new();
         for broker in brokers {
             let versions = versions(&client, &broker).await;
+            if versions.is_err() {
+                out.set_failed();
+            }
             if self.json {
                 objects.push(object(&broker, &versions));
                 continue;

@@ -17,7 +17,7 @@ use kraftig_wire::messages::list_config_resources_request::ListConfigResourcesRe
 use serde_json::{Map, Value, json};
 
 use crate::client::{Brokers, block_on, refuse};
-use crate::output::{Failure, Output};
+use crate::output::{Failure, Output, fail};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -63,12 +63,12 @@ pub(crate) struct ClientMetrics {
     #[arg(long, value_name = "MS", value_parser = interval, conflicts_with_all = ["delete", "describe", "list"])]
     interval: Option<String>,
     /// The clients: client_id, client_instance_id, client_software_name, client_software_version, client_source_address or
-    /// client_source_port, each with a regular expression
+    /// client_source_port, each with a regular expression. Can be repeated
     #[arg(long, value_name = "KEY=PATTERN,...", conflicts_with_all = ["delete", "describe", "list"])]
-    r#match: Option<String>,
-    /// Prefixes of the names of metrics
+    r#match: Vec<String>,
+    /// Prefixes of the names of metrics. Can be repeated
     #[arg(long, value_name = "PREFIX,...", conflicts_with_all = ["delete", "describe", "list"])]
-    metrics: Option<String>,
+    metrics: Vec<String>,
     /// Print JSON, with --list or --describe
     #[arg(long, conflicts_with_all = ["alter", "delete"])]
     json: bool,
@@ -99,18 +99,22 @@ impl ClientMetrics {
         if self.alter {
             let name =
                 if self.generate_name { random_uuid()?.to_string() } else { name.to_owned() };
+            let join = |lists: &[String]| (!lists.is_empty()).then(|| lists.join(","));
             let values = [
-                ("interval.ms", &self.interval),
-                ("match", &self.r#match),
-                ("metrics", &self.metrics),
+                ("interval.ms", self.interval.clone()),
+                ("match", join(&self.r#match)),
+                ("metrics", join(&self.metrics)),
             ];
-            let values = values.into_iter().filter_map(|(key, value)| Some((key, value.clone()?)));
+            let values = values.into_iter().filter_map(|(key, value)| Some((key, value?)));
             let changes = values.map(|(key, value)| {
                 (Str::from_static(key), Some(value).filter(|value| !value.is_empty()))
             });
             alter(&client, &name, changes.collect()).await?;
             out.line(format!("Altered client metrics config for {name}."));
         } else if self.delete {
+            if !names(&client).await?.iter().any(|existing| existing == name) {
+                return fail(format!("The client metric resource {name} doesn't exist."));
+            }
             let keys = configs(&client, name).await?.into_iter().map(|config| (config.name, None));
             alter(&client, name, keys.collect()).await?;
             out.line(format!("Deleted client metrics config for {name}."));
@@ -130,6 +134,9 @@ impl ClientMetrics {
             out.line(format!(
                 "The client metric resource {name} doesn't exist and doesn't have dynamic config."
             ));
+        }
+        if self.name.is_some() && names.is_empty() {
+            out.set_failed();
         }
         let mut objects = Vec::new();
         for name in names {

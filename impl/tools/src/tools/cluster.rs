@@ -10,6 +10,7 @@ use kraftig_wire::messages::describe_cluster_response::DescribeClusterBroker;
 use kraftig_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use serde_json::{Value, json};
 
+use super::columns::pad;
 use crate::client::{address, block_on, client, refuse};
 use crate::output::{Failure, Output};
 
@@ -127,9 +128,9 @@ impl Command {
                 let client = nodes.client(out)?;
                 let response = client.send(To::Any, &request, |response| response.error_code);
                 let response = match response.await {
-                    // Kafka's tool succeeds, too.
                     Err(error) if error.is_unsupported() => {
                         out.line(error);
+                        out.set_failed();
                         return Ok(());
                     }
                     response => response?,
@@ -155,6 +156,7 @@ async fn unregister(client: &Client, id: i32, out: &mut Output) -> Result<(), Fa
     match client.send(To::Controller, &request, |response| response.error_code).await {
         Err(error) if error.is_unsupported() => {
             out.line("The target cluster does not support the broker unregistration API.");
+            out.set_failed();
         }
         response => {
             let response = response?;
@@ -173,7 +175,8 @@ fn table(nodes: &[DescribeClusterBroker], are_controllers: bool) -> Vec<String> 
     let rack_width = width(&mut nodes.iter().filter_map(|node| node.rack.as_deref())).unwrap_or(10);
     let line = |id: &str, host: &str, port: &str, rack: &str, state: &str, kind: &str| {
         let state = if are_controllers { String::new() } else { format!("{state:<10} ") };
-        format!("{id:<10} {host:<host_width$} {port:<10} {rack:<rack_width$} {state}{kind:<15}")
+        let start = pad(&[id, host, port, rack], &[10, host_width, 10, rack_width]);
+        format!("{start} {state}{kind:<15}")
     };
     let node = |node: &DescribeClusterBroker| {
         let rack = node.rack.as_deref().unwrap_or("null");

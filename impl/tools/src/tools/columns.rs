@@ -4,7 +4,9 @@
 pub(super) fn pad<T: AsRef<str>>(cells: &[T], widths: &[usize]) -> String {
     let cells = cells.iter().enumerate().map(|(column, cell)| {
         let width = widths.get(column).copied().unwrap_or_default();
-        format!("{:<width$}", cell.as_ref())
+        // `format!` panics for a width above 65,535.
+        let cell = cell.as_ref();
+        cell.to_owned() + &" ".repeat(width.saturating_sub(cell.chars().count()))
     });
     cells.collect::<Vec<_>>().join(" ")
 }

@@ -114,7 +114,7 @@ impl FromStr for Hmac {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let bytes = BASE64.decode(text).map_err(|_| "it is not valid Base64")?;
+        let bytes = BASE64.decode(text.trim()).map_err(|_| "it is not valid Base64")?;
         Ok(Self(bytes.into()))
     }
 }
@@ -169,6 +169,9 @@ impl DelegationTokens {
                 "Calling create token operation with renewers :{} , max-life-time-period :{max_lifetime_ms}",
                 list(&self.renewer_principal)
             ));
+        }
+        if self.owner_principal.len() > 1 {
+            out.warn("Warning: A token has one owner. The first --owner-principal applies.");
         }
         let renewers = self.renewer_principal.iter();
         let owner = self.owner_principal.first();

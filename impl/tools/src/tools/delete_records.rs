@@ -1,7 +1,6 @@
 //! `kraftig delete-records`: the flags and the output of `kafka-delete-records.sh`.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -15,6 +14,7 @@ use kraftig_wire::messages::delete_records_response::DeleteRecordsResponse;
 use serde_json::{Value, json};
 
 use super::exceptions::exception;
+use super::text_file;
 use crate::client::{Brokers, block_on};
 use crate::output::{Failure, Output, fail};
 
@@ -44,10 +44,7 @@ pub(crate) struct DeleteRecords {
 
 impl DeleteRecords {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
-        let file = self.offset_json_file.display();
-        let text = fs::read_to_string(&self.offset_json_file)
-            .map_err(|why| Failure(format!("Cannot read {file}: {why}")))?;
-        let offsets = parse(&text)?;
+        let offsets = parse(&text_file::read(&self.offset_json_file)?, out)?;
         block_on(self.execute(&offsets, out)).map(|()| ExitCode::SUCCESS)
     }
 
@@ -75,6 +72,9 @@ impl DeleteRecords {
             timeout_ms,
         };
         let results = client.send_to_leaders(offsets.keys().cloned(), request, results).await?;
+        if results.values().any(Result::is_err) {
+            out.set_failed();
+        }
         if self.json {
             let object = |((topic, partition), result): (Partition, Result<i64, Error>)| {
                 json!({
@@ -111,8 +111,8 @@ fn results(response: DeleteRecordsResponse) -> Vec<(Partition, Result<i64, Error
 }
 
 /// Returns the offset of each partition in the file.
-fn parse(text: &str) -> Result<BTreeMap<Partition, i64>, Failure> {
-    let file: Value = serde_json::from_str(text)
+fn parse(text: &str, out: &Output) -> Result<BTreeMap<Partition, i64>, Failure> {
+    let file = text_file::json(text, out)
         .map_err(|why| Failure(format!("The input string is not a valid JSON: {why}")))?;
     match file.get("version") {
         None => {}
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn wrong_files_are_explained() {
         let entry = r#"{"topic": "a", "partition": 0, "offset": 3}"#;
-        let offsets = parse(&format!(r#"{{"partitions": [{entry}]}}"#)).unwrap();
+        let offsets = parse(&format!(r#"{{"partitions": [{entry}]}}"#), &Output::new()).unwrap();
         assert_eq!(offsets, BTreeMap::from([((Str::from("a"), 0), 3)]));
         for (text, expected) in [
             ("{", "The input string is not a valid JSON"),
@@ -165,7 +165,7 @@ mod tests {
                 "Offset json file contains duplicate topic partitions: a-0",
             ),
         ] {
-            let Failure(why) = parse(text).unwrap_err();
+            let Failure(why) = parse(text, &Output::new()).unwrap_err();
             assert!(why.starts_with(expected), "{why}");
         }
     }

@@ -34,7 +34,7 @@ pub(crate) struct GetOffsets {
     topic: Option<String>,
     /// The partitions of the topics [default: all partitions]
     #[arg(long, value_name = "PARTITION,...", value_delimiter = ',')]
-    partitions: Vec<i32>,
+    partitions: Vec<String>,
     /// Topics with their partitions: a number, or a range without its end, such as 0-3, 5- or -3
     #[arg(long, value_name = "NAME:PARTITIONS,...", value_delimiter = ',', conflicts_with_all = ["topic", "partitions"])]
     topic_partitions: Vec<Pattern>,
@@ -116,9 +116,12 @@ impl GetOffsets {
         {
             match offset {
                 Ok(offset) => offsets.push((format!("{topic}-{index}"), topic, index, offset)),
-                Err(why) => out.warn(format!(
+                Err(why) => {
+                    out.warn(format!(
                     "Skip getting offsets for topic-partition {topic}-{index} due to error: {why}"
-                )),
+                ));
+                    out.set_failed();
+                }
             }
         }
         // No record is as recent as the timestamp.
@@ -150,6 +153,11 @@ impl GetOffsets {
             Ok((TopicFilter::parse(&pattern.topic)?, pattern.partitions.clone()))
         };
         let filters = patterns.iter().map(filter).collect::<Result<Vec<_>, Failure>>()?;
+        let index = |text: &String| {
+            text.parse().map_err(|_| Failure(format!("--partitions: '{text}' is no partition")))
+        };
+        let indexes = self.partitions.iter().filter(|text| !text.is_empty()).map(index);
+        let indexes = indexes.collect::<Result<Vec<i32>, Failure>>()?;
         let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
         let response = client.send(To::Any, &request, |response| response.error_code).await?;
         refuse(response.error_code, None)?;
@@ -160,7 +168,7 @@ impl GetOffsets {
             topic.partitions.into_iter().map(move |it| (name.clone(), it.partition_index))
         });
         let is_selected = |(topic, index): &Partition| {
-            (self.partitions.is_empty() || self.partitions.contains(index))
+            (indexes.is_empty() || indexes.contains(index))
                 && filters.iter().any(|(it, range)| range.contains(index) && it.matches(topic))
         };
         Ok(partitions.filter(is_selected).collect())

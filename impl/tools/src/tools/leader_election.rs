@@ -84,7 +84,7 @@ impl ElectionType {
 
 impl LeaderElection {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
-        let partitions = self.partitions()?;
+        let partitions = self.partitions(out)?;
         if self.admin_config.is_some() && !self.json {
             out.line(
                 "Option --admin.config has been deprecated and will be removed in a future version. Use --command-config instead.",
@@ -124,7 +124,7 @@ impl LeaderElection {
     }
 
     /// Returns the selected partitions, or `None` for all.
-    fn partitions(&self) -> Result<Option<BTreeSet<Partition>>, Failure> {
+    fn partitions(&self, out: &Output) -> Result<Option<BTreeSet<Partition>>, Failure> {
         if let (Some(topic), Some(index)) = (&self.topic, self.partition) {
             return Ok(Some(BTreeSet::from([(Str::from(topic), index)])));
         }
@@ -132,7 +132,7 @@ impl LeaderElection {
             return Ok(None);
         };
         let (mut partitions, mut duplicates) = (BTreeSet::new(), BTreeSet::new());
-        for object in partition_file::read(file, "partitions")? {
+        for object in partition_file::read(file, "partitions", out)? {
             let partition = partition_file::partition(&object)?;
             if !partitions.insert(partition.clone()) {
                 duplicates.insert(partition);

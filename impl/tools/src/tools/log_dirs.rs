@@ -63,6 +63,10 @@ impl LogDirs {
             let response = client.send(To::Node(*broker), &request, |it| it.error_code).await?;
             refuse(response.error_code, None)?;
             let mut directories = response.results;
+            for failed in directories.iter().filter(|directory| directory.error_code != 0) {
+                out.warn(format!("Cannot describe {} of broker {broker}.", failed.log_dir));
+                out.set_failed();
+            }
             sort_as_hash_map(&mut directories, |directory| &directory.log_dir);
             let directories: Vec<String> = directories.iter().map(|it| self.object(it)).collect();
             objects.push(format!(r#"{{"broker":{broker},"logDirs":[{}]}}"#, directories.join(",")));

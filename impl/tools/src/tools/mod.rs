@@ -35,6 +35,7 @@ mod producer_perf_test;
 mod reassign_partitions;
 pub(crate) mod records;
 pub(crate) mod scram;
+pub(crate) mod text_file;
 mod time;
 mod topics;
 mod transactions;
@@ -46,6 +47,7 @@ use std::process::ExitCode;
 use clap::{Command, Subcommand};
 
 use crate::output::{Failure, Output};
+use crate::successors;
 
 macro_rules! table {
     ($($module:ident::$tool:ident,)*) => {
@@ -112,7 +114,10 @@ pub(crate) fn wrong_call(args: &[String], error: &clap::Error) -> Option<String>
     let name = args.get(1).filter(|_| error.use_stderr())?;
     let tool = named(name)?;
     let text = error.to_string();
-    let what = text.split("\n\nUsage:").next().unwrap_or(&text).trim_end();
+    let what = match successors::of_flag(args, error) {
+        Some(why) => format!("error: {why}"),
+        None => text.split("\n\nUsage:").next().unwrap_or(&text).trim_end().to_owned(),
+    };
     let help = tool.get_after_help().map(ToString::to_string).unwrap_or_default();
     let examples = help.lines().filter(|line| line.trim_start().starts_with("kraftig "));
     let common = |example: &&str| {

@@ -1,20 +1,19 @@
 //! JSON files that list partitions.
 
-use std::fs;
 use std::path::Path;
 
 use kraftig_client::Partition;
 use kraftig_wire::Str;
 use serde_json::Value;
 
-use crate::output::{Failure, fail};
+use super::text_file;
+use crate::output::{Failure, Output, fail};
 
 /// Reads a file, and returns the objects in the array with this name.
-pub(super) fn read(path: &Path, array: &str) -> Result<Vec<Value>, Failure> {
+pub(super) fn read(path: &Path, array: &str, out: &Output) -> Result<Vec<Value>, Failure> {
     let name = path.display();
-    let text = fs::read_to_string(path).map_err(|why| Failure(format!("{name}: {why}")))?;
-    let mut json: Value =
-        serde_json::from_str(&text).map_err(|why| Failure(format!("{name} is no JSON: {why}")))?;
+    let mut json = text_file::json(&text_file::read(path)?, out)
+        .map_err(|why| Failure(format!("{name} is no JSON: {why}")))?;
     match json.get("version") {
         Some(version) if version.as_i64() != Some(1) => {
             return fail(format!("Not supported version field value {version}"));

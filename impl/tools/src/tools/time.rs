@@ -31,6 +31,8 @@ pub(super) fn format(pattern: &str, ms: i64) -> String {
             _ => None,
         };
         let letters = &rest[..rest.len() - after.len()];
+        // `format!` panics for a greater width.
+        let width = width.min(u16::MAX.into());
         let field = number.map_or_else(|| letters.to_owned(), |it| format!("{it:0width$}"));
         text.push_str(&field);
         rest = after;

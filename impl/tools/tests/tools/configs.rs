@@ -54,7 +54,7 @@ fn topics_are_configured() {
     );
     assert_eq!(
         node.run("configs --describe --topic missing"),
-        ok("The topic 'missing' doesn't exist and doesn't have dynamic config.\n")
+        ("The topic 'missing' doesn't exist and doesn't have dynamic config.\n".to_owned(), 1)
     );
 }
 
@@ -84,7 +84,7 @@ fn brokers_loggers_groups_and_metrics_are_configured() {
     assert_eq!(node.run("configs --describe --entity-type groups").0.lines().count(), 2);
     assert_eq!(
         node.run("configs --describe --broker 7"),
-        ok("The broker '7' doesn't exist and doesn't have dynamic config.\n")
+        ("The broker '7' doesn't exist and doesn't have dynamic config.\n".to_owned(), 1)
     );
 }
 

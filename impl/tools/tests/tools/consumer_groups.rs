@@ -40,12 +40,16 @@ fn offsets_are_reset_described_and_deleted() {
     assert_eq!(reset("--topic orders:0 --by-duration P1D --dry-run"), [0]);
     assert_eq!(reset("--topic orders:0 --to-datetime 2100-01-01T00:00:00.000 --dry-run"), [5]);
 
+    // Wider than any column that `format!` can pad.
+    let long = format!("--reset-offsets --group {} --all-topics --to-latest", "g".repeat(70_000));
+    assert_eq!(groups(&long).1, 1);
+
     let export = "--reset-offsets --group readers --all-topics --to-current --dry-run --export";
     let (exported, _) = groups(export);
     assert_eq!(exported, "orders,0,3\norders,1,0\n\n");
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("plan.csv");
-    fs::write(&file, "orders,0,1\n").unwrap();
+    fs::write(&file, "\u{feff}orders, 0, 1,\r\n").unwrap();
     assert_eq!(reset(&format!("--from-file {} --execute", file.display())), [1]);
 
     let described = groups("--describe --group readers").0;
@@ -61,8 +65,13 @@ fn offsets_are_reset_described_and_deleted() {
     assert_eq!(group["partitions"][0]["lag"], 4);
 
     let missing = groups("--reset-offsets --group readers --topic missing --to-latest --execute");
-    assert!(missing.0.contains("do not exist"), "{missing:?}");
-    let deleted = groups("--delete-offsets --group readers --topic orders:1 --topic missing").0;
+    assert!(
+        missing.0.contains("The topic \"missing\" does not exist") && missing.1 == 1,
+        "{missing:?}"
+    );
+    let (deleted, status) =
+        groups("--delete-offsets --group readers --topic orders:1 --topic missing");
+    assert_eq!(status, 1);
     let rows = table(&deleted);
     assert_eq!(rows[0][..2], ["Request", "succeeded"], "{deleted}");
     assert_eq!(rows[2][..3], ["missing", "-", "Error:"]);
@@ -74,10 +83,10 @@ fn offsets_are_reset_described_and_deleted() {
     assert_eq!(groups(delete), (done.to_owned(), 0));
     let (again, status) = groups(delete);
     assert!(again.contains("* Group 'readers' could not be deleted due to: "), "{again}");
-    assert_eq!(status, 0);
+    assert_eq!(status, 1);
     let (gone, status) = groups("--describe --group readers");
     assert!(gone.starts_with("\nError: ") && gone.contains("Group readers not found."), "{gone}");
-    assert_eq!(status, 0);
+    assert_eq!(status, 1);
     assert_eq!(groups("--describe --group readers --json").1, 1);
 }
 
@@ -121,7 +130,8 @@ async fn members_and_states_are_described() {
     assert_eq!(node.run("groups --list --group-type classic --json").0, "[]\n");
 
     let reset = "--reset-offsets --group readers --topic orders --to-latest --execute";
-    let refused = node.run(&format!("consumer-groups {reset}")).0;
+    let (refused, status) = node.run(&format!("consumer-groups {reset}"));
+    assert_eq!(status, 1);
     assert!(refused.contains("the current state is Stable."), "{refused}");
     let deleted = node.run("consumer-groups --delete --group readers").0;
     assert!(deleted.contains("GroupNotEmptyException: The group is not empty."), "{deleted}");
@@ -139,6 +149,8 @@ fn wrong_calls_are_explained() {
         ("--reset-offsets --group a --to-latest", "--all-topics, --topic"),
         ("--reset-offsets --group a --topic b --to-datetime today", "YYYY-MM-DDThh:mm:ss.sss"),
         ("--reset-offsets --group a --topic b:x --to-latest", "'x' is not a partition"),
+        ("--delete --group a --dry-run", "--dry-run has no effect"),
+        ("--delete-offsets --group a --group b --topic c", "only one --group"),
         ("--describe --group a --state stable", "does not take a value for --state"),
     ] {
         let server = ["consumer-groups", "--bootstrap-server", &address];
@@ -151,5 +163,6 @@ fn wrong_calls_are_explained() {
         let output = kraftig(&["consumer-groups", "--validate-regex", regex], []);
         let said = String::from_utf8(output.stdout).unwrap();
         assert!(said.starts_with(&format!("The regular expression `{regex}` {result}")), "{said}");
+        assert_eq!(output.status.success(), result == "is valid.");
     }
 }

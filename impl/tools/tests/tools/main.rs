@@ -7,6 +7,7 @@ mod configs;
 mod console;
 mod console_consumer;
 mod consumer_groups;
+mod delays;
 mod json;
 mod metadata_shell;
 mod performance;

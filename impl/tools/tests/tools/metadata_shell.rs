@@ -9,9 +9,13 @@ use serde_json::{Value, json};
 use super::*;
 
 fn shell(path: &Path, command: &str) -> String {
+    with_status(path, command, 0)
+}
+
+fn with_status(path: &Path, command: &str, status: i32) -> String {
     let path = path.to_str().unwrap();
     let output = kraftig(&["metadata-shell", "--snapshot", path], command.split(' '));
-    assert_eq!(output.status.code(), Some(0), "{command}: {output:?}");
+    assert_eq!(output.status.code(), Some(status), "{command}: {output:?}");
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -45,9 +49,9 @@ fn metadata_is_a_file_system() {
         shell(path, "find /image/cluster/brokers"),
         "/image/cluster/brokers\n/image/cluster/brokers/1\n"
     );
-    assert_eq!(shell(path, "cat /image"), "cat: /image: Is a directory\n");
-    assert_eq!(shell(path, "cat /none"), "cat: /none: No such file or directory.\n");
-    assert!(shell(path, "cd /image").starts_with("invalid choice: 'cd' (choose from "));
+    assert_eq!(with_status(path, "cat /image", 1), "cat: /image: Is a directory\n");
+    assert_eq!(with_status(path, "cat /none", 1), "cat: /none: No such file or directory.\n");
+    assert!(with_status(path, "cd /image", 1).starts_with("invalid choice: 'cd' (choose from "));
     let config: Value = serde_json::from_str(&shell(path, "--json tree /image/configs")).unwrap();
     assert_eq!(config["TOPIC:orders"], json!({ "retention.ms": "1000" }));
 }

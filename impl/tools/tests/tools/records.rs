@@ -83,7 +83,7 @@ fn offsets_are_printed_and_records_deleted() {
     );
     assert_eq!(lines[2], "partition: orders-0\tlow_watermark: 3");
     assert!(lines[3].starts_with("partition: orders-1\terror: "), "{deleted}");
-    assert_eq!(status, 0);
+    assert_eq!(status, 1);
     assert_eq!(offsets("--topic orders --partitions 0 --time earliest"), "orders:0:3\n");
     fs::write(&file, "{}").unwrap();
     assert_eq!(node.run(&delete), (String::new(), 1));

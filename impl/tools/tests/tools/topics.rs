@@ -75,11 +75,27 @@ fn topics_are_created_listed_described_extended_and_deleted() {
 }
 
 #[test]
+fn a_missing_topic_in_a_list_is_an_error() {
+    let node = Node::start();
+    for name in ["a", "ab"] {
+        assert_eq!(node.run(&format!("topics --create --topic {name}")).1, 0);
+    }
+    assert_eq!(node.run("topics --delete --topic a)|(x").1, 1);
+    assert_eq!(node.run("topics --delete --topic=").1, 1);
+    assert_eq!(node.run("topics --describe --topic a,b --if-exists").1, 0);
+    let (text, status) = node.run("topics --delete --topic a,b");
+    assert!(text.ends_with("Topic 'b' does not exist as expected\n") && status == 1, "{text}");
+    assert_eq!(node.run("topics --list --list word"), ("ab\n".to_owned(), 0));
+}
+
+#[test]
 fn a_wrong_call_shows_a_right_one() {
     for (args, what, example) in [
         ("--lst --bootstrap-server a:1", "--lst", " --list"),
         ("--create --bootstrap-server a:1 --partitions 3", "--topic", " --create"),
         ("--list --bootstrap-server a", "a is not HOST:PORT", " --list"),
+        ("--list --zookeeper a:1", "Use --bootstrap-server", " --list"),
+        ("--alter --topic a --config a=b --bootstrap-server a:1", "kraftig configs", " --alter"),
         ("--delete --topic x", "--bootstrap-server", " --delete"),
         ("--list --describe --bootstrap-server a:1", "cannot be used with", " --list"),
     ] {
@@ -122,6 +138,9 @@ fn links_have_the_names_of_scripts() {
     for _ in 0..2 {
         assert_eq!(install().status.code(), Some(0));
     }
+    let new = dir.path().join("new/bin");
+    assert!(kraftig(&["install-tools"], new.to_str()).status.success());
+    assert!(new.join("kafka-topics.sh").exists());
     let version = Command::new(foreign).arg("--version").output().unwrap();
     assert_eq!(String::from_utf8(version.stdout).unwrap(), "4.2.0\n");
     let id = Command::new(dir.path().join("kafka-storage")).arg("random-uuid").output().unwrap();

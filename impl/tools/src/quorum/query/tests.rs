@@ -56,7 +56,7 @@ fn the_first_response_determines_the_cluster() {
     places.push(says(9, leader(3)));
     sentence(
         places,
-        "No leader: 2 of 3 voters cannot be reached (1 refuses connections, 3 refuses connections), so there is no majority. In addition, host9:9093 is of another cluster, Y.",
+        "No leader: 2 of 3 voters cannot be reached (nodes 1 and 3 refuse connections), so there is no majority. In addition, host9:9093 is of another cluster, Y.",
     );
     let other = vec![says(3, leader(3)), says(2, answer("X", 2, 4))];
     sentence(other, "Node 3 leads epoch 90. In addition, host2:9093 is of another cluster, X.");

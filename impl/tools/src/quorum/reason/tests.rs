@@ -150,7 +150,7 @@ fn missing_majorities() {
             voter(3, Outcome::Refused),
             voter(4, Outcome::Refused),
         ],
-        "No leader: 2 of 4 voters cannot be reached (3 refuses connections, 4 refuses connections), so there is no majority.",
+        "No leader: 2 of 4 voters cannot be reached (nodes 3 and 4 refuse connections), so there is no majority.",
     );
     without_leader(
         &[voter(1, Outcome::Refused), voter(2, Outcome::Silent)],

@@ -75,6 +75,12 @@ impl Acls {
                 "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.",
             );
         }
+        if self.selection.omits_cluster() {
+            out.warn("--cluster is ignored, because --resource-pattern-type is not literal.");
+            if !self.list {
+                out.set_failed();
+            }
+        }
         let client = client(self.bootstrap.nodes(), self.command_config.as_deref())?;
         let result = block_on(async {
             Ok(if self.list {
@@ -146,8 +152,16 @@ impl Acls {
                 let mut answer = String::new();
                 // Without an answer, nothing is removed.
                 let _ = io::stdin().read_line(&mut answer);
-                if !answer.trim().eq_ignore_ascii_case("y") {
-                    continue;
+                match answer.trim().to_lowercase().as_str() {
+                    "y" => {}
+                    "n" | "no" => continue,
+                    _ => {
+                        out.warn(format!(
+                            "Nothing is removed from `{pattern}`. Answer y, or use --force."
+                        ));
+                        out.set_failed();
+                        continue;
+                    }
                 }
             }
             let filter = |entry: Option<&Entry>| DeleteAclsFilter {
@@ -168,7 +182,11 @@ impl Acls {
             let response = client.send(To::Controller, &request, |response| {
                 response.filter_results.first().map_or(0, |result| result.error_code)
             });
-            for result in response.await?.filter_results {
+            let results = response.await?.filter_results;
+            if results.iter().all(|it| it.error_code == 0 && it.matching_acls.is_empty()) {
+                out.warn(format!("Warning: No ACL of `{pattern}` matches."));
+            }
+            for result in results {
                 check(result.error_code, result.error_message.as_ref())?;
                 let mut removed = result.matching_acls.iter();
                 removed.try_for_each(|it| check(it.error_code, it.error_message.as_ref()))?;

@@ -97,6 +97,11 @@ impl Selection {
         named.chain(has_cluster.then(cluster)).collect()
     }
 
+    /// Returns whether `--cluster` has no effect.
+    pub(super) fn omits_cluster(&self) -> bool {
+        self.cluster && self.resource_pattern_type != LITERAL
+    }
+
     /// Returns the entries for each selected resource.
     pub(super) fn rules(&self) -> Result<Rules, Failure> {
         let patterns = self.patterns();

@@ -25,6 +25,9 @@ impl FromStr for Added {
                 "all configs to be added must be in the format \"key=val\" or \"key=[val1,val2]\" to group values which contain commas",
             ),
         };
+        if pairs.is_empty() {
+            return Err("write at least one KEY=VALUE".to_owned());
+        }
         Ok(Self(pairs.into_iter().map(pair).collect::<Result<_, _>>()?))
     }
 }

@@ -41,14 +41,16 @@ pub(super) async fn describe(
 ) -> Result<(), Failure> {
     let names = match name {
         Some(name) if all || exists(client, kind, name).await? => vec![name.to_owned()],
-        Some(name) if !is_json => {
-            out.line(format!(
-                "The {} '{name}' doesn't exist and doesn't have dynamic config.",
-                kind.singular()
-            ));
-            return Ok(());
+        Some(name) => {
+            out.set_failed();
+            if !is_json {
+                out.line(format!(
+                    "The {} '{name}' doesn't exist and doesn't have dynamic config.",
+                    kind.singular()
+                ));
+            }
+            Vec::new()
         }
-        Some(_) => Vec::new(),
         None => names(client, kind).await?,
     };
     let mut objects = Vec::new();

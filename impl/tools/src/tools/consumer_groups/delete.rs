@@ -41,6 +41,7 @@ pub(super) async fn groups(
         out.line(format!("Deletion of requested consumer groups ({deleted}) was successful."));
         return Ok(());
     }
+    out.set_failed();
     out.line("\nError: Deletion of some consumer groups failed:");
     for (group, why) in failed {
         out.line(format!("* Group '{group}' could not be deleted due to: {why}"));
@@ -102,7 +103,10 @@ pub(super) async fn offsets(
         let index = index.map_or("-".to_owned(), |index| index.to_string());
         let status = match code {
             ErrorCode::NONE => "Successful".to_owned(),
-            code => format!("Error: {}", reason(code)),
+            code => {
+                out.set_failed();
+                format!("Error: {}", reason(code))
+            }
         };
         out.line(pad(&[&*topic, &index, &status], &widths));
     }

@@ -82,7 +82,10 @@ pub(super) async fn print(
 /// Reports the state of a group if it is not stable. Returns whether there is something to print.
 fn is_shown(id: &str, group: &Group, rows: usize, out: &mut Output) -> bool {
     match &*group.state {
-        "Dead" => out.line(format!("\nError: Consumer group '{id}' does not exist.")),
+        "Dead" => {
+            out.line(format!("\nError: Consumer group '{id}' does not exist."));
+            out.set_failed();
+        }
         "Empty" => out.warn(format!("\nConsumer group '{id}' has no active members.")),
         "PreparingRebalance" | "CompletingRebalance" | "Assigning" | "Reconciling" => {
             out.warn(format!("\nWarning: Consumer group '{id}' is rebalancing."));
@@ -102,7 +105,7 @@ struct Row<'a> {
 
 impl Row<'_> {
     fn lag(&self) -> Option<i64> {
-        Some(self.end_offset? - self.committed?.offset)
+        self.end_offset?.checked_sub(self.committed?.offset)
     }
 
     fn object(&self) -> Value {

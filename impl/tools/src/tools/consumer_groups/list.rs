@@ -54,7 +54,7 @@ fn names(text: &str, valid: &[&str]) -> Result<Vec<String>, String> {
             .map(|name| (*name).to_owned())
             .ok_or_else(|| format!("'{name}' is not one of the valid values: {}", valid.join(", ")))
     };
-    text.split(',').map(name).collect()
+    text.trim_end_matches(',').split(',').map(name).collect()
 }
 
 pub(super) async fn print(

@@ -38,8 +38,8 @@ Examples:
 
 /// List, describe and delete consumer groups, and reset their offsets (kafka-consumer-groups.sh)
 ///
-/// The output is that of Kafka's tool, errors included. As with Kafka's tool, the exit status is 1 only if the call is wrong. With --json, it
-/// is 1 after every error.
+/// The output is that of Kafka's tool, errors included. The exit status is 1 after an error, also if it concerns only one group or
+/// partition.
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]
@@ -84,19 +84,19 @@ pub(crate) struct ConsumerGroups {
     #[arg(long, value_name = "NAME[:PARTITION,...]")]
     topic: Vec<Topic>,
     /// Describe the committed offset and the lag of each partition. This is the default
-    #[arg(long, requires = "describe", conflicts_with_all = ["members", "state"])]
+    #[arg(long, conflicts_with_all = ["members", "state"])]
     offsets: bool,
     /// Describe the members
-    #[arg(long, requires = "describe", conflicts_with = "state")]
+    #[arg(long, conflicts_with = "state")]
     members: bool,
     /// Describe the state of groups. With --list, print the state, and only groups in the given states
     #[arg(long, value_name = "STATE,...", num_args = 0..=1, default_missing_value = "", conflicts_with_all = ["delete", "reset_offsets", "delete_offsets"])]
     state: Option<States>,
     /// With --list, print the type, and only groups of the given types: classic, consumer
-    #[arg(long = "type", value_name = "TYPE,...", num_args = 0..=1, default_missing_value = "", requires = "list")]
+    #[arg(long = "type", value_name = "TYPE,...", num_args = 0..=1, default_missing_value = "")]
     types: Option<Types>,
     /// Describe more: leader epochs, assignments or the epochs of the group
-    #[arg(long, requires = "describe")]
+    #[arg(long)]
     verbose: bool,
     #[command(flatten)]
     reset: reset::Reset,
@@ -114,6 +114,10 @@ impl ConsumerGroups {
         if self.describe && self.state.as_ref().is_some_and(|States(states)| !states.is_empty()) {
             return fail("Option --describe does not take a value for --state");
         }
+        self.check_unused(out)?;
+        if self.delete_offsets && self.group.iter().any(|group| *group != self.group[0]) {
+            return fail("Option --delete-offsets takes only one --group");
+        }
         let brokers = kraftig_client::Bootstrap::Brokers(self.bootstrap_server.clone());
         let options = client(brokers.clone(), self.command_config.as_deref())?.options().clone();
         let timeout = Duration::from_millis(self.timeout.into());
@@ -121,10 +125,30 @@ impl ConsumerGroups {
         match block_on(self.execute(&client, out)) {
             Err(Failure(why)) if !self.json => {
                 out.line(format!("\nError: Executing consumer group command failed due to {why}"));
-                Ok(ExitCode::SUCCESS)
+                Ok(ExitCode::FAILURE)
             }
             result => result,
         }
+    }
+
+    /// Reports flags that belong to another action. Kafka's tool ignores them. They are refused if
+    /// the action deletes or changes something, because they do not limit it.
+    fn check_unused(&self, out: &Output) -> Result<(), Failure> {
+        for (flag, is_unused) in [
+            ("--offsets", self.offsets && !self.describe),
+            ("--members", self.members && !self.describe),
+            ("--verbose", self.verbose && !self.describe),
+            ("--type", self.types.is_some() && !self.list),
+            ("--dry-run", self.reset.dry_run && !self.reset_offsets),
+        ] {
+            let is_change = self.delete || self.delete_offsets || self.reset_offsets;
+            if is_unused && is_change && flag != "--verbose" {
+                return fail(format!("{flag} has no effect on this action. Omit it."));
+            } else if is_unused {
+                out.warn(format!("Warning: Ignoring {flag}: it has no effect on this action."));
+            }
+        }
+        Ok(())
     }
 
     async fn execute(&self, client: &Client, out: &mut Output) -> Result<ExitCode, Failure> {
@@ -171,6 +195,7 @@ fn validate(regex: &str, out: &mut Output) {
             let error = error.to_string();
             let why = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
             out.line(format!("The regular expression `{regex}` is invalid: {why}."));
+            out.set_failed();
         }
     }
 }

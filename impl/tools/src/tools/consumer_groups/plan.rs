@@ -12,28 +12,41 @@ pub(super) type Plan = BTreeMap<String, BTreeMap<Partition, i64>>;
 /// Parses a file. Lines without a group belong to `only_group`.
 pub(super) fn parse(text: &str, only_group: Option<&str>) -> Result<Plan, String> {
     let mut plan = Plan::new();
-    for (index, line) in text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty()) {
-        let fields = fields(line.trim());
-        let (group, rest) = match (&fields[..], only_group) {
-            ([_, _, _], Some(group)) => (group, &fields[..]),
-            ([group, _, _, _], _) => (group.as_str(), &fields[1..]),
-            _ => ("", &[][..]),
+    let mut first_len = None;
+    for (index, line) in text.replace("\r\n", "\n").split(['\n', '\r']).enumerate() {
+        let fields = fields(line);
+        let has_titles = |fields: &Vec<String>| {
+            let titles = fields.join(",").to_lowercase().replace("new-", "");
+            titles.trim_start_matches("group,") == "topic,partition,offset"
         };
-        let entry = match rest {
-            [topic, partition, offset] => partition
-                .parse()
-                .ok()
-                .zip(offset.parse().ok())
-                .map(|(partition, offset): (i32, i64)| ((Str::from(topic), partition), offset)),
-            _ => None,
-        };
-        let (partition, offset) = entry.ok_or_else(|| {
-            let format = if only_group.is_some() { "" } else { "GROUP," };
+        if fields.as_ref().is_some_and(|fields| fields.is_empty() || has_titles(fields)) {
+            continue;
+        }
+        let fields = fields.unwrap_or_default();
+        // A further field would turn the topic into a group.
+        let len = *first_len.get_or_insert(fields.len());
+        let entry = entry(&fields, only_group).filter(|_| fields.len() == len);
+        let (group, partition, offset) = entry.ok_or_else(|| {
+            let format = if only_group.is_some() && len != 4 { "" } else { "GROUP," };
+            let line = line.escape_debug();
             format!("Line {}: '{line}' is not {format}TOPIC,PARTITION,OFFSET", index + 1)
         })?;
         plan.entry(group.to_owned()).or_default().insert(partition, offset);
     }
     Ok(plan)
+}
+
+/// Returns the group, the partition and the offset in a line.
+fn entry<'a>(
+    fields: &'a [String],
+    only_group: Option<&'a str>,
+) -> Option<(&'a str, Partition, i64)> {
+    let (group, topic, partition, offset) = match fields {
+        [topic, partition, offset] => (only_group?, topic, partition, offset),
+        [group, topic, partition, offset] => (group.as_str(), topic, partition, offset),
+        _ => return None,
+    };
+    Some((group, (Str::from(topic), partition.trim().parse().ok()?), offset.trim().parse().ok()?))
 }
 
 /// Returns the lines of a file. The group is omitted if there is only one.
@@ -57,25 +70,47 @@ fn quoted(field: &str) -> String {
     field.to_owned()
 }
 
-/// Splits a line at its commas, except for those in quotation marks.
-fn fields(line: &str) -> Vec<String> {
-    let (mut fields, mut is_quoted) = (vec![String::new()], false);
-    let mut chars = line.chars().peekable();
-    while let Some(c) = chars.next() {
-        let last = fields.len() - 1;
-        match c {
-            '"' if is_quoted && chars.next_if_eq(&'"').is_some() => fields[last].push('"'),
-            '"' => is_quoted = !is_quoted,
-            ',' if !is_quoted => fields.push(String::new()),
-            c => fields[last].push(c),
-        }
-    }
-    fields
+/// Splits a line at its separators, except for those in quotation marks. Omits the spaces around
+/// fields, and empty fields at the end. Returns `None` if a quotation mark is missing.
+fn fields(line: &str) -> Option<Vec<String>> {
+    // Spreadsheets write semicolons in some countries.
+    let separator = [',', ';', '\t'].into_iter().find(|it| line.contains(*it)).unwrap_or(',');
+    let mut is_quoted = false;
+    let fields = line.split(|c| {
+        is_quoted ^= c == '"';
+        c == separator && !is_quoted
+    });
+    let unquote = |field: &str| match field.strip_prefix('"') {
+        Some(rest) => Some(rest.strip_suffix('"')?.replace("\"\"", "\"")),
+        None => Some(field.to_owned()),
+    };
+    let mut fields: Vec<String> = fields.map(str::trim).map(unquote).collect::<Option<_>>()?;
+    while fields.pop_if(|field| field.is_empty()).is_some() {}
+    Some(fields)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn files_may_be_typed_or_saved_by_a_spreadsheet() {
+        let expected = parse("a,0,7\na,1,8", Some("g"));
+        assert_eq!(expected.as_ref().unwrap()["g"].len(), 2);
+        for text in [
+            " a, 0, 7 \r\n\r\na ,1,8,\r\n,,\r\n",
+            "\"a\", \"0\" ,\"7\"\ra,1,8",
+            "Topic;Partition;Offset\na;0;7\na;1;8",
+            "group,topic,partition,offset\ng, a, 0, 7\ng\ta\t1\t8",
+        ] {
+            assert_eq!(parse(text, Some("g")), expected, "{text}");
+        }
+        for wrong in
+            ["a,0,7\na,1,1,234", "a,0,7\r\n\"a,1,8", "\noffset,partition,topic", "\na,0,7.0"]
+        {
+            assert!(parse(wrong, Some("g")).unwrap_err().starts_with("Line 2: "), "{wrong}");
+        }
+    }
 
     #[test]
     fn files_can_be_read_again() {

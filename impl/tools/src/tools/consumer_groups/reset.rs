@@ -1,7 +1,6 @@
 //! `--reset-offsets`: computes new offsets for groups without members, and commits them with `--execute`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -18,6 +17,7 @@ use super::topics::{Topic, Topics};
 use crate::output::{Failure, Output, fail};
 use crate::tools::columns::{pad, width};
 use crate::tools::partition_offsets::{self, EARLIEST, LATEST};
+use crate::tools::text_file;
 
 /// The new offsets, and what is done with them.
 #[derive(Args)]
@@ -31,7 +31,7 @@ pub(super) struct Reset {
     all_topics: bool,
     /// Print the new offsets without a change. This is the default
     #[arg(long, conflicts_with = "execute")]
-    dry_run: bool,
+    pub(super) dry_run: bool,
     /// Commit the new offsets
     #[arg(long)]
     execute: bool,
@@ -85,14 +85,17 @@ impl Reset {
             None => None,
             Some(file) => {
                 let failure = |why: String| Failure(format!("{}: {why}", file.display()));
-                let text = fs::read_to_string(file).map_err(|why| failure(why.to_string()))?;
-                Some(plan::parse(&text, only_group).map_err(failure)?)
+                Some(plan::parse(&text_file::read(file)?, only_group).map_err(failure)?)
             }
         };
         let topics = Topics::load(client).await?;
         let mut plan = Plan::new();
         for group in groups {
             let state = Group::load(client, group).await?.map(|group| group.state);
+            if state.is_none() && self.all_topics {
+                out.warn(format!("Group {group} does not exist, so it has no offsets to reset."));
+                out.set_failed();
+            }
             if let Some(state) = state.filter(|state| !matches!(&**state, "Empty" | "Dead")) {
                 report(
                     is_json,
@@ -129,6 +132,9 @@ impl Reset {
             }
             plan.insert(group.clone(), offsets);
         }
+        for group in from_file.iter().flat_map(Plan::keys).filter(|it| !groups.contains(it)) {
+            out.warn(format!("Warning: Ignoring the lines of group {group}: it is not selected."));
+        }
         if self.export {
             out.line(plan::format(&plan, only_group.is_none()));
         } else if is_json {
@@ -147,20 +153,17 @@ impl Reset {
         committed: &BTreeMap<Partition, i64>,
     ) -> Result<BTreeSet<Partition>, Failure> {
         let mut partitions = BTreeSet::new();
-        let mut missing = Vec::new();
         if self.all_topics {
             partitions.extend(committed.keys().cloned());
         }
         for (topic, index) in topics.select(selected) {
-            match index {
-                Some(index) => {
-                    partitions.insert((topic, index));
-                }
-                None => missing.push(topic.to_string()),
-            }
+            match index.filter(|_| topics.ids.contains_key(&topic)) {
+                Some(index) => partitions.insert((topic, index)),
+                None => return fail(format!("The topic \"{topic}\" does not exist")),
+            };
         }
         let name = |(topic, index): &Partition| format!("{topic}-{index}");
-        missing.extend(partitions.difference(&topics.partitions).map(name));
+        let missing: Vec<_> = partitions.difference(&topics.partitions).map(name).collect();
         if !missing.is_empty() {
             return fail(format!("The partitions \"{}\" do not exist", missing.join(",")));
         }
@@ -235,6 +238,7 @@ fn report(is_json: bool, out: &mut Output, why: &str) -> Result<(), Failure> {
         return fail(why);
     }
     out.line(format!("\nError: {why}"));
+    out.set_failed();
     Ok(())
 }
 

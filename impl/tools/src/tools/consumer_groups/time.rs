@@ -4,7 +4,8 @@ use regex::{Captures, Regex};
 
 /// Parses `YYYY-MM-DDThh:mm:ss.sss` with an optional time zone, which is UTC by default. Returns milliseconds since 1970.
 pub(super) fn parse_date(text: &str) -> Result<i64, String> {
-    let pattern = r"^([0-9]{4})-([0-9]{2})-([0-9]{2})T([0-9]{2}):([0-9]{2}):([0-9]{2})(?:\.([0-9]{3}))?(?:Z|([+-][0-9]{2}):?([0-9]{2})?)?$";
+    let pattern = r"^([0-9]{4})-([0-9]{1,2})-([0-9]{1,2})T([0-9]{1,2}):([0-9]{1,2}):([0-9]{1,2})(?:\.([0-9]{1,3}))?(?:Z|([+-][0-9]{2}):?([0-9]{2})?)?$";
+    // As in Java, the digits after the period are a number of milliseconds.
     let wrong =
         || "write it as YYYY-MM-DDThh:mm:ss.sss, for example 2026-01-31T08:00:00.000".to_owned();
     let found = captures(pattern, text).ok_or_else(wrong)?;
@@ -54,6 +55,7 @@ mod tests {
     fn dates_are_milliseconds() {
         for (text, ms) in [
             ("1970-01-01T00:00:00.000", 0),
+            ("1970-1-1T0:0:1.5", 1005),
             ("2024-02-29T12:30:15.250Z", 1_709_209_815_250),
             ("2024-03-01T00:00:00.000+02:00", 1_709_244_000_000),
             ("2023-12-31T23:59:59.999-0130", 1_704_072_599_999),

@@ -25,9 +25,13 @@ impl FromStr for Topic {
             return Ok(Self { name: text.to_owned(), partitions: None });
         };
         let partition = |index: &str| {
-            index.parse().map_err(|_| format!("'{index}' is not a partition. Write NAME:0,1"))
+            index
+                .trim()
+                .parse()
+                .map_err(|_| format!("'{index}' is not a partition. Write NAME:0,1"))
         };
-        let partitions = partitions.split(',').map(partition).collect::<Result<_, _>>()?;
+        let partitions =
+            partitions.trim_end_matches(',').split(',').map(partition).collect::<Result<_, _>>()?;
         Ok(Self { name: name.to_owned(), partitions: Some(partitions) })
     }
 }

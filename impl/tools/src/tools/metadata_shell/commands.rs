@@ -1,5 +1,7 @@
 //! The commands of the shell.
 
+use std::fmt::Display;
+
 use serde_json::{Value, json};
 
 use super::glob;
@@ -42,13 +44,13 @@ impl<'a> Shell<'a> {
         let known = if self.is_interactive { &COMMANDS[..] } else { &COMMANDS[..NON_INTERACTIVE] };
         if !known.iter().any(|(name, _)| name == command) {
             let names: Vec<String> = known.iter().map(|(name, _)| format!("'{name}'")).collect();
-            out.line(format!("invalid choice: '{command}' (choose from {})", names.join(", ")));
+            report(format!("invalid choice: '{command}' (choose from {})", names.join(", ")), out);
             return;
         }
         match command.as_str() {
             "ls" => self.list(targets, out),
             "find" => self.find(targets, out),
-            "cat" | "tree" if targets.is_empty() => out.line("too few arguments"),
+            "cat" | "tree" if targets.is_empty() => report("too few arguments", out),
             "cat" | "tree" => self.show(command, targets, out),
             "cd" => self.change_directory(targets.first().map_or("/", String::as_str), out),
             "pwd" => out.line(format!("/{}", self.working_directory.join("/"))),
@@ -118,7 +120,7 @@ impl<'a> Shell<'a> {
                 }
             });
             if !found {
-                out.line(format!("ls: {target}: no such file or directory."));
+                report(format!("ls: {target}: no such file or directory."), out);
             }
         }
         let has_titles = !files.is_empty() || directories.len() > 1;
@@ -142,7 +144,7 @@ impl<'a> Shell<'a> {
             let found =
                 self.select(target, |_, node| paths(target, node, &mut |path| out.line(path)));
             if !found {
-                out.line(format!("find: {target}: no such file or directory."));
+                report(format!("find: {target}: no such file or directory."), out);
             }
         }
     }
@@ -151,12 +153,12 @@ impl<'a> Shell<'a> {
         for target in targets {
             let found = self.select(target, |_, node| match node {
                 Node::Directory(_) if command == "cat" => {
-                    out.line(format!("cat: {target}: Is a directory"));
+                    report(format!("cat: {target}: Is a directory"), out);
                 }
                 _ => print(node, 0, out),
             });
             if !found {
-                out.line(format!("{command}: {target}: No such file or directory."));
+                report(format!("{command}: {target}: No such file or directory."), out);
             }
         }
     }
@@ -165,13 +167,19 @@ impl<'a> Shell<'a> {
         let mut selected = None;
         let found = self.select(target, |names, node| match node {
             Node::Directory(_) => selected = Some(names.to_vec()),
-            Node::File(_) => out.line(format!("cd: {target}: not a directory.")),
+            Node::File(_) => report(format!("cd: {target}: not a directory."), out),
         });
         if !found {
-            out.line(format!("cd: {target}: no such directory."));
+            report(format!("cd: {target}: no such directory."), out);
         }
         self.working_directory = selected.unwrap_or_else(|| self.working_directory.clone());
     }
+}
+
+/// Prints an error. The shell continues, and its exit status is 1.
+fn report(error: impl Display, out: &mut Output) {
+    out.line(error);
+    out.set_failed();
 }
 
 /// Returns the paths of a command, or the working directory if it has none.

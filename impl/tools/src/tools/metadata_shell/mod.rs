@@ -65,8 +65,8 @@ impl MetadataShell {
 fn interact(shell: &mut Shell, out: &mut Output) -> Result<(), Failure> {
     out.line("[ Kafka Metadata Shell ]");
     loop {
-        print!(">> ");
-        io::stdout().flush()?;
+        // An error recurs with the next line of output, which reports it.
+        let _ = write!(io::stdout(), ">> ").and_then(|()| io::stdout().flush());
         let mut line = String::new();
         if io::stdin().read_line(&mut line)? == 0 {
             return Ok(());

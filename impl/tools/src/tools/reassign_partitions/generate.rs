@@ -21,7 +21,7 @@ pub(super) async fn generate(
     if !repeated.is_empty() {
         return fail(format!("Broker list contains duplicate entries: [{}]", join(&repeated)));
     }
-    let topics = partition_file::read(file, "topics")?;
+    let topics = partition_file::read(file, "topics", out)?;
     let topics = topics.iter().map(partition_file::topic).collect::<Result<Vec<Str>, _>>()?;
     let repeated: Vec<&str> = duplicates(&topics).into_iter().map(Str::as_str).collect();
     if !repeated.is_empty() {
@@ -38,6 +38,10 @@ pub(super) async fn generate(
     let ids: BTreeSet<i32> = running.iter().map(|broker| broker.broker_id).collect();
     let replicas = current.iter().flat_map(|(partition, brokers)| Replica::all(partition, brokers));
     let log_dirs = cluster.log_dirs(replicas.filter(|it| ids.contains(&it.broker))).await?;
+    for id in flags.broker_list.iter().filter(|id| !ids.contains(id)) {
+        out.warn(format!("Broker {id} of --broker-list is not running, so it gets no replicas."));
+        out.set_failed();
+    }
     let usable = running.into_iter().filter(|it| flags.broker_list.contains(&it.broker_id));
     let rack = |rack: Option<Str>| rack.filter(|_| !flags.disable_rack_aware);
     let usable: Vec<Broker> = usable.map(|it| Broker::new(it.broker_id, rack(it.rack))).collect();

@@ -125,7 +125,7 @@ impl ReassignPartitions {
         let Some(file) = &self.reassignment_json_file else {
             return list(&cluster, self.json, out).await;
         };
-        let plan = Plan::read(file)?;
+        let plan = Plan::read(file, out)?;
         if self.execute {
             execute::execute(self, &cluster, &plan, out).await
         } else if self.verify {

@@ -9,7 +9,7 @@ use kraftig_wire::Str;
 use serde_json::{Value, json};
 
 use super::join;
-use crate::output::{Failure, fail};
+use crate::output::{Failure, Output, fail};
 use crate::tools::partition_file::{self, names};
 
 /// The log directory in a file that leaves the choice to the broker.
@@ -53,8 +53,8 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) fn read(file: &Path) -> Result<Self, Failure> {
-        Self::parse(partition_file::read(file, "partitions")?)
+    pub(super) fn read(file: &Path, out: &Output) -> Result<Self, Failure> {
+        Self::parse(partition_file::read(file, "partitions", out)?)
     }
 
     fn parse(objects: Vec<Value>) -> Result<Self, Failure> {

@@ -141,6 +141,7 @@ async fn alter_brokers(
         match cluster.alter_configs(to, vec![resource]).await {
             Err(Error::UnknownNode(id)) => {
                 out.warn(format!("Broker {id} is not running. Its throttles are unchanged."));
+                out.set_failed();
             }
             result => result?,
         }

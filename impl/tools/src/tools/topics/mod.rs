@@ -98,7 +98,8 @@ impl FromStr for Assignment {
     fn from_str(text: &str) -> Result<Self, String> {
         let broker = |id: &str| id.trim().parse().map_err(|_| format!("'{id}' is no broker id"));
         let partition = |ids: &str| ids.split(':').map(broker).collect::<Result<Vec<i32>, _>>();
-        let partitions = text.split(',').map(partition).collect::<Result<Vec<_>, _>>()?;
+        let partitions =
+            text.trim_end_matches(',').split(',').map(partition).collect::<Result<Vec<_>, _>>()?;
         for (index, brokers) in partitions.iter().enumerate() {
             if let Some((_, id)) =
                 brokers.iter().enumerate().find(|(place, id)| brokers[..*place].contains(id))
@@ -126,6 +127,7 @@ impl Topics {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
         if !self.delete_config.is_empty() {
             out.warn("--delete-config has no effect since Kafka 4.0. Use kafka-configs.sh.");
+            out.set_failed();
         }
         match block_on(self.execute(out)) {
             // Kafka's tool reports errors on standard output.
@@ -151,19 +153,35 @@ impl Topics {
         if topics.is_empty() && !self.if_exists {
             match (self.topic_id, self.topic.as_deref()) {
                 (Some(id), _) => return fail(format!("TopicId '{id}' does not exist as expected")),
-                (None, Some(topic)) if !topic.is_empty() => {
+                (None, Some(topic)) if !topic.is_empty() || !self.describe => {
                     return fail(format!("Topic '{topic}' does not exist as expected"));
                 }
                 _ => {}
             }
         }
+        let missing = self.missing(&topics).join(",");
         if self.describe {
-            self.report.print(&client, topics, self.json, out).await
+            self.report.print(&client, topics, self.json, out).await?;
         } else if self.alter {
-            self.add_partitions(&client, &topics).await
+            self.add_partitions(&client, &topics).await?;
         } else {
-            change::delete(&client, &topics).await
+            change::delete(&client, &topics).await?;
         }
+        if missing.is_empty() {
+            return Ok(());
+        }
+        fail(format!("Topic '{missing}' does not exist as expected"))
+    }
+
+    /// Returns the entries of a list in `--topic` that must match one of the topics, and do not.
+    fn missing(&self, topics: &[MetadataResponseTopic]) -> Vec<&str> {
+        let is_required = !self.if_exists && self.topic_id.is_none();
+        let list = self.topic.as_deref().filter(|_| is_required).unwrap_or_default();
+        // Within parentheses, a comma separates the alternatives of one expression.
+        let entries =
+            list.split(',').map(str::trim).filter(|it| !it.is_empty() && !list.contains('('));
+        let matches_none = |filter: TopicFilter| !topics.iter().any(|it| filter.matches(name(it)));
+        entries.filter(|entry| TopicFilter::parse(entry).is_ok_and(matches_none)).collect()
     }
 
     /// Returns the topics that the flags select, sorted by name.

@@ -45,7 +45,8 @@ impl FindHanging {
                 let what =
                     format!("Failed to describe producers for {}-{}", partition.0, partition.1);
                 let is_open = |it: &requests::Producer| {
-                    it.current_txn_start_offset >= 0 && now_ms - it.last_timestamp > max_duration_ms
+                    it.current_txn_start_offset >= 0
+                        && now_ms.saturating_sub(it.last_timestamp) > max_duration_ms
                 };
                 let producers = within(&what, producers)?.into_iter().filter(is_open);
                 open.extend(producers.map(|it| (partition.clone(), it)));
@@ -62,7 +63,7 @@ impl FindHanging {
                 json!(it.coordinator_epoch.max(-1)),
                 json!(it.current_txn_start_offset),
                 json!(it.last_timestamp),
-                json!((now_ms - it.last_timestamp) / 60_000),
+                json!(now_ms.saturating_sub(it.last_timestamp) / 60_000),
             ]
         };
         Ok(Table {

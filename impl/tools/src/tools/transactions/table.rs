@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::output::Output;
+use crate::tools::columns::{pad, width};
 
 pub(super) struct Table {
     pub(super) headers: &'static [&'static str],
@@ -20,12 +21,10 @@ impl Table {
         let headers = self.headers.iter().map(|header| (*header).to_owned()).collect();
         let rows = self.rows.iter().map(|row| row.iter().map(text).collect());
         let rows: Vec<Vec<String>> = std::iter::once(headers).chain(rows).collect();
+        let widest = |column: usize| width(0, rows.iter().map(|row| row[column].as_str()));
+        let widths: Vec<usize> = (0..self.headers.len()).map(widest).collect();
         for row in &rows {
-            let cells = row.iter().enumerate().map(|(column, cell)| {
-                let widths = rows.iter().map(|row| row[column].chars().count());
-                let width = widths.max().unwrap_or_default();
-                format!("{cell:<width$}\t")
-            });
+            let cells = row.iter().zip(&widths).map(|(cell, width)| pad(&[cell], &[*width]) + "\t");
             out.line(cells.collect::<String>());
         }
     }

@@ -1,0 +1,338 @@
+//! Translates the command lines that Kafka's tools accept into those that `clap` accepts.
+//!
+//! Kafka's tools use two parsers:
+//!
+//! | | jopt-simple | argparse4j |
+//! |---|---|---|
+//! | a word that belongs to no flag | ignored | an error |
+//! | a flag with different values | an error | the last one applies |
+//! | the start of a flag or command | an error | accepted if it is unique |
+//!
+//! Everything else that is wrong remains as it is, so that `clap` reports it.
+
+use std::collections::VecDeque;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+
+use clap::{Arg, ArgAction, Command, CommandFactory as _};
+
+use crate::cli::Cli;
+use crate::tools;
+
+/// The tools that use argparse4j in Kafka.
+const ARGPARSE_TOOLS: [&str; 9] = [
+    "cluster",
+    "features",
+    "metadata-quorum",
+    "metadata-shell",
+    "producer-perf-test",
+    "storage",
+    "transactions",
+    "verifiable-consumer",
+    "verifiable-producer",
+];
+/// The flags of `consumer-groups` of which Kafka uses the first value.
+const FIRST_VALUE_FLAGS: [&str; 3] = ["to-offset", "to-datetime", "from-file"];
+/// Flags without a value that delete or overwrite something. Kafka executes `--execute false`.
+const DESTRUCTIVE_FLAGS: [&str; 9] = [
+    "all-groups",
+    "all-topic-partitions",
+    "all-topics",
+    "cancel",
+    "delete",
+    "delete-offsets",
+    "execute",
+    "force",
+    "remove",
+];
+/// If a command line contains one of these, an ignored word may be a part of a secret.
+const SECRET_WORDS: [&str; 6] = ["password", "secret", "jaas", "hmac", "scram", "ssl.key"];
+
+/// A command line for `clap`.
+#[derive(Debug, Default)]
+pub(crate) struct Translated {
+    pub(crate) args: Vec<OsString>,
+    /// What has been ignored.
+    pub(crate) warnings: Vec<String>,
+    /// Whether a tool is called for its version, which is that of Kafka.
+    pub(crate) requests_version: bool,
+}
+
+/// Translates the command line of one of Kafka's tools. Other commands remain as they are.
+pub(crate) fn translate(mut args: Vec<OsString>) -> Result<Translated, String> {
+    let name = args.get(1).and_then(|name| name.to_str()).unwrap_or_default().to_owned();
+    let Some(tool) = definition(&name) else {
+        return Ok(Translated { args, ..Translated::default() });
+    };
+    let mut input = args.split_off(2);
+    if name == "storage" {
+        input = expand_files(input)?;
+    }
+    let is_destructive = input
+        .iter()
+        .any(|arg| DESTRUCTIVE_FLAGS.contains(&arg.to_string_lossy().trim_start_matches('-')));
+    let has_secret = input.iter().any(|arg| {
+        let arg = arg.to_string_lossy().to_lowercase();
+        SECRET_WORDS.iter().any(|word| arg.contains(word))
+    });
+    let mut translator = Translator {
+        command: &tool,
+        is_argparse: ARGPARSE_TOOLS.contains(&name.as_str()),
+        is_destructive,
+        has_secret,
+        input: input.into(),
+        flags: Vec::new(),
+        output: Translated { args, ..Translated::default() },
+    };
+    while let Some(arg) = translator.input.pop_front() {
+        translator.argument(arg)?;
+    }
+    translator.flush();
+    Ok(translator.output)
+}
+
+/// Returns a list with commas, without the spaces around its entries and without empty entries.
+pub(crate) fn tidy_list(list: &str) -> String {
+    let entries = list.split(',').map(str::trim).filter(|entry| !entry.is_empty());
+    entries.collect::<Vec<_>>().join(",")
+}
+
+/// Returns the definition of a command that Kafka has as a tool.
+fn definition(name: &str) -> Option<Command> {
+    if !["dump-log", "features", "metadata-quorum", "storage"].contains(&name) {
+        return tools::named(name);
+    }
+    let mut tool = Cli::command().find_subcommand(name)?.clone();
+    tool.build();
+    Some(tool)
+}
+
+/// Replaces each `@FILE` by the lines of the file.
+fn expand_files(args: Vec<OsString>) -> Result<Vec<OsString>, String> {
+    let mut expanded = Vec::new();
+    for arg in args {
+        let Some(path) = arg.to_str().and_then(|arg| arg.strip_prefix('@')) else {
+            expanded.push(arg);
+            continue;
+        };
+        let text = tools::text_file::read(path.as_ref()).map_err(|failure| failure.0)?;
+        expanded.extend(text.lines().filter(|line| !line.is_empty()).map(OsString::from));
+    }
+    Ok(expanded)
+}
+
+/// A flag on the command line.
+struct Flag<'a> {
+    definition: &'a Arg,
+    value: Option<OsString>,
+}
+
+struct Translator<'a> {
+    /// The tool, or its subcommand once that has been read.
+    command: &'a Command,
+    is_argparse: bool,
+    is_destructive: bool,
+    has_secret: bool,
+    input: VecDeque<OsString>,
+    /// The flags that are not yet in `output`.
+    flags: Vec<Flag<'a>>,
+    output: Translated,
+}
+
+impl<'a> Translator<'a> {
+    fn argument(&mut self, arg: OsString) -> Result<(), String> {
+        let (name, value) = split_value(&arg);
+        // `-h` prints less than `--help`.
+        if let Some(definition) = self.find_flag(name).filter(|_| arg != "-h") {
+            return self.flag(definition, value);
+        }
+        let is_word = !arg.as_bytes().starts_with(b"-") || arg == "-";
+        let subcommands = self.command.get_subcommands().map(|it| (it.get_name(), it));
+        if let Some(subcommand) = by_prefix(subcommands, &arg.to_string_lossy()) {
+            self.flush();
+            self.output.args.push(subcommand.get_name().into());
+            self.command = subcommand;
+        } else if self.is_version(&arg) {
+            self.output.requests_version = true;
+        } else if arg == "--" && !self.is_argparse {
+            while let Some(word) = self.input.pop_front() {
+                self.ignore(&word)?;
+            }
+        } else if is_word && !self.is_argparse {
+            self.ignore(&arg)?;
+        } else {
+            self.flush();
+            let is_end = arg == "--";
+            self.output.args.push(arg);
+            if is_end {
+                self.output.args.extend(self.input.drain(..));
+            }
+        }
+        Ok(())
+    }
+
+    fn is_version(&self, arg: &OsStr) -> bool {
+        arg == "--version"
+            || arg == "-version"
+            || arg == "-v" && self.command.get_name() == "transactions"
+    }
+
+    /// Returns the flag for `--name`, `-name` or `-n`.
+    fn find_flag(&self, text: &OsStr) -> Option<&'a Arg> {
+        let text = text.to_str()?.strip_prefix('-')?;
+        let mut flags = self.command.get_arguments().filter_map(|it| Some((it.get_long()?, it)));
+        let found = match text.strip_prefix('-') {
+            Some(name) if self.is_argparse => return by_prefix(flags, name),
+            Some(name) => flags.find(|(long, _)| *long == name),
+            None => flags.find(|(long, flag)| {
+                *long == text || flag.get_short().is_some_and(|short| text.chars().eq([short]))
+            }),
+        };
+        found.map(|(_, flag)| flag)
+    }
+
+    fn flag(&mut self, definition: &'a Arg, value: Option<&OsStr>) -> Result<(), String> {
+        let name = long(definition);
+        let counts = definition.get_num_args().unwrap_or_default();
+        if !counts.takes_values() {
+            return self.switch(definition, value);
+        }
+        let value = value.map(OsStr::to_owned).or_else(|| self.next_value(definition));
+        if value.is_none() && counts.min_values() > 0 {
+            self.flush();
+            self.output.args.push(format!("--{name}").into());
+            self.output.args.extend(self.input.drain(..));
+            return Ok(());
+        }
+        self.add(definition, value)?;
+        while counts.max_values() > 1
+            && let Some(value) = self.input.pop_front_if(|it| !it.as_bytes().starts_with(b"-"))
+        {
+            self.add(definition, Some(value))?;
+        }
+        Ok(())
+    }
+
+    /// Adds a flag that has no value.
+    fn switch(&mut self, definition: &'a Arg, value: Option<&OsStr>) -> Result<(), String> {
+        let name = long(definition);
+        if self.is_argparse {
+            return self.add(definition, value.map(OsStr::to_owned));
+        }
+        let is_one_of =
+            |word: &OsStr, words: &[&str]| words.iter().any(|it| word.eq_ignore_ascii_case(it));
+        let is_false = |word: &OsStr| is_one_of(word, &["false", "no", "off", "0"]);
+        let value = value.map(OsStr::to_owned);
+        match value.or_else(|| self.input.pop_front_if(|word| is_false(word))) {
+            Some(value) if is_false(&value) && DESTRUCTIVE_FLAGS.contains(&name) => {
+                return Err(format!(
+                    "--{name} takes no value, so '{}' would not turn it off. Omit the flag.",
+                    value.display()
+                ));
+            }
+            Some(_) => {
+                self.warn(format!("--{name} takes no value. It applies, and its value is ignored."))
+            }
+            None => {}
+        }
+        self.add(definition, None)
+    }
+
+    /// Removes the next argument if it is a value, such as `orders` or `-1`. If it is a flag, the
+    /// value is missing: a variable of a script may be empty.
+    fn next_value(&mut self, definition: &Arg) -> Option<OsString> {
+        let next = self.input.front()?;
+        let is_optional = definition.get_num_args().is_some_and(|it| it.min_values() == 0);
+        let is_value = match next.as_bytes() {
+            _ if self.find_flag(split_value(next).0).is_some() => false,
+            [b'-', b'-', ..] => definition.is_allow_hyphen_values_set(),
+            [b'-', ..] => !is_optional,
+            _ => true,
+        };
+        self.input.pop_front_if(|_| is_value)
+    }
+
+    fn add(&mut self, definition: &'a Arg, value: Option<OsString>) -> Result<(), String> {
+        let name = long(definition);
+        let is_list = definition.get_value_delimiter().is_some();
+        let value = value.map(|value| match value.to_str() {
+            Some(list) if is_list => tidy_list(list).into(),
+            _ => value,
+        });
+        let is_repeatable =
+            matches!(definition.get_action(), ArgAction::Append) && !(is_list && self.is_argparse);
+        let is_same = |flag: &Flag| flag.definition.get_id() == definition.get_id();
+        match self.flags.iter().position(is_same).filter(|_| !is_repeatable) {
+            None => self.flags.push(Flag { definition, value }),
+            Some(index) if self.flags[index].value == value => {}
+            Some(index) if self.is_argparse => {
+                self.flags[index].value = value;
+                self.warn(format!("--{name} is given more than once. The last value applies."));
+            }
+            Some(_) if FIRST_VALUE_FLAGS.contains(&name) => {
+                self.warn(format!("--{name} is given more than once. The first value applies."));
+            }
+            Some(_) => {
+                return Err(format!(
+                    "--{name} is given more than once, with different values. It takes only one."
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn ignore(&mut self, word: &OsStr) -> Result<(), String> {
+        let shown = if self.has_secret {
+            "a word".to_owned()
+        } else {
+            format!("'{}'", word.to_string_lossy().escape_debug())
+        };
+        // Word processors replace hyphens. Without the flag, the command may delete more.
+        if self.is_destructive && word.to_string_lossy().starts_with(['–', '—', '−']) {
+            return Err(format!("A flag starts with two hyphens, but {shown} starts with a dash."));
+        }
+        let place = self.flags.last().map(|flag| format!(" after --{}", long(flag.definition)));
+        self.warn(format!(
+            "Ignoring {shown}{}: it is no flag, and no value of a flag.",
+            place.unwrap_or_default()
+        ));
+        Ok(())
+    }
+
+    fn warn(&mut self, warning: String) {
+        if !self.output.warnings.contains(&warning) {
+            self.output.warnings.push(warning);
+        }
+    }
+
+    fn flush(&mut self) {
+        for Flag { definition, value } in self.flags.drain(..) {
+            let mut arg = OsString::from(format!("--{}", long(definition)));
+            if let Some(value) = value {
+                arg.push("=");
+                arg.push(value);
+            }
+            self.output.args.push(arg);
+        }
+    }
+}
+
+fn long(flag: &Arg) -> &str {
+    flag.get_long().unwrap_or_default()
+}
+
+/// Splits `--name=value`.
+fn split_value(arg: &OsStr) -> (&OsStr, Option<&OsStr>) {
+    let mut parts = arg.as_bytes().splitn(2, |byte| *byte == b'=').map(OsStr::from_bytes);
+    (parts.next().unwrap_or_default(), parts.next())
+}
+
+/// Returns the item with this name, or else the only one whose name starts with it.
+fn by_prefix<'a, T: Copy>(items: impl Iterator<Item = (&'a str, T)>, name: &str) -> Option<T> {
+    let found: Vec<_> = items.filter(|(it, _)| !name.is_empty() && it.starts_with(name)).collect();
+    let exact = found.iter().find(|(it, _)| *it == name);
+    exact.or(found.first().filter(|_| found.len() == 1)).map(|(_, item)| *item)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,86 @@
+use std::os::unix::ffi::OsStringExt as _;
+
+use clap::Parser as _;
+
+use super::*;
+
+/// Translates a call. `~` stands for a space within an argument.
+fn translated(call: &str) -> Result<Translated, String> {
+    let words = std::iter::once("kraftig").chain(call.split(' '));
+    translate(words.map(|word| word.replace('~', " ").into()).collect())
+}
+
+#[test]
+fn calls_that_kafka_accepts_are_translated() {
+    for (call, expected, warnings) in [
+        ("topics --list --list", "--list", 0),
+        ("topics -list -topic a -topic=a", "--list --topic=a", 0),
+        ("topics --list orders -- --delete", "--list", 2),
+        ("acls --cluster kafka-cluster --topic a --topic b", "--cluster --topic=a --topic=b", 1),
+        ("console-consumer --from-beginning true", "--from-beginning", 1),
+        ("console-consumer --from-beginning=false --group -g", "--from-beginning --group=-g", 1),
+        ("console-producer --compression-codec --sync", "--compression-codec --sync", 0),
+        ("consumer-groups --state stable --type", "--state=stable --type", 0),
+        ("consumer-groups --to-offset 1 --to-offset 2", "--to-offset=1", 1),
+        ("reassign-partitions --throttle -1", "--throttle=-1", 0),
+        ("topics --bootstrap-server ~a:1~,,~b:2,", "--bootstrap-server=a:1,b:2", 0),
+        ("configs --entity-default --entity-default", "--entity-default --entity-default", 0),
+        ("dump-log -files a, b", "--files=a", 1),
+        ("cluster unreg -b a:1 -b b:2 -i 3", "unregister --bootstrap-server=b:2 --id=3", 1),
+        ("features --bootstrap-s a:1 desc", "--bootstrap-server=a:1 describe", 0),
+        ("transactions describe", "describe", 0),
+        ("storage format -c a b -gs", "format --config=a --config=b -gs", 0),
+        ("metadata-shell -s a ls /", "--snapshot=a ls /", 0),
+        ("topics -h", "-h", 0),
+    ] {
+        let found = translated(call).unwrap();
+        assert_eq!(found.args[2..].join(OsStr::new(" ")), expected, "{call}");
+        assert_eq!(found.warnings.len(), warnings, "{call}: {:?}", found.warnings);
+    }
+}
+
+#[test]
+fn ambiguous_calls_are_refused() {
+    for (call, expected) in [
+        ("topics --delete --topic a --topic b", "--topic is given more than once"),
+        ("consumer-groups --execute false", "'false' would not turn it off"),
+        ("acls --remove --force=No", "'No' would not turn it off"),
+        ("acls --remove --topic a –allow-principal User:b", "starts with a dash"),
+        ("storage @/no/such/file", "Cannot read /no/such/file"),
+    ] {
+        assert!(translated(call).unwrap_err().contains(expected), "{call}");
+    }
+    for call in [
+        "topics --bootstrap-server a:1 --del --topic a",
+        "topics --bootstrap-server a:1 --delete --topic --if-exists a",
+        "topics --bootstrap-server , --list",
+        "cluster cluster-id --bootstrap a:1",
+        "cluster cluster-id -b a:1 word",
+        "features --bootstrap-server a:1 d",
+    ] {
+        assert!(Cli::try_parse_from(translated(call).unwrap().args).is_err(), "{call}");
+    }
+}
+
+#[test]
+fn warnings_contain_no_secret() {
+    let found = translated("configs --add-config SCRAM-SHA-256=[password=a hunter2]").unwrap();
+    let expected = "Ignoring a word after --add-config: it is no flag, and no value of a flag.";
+    assert_eq!(found.warnings, [expected]);
+}
+
+#[test]
+fn file_names_need_not_be_utf8() {
+    let name = OsString::from_vec(vec![b'a', 0xff]);
+    let args = ["kraftig".into(), "dump-log".into(), "--files".into(), name.clone(), name];
+    let found = translate(args.into()).unwrap();
+    assert_eq!(found.args[2].as_bytes(), b"--files=a\xff");
+    assert_eq!(found.warnings.len(), 1);
+}
+
+#[test]
+fn the_version_is_requested_only_by_a_flag() {
+    assert!(translated("dump-log -version").unwrap().requests_version);
+    assert!(translated("topics --list --version").unwrap().requests_version);
+    assert!(!translated("topics --topic=--version").unwrap().requests_version);
+}
