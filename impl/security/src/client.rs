@@ -78,7 +78,8 @@ fn login(
     };
     let module = module(settings, mechanism, java)?;
     if mechanism == Mechanism::OauthBearer {
-        let mut oauth = settings.clone();
+        // As in Kafka, the trust store for the brokers does not apply to the OAuth server.
+        let mut oauth = settings.with_prefix("sasl.");
         for (option, value) in &module.options {
             oauth.set(&format!("jaas.{option}"), MODULE, value);
         }

@@ -33,6 +33,13 @@ impl Settings {
         self.values.get(key).map_or(key, |setting| &setting.source)
     }
 
+    /// Returns the settings whose keys begin with `prefix`.
+    pub(crate) fn with_prefix(&self, prefix: &str) -> Self {
+        let mut settings = self.clone();
+        settings.values.retain(|key, _| key.starts_with(prefix));
+        settings
+    }
+
     /// Creates an error for a key.
     pub fn error(
         &self,
