@@ -9,7 +9,7 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
 use kraftig_log::properties::{self, Encoding};
-use regex::Regex;
+use kraftig_security::JavaPattern;
 
 use super::error::is_secret;
 use super::security::{JAAS_FILE, definition_of, security_key};
@@ -251,11 +251,9 @@ impl Providers<'_> {
         }
         if let Some(pattern) = self.parameter(provider, "allowlist.pattern") {
             let parameter = format!("{PROVIDERS}.{provider}.param.allowlist.pattern");
-            // The pattern is first compiled without parentheses, because they could hide an error in it.
-            let whole = Regex::new(pattern).and_then(|_| Regex::new(&format!("^(?:{pattern})$")));
             let change = format!("Change {parameter}, or write the value itself.");
-            match whole {
-                Ok(whole) if whole.is_match(key) => {}
+            match JavaPattern::new(pattern) {
+                Ok(compiled) if compiled.matches(key) == Ok(true) => {}
                 Ok(_) => {
                     return unresolved(format!("{parameter}={pattern} leaves out {key}"), change);
                 }
@@ -440,7 +438,7 @@ mod tests {
         assert_eq!(resolved("${x:y}", &[]).unwrap(), ("${x:y}".to_owned(), 1));
         let inside = [("file.allowed.paths", base.path().to_str().unwrap())];
         assert_eq!(resolved(&format!("${{file:{file}:a}}"), &inside).unwrap().0, "x y");
-        let allowed = [("env.allowlist.pattern", "DA.*")];
+        let allowed = [("env.allowlist.pattern", r"(?!HOME)DA\p{Upper}*")];
         assert_eq!(resolved("${env:DATA}", &allowed).unwrap().0, "/data");
 
         let outside = path("../p");
