@@ -201,6 +201,7 @@ impl State {
             self.give_up(config, index, Failure::FollowsGap);
             return;
         }
+        // A leader may also have forgotten the batch, but then it has a later one: see `end_epoch`.
         batch.may_be_written = false;
         batch.status = Status::Misnumbered;
         if self.numbering == Numbering::Intact {

@@ -28,6 +28,8 @@ pub enum Action {
     LowerLimit,
     /// After an unclean election, the log has this number of batches.
     Truncate(u8),
+    /// The leader restarts. Its snapshot of the producer state has only the last batch.
+    Restart,
     /// The producer was idle for `producer.id.expiration.ms`.
     Forget,
 }
@@ -74,6 +76,9 @@ impl World {
         }
         let batches = self.leader.log.len() as u8;
         actions.extend((0..batches).map(Action::Truncate));
+        if self.leader.forgotten + 1 < batches {
+            actions.push(Action::Restart);
+        }
         let is_idle = self.sender.batches.is_empty() && self.late.is_empty();
         if is_idle && self.leader.forgotten < batches {
             actions.push(Action::Forget);
@@ -133,6 +138,11 @@ impl World {
                 self.truncate(batches);
                 return 0;
             }
+            Action::Restart => {
+                self.leader.forgotten = self.leader.log.len() as u8 - 1;
+                self.replace_leader();
+                return 0;
+            }
             Action::Forget => {
                 self.leader.forgotten = self.leader.log.len() as u8;
                 self.leader.has_lost_state = true;
@@ -152,7 +162,12 @@ impl World {
         for record in self.leader.log.drain(usize::from(batches)..).flat_map(Batch::records) {
             self.histories[record].was_removed = true;
         }
-        self.leader.forgotten = self.leader.forgotten.min(batches);
+        self.leader.forgotten = self.leader.forgotten.min(batches.saturating_sub(1));
+        self.replace_leader();
+    }
+
+    /// Ends the requests to the former process.
+    fn replace_leader(&mut self) {
         self.leader.has_lost_state = true;
         self.late.clear();
         for exchange in &mut self.in_flight {

@@ -57,6 +57,7 @@ impl fmt::Display for Action {
             Self::Expire(first) => write!(f, "the batch with {} expires", letters([first.into()])),
             Self::LowerLimit => f.write_str("the limit is lowered to one record"),
             Self::Truncate(batches) => write!(f, "an unclean election keeps {batches} batch(es)"),
+            Self::Restart => f.write_str("the leader restarts, and remembers only the last batch"),
             Self::Forget => f.write_str("the leader forgets the idle producer"),
         }
     }

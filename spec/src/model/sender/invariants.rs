@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::model::Bounds;
-use super::state::{Batch, History, World};
+use super::state::{Batch, History, MAX_RECORDS, World};
 use crate::sender::properties::Property;
 use crate::sender::{Effect, Failure, Response};
 
@@ -39,32 +39,42 @@ impl World {
                 let is_written = log.get(offset as usize + index) == Some(&record);
                 self.require(Property::DeliveredIsWritten, is_written || history.was_removed);
             } else {
-                // A failure of any record prevents the commit of a transaction.
-                let is_doomed =
-                    bounds.is_transactional && self.histories.iter().any(|it| it.may_fail);
-                self.require(Property::FailsForCause, history.may_fail || is_doomed);
+                self.require(Property::FailsForCause, self.has_cause_to_fail(bounds, record, &log));
             }
-            let may_fail = bounds.is_transactional && history.may_fail;
+            let may_fail = result.is_err();
             self.histories[record] = History { is_reported: true, may_fail, ..History::default() };
         }
     }
 
+    fn has_cause_to_fail(&self, bounds: Bounds, record: usize, log: &[usize]) -> bool {
+        let history = self.histories[record];
+        let has_failure = self.histories.iter().any(|other| other.may_fail);
+        if bounds.is_transactional && (has_failure || self.leader.has_lost_state) {
+            // The transaction cannot be committed.
+            return true;
+        }
+        // A new number could duplicate the record, or put it behind a later one. Whether a request
+        // without a response has written a record remains open only after a failure or a split.
+        let is_in_doubt = has_failure || self.leader.has_low_limit;
+        let may_be_written = |other: usize| {
+            let History { was_removed, lacks_response, .. } = self.histories[other];
+            log.contains(&other) || was_removed || lacks_response && is_in_doubt
+        };
+        history.may_fail || history.was_out_of_order && (record..MAX_RECORDS).any(may_be_written)
+    }
+
     /// Records what the producer has learned from the end of a request.
     pub(super) fn note_response(&mut self, bounds: Bounds, batch: Batch, response: Response) {
-        // Without a response, the producer cannot tell whether a new number would duplicate the
-        // record, or put it behind a later one. A leader without state may have accepted either.
-        let is_uncertain = self.leader.has_lost_state
-            || self.histories[batch.first.into()..].iter().any(|history| history.lacks_response);
+        let (is_attempt, is_final) = match response {
+            Response::Written(_) | Response::NotSent => (false, false),
+            Response::Unknown | Response::Unavailable => (true, false),
+            Response::OutOfOrder => (self.leader.has_lost_state, false),
+            Response::TooLarge => (false, batch.count == 1),
+            Response::Rejected => (false, true),
+        };
         for history in &mut self.histories[batch.records()] {
-            let is_final = match response {
-                Response::Written(_) | Response::NotSent => continue,
-                Response::Unknown | Response::Unavailable => false,
-                Response::OutOfOrder => is_uncertain,
-                Response::TooLarge => batch.count == 1,
-                Response::Rejected => true,
-            };
             history.lacks_response |= response == Response::Unknown;
-            let is_attempt = matches!(response, Response::Unknown | Response::Unavailable);
+            history.was_out_of_order |= response == Response::OutOfOrder;
             history.requests += u8::from(is_attempt && !history.may_fail);
             history.may_fail |= is_final || history.requests > bounds.retries;
         }

@@ -44,7 +44,7 @@ pub(super) struct Exchange {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Leader {
     pub(super) log: Vec<Batch>,
-    /// The number of batches at the start of the log whose producer state has expired.
+    /// The number of batches at the start of the log that the producer state lacks.
     pub(super) forgotten: u8,
     /// Whether a batch of two records is too large.
     pub(super) has_low_limit: bool,
@@ -59,7 +59,9 @@ pub(super) struct History {
     pub(super) requests: u8,
     /// Whether the producer has received no response to one of them.
     pub(super) lacks_response: bool,
-    /// Whether there is a reason to give the record up.
+    /// Whether the leader has expected another sequence number for it.
+    pub(super) was_out_of_order: bool,
+    /// Whether it has expired, was rejected, has used up its retries, or has failed.
     pub(super) may_fail: bool,
     /// Whether an unclean election has removed it from the log.
     pub(super) was_removed: bool,

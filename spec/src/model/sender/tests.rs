@@ -4,6 +4,6 @@ use crate::model::system::count;
 #[test]
 fn counts() {
     let bounds = Bounds { records: 3, faults: 2, retries: 1, is_transactional: false };
-    assert_eq!(count::<Senders>(bounds), 3487);
-    assert_eq!(count::<Senders>(Bounds { is_transactional: true, ..bounds }), 3187);
+    assert_eq!(count::<Senders>(bounds), 4125);
+    assert_eq!(count::<Senders>(Bounds { is_transactional: true, ..bounds }), 3655);
 }
