@@ -413,7 +413,7 @@ impl Client {
         found.inspect_err(|error| self.report(error, &delays::trying_again(None)))
     }
 
-    /// Stops using a connection after an error or a timeout. A newer one to the node remains.
+    /// Stops using a connection after a timeout. A newer one to the node remains.
     pub(crate) fn disconnect(&self, peer: &Peer) {
         self.known().connections.retain(|it| !Arc::ptr_eq(&it.connection, &peer.connection));
     }

@@ -14,9 +14,13 @@ const MAX_PREALLOCATED: usize = 1 << 20;
 /// The batches of all partitions.
 pub(super) struct Buffers<T> {
     partitions: Vec<Buffer<T>>,
+    /// The number of partitions of the topic. It may have been created again with fewer.
+    count: usize,
     /// The partitions that have a leader.
     available: Vec<usize>,
     sticky: Sticky,
+    /// The number of records so far, if each goes to the next partition.
+    pub(super) round_robin: Option<usize>,
     /// The memory of all records that are not delivered yet.
     reserved: usize,
     /// The number of flushes in progress. During a flush, batches are sent before they are full.
@@ -33,17 +37,23 @@ impl<T> Buffers<T> {
     pub(super) fn new() -> Self {
         Self {
             partitions: Vec::new(),
+            count: 0,
             available: Vec::new(),
             sticky: Sticky::default(),
+            round_robin: None,
             reserved: 0,
             flushes: 0,
         }
     }
 
-    /// Sets the leader of each partition. Partitions are never removed.
+    /// Sets the leader of each partition. Buffers are never removed.
     pub(super) fn set_leaders(&mut self, leaders: &[Option<i32>]) {
         let count = leaders.len().max(self.partitions.len());
         self.partitions.resize_with(count, || Buffer { full: VecDeque::new(), open: None });
+        if leaders.len() < self.count {
+            self.sticky = Sticky::default();
+        }
+        self.count = leaders.len().max(1).min(count);
         let available = leaders.iter().enumerate().filter(|(_, leader)| leader.is_some());
         self.available = available.map(|(index, _)| index).collect();
     }
@@ -67,10 +77,16 @@ impl<T> Buffers<T> {
         size: usize,
         options: &ProducerOptions,
     ) -> Result<usize, ProduceError> {
-        let count = self.partitions.len();
+        let count = self.count;
         if let Some(partition) = record.partition {
             let index = usize::try_from(partition).ok().filter(|index| *index < count);
             return index.ok_or(ProduceError::NoPartition { partition, count });
+        }
+        if let Some(records) = &mut self.round_robin {
+            let index = *records;
+            *records = index.wrapping_add(1);
+            let available = self.available.get(index % self.available.len().max(1));
+            return Ok(available.copied().unwrap_or(index % count));
         }
         if let Some(key) = record.key.filter(|_| !options.ignores_keys) {
             return Ok(partition_of(key, count));
@@ -147,5 +163,31 @@ impl<T> Buffers<T> {
 impl<T> Buffer<T> {
     fn close(&mut self) {
         self.full.extend(self.open.take());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn partitions(buffers: &mut Buffers<()>, records: u8) -> Vec<usize> {
+        let select = |key: u8| {
+            let key = [key];
+            let record = NewRecord { key: Some(&key), ..NewRecord::default() };
+            buffers.select_partition(&record, 1, &ProducerOptions::default()).unwrap()
+        };
+        (0..records).map(select).collect()
+    }
+
+    #[test]
+    fn records_go_to_partitions_that_exist() {
+        let mut buffers = Buffers::new();
+        buffers.set_leaders(&[Some(1); 4]);
+        assert!(partitions(&mut buffers, 40).contains(&3));
+        buffers.set_leaders(&[Some(1)]);
+        assert_eq!(partitions(&mut buffers, 40), [0; 40]);
+        buffers.set_leaders(&[Some(1), None, Some(1)]);
+        buffers.round_robin = Some(0);
+        assert_eq!(partitions(&mut buffers, 4), [0, 2, 0, 2]);
     }
 }

@@ -2,6 +2,7 @@
 
 mod batch;
 mod buffers;
+mod link;
 mod options;
 mod partitioner;
 mod request;
@@ -16,10 +17,9 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout_at};
 
-use crate::{Client, Error};
+use crate::{Client, Error, Properties};
 use buffers::Buffers;
 pub use options::ProducerOptions;
-use request::Throttles;
 use sender::Sender;
 use transaction::Transactions;
 
@@ -113,7 +113,6 @@ struct Shared<T> {
     delivered: Notify,
     on_delivery: OnDelivery<T>,
     transactions: Option<Transactions>,
-    throttles: Throttles,
 }
 
 type OnDelivery<T> = Box<dyn Fn(Delivery<T>) + Send + Sync>;
@@ -142,10 +141,19 @@ impl<T: Send + 'static> Producer<T> {
             delivered: Notify::new(),
             on_delivery: Box::new(on_delivery),
             transactions,
-            throttles: Throttles::default(),
         });
         let sender = Sender::start(client, shared.clone()).await?;
         Ok(Self { shared, sender: tokio::spawn(sender.run()) })
+    }
+
+    /// Applies `partitioner.class`, which [`ProducerOptions::from_properties`] only validates.
+    #[must_use]
+    pub fn with_partitioner_of(self, properties: &Properties) -> Self {
+        let class = properties.get("partitioner.class");
+        if class.is_some_and(|class| class.trim() == options::ROUND_ROBIN) {
+            self.shared.buffers().round_robin = Some(0);
+        }
+        self
     }
 
     /// Adds a record to a batch. Waits for memory if too many records are not delivered yet.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kraftig_wire::batch::Compression;
 
 use crate::options::parse;
-use crate::{InvalidOption, Properties};
+use crate::{InvalidOption, Options, Properties};
 
 /// The configuration of a producer. The defaults are those of Kafka. `request.timeout.ms` and the delays between attempts are those of the
 /// client.
@@ -156,8 +156,37 @@ impl ProducerOptions {
         let rule = "write a name, and use a producer with enable.idempotence=true and acks=all";
         let id = |id: &str| (options.is_idempotent && !id.is_empty()).then(|| id.to_owned());
         options.transactional_id = parse(properties, "transactional.id", rule, id)?;
+        options.outlast_linger(properties)?;
+        check_classes(properties)?;
         Ok(options)
     }
+
+    /// Ensures that a batch does not expire before it is sent.
+    fn outlast_linger(&mut self, properties: &Properties) -> Result<(), InvalidOption> {
+        let rule = "write more milliseconds than linger.ms";
+        let is_longer = |_: &str| (self.delivery_timeout > self.linger).then_some(());
+        if parse(properties, "delivery.timeout.ms", rule, is_longer)?.is_none() {
+            let least = self.linger + Options::default().request_timeout;
+            self.delivery_timeout = self.delivery_timeout.max(least);
+        }
+        Ok(())
+    }
+}
+
+pub(super) const ROUND_ROBIN: &str = "org.apache.kafka.clients.producer.RoundRobinPartitioner";
+
+/// Refuses Java classes that would change the records or their partitions.
+fn check_classes(properties: &Properties) -> Result<(), InvalidOption> {
+    let rule = "Java classes cannot be loaded. Remove the property, or write \
+        org.apache.kafka.clients.producer.RoundRobinPartitioner";
+    let is_known = |class: &str| {
+        let is_default = class.is_empty() || class.ends_with(".internals.DefaultPartitioner");
+        (is_default || class == ROUND_ROBIN).then_some(())
+    };
+    parse(properties, "partitioner.class", rule, is_known)?;
+    let rule = "Java classes cannot be loaded. Remove the property";
+    parse(properties, "interceptor.classes", rule, |list| list.is_empty().then_some(()))?;
+    Ok(())
 }
 
 #[cfg(test)]
@@ -175,9 +204,19 @@ mod tests {
         let options = read("compression.type=gzip compression.gzip.level=3 linger.ms=0").unwrap();
         assert_eq!(options.compression, (Compression::Gzip, Some(3)));
         assert!(options.linger.is_zero() && options.is_idempotent);
+        let options = read("linger.ms=600000").unwrap();
+        assert!(options.delivery_timeout > options.linger);
         assert!(!read("acks=1").unwrap().is_idempotent);
         assert!(!read("retries=0").unwrap().is_idempotent);
-        for wrong in ["acks=2", "acks=1 enable.idempotence=true", "linger.ms=x", "batch.size=-1"] {
+        for wrong in [
+            "acks=2",
+            "acks=1 enable.idempotence=true",
+            "linger.ms=x",
+            "batch.size=-1",
+            "linger.ms=9 delivery.timeout.ms=9",
+            "partitioner.class=x.Y",
+            "interceptor.classes=x.Y",
+        ] {
             assert!(read(wrong).is_err(), "{wrong}");
         }
     }

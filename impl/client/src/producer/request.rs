@@ -1,16 +1,13 @@
 //! The requests of a producer, and the meaning of their errors.
 
-use std::collections::BTreeMap;
-use std::pin::pin;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use kraftig_spec::sender::Response;
 use kraftig_wire::messages::produce_request::ProduceRequest;
 use kraftig_wire::messages::produce_response::ProduceResponse;
 use kraftig_wire::{ErrorCode, Request};
-use tokio::time::{Instant, timeout_at};
 
+use super::link::Link;
 use super::transaction::{TransactionalProduce, Transactions, UpTo};
 use crate::attempts::Attempts;
 use crate::{Client, ConnectionError, Error, Options, To, check};
@@ -27,33 +24,15 @@ pub(super) enum Outcome {
     Responded(ProduceResponse),
 }
 
-/// The time until which each broker reads no requests, because a quota is exceeded (KIP-219).
-#[derive(Debug, Default)]
-pub(super) struct Throttles(Mutex<BTreeMap<i32, Instant>>);
-
-impl Throttles {
-    pub(super) fn until(&self, broker: i32) -> Option<Instant> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&broker).copied()
-    }
-
-    fn add(&self, broker: i32, throttle_time_ms: i32) {
-        if let Ok(ms @ 1..) = u64::try_from(throttle_time_ms) {
-            let until = Instant::now() + Duration::from_millis(ms);
-            self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(broker, until);
-        }
-    }
-}
-
 /// Sends a request once, after its partitions have been added to the transaction.
 pub(super) async fn produce(
     client: &Client,
     transactions: Option<&Transactions>,
-    throttles: &Throttles,
-    leader: i32,
+    link: &Link,
     request: ProduceRequest,
 ) -> Outcome {
     let Some(transactions) = transactions else {
-        return exchange(client, throttles, leader, &request).await;
+        return link.send(client, &request).await;
     };
     for topic in &request.topic_data {
         let partitions = topic.partition_data.iter().map(|partition| partition.index);
@@ -62,39 +41,7 @@ pub(super) async fn produce(
         }
     }
     let request: TransactionalProduce = UpTo(request);
-    exchange(client, throttles, leader, &request).await
-}
-
-async fn exchange<R: Request<Response = ProduceResponse>>(
-    client: &Client,
-    throttles: &Throttles,
-    leader: i32,
-    request: &R,
-) -> Outcome {
-    let peer = match client.peer(leader).await {
-        Ok(peer) => peer,
-        Err(error) => return Outcome::NotSent(error),
-    };
-    let timeout = client.options().request_timeout;
-    let mut waits_since = Instant::now();
-    let mut response = pin!(peer.connection.send(request));
-    let address = || peer.address.clone();
-    let error = loop {
-        match timeout_at(waits_since + timeout, &mut response).await {
-            Ok(Ok(response)) => {
-                throttles.add(leader, response.throttle_time_ms);
-                return Outcome::Responded(response);
-            }
-            Ok(Err(source)) => break Error::Connection { address: address(), source },
-            // The time in which the broker does not read the connection is no timeout.
-            Err(_) => match throttles.until(leader) {
-                Some(until) if until > waits_since => waits_since = until,
-                _ => break Error::Timeout { address: address(), after: timeout },
-            },
-        }
-    };
-    client.disconnect(&peer);
-    Outcome::NoResponse(error)
+    link.send(client, &request).await
 }
 
 impl Outcome {

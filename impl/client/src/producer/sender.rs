@@ -20,6 +20,7 @@ use kraftig_wire::{ErrorCode, Uuid};
 use tokio::time::{Instant, sleep_until};
 
 use super::batch::{Batch, Identity};
+use super::link::Link;
 use super::request::{Outcome, is_retriable, produce, send_until_final};
 use super::{ProduceError, Shared};
 use crate::attempts::Attempts;
@@ -34,6 +35,8 @@ pub(super) struct Sender<T> {
     partitions: Vec<Partition<T>>,
     /// The identity of new partitions.
     identity: Identity,
+    /// The connection to each leader.
+    links: BTreeMap<i32, Arc<Link>>,
     requests: Requests<Completion>,
     is_refreshing: bool,
     refresh_at: Instant,
@@ -96,6 +99,7 @@ impl<T: Send + 'static> Sender<T> {
             topic_id: topic.id,
             partitions: Vec::new(),
             identity,
+            links: BTreeMap::new(),
             requests: Requests(Vec::new()),
             is_refreshing: false,
             refresh_at: Instant::now() + options.metadata_max_age,
@@ -122,6 +126,7 @@ impl<T: Send + 'static> Sender<T> {
     fn send_due(&mut self) -> Instant {
         let now = Instant::now();
         self.expire(now);
+        self.links.retain(|_, link| !link.has_ended());
         if now >= self.refresh_at && !self.is_refreshing {
             self.is_refreshing = true;
             self.refresh_at = now + self.shared.options.metadata_max_age;
@@ -138,7 +143,9 @@ impl<T: Send + 'static> Sender<T> {
             let mut has_progress = false;
             for index in 0..self.partitions.len() {
                 let Some(leader) = self.partitions[index].leader else { continue };
-                if let Some(until) = self.shared.throttles.until(leader).filter(|at| *at > now) {
+                let throttled_until =
+                    self.links.get(&leader).and_then(|link| link.throttled_until());
+                if let Some(until) = throttled_until.filter(|until| *until > now) {
                     due = due.min(until);
                     continue;
                 }
@@ -233,9 +240,10 @@ impl<T: Send + 'static> Sender<T> {
             }
             let request = self.request(&group);
             let (client, shared) = (self.client.clone(), self.shared.clone());
+            let link = self.links.entry(leader).or_insert_with(|| Link::new(leader).into()).clone();
             self.requests.push(async move {
                 let transactions = shared.transactions.as_ref();
-                let outcome = produce(&client, transactions, &shared.throttles, leader, request);
+                let outcome = produce(&client, transactions, &link, request);
                 Completion::Produced(group, outcome.await)
             });
         }
@@ -261,6 +269,9 @@ impl<T: Send + 'static> Sender<T> {
     fn complete(&mut self, completion: Completion) {
         match completion {
             Completion::Produced(batches, outcome) => {
+                if matches!(outcome, Outcome::NotSent(_)) {
+                    self.refresh_soon();
+                }
                 for Outgoing { partition: index, position, .. } in batches {
                     let (response, error) = outcome.classify(index);
                     if error.is_none() {
@@ -274,6 +285,7 @@ impl<T: Send + 'static> Sender<T> {
             }
             Completion::Refreshed(topic) => {
                 self.is_refreshing = false;
+                self.links.retain(|_, link| !link.has_failed());
                 match topic {
                     Ok(topic) => self.update(&topic),
                     Err(error) => self.on_failed_refresh(&error),

@@ -4,7 +4,6 @@
 
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::pin::pin;
 use std::process::{ExitCode, exit};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -104,6 +103,7 @@ impl VerifiableProducer {
         };
         print_event("startup_complete", &json!({}));
         let producer = Producer::open(Arc::new(client), &self.topic, options, on_delivery).await?;
+        let producer = producer.with_partitioner_of(properties);
         let pace = Pace::new(self.throughput.into());
         let max = u64::try_from(self.max_messages).unwrap_or(u64::MAX);
         let mut sent = 0;
@@ -131,12 +131,17 @@ impl VerifiableProducer {
                 tokio::task::consume_budget().await;
             }
         };
-        let mut signal = pin!(interrupted());
         let status = tokio::select! {
-            () = write => None,
-            status = &mut signal => Some(ExitCode::from(status)),
+            // The handlers of signals are installed first.
+            biased;
+            status = interrupted() => Some(ExitCode::from(status)),
+            () = async { write.await; producer.flush().await } => None,
         };
-        producer.flush().await;
+        // After a signal, a second one ends the wait.
+        tokio::select! {
+            () = producer.flush() => {}
+            _ = interrupted() => {}
+        }
         print_event("shutdown_complete", &json!({}));
         let acknowledged = acknowledged.load(Ordering::Relaxed);
         let rate = 1000.0 * acknowledged as f64 / (now_ms() - started_ms).max(1) as f64;

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use clap::Args;
-use kraftig_client::{Client, Delivery, ProduceError, Producer, ProducerOptions, Properties};
+use kraftig_client::{Client, Delivery, ProduceError, Producer, Properties};
 use kraftig_server::config;
 use tracing::Level;
 
@@ -187,7 +187,8 @@ impl ConsoleProducer {
     }
 
     async fn write_lines(&self, format: &Reader, properties: &Properties) -> Result<(), Failure> {
-        let options = producer_options(properties)?;
+        // An invalid property is an error even without lines.
+        producer_options(properties)?;
         let client = Client::new(self.connection.bootstrap(), client_options(properties)?);
         let client = Arc::new(client);
         let progress = Arc::new(Progress::default());
@@ -214,7 +215,7 @@ impl ConsoleProducer {
             };
             let producer = match &mut producer {
                 Some(producer) => producer,
-                none => none.insert(self.open(&client, &options, &progress).await?),
+                none => none.insert(self.open(&client, properties, &progress).await?),
             };
             let headers = parsed.headers();
             let record = parsed.record(&headers);
@@ -243,7 +244,7 @@ impl ConsoleProducer {
     async fn open(
         &self,
         client: &Arc<Client>,
-        options: &ProducerOptions,
+        properties: &Properties,
         progress: &Arc<Progress>,
     ) -> Result<Arc<Producer<Sizes>>, Failure> {
         let (topic, delivered) = (self.topic.clone(), progress.clone());
@@ -254,8 +255,9 @@ impl ConsoleProducer {
             Err(error) => delivery.tags.iter().for_each(|sizes| report(&topic, *sizes, &error)),
         };
         let producer =
-            Producer::open(client.clone(), &self.topic, options.clone(), on_delivery).await?;
-        let producer = Arc::new(producer);
+            Producer::open(client.clone(), &self.topic, producer_options(properties)?, on_delivery)
+                .await?;
+        let producer = Arc::new(producer.with_partitioner_of(properties));
         let (on_signal, progress) = (producer.clone(), progress.clone());
         tokio::spawn(async move {
             let status = interrupted().await;

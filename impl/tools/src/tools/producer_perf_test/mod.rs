@@ -230,6 +230,7 @@ impl ProducerPerfTest {
             Err(error) => report(delivery.tags.len(), &error),
         };
         let producer = Producer::open(client, &self.topic, options, on_delivery).await?;
+        let producer = producer.with_partitioner_of(properties);
         let pace = Pace::new(self.throughput);
         let mut transaction_began_ms = None;
         for number in 0..self.num_records {

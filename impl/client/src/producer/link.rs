@@ -1,0 +1,93 @@
+//! The connection of a producer to a leader.
+
+use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use kraftig_wire::Request;
+use kraftig_wire::messages::produce_response::ProduceResponse;
+use tokio::sync::OnceCell;
+use tokio::time::{Instant, timeout_at};
+
+use super::request::Outcome;
+use crate::client::Peer;
+use crate::{Client, Error};
+
+/// One connection to a leader, from the attempt to open it until it ends. All requests share that
+/// attempt, so that none overtakes another.
+pub(super) struct Link {
+    leader: i32,
+    peer: OnceCell<Result<Peer, Error>>,
+    has_timed_out: AtomicBool,
+    /// The time until which the leader reads no requests, because a quota is exceeded (KIP-219).
+    throttled_until: Mutex<Option<Instant>>,
+}
+
+impl Link {
+    pub(super) fn new(leader: i32) -> Self {
+        Self {
+            leader,
+            peer: OnceCell::new(),
+            has_timed_out: AtomicBool::new(false),
+            throttled_until: Mutex::new(None),
+        }
+    }
+
+    /// Returns whether the connection could not be opened.
+    pub(super) fn has_failed(&self) -> bool {
+        matches!(self.peer.get(), Some(Err(_)))
+    }
+
+    /// Returns whether the connection was open, and cannot be used any more.
+    pub(super) fn has_ended(&self) -> bool {
+        self.has_timed_out.load(Ordering::Relaxed)
+            || matches!(self.peer.get(), Some(Ok(peer)) if peer.connection.is_closed())
+    }
+
+    pub(super) fn throttled_until(&self) -> Option<Instant> {
+        *self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sends a request once.
+    pub(super) async fn send<R: Request<Response = ProduceResponse>>(
+        &self,
+        client: &Client,
+        request: &R,
+    ) -> Outcome {
+        let peer = match self.peer.get_or_init(|| client.peer(self.leader)).await {
+            Ok(peer) => peer,
+            Err(error) => return Outcome::NotSent(error.clone()),
+        };
+        let timeout = client.options().request_timeout;
+        let mut waits_since = Instant::now();
+        let mut response = pin!(peer.connection.send(request));
+        loop {
+            match timeout_at(waits_since + timeout, &mut response).await {
+                Ok(Ok(response)) => {
+                    self.throttle(response.throttle_time_ms);
+                    return Outcome::Responded(response);
+                }
+                Ok(Err(source)) => {
+                    let address = peer.address.clone();
+                    return Outcome::NoResponse(Error::Connection { address, source });
+                }
+                // The time in which the leader does not read the connection is no timeout.
+                Err(_) => match self.throttled_until() {
+                    Some(until) if until > waits_since => waits_since = until,
+                    _ => break,
+                },
+            }
+        }
+        self.has_timed_out.store(true, Ordering::Relaxed);
+        client.disconnect(peer);
+        Outcome::NoResponse(Error::Timeout { address: peer.address.clone(), after: timeout })
+    }
+
+    fn throttle(&self, throttle_time_ms: i32) {
+        if let Ok(ms @ 1..) = u64::try_from(throttle_time_ms) {
+            let until = Instant::now() + Duration::from_millis(ms);
+            *self.throttled_until.lock().unwrap_or_else(PoisonError::into_inner) = Some(until);
+        }
+    }
+}
