@@ -103,17 +103,19 @@ def _(m):
 def _(m):
     for user, host, expected in (
         ("u020", "127.0.0.1", "allowed"),
+        ("u021", "localhost", "denied"),
         ("u022", "127.0.0.2", "denied"),
         ("u023", "*", "allowed"),
+        ("u024", "127.0.0.*", "denied"),
     ):
         m.allow(user, (TOPIC, "known", READ), host=host)
         table(m, user, (READ, "known", expected))
 
 
-@case("acl hosts that are no addresses are refused, or match no client in Kafka")
+@case("acl address ranges are refused, or match no client in Kafka")
 def _(m):
     entry = {"ResourceType": TOPIC, "ResourceName": "known", "Principal": "User:u021", "Operation": READ, "PermissionType": 3}
-    creations = [{**entry, "Host": host} for host in ("localhost", "127.0.0.*", "127.0.0.0/8")]
+    creations = [{**entry, "Host": host} for host in ("127.0.0.0/8", "::/0")]
     results = m.admin.send("CreateAcls", 3, Creations=creations)["Results"]
     same([result["ErrorCode"] for result in results], [0 if m.nodes.is_stock else 42] * len(creations))
     table(m, "u021", (READ, "known", "denied"))

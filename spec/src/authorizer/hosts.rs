@@ -15,7 +15,7 @@ pub fn java_address(address: IpAddr) -> String {
 }
 
 /// Returns an error if the host of an ACL matches no client in Kafka 4.2, which compares texts.
-pub(crate) fn check_host(host: &str) -> Result<(), String> {
+pub fn check_host(host: &str) -> Result<(), String> {
     let rule = match without_zone(host).parse().map(java_address) {
         _ if host == WILDCARD => return Ok(()),
         Ok(address) if address == without_zone(host) => return Ok(()),

@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 pub use acls::Acls;
 pub(crate) use decision::is_for;
 pub use decision::{authorize, authorize_any};
-pub(crate) use hosts::check_host;
+pub use hosts::check_host;
 pub use hosts::java_address;
 pub use names::{OPERATION_NAMES, RESOURCE_TYPE_NAMES, operation_name, resource_type_name};
 

@@ -28,7 +28,7 @@ pub fn create_acls(image: &Image, request: &CreateAcls) -> Decision<Vec<Option<A
     let mut records = Vec::new();
     let mut response = Vec::new();
     for (id, acl) in &request.acls {
-        let error = check_acl(acl).err();
+        let error = check(acl).err();
         if error.is_none() && !image.acl_index.contains(acl) && created.insert(acl) {
             records.push(Record::AccessControlEntry { id: *id, acl: acl.clone() });
         }
@@ -42,7 +42,7 @@ pub fn create_acls(image: &Image, request: &CreateAcls) -> Decision<Vec<Option<A
 }
 
 /// Returns why an access control entry is invalid.
-pub fn check_acl(acl: &Acl) -> Result<(), String> {
+fn check(acl: &Acl) -> Result<(), String> {
     let Acl { resource_type, resource_name, pattern_type, principal, .. } = acl;
     if *resource_type == ResourceType::Cluster as i8 && resource_name != CLUSTER {
         return Err(format!("The only valid name for the CLUSTER resource is {CLUSTER}"));
@@ -66,7 +66,9 @@ pub fn check_acl(acl: &Acl) -> Result<(), String> {
             "Could not parse principal from `{principal}` (no colon is present separating the principal type from the principal name)"
         ));
     }
-    check_host(&acl.host)
+    // Kafka 4.4 enforces a range, so its author expects an effect. Other hosts that match no client
+    // are valid in every release of Kafka, and cause a warning.
+    if acl.host.contains('/') { check_host(&acl.host) } else { Ok(()) }
 }
 
 /// Returns the name of a number that only filters use, or of an unknown one.

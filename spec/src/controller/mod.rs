@@ -70,7 +70,7 @@ pub use alter_partition::{
 pub use alter_user_scram_credentials::{
     AlterScramCredentials, AlteredCredential, alter_user_scram_credentials,
 };
-pub use create_acls::{CreateAcls, check_acl, create_acls};
+pub use create_acls::{CreateAcls, create_acls};
 pub use create_partitions::{
     CreatePartitions, GROUPS_TOPIC, MorePartitions, TRANSACTIONS_TOPIC, create_partitions,
 };

@@ -1,8 +1,8 @@
-//! Reports ACLs in the metadata that this node would not have created. Kafka's controllers accept
-//! any host.
+//! Reports ACLs in the metadata whose host is not one address.
 
 use imbl::ordmap::DiffItem;
-use kraftig_spec::controller::{Image, check_acl};
+use kraftig_spec::authorizer::check_host;
+use kraftig_spec::controller::Image;
 
 /// Returns a warning about the invalid ACLs that `new` adds.
 pub(super) fn warning(old: &Image, new: &Image) -> Option<String> {
@@ -11,7 +11,7 @@ pub(super) fn warning(old: &Image, new: &Image) -> Option<String> {
     }
     let mut invalid = old.acls.diff(&new.acls).filter_map(|change| match change {
         DiffItem::Add(_, acl) | DiffItem::Update { new: (_, acl), .. } => {
-            Some((acl, check_acl(acl).err()?))
+            Some((acl, check_host(&acl.host).err()?))
         }
         DiffItem::Remove(..) => None,
     });
