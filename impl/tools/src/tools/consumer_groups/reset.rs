@@ -186,7 +186,7 @@ impl Reset {
         let time = match self.by_duration {
             Some(ms) => {
                 let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis() as i64;
-                Some(now - ms)
+                Some(now.saturating_sub(ms))
             }
             None => self.to_datetime,
         };
