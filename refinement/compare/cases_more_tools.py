@@ -240,6 +240,7 @@ ACLS = Group(
         wrong(f"acls {ADMIN} --list --nope", "nope"),
         down("acls --list"),
     ],
+    allowed=[Difference("the first entry follows a space, and Kafka prints entries in the order of a hash table", r"^ (?=\t\(principal=)")],
 )
 
 TOKENS = f"delegation-tokens {ADMIN}"
