@@ -1,6 +1,7 @@
 //! What the tools that read records have in common.
 
 use std::process::exit;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use kraftig_client::{Consumer, Properties, Source};
@@ -8,9 +9,36 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::Level;
 
+use super::filter::TopicFilter;
 use super::records::{Connection, client_options, interrupted};
 use crate::logging;
-use crate::output::Failure;
+use crate::output::{Failure, fail};
+
+/// The first topic for which `--include` could not be decided. A consumer reads the other topics,
+/// and fails at its end.
+#[derive(Default)]
+pub(super) struct Undecided(Arc<OnceLock<String>>);
+
+impl Undecided {
+    /// Returns the topics that match a pattern.
+    pub(super) fn source(&self, pattern: &str) -> Result<Source, Failure> {
+        let (filter, first) = (TopicFilter::parse(pattern)?, self.0.clone());
+        Ok(Source::Matching(Arc::new(move |name| {
+            filter.matches(name).unwrap_or_else(|Failure(why)| {
+                first.get_or_init(|| {
+                    logging::write(Level::WARN, &why);
+                    why
+                });
+                false
+            })
+        })))
+    }
+
+    /// Fails if a topic was left out.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        self.0.get().map_or(Ok(()), |why| fail(why.clone()))
+    }
+}
 
 /// Creates a consumer that writes its warnings to standard error.
 pub(super) fn open(
@@ -52,4 +80,20 @@ pub(super) fn stop_signal() -> oneshot::Receiver<u8> {
         exit(interrupted().await.into());
     });
     receiver
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn too_much_backtracking_is_a_failure() {
+        let undecided = Undecided::default();
+        let Ok(Source::Matching(matches)) = undecided.source(r"orders|(a|aa)+\1(?=b)c*") else {
+            panic!("the pattern is valid")
+        };
+        assert!(matches("orders") && undecided.check().is_ok());
+        assert!(!matches(&"a".repeat(60)));
+        assert!(undecided.check().unwrap_err().0.contains("too much backtracking"));
+    }
 }

@@ -20,10 +20,10 @@ impl TopicFilter {
         }
     }
 
-    pub(crate) fn matches(&self, topic: &str) -> bool {
-        self.regex.matches(topic).unwrap_or_else(|error| {
-            eprintln!("Warning: the topic {topic} is left out, because {error}.");
-            false
+    pub(crate) fn matches(&self, topic: &str) -> Result<bool, Failure> {
+        self.regex.matches(topic).or_else(|error| {
+            let pattern = &self.pattern;
+            fail(format!("Cannot match the topic {topic} with {pattern}: {error}. Simplify it."))
         })
     }
 
@@ -42,12 +42,15 @@ mod tests {
     fn filters_match_whole_names() {
         let filter = TopicFilter::parse(" 'a, b.c' ").unwrap();
         let names = ["a", "bxc", "aa", "xa", "b"];
-        let matching: Vec<_> = names.into_iter().filter(|name| filter.matches(name)).collect();
+        let matching: Vec<_> =
+            names.into_iter().filter(|name| filter.matches(name).unwrap()).collect();
         assert_eq!(matching, ["a", "bxc"]);
         assert_eq!(filter.names(), None);
         assert_eq!(TopicFilter::parse("a_1,b-2").unwrap().names(), Some(vec!["a_1", "b-2"]));
         assert!(TopicFilter::parse("a(").is_err());
         let public = TopicFilter::parse(r"(?!__)\p{Graph}+").unwrap();
-        assert!(public.matches("orders") && !public.matches("__consumer_offsets"));
+        assert!(
+            public.matches("orders").unwrap() && !public.matches("__consumer_offsets").unwrap()
+        );
     }
 }

@@ -167,11 +167,17 @@ impl GetOffsets {
             let name = topic.name.unwrap_or_default();
             topic.partitions.into_iter().map(move |it| (name.clone(), it.partition_index))
         });
-        let is_selected = |(topic, index): &Partition| {
-            (indexes.is_empty() || indexes.contains(index))
-                && filters.iter().any(|(it, range)| range.contains(index) && it.matches(topic))
-        };
-        Ok(partitions.filter(is_selected).collect())
+        let mut selected = Vec::new();
+        for (topic, index) in partitions.filter(|it| indexes.is_empty() || indexes.contains(&it.1))
+        {
+            for (filter, range) in &filters {
+                if range.contains(&index) && filter.matches(&topic)? {
+                    selected.push((topic, index));
+                    break;
+                }
+            }
+        }
+        Ok(selected)
     }
 }
 

@@ -11,7 +11,6 @@ use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::str::FromStr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -20,8 +19,7 @@ use kraftig_server::config;
 use kraftig_wire::Str;
 use tracing::Level;
 
-use super::consuming;
-use super::filter::TopicFilter;
+use super::consuming::{self, Undecided};
 use super::records::{Connection, block_on, merge, property, warn_of_old_flags};
 use crate::logging;
 use crate::output::{Failure, Output, fail};
@@ -168,8 +166,10 @@ impl ConsoleConsumer {
             skips_errors: self.skip_message_on_error,
         };
         let properties = self.consumer_properties()?;
+        let undecided = Undecided::default();
         let result = block_on(async {
-            let mut consumer = consuming::open(&self.connection, &properties, self.source()?)?;
+            let source = self.source(&undecided)?;
+            let mut consumer = consuming::open(&self.connection, &properties, source)?;
             let result = printer.run(&mut consumer).await;
             consuming::close(consumer, result).await
         });
@@ -178,7 +178,7 @@ impl ConsoleConsumer {
         if self.enable_systest_events {
             out.line("shutdown_complete");
         }
-        result
+        result.and_then(|status| undecided.check().map(|()| status))
     }
 
     fn format_properties(&self) -> Result<Properties, Failure> {
@@ -227,11 +227,10 @@ impl ConsoleConsumer {
         Ok(properties)
     }
 
-    fn source(&self) -> Result<Source, Failure> {
+    fn source(&self, undecided: &Undecided) -> Result<Source, Failure> {
         let topic = Str::from(self.topic.as_deref().unwrap_or_default());
         if let Some(include) = &self.include {
-            let filter = TopicFilter::parse(include)?;
-            return Ok(Source::Matching(Arc::new(move |name| filter.matches(name))));
+            return undecided.source(include);
         }
         let Some(partition) = self.partition else { return Ok(Source::Topics(vec![topic])) };
         let start = match self.offset {

@@ -4,7 +4,6 @@
 
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::{ArgGroup, Args};
@@ -12,8 +11,7 @@ use kraftig_client::{Consumer, Event, Properties, Source};
 use kraftig_wire::Str;
 use serde_json::{Value, json};
 
-use super::consuming;
-use super::filter::TopicFilter;
+use super::consuming::{self, Undecided};
 use super::perf_metrics;
 use super::records::{Connection, block_on, merge, property};
 use super::time;
@@ -180,17 +178,16 @@ impl ConsumerPerfTest {
                 if self.show_detailed_stats { "time, threadId" } else { "start.time, end.time" };
             out.line(format!("{time}, data.consumed.in.MB, MB.sec, data.consumed.in.nMsg, nMsg.sec, rebalance.time.ms, fetch.time.ms, fetch.MB.sec, fetch.nMsg.sec"));
         }
+        let undecided = Undecided::default();
         let source = match &self.include {
-            Some(include) => {
-                let filter = TopicFilter::parse(include)?;
-                Source::Matching(Arc::new(move |name| filter.matches(name)))
-            }
+            Some(include) => undecided.source(include)?,
             None => Source::Topics(vec![Str::from(self.topic.as_deref().unwrap_or_default())]),
         };
         block_on(async {
             let mut consumer = consuming::open(&self.connection, &properties, source)?;
             let result = self.read(&mut consumer, &properties, out).await;
-            consuming::close(consumer, result).await.map(|()| ExitCode::SUCCESS)
+            consuming::close(consumer, result).await?;
+            undecided.check().map(|()| ExitCode::SUCCESS)
         })
     }
 

@@ -180,7 +180,9 @@ impl Topics {
         // Within parentheses, a comma separates the alternatives of one expression.
         let entries =
             list.split(',').map(str::trim).filter(|it| !it.is_empty() && !list.contains('('));
-        let matches_none = |filter: TopicFilter| !topics.iter().any(|it| filter.matches(name(it)));
+        let matches_none = |filter: TopicFilter| {
+            !topics.iter().any(|it| matches!(filter.matches(name(it)), Ok(true)))
+        };
         entries.filter(|entry| TopicFilter::parse(entry).is_ok_and(matches_none)).collect()
     }
 
@@ -202,13 +204,16 @@ impl Topics {
         let exists = |topic: &MetadataResponseTopic| {
             matches!(ErrorCode(topic.error_code), ErrorCode::NONE | ErrorCode::LEADER_NOT_AVAILABLE)
         };
-        let mut topics = response.topics;
-        topics.retain(|topic| {
-            exists(topic)
+        let mut topics = Vec::new();
+        for topic in response.topics {
+            if exists(&topic)
                 && id.is_none_or(|id| topic.topic_id == id)
-                && filter.as_ref().is_none_or(|filter| filter.matches(name(topic)))
                 && !(self.exclude_internal && topic.is_internal)
-        });
+                && filter.as_ref().map_or(Ok(true), |filter| filter.matches(name(&topic)))?
+            {
+                topics.push(topic);
+            }
+        }
         topics.sort_by(|one, other| name(one).cmp(name(other)));
         Ok(topics)
     }
