@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use rustls::CertificateError;
-use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::pki_types::{CertificateDer, DnsName, ServerName};
+use x509_parser::asn1_rs::Tag;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
+use x509_parser::x509::AlgorithmIdentifier;
 
 use crate::crypto::{Algorithm, CryptoError, PublicKey};
 use crate::der::Reader;
@@ -35,11 +37,16 @@ pub(crate) fn signature_algorithm(
         fields.algorithm()
     });
     // Only the identifier in the signed part is protected.
-    let is_signed = certificate.tbs_certificate.signature.algorithm
-        == certificate.signature_algorithm.algorithm;
+    let (inner, outer) = (&certificate.tbs_certificate.signature, &certificate.signature_algorithm);
+    let is_signed = inner.algorithm == outer.algorithm && parameters(inner) == parameters(outer);
     let (oid, parameters) =
         identifier.filter(|_| is_signed).ok_or(CryptoError::InvalidSignature)?;
     Algorithm::parse(&oid, parameters)
+}
+
+/// Returns the parameters of an algorithm. As in Java, `NULL` is the same as none.
+fn parameters<'a>(algorithm: &AlgorithmIdentifier<'a>) -> Option<&'a [u8]> {
+    algorithm.parameters.as_ref().filter(|value| value.tag() != Tag::Null).map(|value| value.data)
 }
 
 /// Verifies that a key has signed a certificate.
@@ -134,8 +141,16 @@ fn address(bytes: &[u8]) -> Option<IpAddr> {
         .ok()
 }
 
+/// Returns whether a name of a certificate can match a host. Name constraints rely on this.
+pub(crate) fn is_host_pattern(name: &str) -> bool {
+    DnsName::try_from(name.replace('*', "x")).is_ok()
+}
+
 /// Compares a host with a name of a certificate. Each label but the last can contain wildcards.
 fn matches_host(name: &str, host: &str) -> bool {
+    if !is_host_pattern(name) {
+        return false;
+    }
     let (name, host) = (
         name.trim_end_matches('.').to_ascii_lowercase(),
         host.trim_end_matches('.').to_ascii_lowercase(),
@@ -156,7 +171,23 @@ fn matches_label(pattern: &str, label: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use rustls::pki_types::pem::PemObject;
+
     use super::*;
+
+    #[test]
+    fn the_parameters_of_a_signature_must_be_those_in_the_signed_part() {
+        // RSASSA-PSS, whose last parameter is the length of the salt.
+        let pem = include_bytes!("../tests/data/matrix/by-RSA-4.pem");
+        let mut der = CertificateDer::from_pem_slice(pem).unwrap().to_vec();
+        let algorithm = |der: &[u8]| signature_algorithm(&parse(&der.into()).unwrap());
+        assert!(matches!(algorithm(&der), Ok(Algorithm::RsaPss { .. })));
+        let mut fields = Reader(&der).sequence().unwrap();
+        fields.raw().and_then(|_signed| fields.raw()).unwrap();
+        let salt = der.len() - fields.0.len() - 1;
+        der[salt] ^= 1;
+        assert_eq!(algorithm(&der), Err(CryptoError::InvalidSignature));
+    }
 
     #[test]
     fn names_of_certificates_match_hosts() {
@@ -174,6 +205,8 @@ mod tests {
             ("a.*", "a.com", false),
             ("*", "localhost", false),
             ("", "localhost", false),
+            ("localhost..", "localhost", false),
+            (&format!("{}.example.com", "*".repeat(64)), "a.example.com", false),
         ] {
             assert_eq!(matches_host(name, host), expected, "{name} and {host}");
         }

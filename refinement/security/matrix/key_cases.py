@@ -191,6 +191,19 @@ def chains(kit: Kit) -> Iterator[Case]:
         yield Case(f"the chain {chain} with trust in {trusted}", keys, trust, refusal=refusal, versions=BOTH)
 
 
+def unusual_cas(kit: Kit) -> Iterator[Case]:
+    kit.issue("only-kit", "ca", CA + "nameConstraints=critical,permitted;DNS:kit.org\n")
+    _, of_client = roles(kit, "user-name", kit.pem(kit.issue("svc_orders", "only-kit", ""), "only-kit"))
+    of_server, _ = roles(kit, "two-dots", kit.pem(kit.issue("two-dots", "only-kit", "", subject="/CN=localhost.."), "only-kit"))
+    yield from (of_client, of_server)
+    # An empty list of permitted names, and then localhost as an excluded one.
+    kit.issue("empty-list-ca", "ca", CA + f"2.5.29.30=critical,DER:3011a000a10d300b8209{b'localhost'.hex()}\n")
+    yield from roles(kit, "empty-list", kit.pem(kit.issue("empty-list", "empty-list-ca", HOST), "empty-list-ca"))
+    others = [kit.issue(f"namesake-{number}", "", CA, subject="/CN=ca") for number in range(11)]
+    trust = kit.write("namesakes.crt", kit.read(*(f"{name}.crt" for name in [*others, "ca"])))
+    yield Case("twelve CAs with one name", kit.pem("node"), kit.trust(trust))
+
+
 def host_names(kit: Kit) -> Iterator[Case]:
     for number, (subject, names, hosts) in enumerate([
         ("a.kit.org", "", "a.kit.org A.Kit.org b.kit.org"), ("*.kit.org", "", "a.kit.org"), ("127.0.0.1", "", "127.0.0.1"),
@@ -203,7 +216,7 @@ def host_names(kit: Kit) -> Iterator[Case]:
             yield Case(f"CN={subject} {names} for the host {host}", keys, kit.trust("ca.crt"), host=host)
 
 
-GROUPS = [key_stores, trust_stores, pem_texts, extensions, chains, host_names, signatures, key_types]
+GROUPS = [key_stores, trust_stores, pem_texts, extensions, chains, unusual_cas, host_names, signatures, key_types]
 
 # Mapping rules, each with a name.
 RULES = [

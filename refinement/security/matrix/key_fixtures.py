@@ -16,7 +16,8 @@ SELECTED = re.compile(
     | trust\ store\ unencrypted\ with\ the\ password\ (None|wrong)
     | PEM\ (with\ (trust\ settings|a\ comment|another\ label)|-v2\ des3)
     | (version-1|not-a-ca|ca-for-mail|path-too-long|critical-policy|(mapped|other|inhibited)-policy|critical-unknown-of-ca|(permitted|excluded)-subject
-      |other-common-name),\ of\ the\ client
+      |other-common-name|user-name|empty-list),\ of\ the\ client
+    | two-dots,\ of\ the\ server | twelve\ CAs\ with\ one\ name
     | the\ chain\ leaf\ (middle\ cross\ with\ trust\ in\ other-ca|middle\ with\ trust\ in\ (same-name|printable|constrained)|expired-middle\ with\ trust\ in\ ca)
     """,
     re.VERBOSE,
@@ -27,6 +28,7 @@ CAUSES = {
     "password wrong": "Wrong password", "not-a-ca": "may not issue", "path-too-long": "only 0 further CAs", "-policy": "lacks a certificate policy",
     "critical-unknown": "critical extension 1.2.3", "other-common-name": "name constraints", "excluded-subject": "name constraints",
     "same-name": "invalid signature", "expired-middle": "CN=middle, which has expired",
+    "two-dots": "but not for localhost", "empty-list": "name constraints",
 }
 
 

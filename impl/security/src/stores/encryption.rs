@@ -110,6 +110,10 @@ fn pbes2(algorithm: &[u8], data: &[u8], password: &str) -> Result<Option<Vec<u8>
         check_iterations(pbkdf2.iteration_count)?;
     }
     if let Some(scrypt) = derivation.scrypt() {
+        // The crate `pkcs5` panics for a cost of 0.
+        if !scrypt.cost_parameter.is_power_of_two() {
+            return Err(StoreError::damaged());
+        }
         let factor = u64::from(scrypt.block_size) * u64::from(scrypt.parallelization);
         if factor.saturating_mul(scrypt.cost_parameter) > MAX_SCRYPT_COST {
             return Err(StoreError::format("its parameters of scrypt need too much memory"));
@@ -214,4 +218,23 @@ fn jks(data: &[u8], password: &str) -> Option<Vec<u8>> {
         }
     }
     (with_password.chain_update(&key).finalize().as_slice() == digest).then_some(key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn scrypt_without_a_cost_is_an_error() {
+        let pbes2: &[u8] = b"\x30\x4B\x06\x09\x2A\x86\x48\x86\xF7\x0D\x01\x05\x0D\x30\x3E";
+        let scrypt = b"\x30\x1D\x06\x09\x2B\x06\x01\x04\x01\xDA\x47\x04\x0B\x30\x10\x04\x05salty";
+        let aes = b"\x30\x1D\x06\x09\x60\x86\x48\x01\x65\x03\x04\x01\x02\x04\x10";
+        let with_cost = |cost: u8| {
+            let algorithm =
+                [pbes2, scrypt, &[2, 1, cost, 2, 1, 1, 2, 1, 1], aes, &[0; 16]].concat();
+            decrypt(&algorithm, &[0; 16], "wrong")
+        };
+        assert!(matches!(with_cost(2), Ok(None)));
+        assert!(with_cost(0).is_err());
+    }
 }

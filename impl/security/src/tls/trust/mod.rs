@@ -100,7 +100,7 @@ impl Trust {
         let mut certificates = vec![parse(der)?];
         let intermediates = intermediates.iter().take(MAX_CERTIFICATES - 1);
         certificates.extend(intermediates.filter_map(|der| parse(der).ok()));
-        Search::run(self, &certificates, now)?;
+        Search::run(self, &certificates, now, role)?;
         check_purpose(&certificates[0], role)
     }
 }

@@ -3,11 +3,14 @@
 use std::mem::discriminant;
 use std::net::IpAddr;
 
-use rustls::pki_types::DnsName;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::{GeneralName, GeneralSubtree};
+use x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
 
+use super::Role;
 use super::path::is_self_issued;
+use crate::certificate::is_host_pattern;
+use crate::der::Reader;
 use crate::principal::canonical;
 
 /// Maximum number of comparisons of a certificate's names with a CA's constraints.
@@ -16,7 +19,7 @@ const MAX_COMPARISONS: usize = 50_000;
 /// Whether a common name counts as a host name or address if no alternative name has this type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CommonName {
-    Checked,
+    Checked(Role),
     Ignored,
 }
 
@@ -30,6 +33,12 @@ pub(super) fn check(
     let Some(constraints) = constraints else { return Ok(()) };
     let permitted = constraints.value.permitted_subtrees.as_deref().unwrap_or_default();
     let excluded = constraints.value.excluded_subtrees.as_deref().unwrap_or_default();
+    let extension = ca.extensions().iter().find(|one| one.oid == OID_X509_EXT_NAME_CONSTRAINTS);
+    let is_valid = |tree: &&GeneralSubtree<'_>| !matches!(tree.base, GeneralName::Invalid(..));
+    let parsed = permitted.iter().chain(excluded).filter(is_valid).count();
+    if extension.and_then(|extension| count_subtrees(extension.value)) != Some(parsed) {
+        return Err("has name constraints that are damaged or not supported".to_owned());
+    }
     for (at, certificate) in below.iter().enumerate() {
         let is_peer = at + 1 == below.len();
         if is_peer || !is_self_issued(certificate) {
@@ -38,6 +47,33 @@ pub(super) fn check(
         }
     }
     Ok(())
+}
+
+/// Counts the subtrees of `NameConstraints`, because the parser skips what it does not understand.
+/// Returns `None` for a minimum or maximum distance, which Java rejects, too.
+fn count_subtrees(der: &[u8]) -> Option<usize> {
+    const MINIMUM_OF_ZERO: &[u8] = &[0x80, 1, 0];
+    let mut lists = Reader(der).sequence()?;
+    let mut count = 0;
+    for mut list in [lists.explicit(0), lists.explicit(1)].into_iter().flatten() {
+        while !list.is_empty() {
+            let mut fields = list.sequence()?;
+            let _base = fields.raw()?;
+            if !fields.is_empty() && fields.0 != MINIMUM_OF_ZERO {
+                return None;
+            }
+            count += 1;
+        }
+    }
+    lists.is_empty().then_some(count)
+}
+
+/// Returns whether Java takes a common name for a host name, unlike `svc_orders` or `Alice Smith`.
+fn is_plain_host_name(name: &str) -> bool {
+    name.split('.').all(|label| {
+        label.starts_with(|c: char| c.is_ascii_alphanumeric())
+            && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+    })
 }
 
 fn check_certificate(
@@ -58,12 +94,13 @@ fn check_certificate(
         names.push(GeneralName::DirectoryName(subject.clone()));
     }
     let host = subject.iter_common_name().last().and_then(|name| name.as_str().ok());
-    let host = host.filter(|_| common_name == CommonName::Checked);
+    let host = host.filter(|_| common_name != CommonName::Ignored);
     let address = host.and_then(|host| host.parse().ok()).map(|address| match address {
         IpAddr::V4(address) => address.octets().to_vec(),
         IpAddr::V6(address) => address.octets().to_vec(),
     });
-    let is_host_name = |host: &&str| DnsName::try_from(host.replace('*', "x")).is_ok();
+    let is_server = common_name == CommonName::Checked(Role::Server);
+    let is_host_name = |host: &&str| is_plain_host_name(host) || is_server && is_host_pattern(host);
     let implied = address.as_deref().map(GeneralName::IPAddress);
     if let Some(implied) = implied.or(host.filter(is_host_name).map(GeneralName::DNSName))
         && !names.iter().any(|name| discriminant(name) == discriminant(&implied))
@@ -146,6 +183,16 @@ mod tests {
     use GeneralName::{DNSName, IPAddress, RFC822Name, URI};
 
     use super::*;
+
+    #[test]
+    fn subtrees_with_a_distance_are_not_counted() {
+        let count = |distance: [u8; 3]| {
+            count_subtrees(&[&[0x30, 10, 0xA0, 8, 0x30, 6, 0x82, 1, b'a'][..], &distance].concat())
+        };
+        assert_eq!(count([0x80, 1, 0]), Some(1));
+        assert_eq!(count([0x80, 1, 1]), None);
+        assert_eq!(count([0x81, 1, 0]), None);
+    }
 
     #[test]
     fn subtrees_permit_and_exclude_names_of_their_type() {

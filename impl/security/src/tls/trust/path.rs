@@ -4,6 +4,7 @@ use rustls::CertificateError;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
+use x509_parser::x509::X509Version;
 
 use super::{Role, Trust, names, policies, rejection};
 use crate::certificate::{can_issue, parse, public_key, verify_signature};
@@ -14,7 +15,7 @@ use crate::principal::{CanonicalName, canonical, rfc2253};
 pub(super) const MAX_CERTIFICATES: usize = 10;
 /// Maximum number of partial paths that a search tries.
 const MAX_STEPS: usize = 200;
-/// Maximum number of complete paths whose signatures a search verifies.
+/// Maximum number of complete paths that a search validates, each with all CAs of the right name.
 const MAX_PATHS: usize = 10;
 
 /// A depth-first search for a valid path. It follows names, and verifies signatures only from the
@@ -26,6 +27,7 @@ pub(super) struct Search<'a> {
     subjects: Vec<CanonicalName>,
     issuers: Vec<CanonicalName>,
     now: UnixTime,
+    role: Role,
     steps: usize,
     paths: usize,
     /// Why the first complete path was not valid.
@@ -37,11 +39,21 @@ impl<'a> Search<'a> {
         trust: &'a Trust,
         certificates: &'a [X509Certificate<'a>],
         now: UnixTime,
+        role: Role,
     ) -> Result<(), CertificateError> {
         let subjects = certificates.iter().map(|one| canonical(one.subject())).collect();
         let issuers = certificates.iter().map(|one| canonical(one.issuer())).collect();
-        let mut search =
-            Self { trust, certificates, subjects, issuers, now, steps: 0, paths: 0, error: None };
+        let mut search = Self {
+            trust,
+            certificates,
+            subjects,
+            issuers,
+            now,
+            role,
+            steps: 0,
+            paths: 0,
+            error: None,
+        };
         if search.complete(&[0]) {
             return Ok(());
         }
@@ -53,12 +65,10 @@ impl<'a> Search<'a> {
         self.steps += 1;
         let last = start[start.len() - 1];
         let path: Vec<_> = start.iter().rev().map(|at| &self.certificates[*at]).collect();
-        for anchor in self.trust.anchors.get(&self.issuers[last]).into_iter().flatten() {
-            if self.paths == MAX_PATHS {
-                return false;
-            }
-            self.paths += 1;
-            let Err(error) = validate(anchor, &path, self.now) else { return true };
+        let anchors = self.trust.anchors.get(&self.issuers[last]);
+        self.paths += usize::from(anchors.is_some());
+        for anchor in anchors.into_iter().flatten() {
+            let Err(error) = validate(anchor, &path, self.now, self.role) else { return true };
             // An invalid signature may only mean that another CA has the same name.
             if matches!(self.error, None | Some(CertificateError::BadSignature)) {
                 self.error = Some(error);
@@ -66,6 +76,7 @@ impl<'a> Search<'a> {
         }
         (0..self.certificates.len()).any(|next| {
             self.steps < MAX_STEPS
+                && self.paths < MAX_PATHS
                 && !start.contains(&next)
                 && self.subjects[next] == self.issuers[last]
                 && self.complete(&[start, &[next]].concat())
@@ -78,6 +89,7 @@ fn validate(
     anchor: &CertificateDer<'_>,
     path: &[&X509Certificate<'_>],
     now: UnixTime,
+    role: Role,
 ) -> Result<(), CertificateError> {
     let anchor = parse(anchor)?;
     let mut issuer = &anchor;
@@ -101,7 +113,7 @@ fn validate(
         })?;
         check_extensions(certificate).map_err(reject)?;
         if !below.is_empty() {
-            check_ca(certificate, below).map_err(reject)?;
+            check_ca(certificate, below, role).map_err(reject)?;
         }
         issuer = certificate;
     }
@@ -154,8 +166,12 @@ fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), String> {
 }
 
 /// Checks that an intermediate CA may issue the certificates below it.
-fn check_ca(ca: &X509Certificate<'_>, below: &[&X509Certificate<'_>]) -> Result<(), String> {
-    if !ca.is_ca() || !can_issue(ca) {
+fn check_ca(
+    ca: &X509Certificate<'_>,
+    below: &[&X509Certificate<'_>],
+    role: Role,
+) -> Result<(), String> {
+    if ca.version() != X509Version::V3 || !ca.is_ca() || !can_issue(ca) {
         return Err("may not issue certificates: it needs CA:TRUE and keyCertSign".to_owned());
     }
     let constraints = ca.basic_constraints().ok().flatten();
@@ -165,7 +181,7 @@ fn check_ca(ca: &X509Certificate<'_>, below: &[&X509Certificate<'_>]) -> Result<
     {
         return Err(format!("allows only {max} further CAs below it"));
     }
-    names::check(ca, below, names::CommonName::Checked)
+    names::check(ca, below, names::CommonName::Checked(role))
 }
 
 /// Returns whether a CA has issued a certificate to itself, as for a new key.
