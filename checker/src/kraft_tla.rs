@@ -47,7 +47,7 @@ impl KraftTlaArgs {
                 "servers": servers, "values": values, "elections": elections, "restarts": restarts, "symmetry": symmetry,
             }),
             mutants: Vec::new(),
-            left_out: Vec::new(),
+            left_out: if check_illegal_state { Vec::new() } else { vec!["NoIllegalState"] },
         };
         model.map(|model| (subject, model)).map_err(|error| error.to_string())
     }
