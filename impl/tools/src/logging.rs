@@ -9,7 +9,7 @@ use std::backtrace::{Backtrace, BacktraceStatus};
 use std::collections::HashMap;
 use std::fmt::{self, Debug, Write as _};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::{self, Write as _};
+use std::io::{self, IsTerminal as _, Write as _};
 use std::panic;
 use std::str::FromStr;
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -141,9 +141,10 @@ fn is_journal() -> bool {
 pub(crate) fn write(level: Level, message: &str) {
     let form = FORM.get().copied().unwrap_or_default();
     let text = match form.format {
-        // Before the log starts, there are no clients.
-        Format::Text if NODE.get().is_none() => message.to_owned(),
-        Format::Text => indented(message),
+        Format::Text if NODE.get().is_some() => indented(message),
+        Format::Text if io::stderr().is_terminal() => for_terminal(message),
+        // Programs expect the text of Kafka's tools.
+        Format::Text => message.to_owned(),
         Format::Json => {
             let mut time = String::new();
             // Writing to a String cannot fail.
@@ -185,6 +186,13 @@ fn escaped(text: &str) -> String {
         }
     }
     line
+}
+
+/// Escapes the output of a tool, except its line breaks and tabs. It contains names that other
+/// clients have chosen, which must not control the terminal.
+pub(crate) fn for_terminal(text: &str) -> String {
+    let line = |line: &str| line.split('\t').map(escaped).collect::<Vec<_>>().join("\t");
+    text.split('\n').map(line).collect::<Vec<_>>().join("\n")
 }
 
 /// Escapes a message of several lines, such as a panic. All lines but the first are indented, so
@@ -452,6 +460,11 @@ mod tests {
     fn messages_of_several_lines_are_indented() {
         assert_eq!(indented("rule\n  do:   this"), "rule\n  do:   this");
         assert_eq!(indented("panicked:\nINFO a\rb"), "panicked:\n  INFO a\\rb");
+    }
+
+    #[test]
+    fn names_cannot_control_a_terminal() {
+        assert_eq!(for_terminal("\nZoë\t\u{1b}[2K\r\n"), "\nZoë\t\\u001b[2K\\r\n");
     }
 
     #[test]

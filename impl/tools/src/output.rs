@@ -13,11 +13,13 @@ use crate::logging;
 pub(crate) struct Output {
     error: Option<io::Error>,
     has_failed: bool,
+    /// Whether control characters are escaped.
+    is_escaped: bool,
 }
 
 impl Output {
     pub(crate) fn new() -> Self {
-        Self { error: None, has_failed: false }
+        Self { error: None, has_failed: false, is_escaped: Self::is_terminal() }
     }
 
     /// Makes the exit status 1. For a command that has printed an error, and continues.
@@ -30,7 +32,12 @@ impl Output {
         if logging::is_json() {
             logging::write(Level::INFO, &text.to_string());
         } else if self.error.is_none() {
-            self.error = writeln!(io::stdout(), "{text}").err();
+            let written = if self.is_escaped {
+                writeln!(io::stdout(), "{}", logging::for_terminal(&text.to_string()))
+            } else {
+                writeln!(io::stdout(), "{text}")
+            };
+            self.error = written.err();
         }
     }
 
