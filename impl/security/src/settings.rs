@@ -40,6 +40,11 @@ impl Settings {
         settings
     }
 
+    /// Returns the keys with their values.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.values.iter().map(|(key, setting)| (key.as_str(), setting.value.as_str()))
+    }
+
     /// Creates an error for a key.
     pub fn error(
         &self,

@@ -148,7 +148,7 @@ fn properties(
     {
         set.insert("listeners".to_owned(), on_every_interface(advertised));
     }
-    let users = bitnami::configure(&variables, root, &mut set)?;
+    let users = bitnami::configure(&variables, root, &mut set, warnings)?;
     let file = root.join(FILE);
     if file.exists() {
         let set: Vec<_> = set.into_iter().collect();
@@ -430,6 +430,38 @@ mod tests {
         let mut warnings = Vec::new();
         let (set, _) = properties(&variables, root.path(), &mut warnings).unwrap();
         assert_eq!((set.get("ssl.truststore.location"), warnings.len()), (None, 1));
+    }
+
+    #[test]
+    fn a_location_and_a_password_replace_missing_files() {
+        let set = of(&[
+            ("KAFKA_ADVERTISED_LISTENERS", "SSL://localhost:9093"),
+            ("KAFKA_SSL_KEYSTORE_FILENAME", "missing"),
+            ("KAFKA_SSL_KEYSTORE_LOCATION", "/keys"),
+            ("KAFKA_SSL_TRUSTSTORE_CREDENTIALS", "missing"),
+            ("KAFKA_SSL_TRUSTSTORE_LOCATION", "/trust"),
+            ("KAFKA_SSL_TRUSTSTORE_PASSWORD", "a"),
+        ]);
+        assert_eq!(set["ssl.keystore.location"], "/keys");
+        assert_eq!(set["ssl.truststore.password"], "a");
+    }
+
+    #[test]
+    fn bitnamis_variables_complete_other_settings() {
+        let tls = of(&[
+            ("KAFKA_CFG_LISTENERS", "SSL://:9092"),
+            ("KAFKA_CFG_SSL_KEYSTORE_LOCATION", "/keys"),
+            ("KAFKA_TLS_CLIENT_AUTH", "required"),
+            ("KAFKA_CERTIFICATE_PASSWORD", "a"),
+            ("KAFKA_CLIENT_USERS", "unused"),
+        ]);
+        assert_eq!(tls["ssl.client.auth"], "required");
+        assert_eq!(tls["ssl.keystore.password"], "a");
+        let sasl = of(&[
+            ("KAFKA_CFG_LISTENERS", "SASL_PLAINTEXT://:9092"),
+            ("KAFKA_OPTS", "-Djava.security.auth.login.config=/jaas"),
+        ]);
+        assert!(!sasl.contains_key("listener.name.sasl_plaintext.plain.sasl.jaas.config"));
     }
 
     #[test]

@@ -6,6 +6,7 @@ use kraftig_spec::sasl::{Login, Mechanism};
 use serde_json::{Map, Value, json};
 
 use super::LoginModule;
+use crate::oauth::Extensions;
 
 /// The expiration time of unsecured tokens, in seconds: the year 2200. They are for tests, so nothing is gained by renewing them. A later
 /// time would exceed the range of Java's clock in ns.
@@ -29,7 +30,10 @@ pub fn class_of(mechanism: Mechanism) -> &'static str {
 pub fn login(mechanism: Mechanism, module: &LoginModule) -> Result<Option<Login>, String> {
     let option = |name: &str| module.options.get(name).cloned();
     if mechanism == Mechanism::OauthBearer {
-        return Ok(unsecured_token(module)?.map(|token| Login::OauthBearer { token }));
+        let Some(token) = unsecured_token(module)? else { return Ok(None) };
+        let options = module.options.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        let extensions = Extensions::new(options, "unsecuredLoginExtension_")?;
+        return Ok(Some(Login::OauthBearer { token: extensions.after(&token) }));
     }
     let (Some(username), Some(password)) = (option("username"), option("password")) else {
         return Ok(None);

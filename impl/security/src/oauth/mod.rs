@@ -2,6 +2,7 @@
 
 mod endpoint;
 mod error;
+mod extensions;
 mod https;
 mod keys;
 mod location;
@@ -13,6 +14,7 @@ mod token;
 mod unsecured;
 
 pub use error::OauthError;
+pub(crate) use extensions::Extensions;
 pub use source::TokenSource;
 pub(crate) use source::URL as TOKEN_URL;
 

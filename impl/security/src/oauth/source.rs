@@ -9,6 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
+use super::Extensions;
 use super::location::{Location, MAX_BYTES, Web, read_file};
 use super::token::Token;
 use crate::classes::{LOGIN_HANDLER, UNSECURED_LOGIN, is_one_of, obtains_tokens};
@@ -26,7 +27,10 @@ const MIN_INTERVAL: Duration = Duration::from_secs(1);
 const FORM: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'*');
 
 /// Provides current tokens from a file or an OAuth server.
-pub struct TokenSource(Source);
+pub struct TokenSource {
+    source: Source,
+    extensions: Extensions,
+}
 
 enum Source {
     File(PathBuf),
@@ -67,15 +71,20 @@ impl TokenSource {
             }
             None => return Ok(None),
         };
-        Ok(Some(Self(source)))
+        let extensions = Extensions::new(settings.iter(), "jaas.extension_").map_err(|rule| {
+            settings.error("sasl.jaas.config", rule, "Correct the options of the login module.")
+        })?;
+        Ok(Some(Self { source, extensions }))
     }
 
-    /// Returns the current token, or the reason why there is none. Blocks.
+    /// Returns the current token, followed by the options `extension_*` of the login module, or the
+    /// reason why there is none. Blocks.
     pub fn token(&mut self) -> Result<String, String> {
-        match &mut self.0 {
+        let token = match &mut self.source {
             Source::File(path) => read_token(path),
             Source::Server(server) => server.token(Instant::now()),
-        }
+        };
+        Ok(self.extensions.after(&token?))
     }
 }
 
@@ -192,6 +201,9 @@ mod tests {
         assert_eq!(source.token().as_deref(), Ok("old"));
         std::fs::write(&path, "new").unwrap();
         assert_eq!(source.token().as_deref(), Ok("new"));
+        settings.set("jaas.extension_a", "", "b");
+        let extended = TokenSource::new(&settings).unwrap().unwrap().token();
+        assert_eq!(extended.as_deref(), Ok("new\x01a=b"));
         std::fs::write(&path, "").unwrap();
         assert!(source.token().unwrap_err().contains("empty"));
     }
@@ -206,7 +218,7 @@ mod tests {
         for (key, value) in [(CLIENT_ID, "a"), ("jaas.clientSecret", "b"), ("jaas.scope", "c d&")] {
             settings.set(key, key, value);
         }
-        let Some(TokenSource(Source::Server(mut server))) = TokenSource::new(&settings).unwrap()
+        let Source::Server(mut server) = TokenSource::new(&settings).unwrap().unwrap().source
         else {
             panic!("the URL is that of a server");
         };

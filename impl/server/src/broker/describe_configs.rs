@@ -23,7 +23,7 @@ use kraftig_wire::{ErrorCode, Str};
 
 use super::{Broker, INVALID_REQUEST_TEXT};
 use crate::config::definitions::{self, Definition, Update};
-use crate::config::{Config, Properties};
+use crate::config::{Config, Properties, security_key};
 use crate::loggers;
 
 /// The resource types that have configurations. A request with any other type is refused as a whole.
@@ -221,8 +221,15 @@ fn this_broker(broker: &Broker, image: &Image) -> Vec<DescribeConfigsResourceRes
     // These include the keys of plugins and of single listeners.
     let named = config.originals().keys().map(String::as_str);
     let keys: BTreeSet<&str> = known.chain(named).collect();
-    let value = |key: &str| config.value(key).or_else(|| config.originals().get(key).cloned());
     let set = broker.dynamic.set(image);
+    let of = |config: &Config, key: &str| {
+        config.value(key).or_else(|| config.originals().get(key).cloned())
+    };
+    // The current values of TLS and SASL include what a client's variables have read on this node.
+    let value = |key: &str| match security_key(key) {
+        Some(_) => set[1].get(key).or(set[0].get(key)).cloned().or_else(|| of(&broker.config, key)),
+        None => of(&config, key),
+    };
     let entry = |key| broker_key(&broker.config, &set, key, value(key), &|_| true);
     keys.into_iter().map(entry).collect()
 }

@@ -77,7 +77,7 @@ impl DynamicConfig {
         if reloaded.is_empty() && is_equal(&own) && is_equal(&ConfigResource::all_brokers()) {
             return;
         }
-        let [of_all, mut own] = self.legal(new, &mut |error| {
+        let [mut of_all, mut own] = self.legal(new, &mut |error| {
             tracing::error!("Ignoring the invalid dynamic value of {}: {}", error.key, error.rule);
         });
         self.replicas.throttle(&of_all, &own);
@@ -90,6 +90,7 @@ impl DynamicConfig {
         // A variable may have lost its value. That must not hold back the other keys.
         let changed = changed.or_else(|error| {
             tracing::error!("Cannot apply the dynamic value of {}: {}", error.key, error.rule);
+            of_all.retain(|key, _| security_key(key).is_none());
             own.retain(|key, _| security_key(key).is_none());
             self.at_start.with_changes(&of_all, &own).map(Arc::new)
         });
@@ -112,6 +113,13 @@ impl DynamicConfig {
         }
         let is_requested = written.iter().any(|key| security_key(key).is_some());
         let listeners = self.at_start.security.listeners.iter();
+        let is_of_tls = |key: &str| security_key(key).is_some_and(|key| key.starts_with("ssl."));
+        if !listeners.clone().any(|(_, listener)| listener.protocol.has_tls()) {
+            let set = written.iter().filter(|key| config.originals().contains_key(**key));
+            for key in set.filter(|key| is_of_tls(key)) {
+                tracing::warn!("{key} has no effect until this node has a listener with TLS");
+            }
+        }
         for (name, _) in listeners.filter(|(_, listener)| listener.protocol.has_tls()) {
             let loaded = if is_first {
                 self.security.restore(config, name)
@@ -178,7 +186,9 @@ impl DynamicConfig {
             if reloaded.contains(name.as_str())
                 || is_own && current.security.listeners.get(name).is_some_and(has_changed)
             {
-                self.security.check_change_to(&new, name)?;
+                let checked = self.security.check_change_to(&new, name);
+                let own = if is_own { set } else { &own };
+                checked.map_err(|error| dynamic::conceal_variables(error, own))?;
             }
         }
         Ok(())

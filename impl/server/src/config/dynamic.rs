@@ -2,6 +2,7 @@
 
 use super::definitions::{self, Rule, Update, synonyms};
 use super::error::ConfigError;
+pub(crate) use super::providers::conceal_variables;
 use super::{Config, Properties, providers, values};
 
 /// Kafka has a separate message for this number of threads.
@@ -22,7 +23,7 @@ impl Config {
             let value = providers::resolve_dynamic(key, value, &self.originals, &dynamic)?;
             properties.insert(key.clone(), value);
         }
-        Self::from_properties(properties)
+        Self::from_properties(properties).map_err(|error| conceal_variables(error, &dynamic))
     }
 
     /// Checks whether a running node can change to the configuration `new`.

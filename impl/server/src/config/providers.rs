@@ -94,19 +94,24 @@ pub(super) fn environment(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// Returns the value of a dynamic key with the values of its variables. Keys of TLS and SASL can
-/// have variables. The providers are those of the node's `file`. Those in the `dynamic` keys have no
-/// limits on what they read, so they resolve only passwords, which `DescribeConfigs` does not show.
+/// Returns the value of a dynamic key with the values of its variables. The providers are those in
+/// the node's `file` and in the `dynamic` keys. A client chooses what they read, so only keys whose
+/// values never reach it can have variables: a rule for principals, for example, could copy one.
 pub(super) fn resolve_dynamic(
     key: &str,
     value: &str,
     file: &Properties,
     dynamic: &Properties,
 ) -> Result<String, ConfigError> {
-    if security_key(key).is_none() || !value.contains("${") {
+    let Some(name) = security_key(key).filter(|_| value.contains("${")) else {
         return Ok(value.to_owned());
+    };
+    let is_of_store = name.starts_with("ssl.keystore.") || name.starts_with("ssl.truststore.");
+    if !is_of_store && !is_password(key) && Variable::first(value).is_some() {
+        let rule = format!("{key} cannot have a variable in a change while the node runs.");
+        return Err(ConfigError::new(key, Some(value), rule, "Write the value itself."));
     }
-    let sources = if is_password(key) { &[dynamic, file][..] } else { &[file][..] };
+    let sources = [dynamic, file];
     let all = sources.iter().flat_map(|source| source.iter());
     let mut properties: Properties = all
         .filter(|(key, _)| key.starts_with(PREFIX))
@@ -120,10 +125,26 @@ pub(super) fn resolve_dynamic(
     let mut warnings = Vec::new();
     resolve(&mut properties, &environment, &mut warnings)?;
     if !warnings.is_empty() && !is_password(key) {
-        let rule = format!("{key} has a variable whose config provider is not in the node's file.");
+        let rule = format!("{key} has a variable that no config provider replaces.");
         return Err(ConfigError::new(key, Some(value), rule, "Write the value itself."));
     }
     Ok(properties.remove(key).unwrap_or_default())
+}
+
+/// Replaces an error that may quote the value of a variable in the `dynamic` keys, and logs it.
+pub(crate) fn conceal_variables(error: ConfigError, dynamic: &Properties) -> ConfigError {
+    // Errors quote no passwords, but the names of options in a login module.
+    let is_quoted =
+        |key: &str| !is_password(key) || key == error.key && key.ends_with("sasl.jaas.config");
+    let has_variable = dynamic.iter().any(|(key, value)| {
+        security_key(key).is_some() && is_quoted(key) && Variable::first(value).is_some()
+    });
+    if !has_variable || security_key(&error.key).is_none() {
+        return error;
+    }
+    tracing::warn!("Invalid dynamic value of {}: {} {}", error.key, error.rule, error.way_out);
+    let rule = format!("{} is not valid with the values of the variables.", error.key);
+    ConfigError::new(&error.key, None, rule, "The log of the node has the cause.")
 }
 
 fn is_password(key: &str) -> bool {

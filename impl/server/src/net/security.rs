@@ -142,7 +142,10 @@ impl Security {
     /// Replaces the users of PLAIN on all listeners. The next authentications use them.
     pub(crate) fn change_users(&self, new: &Config) {
         for (name, listener) in &self.listeners {
-            if let Some(config) = new.security.listeners.get(name).and_then(|one| plain(one)) {
+            let new = new.security.listeners.get(name);
+            // The metadata may have changes that this node has not validated.
+            let new = new.filter(|new| !listener.config.is_locked_out_by(new));
+            if let Some(config) = new.and_then(|one| plain(one)) {
                 listener.plain.store(Arc::new(config));
             }
         }
@@ -208,7 +211,9 @@ fn load(config: &Config, name: &str, java: &JavaOptions) -> Result<Loaded, Confi
     let is_inter_broker = is_inter_broker(config, name);
     let connects =
         is_inter_broker || config.listeners.controller_names.first().is_some_and(|one| one == name);
-    let settings = java.for_tls(&security.tls);
+    // The options may name a store of a Java installation, which is missing here.
+    let verifies = connects || security.tls.get("ssl.client.auth").is_some_and(|one| one != "none");
+    let settings = if verifies { java.for_tls(&security.tls) } else { security.tls.clone() };
     let load = || -> Result<Loaded, SettingError> {
         let server = (has_tls && listens).then(|| tls::Server::new(&settings)).transpose()?;
         let client = (has_tls && connects).then(|| tls::Client::new(&settings)).transpose()?;

@@ -81,6 +81,7 @@ pub(super) fn configure(
     variables: &Variables,
     root: &Path,
     set: &mut Properties,
+    warnings: &mut Vec<String>,
 ) -> Result<Vec<String>, Failure> {
     let mut own = variables.clone();
     own.retain(|name, value| is_own_variable(name) && !value.is_empty());
@@ -112,6 +113,8 @@ pub(super) fn configure(
         .any(|key| ["ssl.keystore.location", "ssl.keystore.key"].contains(&key));
     if !has_key_store && listeners.values().any(|protocol| protocol.ends_with("ssl")) {
         add_stores(&own, root, set)?;
+    } else if has_key_store {
+        complete_stores(&own, set);
     }
     for listener in listeners.keys() {
         if let Some(value) = own.get(&format!("KAFKA_TLS_{}_CLIENT_AUTH", listener.to_uppercase()))
@@ -125,9 +128,18 @@ pub(super) fn configure(
         // The login modules are in keys or in a JAAS file.
         return Ok(Vec::new());
     }
-    let clients = clients(&own)?;
-    for (listener, _) in listeners.iter().filter(|(_, protocol)| protocol.starts_with("sasl")) {
-        add_login_modules(&own, listener, &clients, set)?;
+    let with_sasl: Vec<_> = listeners.iter().filter(|(_, one)| one.starts_with("sasl")).collect();
+    let needs_clients = !with_sasl.is_empty() || own.contains_key(PASSWORDS);
+    let clients = if needs_clients { clients(&own)? } else { Users::new() };
+    let has_jaas_file = variables.values().any(|value| value.contains(jaas::FILE_PROPERTY));
+    for (listener, _) in with_sasl {
+        match add_login_modules(&own, listener, &clients, set) {
+            Err(_) if has_jaas_file => warnings.push(format!(
+                "Listener {} has only the users of the JAAS file: a variable with its credentials is missing",
+                listener.to_uppercase()
+            )),
+            added => added?,
+        }
     }
     Ok(scram_users(&own, &clients, set))
 }
@@ -188,6 +200,20 @@ fn add_stores(own: &Variables, root: &Path, set: &mut Properties) -> Result<(), 
         set_default(set, key, &value);
     }
     Ok(())
+}
+
+/// Applies the variables for TLS to a key store that keys configure.
+fn complete_stores(own: &Variables, set: &mut Properties) {
+    if let Some(value) = own.get("KAFKA_TLS_CLIENT_AUTH") {
+        set_default(set, "ssl.client.auth", value);
+    }
+    // PEM files have no password, and other listeners inherit one without a prefix.
+    let has_pem = set.iter().any(|(key, value)| {
+        security_key(key) == Some("ssl.keystore.type") && value.eq_ignore_ascii_case("pem")
+    });
+    if let Some(password) = own.get(STORE_PASSWORD).filter(|_| !has_pem) {
+        set_default(set, "ssl.keystore.password", password);
+    }
 }
 
 fn clients(own: &Variables) -> Result<Users, Failure> {

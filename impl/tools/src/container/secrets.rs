@@ -31,9 +31,10 @@ pub(super) fn resolve(
             .filter_map(|of| Some((of, take(format!("KAFKA_SSL_{of}_CREDENTIALS"))?)))
             .collect();
         let location = format!("KAFKA_SSL_{store}_LOCATION");
+        let has_location = variables.contains_key(&location);
         if let Some((name, path)) = file {
             // The images ignore the variables unless they require them, so they may be wrong.
-            if !is_required && variables.contains_key(&location) {
+            if has_location && !(is_required && path.exists()) {
                 warnings.push(format!("Ignoring {name} and its credentials: {location} is set"));
                 continue;
             }
@@ -42,13 +43,18 @@ pub(super) fn resolve(
                 continue;
             }
             variables.insert(location, path.display().to_string());
-        } else if !variables.contains_key(&location) {
+        } else if !has_location {
             let names = passwords.iter().map(|(_, (name, _))| name);
             warnings.extend(names.map(|name| format!("Ignoring {name}: its store is not set")));
             continue;
         }
         for (of, (name, path)) in passwords {
-            variables.insert(format!("KAFKA_SSL_{of}_PASSWORD"), read_file(&name, &path)?);
+            let password = format!("KAFKA_SSL_{of}_PASSWORD");
+            if !path.exists() && (has_location || variables.contains_key(&password)) {
+                warnings.push(format!("Ignoring {name}: {} does not exist", path.display()));
+            } else {
+                variables.insert(password, read_file(&name, &path)?);
+            }
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kraftig_spec::sasl::Mechanism;
+use kraftig_spec::sasl::{Login, Mechanism};
 
 use super::super::by_listener::PREFIX;
 use super::super::definitions;
@@ -20,6 +20,20 @@ pub fn security_key(key: &str) -> Option<&'static str> {
         .iter()
         .any(|one| name.starts_with(one))
         .then_some(name)
+}
+
+impl ListenerSecurity {
+    /// Returns whether `new` drops the user of PLAIN as which this node connects to this listener.
+    /// The other nodes usually have the same credentials, which cannot change while they run.
+    pub(crate) fn is_locked_out_by(&self, new: &Self) -> bool {
+        let Some(Login::Plain { username, password }) = &self.login else { return false };
+        let accepts = |listener: &Self| {
+            let plain =
+                listener.sasl.as_ref().and_then(|one| one.mechanisms.get(&Mechanism::Plain));
+            plain.is_some_and(|plain| plain.users.get(username) == Some(password))
+        };
+        accepts(self) && !accepts(new)
+    }
 }
 
 impl Config {
@@ -92,6 +106,13 @@ impl Config {
                 rule,
                 "Set it in the file of the node, and restart the node.",
             ));
+        }
+        let mut pairs = at_start.security.listeners.values().zip(listeners.values());
+        if pairs.any(|(old, new)| old.is_locked_out_by(new)) {
+            let rule =
+                format!("Cannot apply {key}: the nodes could no longer log in to each other.");
+            let way_out = "Keep the option user_NAME for the username and password of the module.";
+            return Err(ConfigError::new(key, None, rule, way_out));
         }
         let keys = listeners.iter().flat_map(|(listener, one)| {
             let mechanisms = one.sasl.iter().flat_map(|sasl| sasl.mechanisms.keys().copied());

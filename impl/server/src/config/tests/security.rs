@@ -289,7 +289,8 @@ fn a_dynamic_change_takes_effect_or_is_refused() {
          listener.name.controller.ssl.keystore.location=/b",
     ))
     .unwrap();
-    let users = format!("{PLAIN} required username=a password=b user_c=d;");
+    let users = format!("{PLAIN} required username=a password=b user_a=b user_c=d;");
+    let without_nodes = format!("{PLAIN} required username=a password=b user_c=d;");
     let other_login = format!("{PLAIN} required username=a password=c;");
     for (key, value, expected) in [
         ("listener.name.in.ssl.keystore.location", "/new", Some(&["IN"][..])),
@@ -302,6 +303,7 @@ fn a_dynamic_change_takes_effect_or_is_refused() {
         ("listener.name.in.plain.sasl.jaas.config", &users, Some(&[])),
         ("listener.name.IN.plain.sasl.jaas.config", &users, None),
         ("sasl.jaas.config", &users, None),
+        ("listener.name.in.plain.sasl.jaas.config", &without_nodes, None),
         ("listener.name.in.plain.sasl.jaas.config", &other_login, None),
         ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256", None),
         ("listener.name.in.connections.max.reauth.ms", "1000", None),
@@ -330,7 +332,31 @@ fn dynamic_keys_can_have_variables() {
     let (password, shown) = ("ssl.key.password", "ssl.keystore.location");
     assert_eq!(value(provider, "", shown).as_deref(), Some("value"));
     assert_eq!(value("", provider, password).as_deref(), Some("value"));
-    assert_eq!((value("", provider, shown), value("", "", password)), (None, None));
+    assert_eq!(value("", provider, shown).as_deref(), Some("value"));
+    assert_eq!((value("", "", shown), value("", "", password)), (None, None));
+    assert_eq!(value(provider, "", "ssl.protocol"), None);
+}
+
+#[test]
+fn errors_do_not_quote_dynamic_variables() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("a"), "hidden").unwrap();
+    let key = "listener.name.in.oauthbearer.sasl.jaas.config";
+    let module = format!("{key}={OAUTH} required unsecuredLoginStringClaim_sub=a");
+    let config = with(&sasl(&format!(
+        "sasl.enabled.mechanisms=OAUTHBEARER\nsasl.mechanism.inter.broker.protocol=OAUTHBEARER\n\
+         {module};"
+    )))
+    .unwrap();
+    let own = format!(
+        "config.providers=d\n\
+         config.providers.d.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider\n\
+         {module} unsecuredLoginPrincipalClaimName=${{d:{}:a}};",
+        dir.path().display()
+    );
+    let own = parse_properties(own.as_bytes()).unwrap();
+    let error = config.with_changes(&Properties::new(), &own).unwrap_err();
+    assert_eq!(error.rule, format!("{key} is not valid with the values of the variables."));
 }
 
 #[test]
