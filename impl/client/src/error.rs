@@ -109,6 +109,17 @@ impl Error {
             Self::Response { code, .. } => is_transient(*code),
         }
     }
+
+    /// Returns whether a broker that has worked before may be restarting. The name of its container
+    /// disappears meanwhile, and a proxy in front of it closes connections during the handshake.
+    pub(crate) fn may_be_restart(&self) -> bool {
+        let Self::Unreachable(failures) = self else { return false };
+        failures.iter().any(|(_, why)| match why {
+            ClientError::Resolve(_) | ClientError::NoAddress => true,
+            ClientError::Tls(error) => is_closed(error),
+            _ => false,
+        })
+    }
 }
 
 /// Returns whether a connection cannot be used after this error.

@@ -259,6 +259,7 @@ fn is_from(event: &Event, partition: &Partition) -> bool {
 /// Returns whether the request can probably succeed a moment later.
 fn is_retriable(error: &Error) -> bool {
     error.is_transient()
+        || error.may_be_restart()
         || matches!(error, Error::UnknownNode(_))
         || error.code() == Some(ErrorCode::REQUEST_TIMED_OUT)
 }
@@ -301,4 +302,27 @@ fn by_topic<K: PartialEq, P, T>(
         }
     }
     topics.into_iter().map(|(key, partitions)| topic(key, partitions)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io;
+
+    use super::*;
+    use crate::{ConnectionError, HostPort};
+
+    #[test]
+    fn a_restart_is_awaited_but_a_wrong_certificate_is_not() {
+        let tls = |kind: io::ErrorKind| ConnectionError::Tls(Arc::new(kind.into()));
+        for (why, expected) in [
+            (ConnectionError::Resolve(Arc::new(io::ErrorKind::NotFound.into())), true),
+            (tls(io::ErrorKind::UnexpectedEof), true),
+            (tls(io::ErrorKind::ConnectionReset), true),
+            (tls(io::ErrorKind::InvalidData), false),
+        ] {
+            let address = HostPort { host: "broker".to_owned(), port: 9092 };
+            let error = Error::Unreachable(vec![(address, why)]);
+            assert_eq!(is_retriable(&error), expected, "{error}");
+        }
+    }
 }

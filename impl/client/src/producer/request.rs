@@ -10,7 +10,7 @@ use kraftig_wire::{ErrorCode, Request};
 use super::link::Link;
 use super::transaction::{TransactionalProduce, Transactions, UpTo};
 use crate::attempts::Attempts;
-use crate::{Client, ConnectionError, Error, Options, To, check};
+use crate::{Client, Error, Options, To, check};
 
 /// Delay before a request is repeated while the coordinator ends the previous transaction, as in Kafka.
 const COORDINATOR_BACKOFF: Duration = Duration::from_millis(20);
@@ -113,15 +113,10 @@ pub(super) async fn send_until_final<R: Request>(
 
 /// Returns whether the same request may succeed a moment later.
 pub(super) fn is_retriable(error: &Error) -> bool {
-    let is_unresolved = |source: &ConnectionError| {
-        matches!(source, ConnectionError::Resolve(_) | ConnectionError::NoAddress)
-    };
     match error {
         Error::Response { code, .. } => is_retriable_code(*code),
         Error::UnknownNode(_) => true,
-        // The name of a broker in a container disappears while it restarts.
-        Error::Unreachable(failures) if failures.iter().any(|(_, why)| is_unresolved(why)) => true,
-        error => error.is_transient(),
+        error => error.is_transient() || error.may_be_restart(),
     }
 }
 
