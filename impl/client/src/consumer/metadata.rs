@@ -96,6 +96,19 @@ impl Metadata {
         initial.get(&(name.clone(), topic.id)).is_none_or(|count| *index as usize >= *count)
     }
 
+    pub(super) fn contains(&self, (name, index): &Partition) -> bool {
+        let count = self.topics.get(name).map_or(0, |topic| topic.leaders.len());
+        usize::try_from(*index).is_ok_and(|index| index < count)
+    }
+
+    /// Returns whether partitions have been added or deleted since the last response.
+    pub(super) fn has_other_partitions_than(&self, topics: &[Topic]) -> bool {
+        let is_same = |new: &Topic| {
+            self.topics.get(&new.name).is_some_and(|old| old.leaders.len() == new.leaders.len())
+        };
+        self.is_known() && (topics.len() != self.topics.len() || !topics.iter().all(is_same))
+    }
+
     /// Returns a topic whose partitions are unknown.
     pub(super) fn missing(&self) -> Option<&Topic> {
         self.topics.values().find(|topic| topic.error != ErrorCode::NONE)

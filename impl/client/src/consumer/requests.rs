@@ -100,9 +100,16 @@ impl Consumer {
         match reply {
             Reply::Topics(Ok(topics)) => {
                 self.report_missing(&topics);
+                if let Some(group) = &self.group
+                    && self.metadata.has_other_partitions_than(&topics)
+                {
+                    group.coordinator.check_topics_soon();
+                }
                 self.metadata.complete(Some(topics), self.client.options());
+                self.replace_partitions()?;
                 self.add_partitions()?;
-                self.update_partitions()
+                self.update_leaders();
+                Ok(())
             }
             Reply::Topics(Err(error)) => {
                 self.metadata.complete(None, self.client.options());
@@ -147,7 +154,7 @@ impl Consumer {
                 if self.partitions.contains_key(&partition) {
                     continue;
                 }
-                if !usize::try_from(index).is_ok_and(|index| index < count) {
+                if !self.metadata.contains(&partition) {
                     let name = &topic.name;
                     let text =
                         format!("{name} has no partition {index}. It has {count} partitions.");
@@ -164,8 +171,8 @@ impl Consumer {
         Ok(())
     }
 
-    /// Applies the metadata to all partitions.
-    fn update_partitions(&mut self) -> Result<(), Error> {
+    /// Resets the partitions of topics that have been deleted and created again.
+    fn replace_partitions(&mut self) -> Result<(), Error> {
         let is_replaced = |(partition, state): &(&Partition, &State)| {
             self.metadata.topics.get(&partition.0).is_some_and(|topic| state.is_replaced_by(topic))
         };
@@ -173,14 +180,20 @@ impl Consumer {
         let replaced: Vec<Partition> = replaced.map(|(partition, _)| partition.clone()).collect();
         for partition in replaced {
             let name = name(&partition);
-            self.warn(&format!("{name} has been deleted and created again. Reading the new one."));
+            let exists = self.metadata.contains(&partition);
+            let next = if exists { " and created again. Reading the new one" } else { "" };
+            self.warn(&format!("{name} has been deleted{next}."));
             let cursor = match self.group {
+                // Only the group revokes a partition.
                 Some(_) => Cursor::Committed,
-                None => self.first_cursor(&partition)?,
+                None if exists => self.first_cursor(&partition)?,
+                None => {
+                    self.partitions.remove(&partition);
+                    continue;
+                }
             };
             self.partitions.insert(partition, State::new(cursor));
         }
-        self.update_leaders();
         Ok(())
     }
 

@@ -116,6 +116,37 @@ fn a_topic_that_appears_later_is_read_from_its_start() {
 }
 
 #[test]
+fn a_recreated_topic_may_have_other_partitions() {
+    let node = Node::start();
+    let create = |count: usize| {
+        assert_eq!(node.run(&format!("topics --create --topic t --partitions {count}")).1, 0);
+        let record = json!({ "partition": count - 1, "value": count.to_string() }).to_string();
+        let flags = "--topic t --json --reader-property parse.partition=true";
+        assert_eq!(produce(&node, flags, &record).1, 0);
+    };
+    let delete = || assert_eq!(node.run("topics --delete --topic t").1, 0);
+    let flags = "--topic t --from-beginning --command-property allow.auto.create.topics=false";
+    create(1);
+    let group = "--group g --command-property heartbeat.interval.ms=100";
+    let mut member = Running::start(&node, &format!("{flags} {group}"));
+    let mut lines = member.lines();
+    assert_eq!(lines.next().unwrap(), "1");
+
+    delete();
+    create(2);
+    assert_eq!(lines.next().unwrap(), "2");
+    let mut second = Running::start(&node, &format!("{flags} --partition 1"));
+    let mut lines = second.lines();
+    assert_eq!(lines.next().unwrap(), "2");
+
+    delete();
+    create(1);
+    let why = std::io::read_to_string(second.0.stderr.take().unwrap()).unwrap();
+    assert!(why.contains("t has no partition 1"), "{why}");
+    assert_eq!(second.0.wait().unwrap().code(), Some(1));
+}
+
+#[test]
 fn json_keeps_every_byte() {
     let node = Node::start();
     let records = [
@@ -127,7 +158,7 @@ fn json_keeps_every_byte() {
     for topic in ["original", "copy"] {
         assert_eq!(produce(&node, &format!("--topic {topic} --json"), &text), (String::new(), 0));
         let read = format!("console-consumer --topic {topic} --from-beginning --max-messages 3");
-        text = node.run(&format!("{read} --json")).0;
+        text = node.run(&format!("{read} --json --consumer-property client.id=old-flag")).0;
         assert_eq!(text.lines().count(), 3);
         for (line, expected) in text.lines().zip(&records) {
             let found: Value = serde_json::from_str(line).unwrap();

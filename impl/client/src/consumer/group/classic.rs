@@ -238,7 +238,8 @@ async fn send_heartbeats(
         if !heartbeat(coordinator).await? {
             return Ok(());
         }
-        if !is_missing && refreshed.elapsed() < membership.metadata_max_age {
+        let is_outdated = coordinator.must_check_topics() || is_missing;
+        if !is_outdated && refreshed.elapsed() < membership.metadata_max_age {
             continue;
         }
         refreshed = Instant::now();

@@ -1,6 +1,7 @@
 //! The requests that members of both protocols send to the group coordinator.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -39,6 +40,8 @@ pub(in crate::consumer) struct Coordinator {
     pub(super) client: Client,
     pub(in crate::consumer) options: GroupOptions,
     member: Mutex<Member>,
+    /// Whether the consumer has found other partitions since the member has checked its topics.
+    has_outdated_topics: AtomicBool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -61,7 +64,22 @@ impl Coordinator {
             ..client.clone()
         };
         let client = Client::new(bootstrap, client);
-        Self { client, options: group.clone(), member: Mutex::default() }
+        Self {
+            client,
+            options: group.clone(),
+            member: Mutex::default(),
+            has_outdated_topics: AtomicBool::new(false),
+        }
+    }
+
+    /// Makes the member check its topics after the next heartbeat.
+    pub(in crate::consumer) fn check_topics_soon(&self) {
+        self.has_outdated_topics.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether [`Self::check_topics_soon`] has been called since the last call of this.
+    pub(super) fn must_check_topics(&self) -> bool {
+        self.has_outdated_topics.swap(false, Ordering::Relaxed)
     }
 
     pub(super) fn member(&self) -> MutexGuard<'_, Member> {

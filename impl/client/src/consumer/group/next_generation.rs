@@ -102,7 +102,9 @@ async fn send_heartbeats(membership: &Membership, mut topics: Vec<Str>) -> Resul
             continue;
         }
         sleep(interval).await;
-        let is_due = topics.is_empty() || refreshed.elapsed() >= membership.metadata_max_age;
+        let is_due = coordinator.must_check_topics()
+            || topics.is_empty()
+            || refreshed.elapsed() >= membership.metadata_max_age;
         if membership.subscription.is_pattern()
             && is_due
             && let Some(counts) = membership.try_topics().await?

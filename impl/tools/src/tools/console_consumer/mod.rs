@@ -154,7 +154,10 @@ impl ConsoleConsumer {
             (self.consumer_config.is_some(), "--consumer.config", "--command-config"),
             (!self.property.is_empty(), "--property", "--formatter-property"),
         ];
-        warn_of_old_flags(out, "Option", &old);
+        // Kafka's tool prints these warnings before the records, where they would break the JSON.
+        if !self.json {
+            warn_of_old_flags(out, "Option", &old);
+        }
         let class = self.formatter.unwrap_or(Class::Default);
         let limit = |value: Option<i64>| value.and_then(|value| u64::try_from(value).ok());
         let mut printer = Printer {

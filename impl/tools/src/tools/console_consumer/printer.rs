@@ -15,6 +15,12 @@ use crate::logging;
 use crate::output::{Failure, fail};
 use crate::tools::consuming::stop_signal;
 
+/// Time after `--timeout-ms` in which a member may complete a rebalance. Members with the same
+/// timeout leave at about the same time, and each of them starts one.
+const REBALANCE_GRACE: Duration = Duration::from_secs(5);
+/// Interval at which a member checks during that time whether it is at the end of its partitions.
+const MIN_WAIT: Duration = Duration::from_millis(10);
+
 pub(super) struct Printer<W> {
     pub(super) formatter: Formatter,
     pub(super) buffer: Buffer<W>,
@@ -35,6 +41,7 @@ impl<W: Write> Printer<W> {
     async fn print(&mut self, consumer: &mut Consumer) -> Result<ExitCode, Failure> {
         let mut signal = stop_signal();
         let mut waiting_since = None;
+        let mut has_joined = false;
         while self.buffer.count() < self.max_records {
             if (!consumer.is_ready() || self.buffer.is_full()) && !self.flush(consumer)? {
                 break;
@@ -44,7 +51,7 @@ impl<W: Write> Printer<W> {
             let event = tokio::select! {
                 biased;
                 status = &mut signal => return Ok(status?.into()),
-                event = consumer.poll(self.timeout.saturating_sub(waited)) => event?,
+                event = consumer.poll(self.timeout.saturating_sub(waited).max(MIN_WAIT)) => event?,
             };
             match event {
                 Some(Event::Records(fetched)) => {
@@ -56,9 +63,12 @@ impl<W: Write> Printer<W> {
                     }
                     result?;
                 }
-                Some(Event::Assigned(_) | Event::Revoked(_)) => {}
+                Some(Event::Assigned(_) | Event::Revoked(_)) => has_joined = true,
                 None => {
                     let Some(why) = consumer.why_not_at_end() else { break };
+                    if has_joined && waited < self.timeout.saturating_add(REBALANCE_GRACE) {
+                        continue;
+                    }
                     let ms = self.timeout.as_millis();
                     return fail(format!("No record has arrived within --timeout-ms {ms}. {why}"));
                 }
