@@ -10,8 +10,9 @@ import time
 from pathlib import Path
 from typing import IO, Any
 
-from confluent_kafka import Consumer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
+from end_offsets import end_offsets
 from histories_clients import CODECS, PARTITIONS, Client, History, Reader, wait
 from histories_judge import FINAL
 from node import KRAFTIG, LIMIT_S, end_with_script, one_line
@@ -89,12 +90,14 @@ class ConsoleConsumer(Tool):
         reading.start()
         while process.poll() is None and time.monotonic() < end and not self.over.wait(0.1):
             pass
-        process.send_signal(stop)
+        # The last run may have just started. In a background job, it ignores SIGINT until it has a handler.
+        process.send_signal(signal.SIGTERM if self.over.is_set() else stop)
         status = process.wait(LIMIT_S)
         reading.join()
         said = log.read_text()
         uncommitted = sorted({int(p) for p in re.findall(rf"{TOPIC}-(\d+) is revoked, and its offset \d+ is not committed", said)})
-        self.history.add("read", run=run, member=self.is_member, status=status, uncommitted=uncommitted, said=one_line(said[-400:]))
+        lost_cluster = re.search(r"^(Cannot commit the offsets|No node could be reached|\S+: No answer within).*\n\Z", said, re.MULTILINE) is not None
+        self.history.add("read", run=run, member=self.is_member, status=status, uncommitted=uncommitted, lost_cluster=lost_cluster, said=one_line(said[-400:]))
 
     def read(self, run: str, output: IO[str]) -> None:
         with output:
@@ -133,9 +136,7 @@ class Consoles:
 
     def finish(self) -> None:
         """Waits until the consumers have printed all records. librdkafka reads them for comparison."""
-        client = Consumer({"bootstrap.servers": self.servers, "group.id": "none", "log_level": 0})
-        ends = {p: client.get_watermark_offsets(TopicPartition(TOPIC, p), LIMIT_S)[1] for p in PARTITIONS}
-        client.close()
+        ends = end_offsets(AdminClient({"bootstrap.servers": self.servers, "log_level": 0}), TOPIC, PARTITIONS)
         final = Reader(self.history, FINAL, self.servers, topic=TOPIC).start()
         self.clients.append(final)
         for name, readers in ((FINAL, [final]), ("the console consumer", [self.reader]), ("the group of console consumers", self.members)):

@@ -2,10 +2,10 @@
 
     wrote    run, count, status, said: a producer has received the lines RUN.1 to RUN.COUNT
     printed  run, partition, offset, value
-    read     run, member, status, said, uncommitted (partitions that it reported as such)
+    read     run, member, status, said, uncommitted (partitions that it reported as such), lost_cluster (whether its last
+             message is that it could not start or commit)
     poll     of the final reader, as in `histories_judge`: the records of the topic
 """
-import re
 from collections import Counter, defaultdict
 from collections.abc import Callable
 
@@ -15,6 +15,8 @@ PRINTED_TWICE = "a group prints a record twice without a warning"
 ENDED = "a tool ends without a reason"
 # After --max-messages, SIGINT and SIGTERM.
 STOPPED = (0, 130, 143)
+# By SIGKILL, or by SIGTERM before the tool has a handler.
+KILLED = (-9, -15)
 
 
 def topic(by: dict) -> dict[tuple[int, int], str]:
@@ -56,8 +58,8 @@ def printed(by: dict) -> Found:
             following[p] = offset + 1
     yield from ((SKIPPED, f"{alone[0]} does not print {(p, offset)}") for p, offset in records if offset >= following[p])
     for op in by["read"]:
-        has_reason = op["member"] and re.search("Cannot commit the offsets|No node could be reached", op["said"])
-        if op["status"] > 0 and op["status"] not in STOPPED and not has_reason:
+        has_reason = op["member"] and op["status"] == 1 and op["lost_cluster"]
+        if op["status"] not in STOPPED + KILLED and not has_reason:
             yield ENDED, f"{op['run']}: exit status {op['status']}: {op['said']}"
 
 
@@ -100,4 +102,5 @@ def planted(ops: list[dict]) -> list[tuple[str, str, list[dict]]]:
         ("the consumer repeats a record", BACK, [*ops, alone]),
         ("the group omits a record", SKIPPED, [op for op in ops if op.get("value") != member["value"] or op["run"] == alone["run"]]),
         ("the group repeats a record", PRINTED_TWICE, ops + again),
+        ("a member aborts", ENDED, [*ops, {**again[-1], "status": -6}]),
     ]
