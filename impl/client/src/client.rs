@@ -431,7 +431,7 @@ impl Known {
     }
 }
 
-fn report_no_response(address: &HostPort, to: To<'_>, request: &str, after: Duration) {
+pub(crate) fn report_no_response(address: &HostPort, to: To<'_>, request: &str, after: Duration) {
     let advice = match to {
         To::Controller => format!(
             "There may be no active controller: see `kraftig quorum explain --bootstrap-controller {address}`. "

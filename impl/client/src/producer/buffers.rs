@@ -143,6 +143,12 @@ impl<T> Buffers<T> {
         None
     }
 
+    /// Returns the time at which the first batch of a partition was created.
+    pub(super) fn oldest(&self, partition: usize) -> Option<Instant> {
+        let buffer = &self.partitions[partition];
+        buffer.full.front().or(buffer.open.as_ref()).map(|batch| batch.created)
+    }
+
     /// Removes a batch that was created before `oldest`, from one of the selected partitions.
     pub(super) fn take_expired(
         &mut self,

@@ -11,8 +11,9 @@ use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 
 use super::request::Outcome;
-use crate::client::Peer;
-use crate::{Client, Error};
+use crate::client::{Peer, report_no_response};
+use crate::delays::{REPORT_AFTER, unless_slow};
+use crate::{Client, Error, To};
 
 /// One connection to a leader, from the attempt to open it until it ends. All requests share that
 /// attempt, so that none overtakes another.
@@ -61,7 +62,12 @@ impl Link {
         };
         let timeout = client.options().request_timeout;
         let mut waits_since = Instant::now();
-        let mut response = pin!(peer.connection.send(request));
+        let on_slow = || {
+            if self.throttled_until().is_none() {
+                report_no_response(&peer.address, To::Node(self.leader), R::NAME, REPORT_AFTER);
+            }
+        };
+        let mut response = pin!(unless_slow(peer.connection.send(request), REPORT_AFTER, on_slow));
         loop {
             match timeout_at(waits_since + timeout, &mut response).await {
                 Ok(Ok(response)) => {

@@ -24,6 +24,7 @@ use super::link::Link;
 use super::request::{Outcome, is_retriable, produce, send_until_final};
 use super::{ProduceError, Shared};
 use crate::attempts::Attempts;
+use crate::delays::{self, REPORT_AFTER};
 use crate::topic::{Topic, Topics};
 use crate::{Client, Error, Options, To, check};
 
@@ -290,6 +291,7 @@ impl<T: Send + 'static> Sender<T> {
                     Ok(topic) => self.update(&topic),
                     Err(error) => self.on_failed_refresh(&error),
                 }
+                self.report_delays();
             }
             Completion::ProducerId(index, Ok(id)) => {
                 self.partitions[index].producer_id = id;
@@ -342,6 +344,25 @@ impl<T: Send + 'static> Sender<T> {
         if at < self.refresh_at {
             self.refresh_at = at;
             self.failures += 1;
+        }
+    }
+
+    /// Reports why records have been waiting for a while.
+    fn report_delays(&self) {
+        let limit = self.shared.options.linger + REPORT_AFTER;
+        for (index, partition) in self.partitions.iter().enumerate() {
+            // An unreachable address is reported when a connection fails.
+            let error = partition.last_error.as_ref();
+            let Some(error) = error.filter(|it| !matches!(it, Error::Unreachable(_))) else {
+                continue;
+            };
+            let oldest = partition.batches.values().next().map(|pending| pending.batch.created);
+            let oldest = oldest.or_else(|| self.shared.buffers().oldest(index));
+            if let Some(age) = oldest.map(|created| created.elapsed()).filter(|age| *age > limit) {
+                let remaining = self.shared.options.delivery_timeout.saturating_sub(age);
+                let cause = format!("Cannot write to {}: {error}", self.shared.topic);
+                delays::report(&cause, &delays::trying_again(Some(remaining)));
+            }
         }
     }
 
