@@ -182,7 +182,7 @@ CLIENT_METRICS = Group(
         "client-metrics --list",
         "client-metrics --describe",
         ("client-metrics --delete --name $MY", "Deleted client metrics config"),
-        unnoticed("client-metrics --describe --name nope"),
+        "client-metrics --describe --name nope",
         wrong("client-metrics --alter --name $MY --interval 1", "interval.ms"),
         wrong("client-metrics", "--list"),
         wrong("client-metrics --list --nope", "nope"),

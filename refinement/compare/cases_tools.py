@@ -111,7 +111,7 @@ CONFIGS: list[Row] = [
     "configs --describe --entity-type users --entity-name alice",
     "configs --describe --entity-type users",
     wrong("configs --alter --entity-type topics --entity-name nope --add-config flush.ms=1", "UnknownTopic|does not host"),
-    unnoticed("configs --describe --entity-type topics --entity-name nope"),
+    "configs --describe --entity-type topics --entity-name nope",
     wrong("configs --describe", "entity.type"),
     wrong("configs --entity-type topics", "--alter"),
     wrong("configs --describe --entity-type pears", "pears"),

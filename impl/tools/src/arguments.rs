@@ -8,6 +8,9 @@
 //! | a flag with different values | an error | the last one applies |
 //! | the start of a flag or command | an error | accepted if it is unique |
 //!
+//! Unlike Kafka, a call that deletes or overwrites something does not ignore a word that may have
+//! been meant to limit it: `--add-config retention.ms=7 days` would delete all records.
+//!
 //! Everything else that is wrong remains as it is, so that `clap` reports it.
 
 use std::collections::VecDeque;
@@ -45,6 +48,9 @@ const DESTRUCTIVE_FLAGS: [&str; 9] = [
     "force",
     "remove",
 ];
+/// The flags of the actions that delete or overwrite something.
+const DESTRUCTIVE_ACTIONS: [&str; 7] =
+    ["alter", "cancel", "delete", "delete-offsets", "election-type", "execute", "remove"];
 /// If a command line contains one of these, an ignored word may be a part of a secret.
 const SECRET_WORDS: [&str; 6] = ["password", "secret", "jaas", "hmac", "scram", "ssl.key"];
 
@@ -68,27 +74,31 @@ pub(crate) fn translate(mut args: Vec<OsString>) -> Result<Translated, String> {
     if name == "storage" {
         input = expand_files(input)?;
     }
-    let is_destructive = input
-        .iter()
-        .any(|arg| DESTRUCTIVE_FLAGS.contains(&arg.to_string_lossy().trim_start_matches('-')));
-    let has_secret = input.iter().any(|arg| {
-        let arg = arg.to_string_lossy().to_lowercase();
-        SECRET_WORDS.iter().any(|word| arg.contains(word))
-    });
+    let has_secret = input.iter().any(|arg| may_contain_secret(&arg.to_string_lossy()));
     let mut translator = Translator {
         command: &tool,
         is_argparse: ARGPARSE_TOOLS.contains(&name.as_str()),
-        is_destructive,
         has_secret,
         input: input.into(),
         flags: Vec::new(),
+        stray_words: Vec::new(),
         output: Translated { args, ..Translated::default() },
     };
     while let Some(arg) = translator.input.pop_front() {
         translator.argument(arg)?;
     }
+    // Other arguments are already in the output only if `clap` is going to stop at one of them.
+    if translator.output.args.len() == 2 {
+        translator.check_stray_words()?;
+    }
     translator.flush();
     Ok(translator.output)
+}
+
+/// Returns whether a part of a command line must stay out of messages.
+pub(crate) fn may_contain_secret(text: &str) -> bool {
+    let text = text.to_lowercase();
+    SECRET_WORDS.iter().any(|word| text.contains(word))
 }
 
 /// Returns a list with commas, without the spaces around its entries and without empty entries.
@@ -127,15 +137,23 @@ struct Flag<'a> {
     value: Option<OsString>,
 }
 
+/// A word that belongs to no flag, and whose omission may change the meaning of the call.
+struct StrayWord {
+    /// The word and its place, for a message.
+    description: String,
+    /// Whether it is the name of a flag, without the right hyphens.
+    is_flag_name: bool,
+}
+
 struct Translator<'a> {
     /// The tool, or its subcommand once that has been read.
     command: &'a Command,
     is_argparse: bool,
-    is_destructive: bool,
     has_secret: bool,
     input: VecDeque<OsString>,
     /// The flags that are not yet in `output`.
     flags: Vec<Flag<'a>>,
+    stray_words: Vec<StrayWord>,
     output: Translated,
 }
 
@@ -156,10 +174,10 @@ impl<'a> Translator<'a> {
             self.output.requests_version = true;
         } else if arg == "--" && !self.is_argparse {
             while let Some(word) = self.input.pop_front() {
-                self.ignore(&word)?;
+                self.ignore(&word);
             }
         } else if is_word && !self.is_argparse {
-            self.ignore(&arg)?;
+            self.ignore(&arg);
         } else {
             self.flush();
             let is_end = arg == "--";
@@ -223,6 +241,7 @@ impl<'a> Translator<'a> {
             |word: &OsStr, words: &[&str]| words.iter().any(|it| word.eq_ignore_ascii_case(it));
         let is_false = |word: &OsStr| is_one_of(word, &["false", "no", "off", "0"]);
         let value = value.map(OsStr::to_owned);
+        self.add(definition, None)?;
         match value.or_else(|| self.input.pop_front_if(|word| is_false(word))) {
             Some(value) if is_false(&value) && DESTRUCTIVE_FLAGS.contains(&name) => {
                 return Err(format!(
@@ -230,12 +249,15 @@ impl<'a> Translator<'a> {
                     value.display()
                 ));
             }
-            Some(_) => {
-                self.warn(format!("--{name} takes no value. It applies, and its value is ignored."))
+            Some(value) => {
+                self.note_stray_word(&value);
+                self.warn(format!(
+                    "--{name} takes no value. It applies, and its value is ignored."
+                ));
             }
             None => {}
         }
-        self.add(definition, None)
+        Ok(())
     }
 
     /// Removes the next argument if it is a value, such as `orders` or `-1`. If it is a flag, the
@@ -281,22 +303,59 @@ impl<'a> Translator<'a> {
         Ok(())
     }
 
-    fn ignore(&mut self, word: &OsStr) -> Result<(), String> {
+    fn ignore(&mut self, word: &OsStr) {
+        self.note_stray_word(word);
+        let word = self.describe(word);
+        self.warn(format!("Ignoring {word}: it is no flag, and no value of a flag."));
+    }
+
+    /// Stores a word that belongs to no flag, unless it is empty or confirms the flag before it.
+    fn note_stray_word(&mut self, word: &OsStr) {
+        let text = word.to_string_lossy().trim().to_lowercase();
+        let switch = self.flags.last().filter(|flag| flag.value.is_none());
+        let switch = switch.map(|flag| long(flag.definition));
+        // Word processors replace hyphens by dashes.
+        let name = text.trim_start_matches(['-', '–', '—', '−']).split('=').next();
+        let is_flag_name =
+            name != switch && self.command.get_arguments().any(|flag| flag.get_long() == name);
+        let is_harmless = match switch {
+            _ if text.is_empty() => true,
+            // The name of the cluster, but not a principal.
+            Some("cluster") => !is_flag_name && !text.contains(':'),
+            Some(_) => text == "true" || text == "yes",
+            None => false,
+        };
+        if !is_harmless {
+            self.stray_words.push(StrayWord { description: self.describe(word), is_flag_name });
+        }
+    }
+
+    /// Refuses a stray word if the call may destroy more or permit more without it.
+    fn check_stray_words(&self) -> Result<(), String> {
+        let has = |name: &str| self.flags.iter().any(|flag| long(flag.definition) == name);
+        let is_destructive = DESTRUCTIVE_ACTIONS.into_iter().any(has);
+        let is_refused = |word: &&StrayWord| is_destructive || word.is_flag_name && has("add");
+        let Some(word) = self.stray_words.iter().find(is_refused) else { return Ok(()) };
+        let advice = if word.is_flag_name {
+            "A flag starts with two hyphens."
+        } else {
+            "Write its flag before it, or put a value with spaces in quotation marks."
+        };
+        Err(format!(
+            "Nothing is changed, because {} is no flag, and no value of a flag. {advice}",
+            word.description
+        ))
+    }
+
+    /// Returns a word and the flag before it, for a message.
+    fn describe(&self, word: &OsStr) -> String {
         let shown = if self.has_secret {
             "a word".to_owned()
         } else {
             format!("'{}'", word.to_string_lossy().escape_debug())
         };
-        // Word processors replace hyphens. Without the flag, the command may delete more.
-        if self.is_destructive && word.to_string_lossy().starts_with(['–', '—', '−']) {
-            return Err(format!("A flag starts with two hyphens, but {shown} starts with a dash."));
-        }
         let place = self.flags.last().map(|flag| format!(" after --{}", long(flag.definition)));
-        self.warn(format!(
-            "Ignoring {shown}{}: it is no flag, and no value of a flag.",
-            place.unwrap_or_default()
-        ));
-        Ok(())
+        shown + &place.unwrap_or_default()
     }
 
     fn warn(&mut self, warning: String) {

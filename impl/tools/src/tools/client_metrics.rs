@@ -135,9 +135,6 @@ impl ClientMetrics {
                 "The client metric resource {name} doesn't exist and doesn't have dynamic config."
             ));
         }
-        if self.name.is_some() && names.is_empty() {
-            out.set_failed();
-        }
         let mut objects = Vec::new();
         for name in names {
             let configs = configs(client, &name).await?;

@@ -44,10 +44,11 @@ mod verifiable_producer;
 
 use std::process::ExitCode;
 
+use clap::error::ContextKind;
 use clap::{Command, Subcommand};
 
 use crate::output::{Failure, Output};
-use crate::successors;
+use crate::{arguments, successors};
 
 macro_rules! table {
     ($($module:ident::$tool:ident,)*) => {
@@ -114,7 +115,7 @@ pub(crate) fn wrong_call(args: &[String], error: &clap::Error) -> Option<String>
     let name = args.get(1).filter(|_| error.use_stderr())?;
     let tool = named(name)?;
     let text = error.to_string();
-    let what = match successors::of_flag(args, error) {
+    let what = match successors::of_flag(args, error).or_else(|| invalid_secret(error)) {
         Some(why) => format!("error: {why}"),
         None => text.split("\n\nUsage:").next().unwrap_or(&text).trim_end().to_owned(),
     };
@@ -127,6 +128,15 @@ pub(crate) fn wrong_call(args: &[String], error: &clap::Error) -> Option<String>
     // Of equally similar examples, the first.
     let example = examples.rev().max_by_key(common).unwrap_or_default();
     Some(format!("{what}\n\nExample:\n{example}\n\nAll flags: kraftig {name} --help"))
+}
+
+/// Returns the message for an invalid value that may be a secret. That of `clap` shows the value.
+fn invalid_secret(error: &clap::Error) -> Option<String> {
+    let flag = error.get(ContextKind::InvalidArg)?;
+    let value = error.get(ContextKind::InvalidValue)?;
+    let why = std::error::Error::source(error)?;
+    arguments::may_contain_secret(&format!("{flag} {value}"))
+        .then(|| format!("invalid value for '{flag}': {why}"))
 }
 
 #[cfg(test)]

@@ -19,11 +19,7 @@ fn subscriptions_are_changed_described_and_deleted() {
     assert!(expected.iter().all(|line| lines.contains(line)), "{described}");
     assert_eq!(
         run("--describe --name others"),
-        (
-            "The client metric resource others doesn't exist and doesn't have dynamic config.\n"
-                .to_owned(),
-            1
-        )
+        ok("The client metric resource others doesn't exist and doesn't have dynamic config.\n")
     );
     assert_eq!(run("--delete --name others").1, 1);
     let (wrong, status) = run("--alter --name producers --match no_such_key=x");

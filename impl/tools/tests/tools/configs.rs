@@ -54,7 +54,7 @@ fn topics_are_configured() {
     );
     assert_eq!(
         node.run("configs --describe --topic missing"),
-        ("The topic 'missing' doesn't exist and doesn't have dynamic config.\n".to_owned(), 1)
+        ok("The topic 'missing' doesn't exist and doesn't have dynamic config.\n")
     );
 }
 
@@ -84,7 +84,7 @@ fn brokers_loggers_groups_and_metrics_are_configured() {
     assert_eq!(node.run("configs --describe --entity-type groups").0.lines().count(), 2);
     assert_eq!(
         node.run("configs --describe --broker 7"),
-        ("The broker '7' doesn't exist and doesn't have dynamic config.\n".to_owned(), 1)
+        ok("The broker '7' doesn't exist and doesn't have dynamic config.\n")
     );
 }
 
@@ -138,4 +138,12 @@ fn wrong_calls_are_explained() {
         assert_eq!(output.status.code(), Some(1), "{args}");
         assert!(said.contains(what), "{args}: {said}");
     }
+}
+
+#[test]
+fn an_invalid_value_with_a_password_is_not_shown() {
+    let output = kraftig(&["configs", "--alter", "--add-config"], ["SCRAM-SHA-256=[password=pear"]);
+    let message = String::from_utf8(output.stderr).unwrap();
+    assert!(message.starts_with("error: invalid value for '--add-config"), "{message}");
+    assert!(!message.contains("pear"), "{message}");
 }

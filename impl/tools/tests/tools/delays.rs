@@ -4,15 +4,16 @@ use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::process::Stdio;
 
+use super::reassign_partitions::Broker;
 use super::*;
 
-/// Returns the first line of the standard error of a tool, and ends the tool.
-fn first_warning(call: &str, address: &str) -> String {
+/// Returns the first line of the standard error of a tool that contains `text`, and ends the tool.
+fn first_warning(call: &str, address: &str, text: &str) -> String {
     let mut tool = Command::new(env!("CARGO_BIN_EXE_kraftig"));
     tool.args(call.split(' ')).args(["--bootstrap-server", address]);
     let mut tool = tool.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-    let mut line = String::new();
-    BufReader::new(tool.stderr.take().unwrap()).read_line(&mut line).unwrap();
+    let lines = BufReader::new(tool.stderr.take().unwrap()).lines();
+    let line = lines.map(Result::unwrap).find(|line| line.contains(text)).unwrap_or_default();
     tool.kill().unwrap();
     tool.wait().unwrap();
     line
@@ -25,7 +26,7 @@ fn an_address_that_refuses_connections_is_named() {
     socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
     let address = socket.local_addr().unwrap();
     for call in ["topics --list", "console-consumer --topic t"] {
-        let line = first_warning(call, &format!("PLAINTEXT://{address},"));
+        let line = first_warning(call, &format!("PLAINTEXT://{address},"), "Warning");
         let start = format!("Warning: {address} refuses connections. Trying again");
         assert!(line.starts_with(&start), "{call}: {line}");
     }
@@ -35,8 +36,22 @@ fn an_address_that_refuses_connections_is_named() {
 fn a_peer_that_never_responds_is_named() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let line = first_warning("topics --list", &address);
+    let line = first_warning("topics --list", &address, "Warning");
     assert!(line.starts_with(&format!("Warning: {address} does not respond")), "{line}");
+}
+
+#[test]
+fn a_missing_controller_is_named() {
+    let controller = DevNode::start(&[
+        ("process.roles", "controller"),
+        ("listeners", "PLAINTEXT://127.0.0.1:0"),
+        ("controller.listener.names", "PLAINTEXT"),
+    ]);
+    let controller = controller.unwrap();
+    let broker = Broker::start(&controller, &controller.bootstrap_servers());
+    drop(controller);
+    let line = first_warning("topics --create --topic t", &broker.address, "no active controller");
+    assert!(line.contains("kraftig quorum explain"), "{line}");
 }
 
 #[test]
@@ -75,8 +90,26 @@ fn the_port_of_a_controller_is_detected() {
 
 #[test]
 fn guessed_commands_name_the_right_ones() {
-    for (word, command) in [("consume", "console-consumer"), ("check", "kraftig-check")] {
+    for (word, command) in [
+        ("consume", "console-consumer"),
+        ("produce", "console-producer"),
+        ("check", "kraftig-check"),
+    ] {
         let message = String::from_utf8(kraftig(&[word], []).stderr).unwrap();
         assert!(message.contains(command), "{message}");
+    }
+}
+
+#[test]
+fn removed_flags_name_their_successors() {
+    for (call, successor) in [
+        ("console-consumer --whitelist a.*", "Use --include"),
+        ("console-producer --broker-list localhost:1 --topic a", "Use --bootstrap-server"),
+        ("topics --zookeeper localhost:1 --delete --topic a", "Use --bootstrap-server"),
+    ] {
+        let output = kraftig(&[], call.split(' '));
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(message.contains(successor), "{call}: {message}");
+        assert_eq!(output.status.code(), Some(1), "{call}");
     }
 }

@@ -11,7 +11,8 @@ use tempfile::TempDir;
 use super::*;
 
 /// A second broker in the cluster of a node.
-struct Broker {
+pub(super) struct Broker {
+    pub(super) address: String,
     process: Child,
     /// Remains open, because the broker fails to write its log otherwise.
     _log: BufReader<ChildStderr>,
@@ -19,7 +20,10 @@ struct Broker {
 }
 
 impl Broker {
-    fn start(controller: &str, cluster_id: &str) -> Self {
+    /// Starts the broker. `controller` is the address of the controller of `node`.
+    pub(super) fn start(node: &DevNode, controller: &str) -> Self {
+        let identity = fs::read_to_string(node.directory().join("meta.properties")).unwrap();
+        let cluster_id = identity.lines().find_map(|it| it.strip_prefix("cluster.id=")).unwrap();
         let dir = tempfile::tempdir().unwrap();
         let mut command = Command::new(env!("CARGO_BIN_EXE_kraftig"));
         command.arg("container").env("KAFKA_LOG_DIRS", dir.path().join("data")).envs([
@@ -36,7 +40,8 @@ impl Broker {
         while !text.contains("is ready after") {
             assert!(log.read_line(&mut text).unwrap() > 0, "{text}");
         }
-        Self { process, _log: log, _dir: dir }
+        let address = text.rsplit_once("PLAINTEXT://").unwrap().1.trim().to_owned();
+        Self { address, process, _log: log, _dir: dir }
     }
 
     /// Suspends the process: the broker stays registered, and follows no leader.
@@ -69,9 +74,7 @@ fn partitions_move_to_another_broker_and_back() {
     // A suspended broker must not be fenced.
     let properties = [("listeners", &*listeners), ("broker.session.timeout.ms", "600000")];
     let node = Node(DevNode::start(&properties).unwrap());
-    let identity = fs::read_to_string(node.0.directory().join("meta.properties")).unwrap();
-    let id = identity.lines().find_map(|line| line.strip_prefix("cluster.id=")).unwrap();
-    let broker = Broker::start(&controller, id);
+    let broker = Broker::start(&node.0, &controller);
     let dir = tempfile::tempdir().unwrap();
     let reassign = |flags: &str, contents: &str| reassign(&node, dir.path(), flags, contents);
 

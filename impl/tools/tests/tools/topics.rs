@@ -83,6 +83,9 @@ fn a_missing_topic_in_a_list_is_an_error() {
     assert_eq!(node.run("topics --delete --topic a)|(x").1, 1);
     assert_eq!(node.run("topics --delete --topic=").1, 1);
     assert_eq!(node.run("topics --describe --topic a,b --if-exists").1, 0);
+    assert_eq!(node.run("topics --describe --topic [a,x]b").1, 0);
+    assert_eq!(node.run("topics --describe --topic a,x.*").1, 0);
+    assert_eq!(node.run("topics --delete --topic ab c").1, 1);
     let (text, status) = node.run("topics --delete --topic a,b");
     assert!(text.ends_with("Topic 'b' does not exist as expected\n") && status == 1, "{text}");
     assert_eq!(node.run("topics --list --list word"), ("ab\n".to_owned(), 0));

@@ -42,7 +42,6 @@ pub(super) async fn describe(
     let names = match name {
         Some(name) if all || exists(client, kind, name).await? => vec![name.to_owned()],
         Some(name) => {
-            out.set_failed();
             if !is_json {
                 out.line(format!(
                     "The {} '{name}' doesn't exist and doesn't have dynamic config.",

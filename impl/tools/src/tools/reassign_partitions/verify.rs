@@ -22,9 +22,6 @@ pub(super) async fn verify(
     for (partition, target) in partitions {
         let name = format!("{}-{}", partition.0, partition.1);
         let replicas = current.get(partition).map_or(&[][..], |replicas| replicas);
-        if !active.contains_key(partition) && replicas != target {
-            out.set_failed();
-        }
         out.line(if active.contains_key(partition) {
             format!("Reassignment of partition {name} is still in progress.")
         } else if replicas == target {
@@ -38,13 +35,6 @@ pub(super) async fn verify(
         });
     }
     let log_dirs = cluster.log_dirs(plan.directories.keys().cloned()).await?;
-    for (replica, target) in &plan.directories {
-        let is_there = |is_future| log_dirs.find(replica, is_future).as_ref() == Some(target);
-        let is_moving = active.contains_key(&(replica.topic.clone(), replica.partition));
-        if !is_moving && !is_there(false) && !is_there(true) {
-            out.set_failed();
-        }
-    }
     let directories = plan.directories.iter();
     let states: Vec<(bool, String)> =
         directories.map(|(replica, target)| state(replica, target, &log_dirs)).collect();

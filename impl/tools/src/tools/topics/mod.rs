@@ -173,13 +173,18 @@ impl Topics {
         fail(format!("Topic '{missing}' does not exist as expected"))
     }
 
-    /// Returns the entries of a list in `--topic` that must match one of the topics, and do not.
+    /// Returns the names in `--topic` that must be among the topics, and are not.
     fn missing(&self, topics: &[MetadataResponseTopic]) -> Vec<&str> {
         let is_required = !self.if_exists && self.topic_id.is_none();
         let list = self.topic.as_deref().filter(|_| is_required).unwrap_or_default();
-        // Within parentheses, a comma separates the alternatives of one expression.
-        let entries =
-            list.split(',').map(str::trim).filter(|it| !it.is_empty() && !list.contains('('));
+        // Within brackets, a comma is a part of one expression.
+        if list.contains(['(', '[']) {
+            return Vec::new();
+        }
+        let is_name = |entry: &&str| {
+            !entry.is_empty() && entry.chars().all(|c| c.is_alphanumeric() || "._-".contains(c))
+        };
+        let entries = list.split(',').map(str::trim).filter(is_name);
         let matches_none = |filter: TopicFilter| {
             !topics.iter().any(|it| matches!(filter.matches(name(it)), Ok(true)))
         };
