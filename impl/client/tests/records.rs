@@ -147,6 +147,24 @@ async fn batches_above_the_limit_of_the_topic_are_split() {
     assert_eq!(read_numbers(&address, 2999).await, (0..3000).collect::<Vec<_>>());
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_is_tried_again_after_a_connection_could_not_be_opened() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let advertised = format!("PLAINTEXT://{}", listener.local_addr().unwrap());
+    let node = DevNode::start(&[("advertised.listeners", &advertised)]).unwrap();
+    // Only requests to the leader use the advertised address.
+    let address = node.bootstrap_servers();
+    let leader = async {
+        drop(listener.accept().await.unwrap());
+        forward(listener, address.parse().unwrap(), Arc::new(AtomicUsize::new(usize::MAX)));
+    };
+    let delivery_timeout = Duration::from_secs(30);
+    let options = ProducerOptions { delivery_timeout, ..ProducerOptions::default() };
+    let ((), delivered) = tokio::join!(leader, write_numbers(&address, options, 3));
+    assert_eq!(delivered, [true; 3]);
+    assert_eq!(read_numbers(&address, 2).await, [0, 1, 2]);
+}
+
 /// A member of a group, and its partitions.
 struct Member {
     consumer: Consumer,

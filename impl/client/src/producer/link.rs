@@ -97,3 +97,55 @@ impl Link {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use kraftig_server::dev::DevNode;
+    use kraftig_server::net::client::{ClientOptions, Connection};
+    use kraftig_wire::messages::produce_request::ProduceRequest;
+    use tokio::net::{TcpListener, TcpStream};
+
+    use super::*;
+    use crate::{Bootstrap, HostPort, Options};
+
+    /// Returns an open connection, and its other end, which nobody reads.
+    async fn silent_peer() -> (Peer, TcpStream) {
+        let node = DevNode::start(&[]).unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let address = HostPort { host: "127.0.0.1".to_owned(), port };
+        let options = ClientOptions {
+            client_id: String::new(),
+            connect_timeout: Duration::from_mins(1),
+            max_response_bytes: 1 << 20,
+            resets: false,
+            security: Options::default().security,
+        };
+        let mut accepted = None;
+        let forward = async {
+            let client = accepted.insert(listener.accept().await?.0);
+            let mut node = TcpStream::connect(node.bootstrap_servers()).await?;
+            tokio::io::copy_bidirectional(client, &mut node).await
+        };
+        let connection = tokio::select! {
+            opened = Connection::open(&address.host, port, &options) => Arc::new(opened.unwrap()),
+            ended = forward => panic!("{ended:?}"),
+        };
+        (Peer { address, connection }, accepted.unwrap())
+    }
+
+    #[tokio::test]
+    async fn a_request_times_out_only_after_the_throttle_time() {
+        let (peer, _other_end) = silent_peer().await;
+        let options = Options { request_timeout: Duration::from_millis(1), ..Options::default() };
+        let client = Client::new(Bootstrap::Brokers(Vec::new()), options);
+        let link = Link { peer: OnceCell::new_with(Some(Ok(peer))), ..Link::new(1) };
+        link.throttle(300);
+        let outcome = link.send(&client, &ProduceRequest::default()).await;
+        assert!(matches!(outcome, Outcome::NoResponse(Error::Timeout { .. })));
+        assert!(Instant::now() >= link.throttled_until().unwrap());
+        assert!(link.has_ended());
+    }
+}

@@ -485,3 +485,6 @@ impl<R> Requests<R> {
         .await
     }
 }
+
+#[cfg(test)]
+mod tests;

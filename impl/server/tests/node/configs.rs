@@ -283,3 +283,25 @@ async fn quotas_credentials_and_subscriptions_are_returned() {
     assert_eq!(types, [vec![METRICS], vec![METRICS, LOGGERS, NODE, TOPIC]]);
     node.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_key_store_is_checked_when_its_path_is_set_again() {
+    let store = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&store, include_bytes!("../../../security/tests/data/node.pem")).unwrap();
+    let (key, path) = ("listener.name.tls.ssl.keystore.location", store.path().to_str().unwrap());
+    let (_dir, node) = fresh(&[
+        ("listeners", "PLAINTEXT://127.0.0.1:0,TLS://127.0.0.1:0,CONTROLLER://127.0.0.1:0"),
+        ("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,TLS:SSL,CONTROLLER:PLAINTEXT"),
+        ("ssl.keystore.type", "PEM"),
+        (key, path),
+    ])
+    .await;
+    let mut client = connect(&node, BROKER).await;
+    let reload = || vec![change(NODE, "1", key, Some(path))];
+    assert_eq!(alter(&mut client, reload()).await[0].0, ErrorCode::NONE);
+    std::fs::write(&store, "damaged").unwrap();
+    let (error, message) = alter(&mut client, reload()).await.remove(0);
+    assert_ne!(error, ErrorCode::NONE);
+    assert!(message.as_ref().is_some_and(|text| text.contains("no certificate")), "{message:?}");
+    node.stop().await;
+}

@@ -96,6 +96,31 @@ fn only_printed_records_are_committed() {
 }
 
 #[test]
+fn the_consumer_fails_if_its_last_commit_fails() {
+    let authorizer = [
+        ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+        ("allow.everyone.if.no.acl.found", "true"),
+    ];
+    let node = Node(DevNode::start(&authorizer).unwrap());
+    assert_eq!(produce(&node, "--topic t", "one").1, 0);
+    // A heartbeat would fail before the commit.
+    let flags = "--topic t --from-beginning --group g --max-messages 2 \
+        --command-property heartbeat.interval.ms=600000 \
+        --command-property session.timeout.ms=1800000";
+    let mut running = Running::start(&node, flags);
+    let mut lines = running.lines();
+    assert_eq!(lines.next().unwrap(), "one");
+    let deny = "acls --add --deny-principal User:ANONYMOUS --operation Read --group g";
+    assert_eq!(node.run(deny).1, 0);
+    while !node.run("acls --list").0.contains("DENY") {}
+    assert_eq!(produce(&node, "--topic t", "two").1, 0);
+    assert_eq!(lines.next().unwrap(), "two");
+    let why = std::io::read_to_string(running.0.stderr.take().unwrap()).unwrap();
+    assert!(why.contains("commit the offsets"), "{why}");
+    assert_eq!(running.0.wait().unwrap().code(), Some(1), "{why}");
+}
+
+#[test]
 fn a_topic_that_appears_later_is_read_from_its_start() {
     let node = Node::start();
     let flags = "--topic t --command-property allow.auto.create.topics=false";

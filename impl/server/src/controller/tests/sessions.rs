@@ -68,6 +68,32 @@ async fn an_address_that_has_never_accepted_fences_no_broker() {
     node.stop().await;
 }
 
+/// An address may become reachable late, as behind a load balancer.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_listener_is_probed_until_it_accepts() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = Running::start(dir.path(), i64::MAX, 0).await;
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let address = socket.local_addr().unwrap();
+    let epoch = node.register_at(vec![end_point("PLAINTEXT", address)]).await;
+    assert!(!node.heartbeat(epoch, false).await.is_fenced);
+    node.shown(node.quorum.status().high_watermark.unwrap()).await;
+    let prober = prober(&node);
+    let task = tokio::spawn(prober.clone().run());
+    // Probes in this time are refused.
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    let _listener = socket.listen(16).unwrap();
+    let accepted = async {
+        while !prober.addresses().has_accepted(BROKER, epoch, address) {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), accepted).await.expect("another probe");
+    task.abort();
+    node.stop().await;
+}
+
 /// A broker without a connection is fenced when its listener refuses connections, but not before.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_broker_that_does_not_run_is_fenced() {

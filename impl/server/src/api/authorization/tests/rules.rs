@@ -2,6 +2,7 @@
 
 use kraftig_spec::authorizer::{CLUSTER, Operation, ResourceType};
 use kraftig_spec::controller::record::BROKER_LOGGER_RESOURCE;
+use kraftig_wire::batch::BatchBuilder;
 use kraftig_wire::messages::alter_client_quotas_request::{
     AlterClientQuotasRequest, EntityData, EntryData, OpData,
 };
@@ -11,6 +12,9 @@ use kraftig_wire::messages::describe_delegation_token_request::{
 };
 use kraftig_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, IncrementalAlterConfigsRequest,
+};
+use kraftig_wire::messages::produce_request::{
+    PartitionProduceData, ProduceRequest, TopicProduceData,
 };
 use kraftig_wire::messages::write_txn_markers_request::WriteTxnMarkersRequest;
 
@@ -48,6 +52,48 @@ async fn loggers_of_controllers_need_cluster_action() {
     assert_eq!(error(true).await, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     cluster.grant(ResourceType::Cluster, CLUSTER, Operation::ClusterAction).await;
     assert_eq!(error(true).await, ErrorCode::NONE);
+    cluster.node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transactional_batch_in_any_partition_needs_the_transactional_id() {
+    let cluster = Cluster::start().await;
+    // The partitions 0 and 1 are in the first topic, 2 and 3 in the second.
+    let errors = async |id: Option<&str>, transactional: Option<i32>| {
+        let partition = |index| {
+            let mut batch = if Some(index) == transactional {
+                BatchBuilder::new_transactional(0, -1, 0, 7, 0)
+            } else {
+                BatchBuilder::new(0, -1, 0)
+            };
+            batch.push(None, Some(b"value"));
+            PartitionProduceData { index, records: Some(batch.build()) }
+        };
+        let topics = [("a", [0, 1]), ("b", [2, 3])].map(|(name, indexes)| TopicProduceData {
+            name: name.into(),
+            partition_data: indexes.map(partition).into(),
+            ..TopicProduceData::default()
+        });
+        let request = ProduceRequest {
+            transactional_id: id.map(Str::from),
+            acks: -1,
+            timeout_ms: 30_000,
+            topic_data: topics.into(),
+        };
+        let topics = cluster.ask_as(EVE, false, 9, &request).await.responses;
+        let partitions = topics.iter().flat_map(|topic| &topic.partition_responses);
+        partitions.map(|it| ErrorCode(it.error_code)).collect::<Vec<_>>()
+    };
+    cluster.grant(ResourceType::TransactionalId, "own", Operation::Write).await;
+    // The transactional id is checked before the topics.
+    let of_id = [ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED; 4];
+    let of_topics = [ErrorCode::TOPIC_AUTHORIZATION_FAILED; 4];
+    assert_eq!(errors(Some("other"), None).await, of_topics);
+    for index in 0..4 {
+        assert_eq!(errors(None, Some(index)).await, of_id, "{index}");
+        assert_eq!(errors(Some("other"), Some(index)).await, of_id, "{index}");
+        assert_eq!(errors(Some("own"), Some(index)).await, of_topics, "{index}");
+    }
     cluster.node.stop().await;
 }
 
