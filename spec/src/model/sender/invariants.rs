@@ -58,7 +58,9 @@ impl World {
         let is_in_doubt = has_failure || self.leader.has_low_limit;
         let may_be_written = |other: usize| {
             let History { was_removed, lacks_response, .. } = self.histories[other];
-            log.contains(&other) || was_removed || lacks_response && is_in_doubt
+            // Only a leader that has lost its state accepts a batch before its predecessor.
+            let has_overtaken = self.leader.has_lost_state && log.contains(&other);
+            has_overtaken || was_removed || lacks_response && is_in_doubt
         };
         history.may_fail || history.was_out_of_order && (record..MAX_RECORDS).any(may_be_written)
     }
