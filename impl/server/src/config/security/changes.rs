@@ -48,7 +48,7 @@ impl Config {
         for key in written.iter().filter(|key| self.originals.contains_key(**key)) {
             match security_key(key) {
                 Some(name) if name.starts_with("ssl.") => {
-                    reloaded.extend(self.reloaded(key, name)?)
+                    reloaded.extend(self.reloaded(key, name)?);
                 }
                 Some(name) => self.check_sasl(at_start, key, name)?,
                 None => {}
