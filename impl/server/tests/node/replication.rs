@@ -206,8 +206,13 @@ async fn a_follower_does_not_wait_for_a_fenced_leader() {
     assert_eq!(client.ask(7, &request).await.topics[0].error_code, 0);
 
     // The leader responds to ApiVersions, but not to the fetch.
-    let mut follower = Client::over(leader.accept().await.unwrap().0);
-    let versions = follower.receive().await.unwrap();
+    let (mut follower, versions) = loop {
+        let mut peer = Client::over(leader.accept().await.unwrap().0);
+        // A probe of the controller sends no request.
+        if let Some(versions) = peer.receive().await {
+            break (peer, versions);
+        }
+    };
     client.send(&framed(&versions)).await;
     follower.send(&framed(&client.receive().await.unwrap())).await;
     let fetch = follower.receive().await.unwrap();
