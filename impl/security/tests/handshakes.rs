@@ -288,12 +288,12 @@ async fn recorded_cases_end_as_with_kafka() {
         };
         let name = &case["name"];
         match case["error"].as_str() {
-            Some(cause) => assert!(
-                result.as_ref().is_err_and(|error| error.contains(cause)),
+            Some(reason) => assert!(
+                result.as_ref().is_err_and(|error| error.contains(reason)),
                 "{name}: {result:?}"
             ),
             None => {
-                assert_eq!(result.as_deref(), Ok(case["principal"].as_str().unwrap()), "{name}")
+                assert_eq!(result.as_deref(), Ok(case["principal"].as_str().unwrap()), "{name}");
             }
         }
     }

@@ -35,7 +35,7 @@ async fn an_expired_batch_is_reported_after_the_one_in_flight() {
     let completion = sender.requests.next().await;
     sender.complete(completion);
     sender.expire(late);
-    let [first, second]: [_; 2] = Vec::from_iter(reports.try_iter()).try_into().unwrap();
+    let [first, second]: [_; 2] = reports.try_iter().collect::<Vec<_>>().try_into().unwrap();
     assert_eq!((first.tags, second.tags), (vec![1], vec![2]));
     assert!(matches!(second.result, Err(ProduceError::Expired { .. })));
     assert!(shared.buffers().is_empty());
