@@ -80,7 +80,7 @@ gate_models() {
 # ---------- steps that several parts need
 downloads() {
     step 'python packages' python_packages
-    step_with_stock 'stock kafka' refinement/apache/kafka install
+    step_with_stock 'stock kafka' tests/kafka/apache/kafka install
 }
 
 binaries() {
@@ -102,10 +102,10 @@ part_code() {
     step 'a later release remains compatible' python $clients/promises.py --since 2934795
     step 'public items stay' public_items
     step 'incompatibilities are detected' promises_can_fail
-    step 'other codecs agree' cargo test --manifest-path impl/wire/judges/Cargo.toml --target-dir "$target/judges"
-    step 'schemas are those of stock Kafka' python3 refinement/apache/compare_schemas.py
-    step_with_stock 'stock Kafka judges the codec' refinement/apache/judge_codec
-    step_with_stock 'golden files are what stock Kafka writes' refinement/golden/make --check
+    step 'other codecs agree' cargo test --manifest-path impl/wire/interop/Cargo.toml --target-dir "$target/interop"
+    step 'schemas are those of stock Kafka' python3 tests/kafka/apache/compare_schemas.py
+    step_with_stock 'stock Kafka judges the codec' tests/kafka/apache/judge_codec
+    step_with_stock 'golden files are what stock Kafka writes' tests/kafka/golden/make --check
     step 'packages run anywhere' python $clients/packages.py
     step 'fuzz' fuzz 10
 }
@@ -231,7 +231,7 @@ part_stock() {
     step_with_stock 'comparison of responses' python refinement/compare --only 'fetch sessions:' 'uneven cluster:'
     step_with_stock 'comparisons find differences' python refinement/compare --break --only 'configs: topics' 'features: as 3.9' 'uneven cluster:' 'kraftig '
     step_with_stock 'every metadata record of stock' python $clients/metadata_records.py
-    step_with_stock 'stock Kafka judges the authorizer' refinement/apache/judge_authorizer
+    step_with_stock 'stock Kafka judges the authorizer' tests/kafka/apache/judge_authorizer
     step_with_stock 'keys, certificates and stores beside stock' python refinement/security/matrix/compare_keys.py
     step_with_stock 'transactions, longer' python $clients/transactions.py
     step_with_stock 'replication with a broker of stock' python $clients/replication.py --quick --nodes kks

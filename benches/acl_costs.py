@@ -18,10 +18,10 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "refinement" / "clients"))
-import wire
-from node import LIMIT_S, Node, until
-from wire import connect, receive, request, string
+from tests.harness import wire
+from tests.harness.node import Node
+from tests.harness.waiting import LIMIT_S, until
+from tests.harness.wire import connect, receive, request, string
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 CREATE_ACLS = 30

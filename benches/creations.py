@@ -11,9 +11,11 @@ from pathlib import Path
 
 from confluent_kafka.admin import AdminClient, NewTopic
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "refinement" / "clients"))
-from bench import Proc, pct
-from node import LIMIT_S, Node, free_ports, one_line
+from benches.load import Proc, pct
+from tests.harness.assertions import one_line
+from tests.harness.node import Node
+from tests.harness.ports import free_ports
+from tests.harness.waiting import LIMIT_S
 
 CONTROLLERS = 3
 CLIENTS = 4  # a broker processes the requests of a connection in order
@@ -32,7 +34,7 @@ def cluster(kind, base):
         node.properties["process.roles"] = role
         node.properties["listeners"] = node.properties["advertised.listeners"] = f"{listener}://127.0.0.1:{port}"
         node.properties["controller.quorum.voters"] = ",".join(f"{j}@127.0.0.1:{p}" for j, p in voters.items())
-        if role == "controller" and kind == "stock":
+        if role == "controller" and kind == "kafka":
             del node.properties["advertised.listeners"]
         node.configure()
         nodes.append(node)
@@ -88,7 +90,7 @@ def measure(kind, base):
     end = time.monotonic() + LIMIT_S
     while not nodes[-1].names_a_broker():
         if time.monotonic() > end or not all(node.alive() for node in nodes):
-            sys.exit(f"{kind}: no broker is named: {[one_line(node.said()) for node in nodes]}")
+            sys.exit(f"{kind}: no broker is named: {[one_line(node.output()) for node in nodes]}")
         time.sleep(0.05)
     processes = [Proc(node.process.pid) for node in nodes]
     controller = max(p.allocated() for p in processes[:-1])

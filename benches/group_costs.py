@@ -15,9 +15,9 @@ from pathlib import Path
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "refinement" / "clients"))
-from bench import Proc
-from node import LIMIT_S, Node
+from benches.load import Proc
+from tests.harness.node import Node
+from tests.harness.waiting import LIMIT_S
 
 OFFSET_COMMIT, OFFSET_FETCH, FIND_COORDINATOR = 8, 9, 10
 CONNECTIONS = 8

@@ -14,9 +14,9 @@ from pathlib import Path
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "refinement" / "clients"))
-from cluster import Cluster
-from node import LIMIT_S, ROOT, until
+from tests.harness.cluster import Cluster
+from tests.harness.programs import ROOT
+from tests.harness.waiting import LIMIT_S, until
 
 LED = 1  # topics led by the broker that is killed
 LEFT = 10  # topics led by the broker that is stopped

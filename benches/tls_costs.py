@@ -12,9 +12,11 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "refinement" / "clients"))
-from node import LIMIT_S, ROOT, Node, free_ports, run
-from wire import api_versions
+from tests.harness.node import Node
+from tests.harness.ports import free_ports
+from tests.harness.programs import ROOT, run
+from tests.harness.waiting import LIMIT_S
+from tests.harness.wire import api_versions
 
 CLIENTS = 1000  # that connect at the same moment
 ROUNDS = 5  # a JVM needs some before it is fast

@@ -7,8 +7,8 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "refinement" / "clients"))
-from node import KAFKA, KRAFTIG, Node, run
+from tests.harness.node import Node
+from tests.harness.programs import KAFKA, KRAFTIG, run
 
 CALLS = 5  # of `topics --list`
 PARTITIONS = 4
@@ -27,7 +27,7 @@ def call(kind: str, node: Node, tool: str, *args: object) -> tuple[str, float, f
     """Returns the output of a tool, its seconds and its CPU seconds."""
     began, cpu_before = time.monotonic(), cpu_of_children_s()
     variables = [f"{name}={value}" for name, value in JVM.items()]
-    program = ["env", *variables, KAFKA] if kind == "stock" else [KRAFTIG]
+    program = ["env", *variables, KAFKA] if kind == "kafka" else [KRAFTIG]
     out = run(*program, tool, "--bootstrap-server", node.bootstrap, *args).stdout
     return out, time.monotonic() - began, cpu_of_children_s() - cpu_before
 

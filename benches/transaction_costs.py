@@ -16,11 +16,12 @@ from typing import Any
 from confluent_kafka import Producer
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "refinement" / "clients"))
-from bench import Proc, lat
-from group_costs import FIND_COORDINATOR, NOT_YET, Connection, create, string
-from node import KAFKA, LIMIT_S, Node, run
-from raw_reader import RawReader
+from benches.load import Proc, lat
+from benches.group_costs import FIND_COORDINATOR, NOT_YET, Connection, create, string
+from tests.harness.node import Node
+from tests.harness.programs import KAFKA, run
+from tests.harness.waiting import LIMIT_S
+from benches.raw_reader import RawReader
 
 PRODUCE, INIT_PRODUCER_ID, ADD_PARTITIONS_TO_TXN, END_TXN = 0, 22, 24, 26
 CONCURRENT_TRANSACTIONS = 51  # the previous transaction is not complete yet

@@ -25,7 +25,7 @@ packages() { # installs kcat, libfaketime, a browser; and Java, Maven, venv, ip 
 
 python_packages() { # modules that the scripts import, and linters
     [ -x "$venv/bin/pip" ] || python3 -m venv "$venv"
-    "$venv/bin/pip" install -q -r refinement/clients/requirements.txt -r spec/proof/requirements.txt -r .ci/requirements.txt
+    "$venv/bin/pip" install -q -r tests/requirements.txt -r spec/proof/requirements.txt -r .ci/requirements.txt
 }
 
 toolchain() {
@@ -37,7 +37,7 @@ toolchain() {
 format() {
     cargo fmt --all --check
     cargo fmt --manifest-path fuzz/Cargo.toml --check
-    cargo fmt --manifest-path impl/wire/judges/Cargo.toml --check
+    cargo fmt --manifest-path impl/wire/interop/Cargo.toml --check
 }
 
 scripts() { # lints scripts, which are found by name or first line; the rules are in ruff.toml, mypy.ini and .shellcheckrc

@@ -1,4 +1,4 @@
-//! One side of TLS connections, which the check `refinement/security/matrix` controls.
+//! One side of TLS connections, which the check `tests/security/matrix` controls.
 //!
 //! Reads commands as lines of JSON, and responds to each with one line. `Peer.java` in the check
 //! has the same commands for Kafka's classes.

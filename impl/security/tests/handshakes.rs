@@ -260,7 +260,7 @@ fn certificates_change_only_with_the_same_names() {
     assert_eq!(check(server("other-names", &[("ssl.allow.san.changes", "true")])), Ok(()));
 }
 
-/// `refinement/security/matrix` has created the files with keytool and openssl.
+/// `tests/security/matrix` has created the files with keytool and openssl.
 #[tokio::test]
 async fn recorded_cases_end_as_with_kafka() {
     let cases = std::fs::read_to_string(format!("{DATA}/matrix/cases.jsonl")).unwrap();

@@ -1,4 +1,4 @@
-//! Tests `kraftig dump-log` as a process. `refinement/compare` compares its output with that of Apache Kafka. These tests
+//! Tests `kraftig dump-log` as a process. `tests/kafka/compare` compares its output with that of Apache Kafka. These tests
 //! cover the cases in which that is not possible.
 
 use std::fs;

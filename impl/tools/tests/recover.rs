@@ -1,4 +1,4 @@
-//! `kraftig quorum recover` refuses to run without a reason to recover, and changes nothing. `refinement/clients/recover.py` tests it with
+//! `kraftig quorum recover` refuses to run without a reason to recover, and changes nothing. `tests/quorum/test_recover.py` tests it with
 //! running quorums.
 
 use std::collections::BTreeMap;

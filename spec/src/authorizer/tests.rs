@@ -340,11 +340,11 @@ impl Comparison {
 }
 
 #[test]
-#[ignore = "needs Java and Kafka's jars: run refinement/apache/judge_authorizer"]
-fn stock_authorizer_agrees() {
+#[ignore = "needs Java and Kafka's jars: run tests/kafka/apache/compare_authorizer"]
+fn kafkas_authorizer_agrees() {
     let jars = std::env::var("KAFKA_JARS").expect("KAFKA_JARS: the folder of Kafka's jars");
-    let judge =
-        Path::new(env!("CARGO_MANIFEST_DIR")).join("../refinement/apache/AuthorizerJudge.java");
+    let judge = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../tests/kafka/apache/AuthorizerDecisions.java");
     let mut runner = TestRunner::deterministic();
     let mut comparison = Comparison::default();
     for number in 0..200 {

@@ -1,6 +1,6 @@
 use super::*;
 
-/// The check `refinement/security/matrix` compares this file with Java.
+/// The check `tests/security/matrix` compares this file with Java.
 #[test]
 fn patterns_match_as_in_java() {
     let cases = include_str!("../../tests/data/patterns.tsv");

@@ -24,7 +24,7 @@ impl Rng {
 
 /// Returns all messages that have a schema.
 pub(crate) fn messages() -> Vec<Message> {
-    // `impl/wire/judges` and `impl/server` also use this file.
+    // `impl/wire/interop` and `impl/server` also use this file.
     let above = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors();
     let mut folders =
         above.flat_map(|folder| ["schemas", "wire/schemas"].map(|path| folder.join(path)));

@@ -5,6 +5,6 @@ mod batches;
 mod dispatch;
 mod frames;
 mod golden;
-mod judges;
+mod interop;
 mod malformed;
 mod mutations;

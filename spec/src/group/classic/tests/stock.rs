@@ -1,10 +1,10 @@
-//! Compares random scripts with the results of stock Kafka's coordinator in `refinement/golden/classic_groups.txt`.
+//! Compares random scripts with the results of stock Kafka's coordinator in `tests/kafka/golden/classic_groups.txt`.
 
 use std::collections::BTreeSet;
 
 use crate::group::test_scripts::{TestGroup, answered, caller};
 
-const GOLDEN: &str = include_str!("../../../../../refinement/golden/classic_groups.txt");
+const GOLDEN: &str = include_str!("../../../../../tests/kafka/golden/classic_groups.txt");
 
 #[test]
 fn scripts_match_stock_kafka() {

@@ -1,4 +1,4 @@
-//! Compares assignments of random groups and topic hashes with Kafka's in `refinement/golden/assignments.txt`.
+//! Compares assignments of random groups and topic hashes with Kafka's in `tests/kafka/golden/assignments.txt`.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -9,7 +9,7 @@ use super::super::hash;
 use super::{Assignor, Spec, Subscriber};
 use crate::types::{TopicId, Uuid};
 
-const GOLDEN: &str = include_str!("../../../../../refinement/golden/assignments.txt");
+const GOLDEN: &str = include_str!("../../../../../tests/kafka/golden/assignments.txt");
 
 #[test]
 fn assignments_match_kafka() {

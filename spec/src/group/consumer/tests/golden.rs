@@ -1,11 +1,11 @@
-//! Compares responses and records for random consumers with those of Kafka's coordinator in `refinement/golden/consumer_groups.txt`.
+//! Compares responses and records for random consumers with those of Kafka's coordinator in `tests/kafka/golden/consumer_groups.txt`.
 
 use std::collections::BTreeSet;
 
 use super::super::super::{Effect, Record, Timer};
 use super::world::{World, as_text};
 
-const GOLDEN: &str = include_str!("../../../../../refinement/golden/consumer_groups.txt");
+const GOLDEN: &str = include_str!("../../../../../tests/kafka/golden/consumer_groups.txt");
 
 #[test]
 fn responses_and_records_match_kafka() {

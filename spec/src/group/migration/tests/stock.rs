@@ -1,11 +1,11 @@
-//! Compares random groups of both protocols with the results of stock Kafka's coordinator in `refinement/golden/mixed_groups.txt`.
+//! Compares random groups of both protocols with the results of stock Kafka's coordinator in `tests/kafka/golden/mixed_groups.txt`.
 
 use std::collections::BTreeSet;
 
 use crate::group::Kind;
 use crate::group::test_scripts::{TestGroup, answered, caller};
 
-const GOLDEN: &str = include_str!("../../../../../refinement/golden/mixed_groups.txt");
+const GOLDEN: &str = include_str!("../../../../../tests/kafka/golden/mixed_groups.txt");
 
 #[test]
 fn scripts_match_stock_kafka() {

@@ -1,0 +1,58 @@
+"""Fixtures and options of all system tests. docs/testing.md explains how to run them."""
+
+import pytest
+
+from tests.harness import cleanup
+from tests.harness.node import Node
+from tests.harness.programs import KRAFTIG
+from tests.harness.steps import as_subtests
+
+
+def pytest_addoption(parser):
+    parser.addoption("--server", choices=["kraftig", "kafka"], default="kraftig", help="the node under test; kafka shows whether a test itself is right")
+    parser.addoption("--seeds", help="the seeds of the tests that inject random faults, such as 7 or 1-20")
+
+
+def pytest_report_header():
+    return f"kraftig: {KRAFTIG}" + ("" if KRAFTIG.is_file() else " is missing: run `cargo build --release`, or set KRAFTIG")
+
+
+def pytest_generate_tests(metafunc):
+    """Runs a test that has the argument `seed` once for each seed of --seeds, or else of its marker `seeds`."""
+    if marker := metafunc.definition.get_closest_marker("seeds"):
+        first, _, last = (metafunc.config.getoption("seeds") or "").partition("-")
+        metafunc.parametrize("seed", range(int(first), int(last or first) + 1) if first else marker.args, ids="seed {}".format)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def cleanup_after_module():
+    with cleanup.scope():
+        yield
+
+
+@pytest.fixture(autouse=True)
+def cleanup_after_test(tmp_path):
+    """Depends on `tmp_path`, so that processes end before their directory is removed."""
+    with cleanup.scope():
+        yield
+
+
+@pytest.fixture
+def step(subtests):
+    return as_subtests(subtests)
+
+
+@pytest.fixture(scope="session")
+def server(request):
+    """The kind of the node under test."""
+    return request.config.getoption("server")
+
+
+@pytest.fixture
+def node(server, tmp_path):
+    """A new, running node that is both broker and controller. It must stop cleanly after the test."""
+    node = Node(server, tmp_path / "node")
+    node.format()
+    yield node.start()
+    if node.alive():
+        node.stop()

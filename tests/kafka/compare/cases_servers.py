@@ -1,0 +1,183 @@
+"""Kafka's tools for administrators, with a cluster of Kafka and one of kraftig."""
+
+import json
+
+from tests.kafka.compare import cases_configs
+from tests.harness.cluster import Cluster, patient_client
+from tests.harness.assertions import eq
+from tests.harness.waiting import LIMIT_S
+from tests.kafka.compare.sides import Setup, Side, stock_tools
+from tests.kafka.compare.table import Case, Difference, Group
+
+CREATED = "Created topic"
+
+
+def cluster_side(name: str, cluster: Cluster, broker: int = 1) -> Side:
+    """Kafka's tools with a cluster. Nodes are named by their ids in outputs."""
+    values = {"$BROKER": cluster[broker].bootstrap, "$CONTROLLER": next(iter(cluster.controllers.values())).controller}
+    for i, node in cluster.nodes.items():
+        values |= {f"$PORT{i}": str(node.port), f"$CONTROLLER_PORT{i}": str(node.controller_port)}
+    side = Side(name, stock_tools, cluster.base, values, cluster)
+    side.values["$CLIENT"] = str(patient_client(cluster.base))
+    return side
+
+
+# ---------- functions of a side
+def produce(side: Side) -> None:
+    """The tool produces idempotently."""
+    _, err, status = side.run(f"console-producer --topic records --request-timeout-ms {LIMIT_S * 1000}", stdin="".join(f"line {i}\n" for i in range(10)))
+    eq(status, 0, f"status ({err})")
+
+
+def killed_and_stopped(side: Side) -> None:
+    """Restarts kraftig, whose state must still be that of Kafka."""
+    node = side.target[1]
+    if node.kind == "kraftig":
+        node.kill()
+        node.start()
+        starts = side.run("get-offsets --topic records --time -2")
+        node.stop()
+        node.start()
+        eq(side.run("get-offsets --topic records --time -2"), starts, "first offsets after a stop")
+
+
+def second_broker_stops(side: Side) -> None:
+    side.target[2].stop()
+
+
+# ---------- commands
+def delete(offset: int, topic: str = "records") -> str:
+    wanted = {"partitions": [{"topic": topic, "partition": 0, "offset": offset}], "version": 1}
+    return f"delete-records --offset-json-file '{json.dumps(wanted)}'"
+
+
+def token(action: str) -> tuple[str, str]:
+    return f"delegation-tokens --command-config $CLIENT {action}", "Delegation Token requests are not allowed on PLAINTEXT"
+
+
+ACL = "--allow-principal User:a --operation read --topic t"
+NO_ACLS = "No Authorizer is configured"
+REASSIGNMENT = {"partitions": [{"topic": "pair", "partition": 0, "replicas": [1]}, {"topic": "pair", "partition": 1, "replicas": [2, 1]}], "version": 1}
+REASSIGN = f"reassign-partitions --reassignment-json-file '{json.dumps(REASSIGNMENT)}'"
+ELECT = "leader-election --election-type preferred"
+
+GROUPS = (
+    Group(
+        "administration: partitions are added",
+        [
+            ("topics --create --topic t --replica-assignment 1", CREATED),
+            ("topics --alter --topic t --partitions 3 --replica-assignment 1,1,1", "status 0"),
+            ("topics --describe --topic t", "PartitionCount: 3"),
+            ("topics --alter --topic t --partitions 3", "Topic already has 3 partition(s)."),
+            ("topics --alter --topic t --partitions 2", "The topic t currently has 3 partition(s); 2 would not be an increase."),
+            ("topics --alter --topic t --partitions 4 --replica-assignment 1,1,1,9", "no such broker is registered"),
+        ],
+        planted="topics --create --topic t --partitions 2",
+    ),
+    Group(
+        "administration: records are deleted",
+        [
+            ("topics --create --topic records --replica-assignment 1", CREATED),
+            produce,
+            ("get-offsets --topic records", "records:0:10"),
+            (delete(4), "partition: records-0 low_watermark: 4"),
+            ("get-offsets --topic records --time -2", "records:0:4"),
+            (delete(11), "partition: records-0 error: "),
+            (delete(2), "partition: records-0 low_watermark: 4"),
+            ("topics --create --topic compacted --replica-assignment 1 --config cleanup.policy=compact", CREATED),
+            (delete(0, "compacted"), "partition: compacted-0 error: "),
+            ("transactions describe-producers --topic records --partition 0", "ProducerId"),
+            killed_and_stopped,
+            ("get-offsets --topic records --time -2", "records:0:4"),
+        ],
+        # Producers repeat a rejected request for an id with any broker.
+        allowed=[Difference("a broker of Kafka rejects producers until it has a block of ids, so the block of an id is random", r"^\d+ (?=\d+ -1 \d+ TIME)", "ID ")],
+    ),
+    Group(
+        "administration: replicas are reassigned, and leaders elected",
+        [
+            ("topics --create --topic pair --replica-assignment 1:2,1:2", CREATED),
+            ("topics --describe --topic pair", "Leader: 1"),
+            (f"{REASSIGN} --execute", "Successfully started partition reassignments for pair-0,pair-1"),
+            ("reassign-partitions --list", "No partition reassignments found."),
+            ("topics --describe --topic pair", "Partition: 1 Leader: 1 Replicas: 2,1 Isr: 1,2"),
+            (f"{REASSIGN} --cancel --preserve-throttles", "None of the specified partition reassignments are active."),
+            (f"{ELECT} --topic pair --partition 1", "Successfully completed leader election (PREFERRED) for partitions pair-1"),
+            ("topics --describe --topic pair", "Partition: 1 Leader: 2 Replicas: 2,1 Isr: 1,2"),
+            (f"{ELECT} --topic pair --partition 1", "Valid replica already elected for partitions pair-1"),
+            (f"{ELECT} --all-topic-partitions", "status 0"),
+            ("leader-election --election-type unclean --topic pair --partition 0", "Valid replica already elected"),
+            (f"{ELECT} --topic pair --partition 9", "No such partition as pair-9"),
+        ],
+    ),
+    Group(
+        "administration: there are no ACLs",
+        [("acls --list", NO_ACLS), (f"acls --add {ACL}", NO_ACLS), (f"acls --remove --force {ACL}", NO_ACLS)],
+    ),
+    Group(
+        "administration: there are no delegation tokens",
+        [
+            token("--create --max-life-time-period -1"),
+            token("--describe"),
+            token("--renew --hmac AAAA --renew-time-period -1"),
+            token("--expire --hmac AAAA --expiry-time-period -1"),
+        ],
+    ),
+)
+
+# The last group, as a broker is stopped.
+UNREGISTERED = Group(
+    "administration: a broker is unregistered",
+    [
+        ("topics --create --topic left --replica-assignment 2:1", CREATED),
+        Case(second_broker_stops),
+        ("cluster list-endpoints --include-fenced-brokers", "fenced"),
+        ("cluster unregister --id 2", "Broker 2 is no longer registered."),
+        ("cluster list-endpoints --include-fenced-brokers", "$PORT1"),
+        ("cluster unregister --id 2", "Broker ID 2 is not currently registered"),
+        ("topics --describe --topic left", "Leader: 1 Replicas: 2,1 Isr: 1"),
+    ],
+)
+
+
+class TwoClusters(Setup):
+    """A combined node and a broker of each kind."""
+
+    name = "a cluster of Kafka and one of kraftig"
+    groups = (*GROUPS, *cases_configs.GROUPS, UNREGISTERED)
+    allowed = (
+        Difference("random ids", r"TopicId: \S+", "TopicId: ID"),
+        Difference("times", r"\b\d{13}\b", "TIME"),
+        Difference("the widths of columns depend on ports and directories", r"[ \t]+", " "),
+    )
+
+    def start(self) -> list[Side]:
+        stock, ours = (Cluster(self.base / name, combined=kind, brokers=kind) for name, kind in (("kafka", "s"), ("ours", self.ours)))
+        self.running += [stock, ours]
+        stock.spawn()
+        ours.start()
+        stock.start()
+        sides = [cluster_side("kafka", stock), cluster_side("ours", ours)]
+        for side in sides:
+            side.run("topics --create --topic orders --partitions 1")
+        return sides
+
+
+class MixedClusters(Setup):
+    """A controller of kraftig with a broker of Kafka, and the reverse."""
+
+    name = "two clusters with nodes of both"
+    groups = (cases_configs.FORWARDED,)
+
+    def start(self) -> list[Side]:
+        clusters = {name: Cluster(self.base / name, controllers=name[0], brokers=name[1]) for name in ("ks", "sk")}
+        self.running += clusters.values()
+        for cluster in clusters.values():
+            cluster.start()
+        sides = [cluster_side(name, cluster, broker=2) for name, cluster in clusters.items()]
+        for side in sides:
+            side.run("topics --create --topic orders")
+        return sides
+
+
+SETUPS = (TwoClusters, MixedClusters)

@@ -1,0 +1,221 @@
+"""`kraftig storage` and kafka-storage: exit status, output and files must be the same.
+
+The comparison ignores the times in the files, generated directory ids (they must be the same in all files of a directory), the order of the lines about
+directories, which Kafka takes from a hash table, and the class of an exception.
+"""
+
+import base64
+import re
+import stat
+import struct
+from pathlib import Path
+from typing import Any
+
+from tests.harness.assertions import eq, has
+from tests.harness.node import Node
+from tests.harness.programs import kafka_tool
+from tests.kafka.compare.sides import OwnTools, Side, stock_tools
+from tests.kafka.compare.table import Case, Group
+
+CLUSTER = "4L6g3nShT-eMCtK--X86sw"
+D1, D2, D3 = "ZbiFC_AVJJjPyZEQlINm2A", "5Db5QLSqSZieL3rJBUUegA", "CQkJCQkJCQkJCQkJCQkJCQ"
+LISTENERS = {
+    "broker": "PLAINTEXT://localhost:9092",
+    "controller": "CONTROLLER://localhost:9093",
+    "broker,controller": "PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093",
+}
+STATIC: dict[str, Any] = {"controller.quorum.voters": "1@localhost:9093", "controller.quorum.bootstrap.servers": None}
+THREE = f"1@localhost:9093:{D1},2@localhost:9094:{D2},3@localhost:9095:{D3}"
+
+
+def texts(side: Side, base: Path, *args: object) -> tuple[int, list[str], str]:
+    """Returns status, output and the first line of the error, without its exception."""
+    out, err, status = side.tool("storage", "", list(map(str, args)))
+    first = next((line for line in err.splitlines() if line.strip()), "").replace(str(base), "BASE")
+    return status, sorted(out.replace(str(base), "BASE").splitlines()), re.sub(r'^Exception in thread "main" [\w.$]+: ', "", first)
+
+
+# ---------- written files
+def comparable(path: Path, directory_id: str, is_given: bool) -> str:
+    """Returns a file's content without times, checksums (Kafka verifies them) and random directory ids."""
+    data = path.read_bytes()
+    if path.name == "meta.properties":
+        lines = data.decode().splitlines(keepends=True)
+        assert re.fullmatch(r"#\w{3} \w{3} \d\d \d\d:\d\d:\d\d UTC \d{4}\n", lines[1]), lines[1]
+        text = "".join(lines[:1] + sorted(lines[2:]))
+        return text if is_given else text.replace(directory_id, "RANDOM")
+    masked, at = bytearray(data), 0
+    while at < len(data):
+        masked[at + 17 : at + 21] = b"crc!"
+        masked[at + 27 : at + 43] = b"base and greatest"[:16]
+        at += 12 + struct.unpack_from(">i", data, at + 8)[0]
+    eq(at, len(data), "end of the last batch")
+    found = bytes(masked)
+    if path.parent.name == "__cluster_metadata-0":  # the time in bootstrap.checkpoint is 0
+        found, headers = re.subn(rb"(\x00\x00\x00\x03\x16\x00\x00).{8}", rb"\1 a time ", found, flags=re.S)
+        eq(headers, 1, "headers")
+    return (found if is_given else found.replace(base64.urlsafe_b64decode(directory_id + "=="), b"a random id of 16")).decode("latin-1")
+
+
+def files(base: Path, given: str) -> dict[str, tuple[str, str]]:
+    """Returns mode and content of all files in a directory."""
+    found = {}
+    for path in sorted(base.rglob("*")):
+        if path.is_file() and path.name != "server.properties":
+            properties = (base / path.relative_to(base).parts[0] / "meta.properties").read_text()
+            [directory_id] = re.findall("^directory.id=(.*)$", properties, re.M)
+            found[str(path.relative_to(base))] = stat.filemode(path.stat().st_mode), comparable(path, directory_id, directory_id in given)
+    return found
+
+
+# ---------- the form of the cases
+def formatted(side: Side, name: str, args: tuple[str, ...], roles: str, properties: dict[str, Any]) -> tuple[Path, tuple[int, list[str], str]]:
+    """Formats a new directory. Its name has no commas, which separate the entries of a list of directories."""
+    base = side.base / re.sub(r"\W", "-", name)
+    base.mkdir()
+    config = {
+        "process.roles": roles,
+        "node.id": 1,
+        "listeners": LISTENERS[roles],
+        "controller.listener.names": "CONTROLLER",
+        "log.dirs": f"{base}/a,{base}/b",
+        "controller.quorum.bootstrap.servers": "localhost:9093",
+        **{key.replace("_", "."): value for key, value in properties.items()},
+    }
+    file = base / "server.properties"
+    file.write_text("".join(f"{key}={str(value).replace('BASE', str(base))}\n" for key, value in config.items() if value is not None))
+    return base, texts(side, base, "format", "-t", CLUSTER, "-c", file, *args)
+
+
+def formats(name: str, *args: str, roles: str = "controller", size: int = 0, **properties: Any) -> Case:
+    """With `size`, there is a snapshot with the first voters, which Kafka can read."""
+
+    def look(side: Side) -> Any:
+        base, (status, out, error) = formatted(side, name, args, roles, properties)
+        eq((status, error), (0, ""), "status and error")
+        snapshots = list(base.glob("*/__cluster_metadata-0/*"))
+        eq([file.stat().st_size for file in snapshots], [size] if size else [], "sizes of snapshots")
+        for file in snapshots:
+            decoded, _, _ = stock_tools("dump-log", "", ["--cluster-metadata-decoder", "--files", str(file)])
+            eq(decoded.count("isvalid: true"), 2, "valid batches")
+            has(decoded, 'KRaftVersion {"version":0,"kRaftVersion":1}')
+        return out, files(base, " ".join(args))
+
+    return Case(look, name=f"format {name}")
+
+
+def refuses(name: str, *args: str, roles: str = "controller", **properties: Any) -> Case:
+    def look(side: Side) -> str:
+        base, (status, _, error) = formatted(side, name, args, roles, properties)
+        eq((status, bool(error), files(base, "")), (1, True, {}), "status, error and files")
+        return error
+
+    return Case(look, name=f"refuse {name}")
+
+
+def prints(command: str) -> Case:
+    return Case(lambda side: texts(side, side.base, *command.split()), name=command)
+
+
+def kafka_starts(side: Side) -> None:
+    """Kafka runs on a dynamic quorum of one voter that we formatted, and detects that the directory is the voter."""
+    if side.tool is stock_tools:
+        return
+    node = Node("kafka", side.base / "start")
+    node.configure(controller_quorum_voters=None, controller_quorum_bootstrap_servers=f"127.0.0.1:{node.controller_port}")
+    eq(side.tool("storage", "", ["format", "-t", CLUSTER, "-c", str(node.file), "--standalone"])[2], 0, "status")
+    node.start()
+    status = kafka_tool("metadata-quorum", "--bootstrap-server", node.bootstrap, "describe", "--status").stdout
+    has(status, '"directoryId": "' + node.meta_properties()["directory.id"] + '", "endpoints": ["CONTROLLER://127.0.0.1:' + f'{node.controller_port}"]')
+    node.stop()
+
+
+WRONG_CONTROLLERS = (
+    f"1localhost:9093:{D1}",
+    f"x@localhost:9093:{D1}",
+    "1@",
+    f"1@[::1:9093:{D1}",
+    "1@localhost",
+    f"1@[::1]9093:{D1}",
+    "1@localhost:9093",
+    f"1@localhost:x:{D1}",
+    f"1@localhost:99999:{D1}",
+    "1@localhost:9093:xyz",
+    "",
+    f"{THREE},1@localhost:9096:{D3}",
+)
+
+GROUPS = (
+    Group(
+        "storage: directories are formatted",
+        [
+            formats("static", **STATIC),
+            formats("static, -N", "-N", **STATIC),
+            formats("static, 3.9", "-r", "3.9", **STATIC),
+            formats("static, 4.0 and features", "-r", "4.0", "-f", "group.version=0", "-f", "transaction.version=1", **STATIC),
+            formats("broker", roles="broker"),
+            formats("no initial controllers", "-N"),
+            formats("no initial controllers, kraft.version", "-N", "-f", "kraft.version=1"),
+            formats("standalone", "-s", size=241),
+            formats("standalone, combined", "--standalone", roles="broker,controller", size=241),
+            formats("standalone, 3.8", "-s", "-r", "3.8", size=241),
+            formats("standalone, own metadata directory", "-s", roles="broker,controller", metadata_log_dir="BASE/m", size=241),
+            formats("standalone, advertised", "-s", advertised_listeners="CONTROLLER://example.com:1234", size=243),
+            formats("standalone, any interface", "-s", listeners="CONTROLLER://0.0.0.0:9093", size=241),
+            formats(
+                "standalone, second listener", "-s", listeners="C2://localhost:9094,CONTROLLER://localhost:9093", controller_listener_names="CONTROLLER,C2", size=241
+            ),
+            formats("three controllers", "-I", THREE, size=344),
+            formats("three controllers, another order", "-I", ",".join(reversed(THREE.split(","))), size=344),
+            formats("controllers without this one", "-I", f"2@localhost:9094:{D2}", size=241),
+            formats("controllers for a broker", "-I", f"2@localhost:9094:{D2},", roles="broker", size=241),
+            formats("IPv6", "-I", f"1@[::1]:9093:{D1}", size=247),
+            formats("no host", "-I", f"1@:9093:{D1}", size=241),
+            kafka_starts,
+        ],
+    ),
+    Group(
+        "storage: wrong flags are refused",
+        [
+            refuses("no flag"),
+            refuses("standalone broker", "-s", roles="broker"),
+            refuses("voters and -s", "-s", **STATIC),
+            refuses("voters and -I", "-I", THREE, **STATIC),
+            refuses("kraft.version 1 with voters", "-f", "kraft.version=1", **STATIC),
+            refuses("kraft.version 0 without", "-f", "kraft.version=0", "-s"),
+            refuses("kraft.version 0 with -N", "-f", "kraft.version=0", "-N"),
+            refuses("kraft.version 2", "-f", "kraft.version=2", "-s"),
+            refuses("release", "-r", "9.9", "-s"),
+            refuses("release and level", "-r", "4.0", "-f", "metadata.version=25", "-s"),
+            refuses("unknown feature", "-f", "foo.bar=1", "-s"),
+            refuses("level of a feature", "-f", "share.version=2", "-s"),
+            refuses("no level", "-f", "foo", "-s"),
+            *(refuses(f"controllers {i}: '{wrong}'", "-I", wrong) for i, wrong in enumerate(WRONG_CONTROLLERS)),
+        ],
+    ),
+    Group(
+        "storage: releases and features",
+        [
+            prints("version-mapping"),
+            prints("version-mapping -r 3.9"),
+            prints("version-mapping -r 4.2-IV0"),
+            prints("feature-dependencies -f metadata.version=21"),
+            prints("feature-dependencies -f transaction.version=2 -f eligible.leader.replicas.version=1 -f group.version=0 -f kraft.version=1"),
+            prints("feature-dependencies -f nope=1"),
+            prints("feature-dependencies -f kraft.version=7"),
+            prints("feature-dependencies -f metadata.version=99"),
+            prints("feature-dependencies -f x"),
+        ],
+    ),
+)
+
+
+class Storage(OwnTools):
+    name = "kraftig storage"
+    groups = GROUPS
+
+    def start(self) -> list[Side]:
+        return [Side("kafka-storage", stock_tools, self.base / "kafka", {}), Side("kraftig storage", self.own_tool(), self.base / "ours", {})]
+
+
+SETUPS = (Storage,)
