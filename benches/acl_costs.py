@@ -11,7 +11,6 @@ import os
 import socket
 import statistics
 import struct
-import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

@@ -7,7 +7,6 @@ requests are always pending.
 import sys
 import threading
 import time
-from pathlib import Path
 
 from confluent_kafka.admin import AdminClient, NewTopic
 

@@ -6,11 +6,9 @@ IN_FLIGHT pending requests each. They are sent as prepared bytes, so that the cl
 
 import socket
 import struct
-import sys
 import threading
 import time
 import uuid
-from pathlib import Path
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic

@@ -9,7 +9,6 @@ import sys
 import threading
 import time
 from collections import deque
-from pathlib import Path
 
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic

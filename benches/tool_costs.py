@@ -3,7 +3,6 @@
 import re
 import resource
 import statistics
-import sys
 import time
 from pathlib import Path
 

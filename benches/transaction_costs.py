@@ -6,7 +6,6 @@ Kafka's own producer commits all of its transactions (Transactions.java).
 """
 
 import struct
-import sys
 import time
 import uuid
 from pathlib import Path

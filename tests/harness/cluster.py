@@ -8,7 +8,6 @@
 """
 import base64
 import itertools
-import os
 import re
 import shutil
 import signal
@@ -23,7 +22,7 @@ from tests.harness.disks import Disk
 from tests.harness.assertions import eq, one_line
 from tests.harness.node import STOPPED_WHILE_READING, Node
 from tests.harness.ports import free_ports
-from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, ROOT, kafka_tool, run
+from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, kafka_tool, run
 from tests.harness.voters import change_voters
 from tests.harness.waiting import LIMIT_S, until
 from tests.harness.raw_client import Client, Partition, Quorum

@@ -7,8 +7,6 @@ for keytool and Kafka's tools.
 """
 
 import re
-import sys
-from pathlib import Path
 
 from tests.security import cases_acls  # noqa: F401
 from tests.security import cases_apis  # noqa: F401

@@ -8,7 +8,6 @@ The cases are in the tables of cases_*.py. A group of cases has a line in the ou
 import sys
 import time
 from collections.abc import Sequence
-from pathlib import Path
 
 from tests.kafka.compare import cases_features
 from tests.kafka.compare import cases_fetch
