@@ -17,15 +17,16 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
+from tests.harness.assertions import eq, one_line
 from tests.harness.clocks import Clock
 from tests.harness.disks import Disk
-from tests.harness.assertions import eq, one_line
 from tests.harness.node import STOPPED_WHILE_READING, Node
 from tests.harness.ports import free_ports
 from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, kafka_tool, run
+from tests.harness.raw_client import Client, Partition, Quorum
+from tests.harness.records import parse_batches
 from tests.harness.voters import change_voters
 from tests.harness.waiting import LIMIT_S, until
-from tests.harness.raw_client import Client, Partition, Quorum
 
 KINDS = {"k": "kraftig", "a": "kafka"}
 # Time that a broker waits for a controller; a Kafka broker always gives up after 60 s.
@@ -43,7 +44,7 @@ def new_id() -> str:
 
 
 def patient_client(directory: Path) -> Path:
-    """Returns a client configuration for Kafka's tools with the timeouts of these scripts."""
+    """Returns a client configuration for Kafka's tools with the timeouts of these tests."""
     file = directory / "client.properties"
     file.write_text(f"default.api.timeout.ms={LIMIT_S * 1000}\nrequest.timeout.ms={LIMIT_S * 1000}\n")
     return file
@@ -114,20 +115,20 @@ class Member(Node):
     def quorum(self, limit_s: float = 3) -> Quorum | None:
         """Returns the quorum state that this node reports if it is the leader."""
         try:
-            return self._asked(limit_s)
-        except (OSError, LookupError, struct.error):
+            return self._describe_quorum(limit_s)
+        except (OSError, LookupError):
             return None
 
     def serves(self) -> bool:
         """Whether it responds as a controller, leader or not."""
         try:
-            return self._asked(3) is not None
+            return self._describe_quorum(3) is not None
         except LookupError:
             return True
         except OSError:
             return False
 
-    def _asked(self, limit_s: float) -> Quorum | None:
+    def _describe_quorum(self, limit_s: float) -> Quorum | None:
         if not self.alive() or self.paused:
             return None
         with Client(self.controller_port, self.host, limit_s) as client:
@@ -152,7 +153,7 @@ class Member(Node):
         """Returns the complete batches of the metadata log below an offset. If the first segments are deleted meanwhile, it reads the log again."""
         while True:
             try:
-                return {offset: batch for file in self.segments() for offset, batch in batches(file.read_bytes()) if offset < end}
+                return {batch.base_offset: batch.data for file in self.segments() for batch in parse_batches(file.read_bytes()) if batch.base_offset < end}
             except FileNotFoundError:
                 pass
 
@@ -178,7 +179,7 @@ class Cluster:
 
     All controllers are static voters, unless `voters` are given: these are the first dynamic voters, if `dynamic` is not False, and the other controllers are
     observers. Further arguments are configuration keys for all nodes; `cluster[i].configure(...)` sets keys of one node before it starts. With `traced`,
-    kraftig nodes write traces. `links` are those of `nemesis_links` or `nemesis_namespaces`: nodes connect to controllers through them, and with
+    kraftig nodes write traces. `links` are those of links.py or namespaces.py: nodes connect to controllers through them, and with
     namespaces to all nodes."""
 
     def __init__(self, base: Path, combined: str = "", controllers: str = "", brokers: str = "", *, ids: Iterable[int] | None = None,
@@ -192,7 +193,7 @@ class Cluster:
         self.controllers = {i: node for i, node in self.nodes.items() if "controller" in node.properties["process.roles"]}
         self.brokers = {i: node for i, node in self.nodes.items() if "broker" in node.properties["process.roles"]}
         self.voters = {i: self.nodes[i] for i in (self.controllers if voters is None else voters)}
-        self._first = {i: new_id() for i in self.voters}  # directory ids of the first voters
+        self._first_directories = {i: new_id() for i in self.voters}  # directory ids of the first voters
         for node in self.nodes.values():
             node.configure(**self.quorum_properties(node), **properties)
 
@@ -218,25 +219,25 @@ class Cluster:
 
     def quorum_properties(self, node: Member) -> dict[str, str | None]:
         """Returns the configuration with which nodes find the controllers."""
-        ways = {i: "{}:{}".format(*self.links.way(node.node_id, i)) if self.links else other.controller for i, other in self.controllers.items()}
+        addresses = {i: "{}:{}".format(*self.links.way(node.node_id, i)) if self.links else other.controller for i, other in self.controllers.items()}
         if self.dynamic:
-            return {"controller_quorum_bootstrap_servers": ",".join(ways.values()), "controller_quorum_voters": None}
-        return {"controller_quorum_voters": ",".join(f"{i}@{ways[i]}" for i in self.voters)}
+            return {"controller_quorum_bootstrap_servers": ",".join(addresses.values()), "controller_quorum_voters": None}
+        return {"controller_quorum_voters": ",".join(f"{i}@{addresses[i]}" for i in self.voters)}
 
     def at(self, *ids: int) -> str:
         """Returns the addresses of all or some controllers."""
         return ",".join(self.controllers[i].controller for i in ids or self.controllers)
 
     # ---------- start and stop; all nodes if no ids are given
-    def some(self, ids: Collection[int]) -> list[Member]:
+    def _members(self, ids: Collection[int]) -> list[Member]:
         return [self.nodes[i] for i in ids or self.nodes]
 
     def format(self, node: Member, joins: bool = False) -> None:
         """Formats a node. With `joins` it is not a voter, even if it was one of the first voters."""
         how: list[str] = []
         if self.dynamic and node.node_id in self.controllers:
-            first = [f"{i}@{self.nodes[i].controller}:{directory}" for i, directory in self._first.items()]
-            if joins or node.node_id not in self._first:
+            first = [f"{i}@{self.nodes[i].controller}:{directory}" for i, directory in self._first_directories.items()]
+            if joins or node.node_id not in self._first_directories:
                 how = ["--no-initial-controllers"]
             else:
                 how = ["--standalone"] if len(first) == 1 else ["--initial-controllers", ",".join(first)]
@@ -244,7 +245,7 @@ class Cluster:
 
     def spawn(self, *ids: int) -> None:
         """Starts nodes that do not run, without waiting until they are ready; formats new ones."""
-        for node in self.some(ids):
+        for node in self._members(ids):
             if node.alive():
                 continue
             if not node.formatted():
@@ -253,10 +254,10 @@ class Cluster:
             node.spawn(*(trace if self.traced and node.kind == "kraftig" else []))
 
     def start(self, *ids: int) -> None:
-        """Starts nodes and waits until they are ready, and until brokers know all other running brokers."""
+        """Starts nodes and waits until they are ready, and until the metadata of each broker has all running brokers."""
         self.spawn(*ids)
         running = {i for i, node in self.brokers.items() if node.alive() and not node.paused}
-        for node in self.some(ids):
+        for node in self._members(ids):
             def ready(node: Member = node) -> bool:
                 assert node.alive(), f"node {node.node_id} ended with {node.process.returncode}: {one_line(node.output())}"
                 controls = node.node_id not in self.controllers or node.serves()
@@ -265,12 +266,12 @@ class Cluster:
 
     def stop(self, *ids: int) -> None:
         """Stops nodes in reverse order, as brokers need a controller."""
-        for node in reversed(self.some(ids)):
+        for node in reversed(self._members(ids)):
             if node.alive():
                 node.stop()
 
     def kill(self, *ids: int) -> None:
-        for node in self.some(ids):
+        for node in self._members(ids):
             if node.alive():
                 node.kill()
 
@@ -303,7 +304,7 @@ class Cluster:
         return "; ".join(f"{i}: {one_line(node.output()[-300:])}" for i, node in self.nodes.items())
 
     def leader(self, *among: int, after: int = 0) -> tuple[Member, int]:
-        """Waits for a leader, among `some` nodes or all, in an epoch later than `after`. Returns the leader and its epoch."""
+        """Waits for a leader, among the given nodes or all, in an epoch later than `after`. Returns the leader and its epoch."""
         found = self.until(f"a leader {among or ''} after epoch {after}", lambda found: found.epoch > after and found.leader in (among or self.controllers))
         return self.controllers[found.leader], found.epoch
 
@@ -323,12 +324,12 @@ class Cluster:
         end = end or self.until("a high watermark", lambda found: found.high_watermark > 0).high_watermark
 
         def has_all() -> bool:
-            rows = [line.split() for line in self.ask("describe", "--replication").stdout.splitlines()[1:]]
-            mine = [row for row in rows if row[0] == str(i) and (i not in self.controllers or row[1] == self.nodes[i].directory)]
-            return any(int(row[2]) >= end and row[-1] == "Observer" for row in mine)
+            rows = [line.split() for line in self.quorum_tool("describe", "--replication").stdout.splitlines()[1:]]
+            own = [row for row in rows if row[0] == str(i) and (i not in self.controllers or row[1] == self.nodes[i].directory)]
+            return any(int(row[2]) >= end and row[-1] == "Observer" for row in own)
         until(f"node {i} observes up to offset {end}", has_all)
 
-    def ask(self, *args: object) -> Any:
+    def quorum_tool(self, *args: object) -> Any:
         """Runs the quorum tool with the current leader."""
         return run(KRAFTIG, "metadata-quorum", "--bootstrap-controller", self.leader()[0].controller, *args, ok=False)
 
@@ -338,13 +339,13 @@ class Cluster:
         # A Kafka controller fetches before it opens its listener.
         until(f"controller {i} serves", self.nodes[i].serves)
         node = self.nodes[i]
-        change_voters(lambda: self.ask("--command-config", node.file, "add-controller"), f"Added controller {i} with directory id {node.directory} .*\n")
+        change_voters(lambda: self.quorum_tool("--command-config", node.file, "add-controller"), f"Added controller {i} with directory id {node.directory} .*\n")
         self.voters[i] = self.nodes[i]
 
     def remove(self, i: int, directory: str = "") -> None:
         """Removes a voter, with its current directory id or another one."""
         directory = directory or self.nodes[i].directory
-        change_voters(lambda: self.ask("remove-controller", "-i", i, "-d", directory), f"Removed  KRaft controller {i} with directory id .*\n")
+        change_voters(lambda: self.quorum_tool("remove-controller", "-i", i, "-d", directory), f"Removed  KRaft controller {i} with directory id .*\n")
         del self.voters[i]
 
     # ---------- metadata of brokers, and logs
@@ -356,7 +357,7 @@ class Cluster:
                 return set(topics) ^ set(node.topics()) if exactly else set(topics) - set(node.topics())
             if node.alive() and not node.paused:
                 try:
-                    until(f"broker {i} shows all", lambda differs=differs: not differs())
+                    until(f"broker {i} has the topics in its metadata", lambda differs=differs: not differs())
                 except AssertionError as error:
                     raise AssertionError(f"{error}: {one_line(str(sorted(differs())))}") from None
 
@@ -368,7 +369,7 @@ class Cluster:
                 partitions = [one for name, found in node.topics().items() if name in topics for one in found]
                 return bool(partitions) and all(one.leader >= 0 and set(one.in_sync) == set(one.replicas) for one in partitions)
             if node.alive() and not node.paused:
-                until(f"broker {i} says that all replicas of {topics} are in sync", in_sync)
+                until(f"broker {i} reports that all replicas of {topics} are in sync", in_sync)
 
     def replay(self, limit_s: float = 900) -> str:
         """Replays the traces of all nodes together with the model. With Kafka nodes in the cluster, only the traces of partitions."""
@@ -380,11 +381,11 @@ class Cluster:
         logs = {i: node.batches(end) for i, node in (self.voters | self.brokers).items()}
         start = max(min(log, default=end) for log in logs.values())
         one, first = next(iter(logs.items()))
-        known: dict[int, tuple[int, bytes]] = {}  # the node with the same batch
+        seen: dict[int, tuple[int, bytes]] = {}  # the first node with a batch at an offset, and that batch
         for i, log in logs.items():
             eq(sorted(at for at in log.keys() ^ first.keys() if at >= start), [], f"offsets of batches that only node {i} or only node {one} has")
             for at, batch in log.items():
-                other, same = known.setdefault(at, (i, batch))
+                other, same = seen.setdefault(at, (i, batch))
                 assert batch == same, f"nodes {i} and {other} differ at offset {at}: {batch.hex()}, {same.hex()}"
         return {at: batch for at, batch in first.items() if at >= start}
 
@@ -393,7 +394,7 @@ class Cluster:
         found = []
         for i, node in self.nodes.items():
             lines = node.output().splitlines()
-            for line, why in itertools.zip_longest(lines, lines[1:], fillvalue=""):
-                if re.search(logged, line) and not re.search(f"{harmless}|{STOPPED_WHILE_READING}", line + why):
-                    found.append(f"node {i}: {one_line(line[:300])} ... {one_line(why)}")
+            for line, reason in itertools.zip_longest(lines, lines[1:], fillvalue=""):
+                if re.search(logged, line) and not re.search(f"{harmless}|{STOPPED_WHILE_READING}", line + reason):
+                    found.append(f"node {i}: {one_line(line[:300])} ... {one_line(reason)}")
         return found

@@ -30,15 +30,15 @@ class Contents:
         for f in self.admin.create_topics([NewTopic(name, 3, 1, config={"segment.bytes": "1048576", "retention.ms": "777000000"}), NewTopic(gone, 1, 1)]).values():
             f.result(LIMIT_S)
         kept = sorted({*self.ids, name})
-        self.shows({*kept, gone})
+        self.await_topics({*kept, gone})
         for topic in kept:
             for i, codec in enumerate(CODECS):
                 self.produce(topic, i % 3, codec, idempotent=i % 2 == 0)
         self.admin.delete_topics([gone])[gone].result(LIMIT_S)
-        self.shows(kept)
+        self.await_topics(kept)
         self.ids = {t: d.topic_id for t, d in self.described(kept).items()}
 
-    def shows(self, topics):
+    def await_topics(self, topics):
         """Waits until the broker's metadata contains exactly these topics: a Kafka broker replays changes shortly after its controller has
         acknowledged them."""
         end = time.monotonic() + LIMIT_S
@@ -52,7 +52,7 @@ class Contents:
     def described(self, topics):
         return {t: f.result(LIMIT_S) for t, f in self.admin.describe_topics(TopicCollection(topics)).items()}
 
-    def led(self, topics):
+    def await_leaders(self, topics):
         """Waits until the three partitions of each topic have a leader."""
         end = time.monotonic() + LIMIT_S
         while True:
@@ -79,8 +79,8 @@ class Contents:
         eq(errors[:3], [], "delivery errors, unexpected offsets")
 
     def verify(self):
-        self.shows(self.ids)
-        described = self.led(list(self.ids))
+        self.await_topics(self.ids)
+        described = self.await_leaders(list(self.ids))
         for topic, d in described.items():
             eq(str(d.topic_id), str(self.ids[topic]), f"id of {topic}")
             r = ConfigResource(ConfigResource.Type.TOPIC, topic)
@@ -88,7 +88,7 @@ class Contents:
             eq([configs[k].value for k in ("segment.bytes", "retention.ms")], ["1048576", "777000000"], f"settings of {topic}")
         for (topic, partition), want in self.records.items():
             eq(self.read(topic, partition, len(want)), want, f"records of {topic}-{partition}")
-            self.middle(topic, partition, want)
+            self.verify_middle(topic, partition, want)
 
     def consumer(self, topic, partition, offset):
         c = Consumer({"bootstrap.servers": self.node.bootstrap, "group.id": "interop", "enable.auto.commit": False, "log_level": 0, "check.crcs": True})
@@ -111,7 +111,7 @@ class Contents:
         eq(end, n, f"high watermark of {topic}-{partition}")
         return rows
 
-    def middle(self, topic, partition, want):
+    def verify_middle(self, topic, partition, want):
         """Reads from the middle, which requires the offset index."""
         at = len(want) // 2
         c = self.consumer(topic, partition, at)

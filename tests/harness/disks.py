@@ -6,7 +6,7 @@ import subprocess
 
 SIZE_MIB = 64  # size of each disk; a node stops leading below 16 MiB of free space, and continues at 32 MiB
 BALLAST = "ballast"
-AT_ONCE = 1 << 20  # bytes per step; a larger allocation could fail forever while the node keeps writing
+STEP_BYTES = 1 << 20  # bytes per step; a larger allocation could fail forever while the node keeps writing
 
 
 class Disk:
@@ -21,16 +21,16 @@ class Disk:
             raise OSError(f"a tmpfs cannot be mounted: {mounted.stderr.strip()}")
         atexit.register(subprocess.run, ["umount", "-l", path], check=False)
 
-    def room(self):
+    def free_bytes(self):
         found = os.statvfs(self.path)
         return found.f_bavail * found.f_frsize
 
     def fill(self, leave):
         """Fills the disk with a ballast file, except for `leave` bytes."""
         with open(self.path / BALLAST, "ab") as file:
-            while (room := self.room()) > leave:
+            while (free := self.free_bytes()) > leave:
                 try:
-                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, min(room - leave, AT_ONCE))
+                    os.posix_fallocate(file.fileno(), os.fstat(file.fileno()).st_size, min(free - leave, STEP_BYTES))
                 except OSError as error:
                     # The node may have used some of the space meanwhile.
                     if error.errno != errno.ENOSPC:

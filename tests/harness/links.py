@@ -120,7 +120,7 @@ class Links:
                     (flow.opened.set if opened else flow.opened.clear)()
         self._call(change())
 
-    def mend(self):
+    def restore(self):
         """Restores all links."""
         self.set(list(self.flows), opened=True, delay_s=0.0)
 

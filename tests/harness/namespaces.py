@@ -39,7 +39,7 @@ def address(node):
 
 
 class Links:
-    """Has the interface of `nemesis_links.Links`."""
+    """Has the interface of `links.Links`."""
 
     def __init__(self, nodes, _pairs):
         self.holders = {}  # node -> a process that keeps its namespace alive
@@ -59,7 +59,7 @@ class Links:
             self.slowed_by = "netem"
         except OSError:
             self.slowed_by = "tbf (the kernel has no netem)"
-        self.mend()
+        self.restore()
 
     def _join(self, node):
         holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -113,7 +113,7 @@ class Links:
         """Connects a node to the network, or drops all its packets."""
         sh("ip", "link", "set", f"node{node}", "up" if is_plugged else "down")
 
-    def mend(self):
+    def restore(self):
         self.set(self.flows, opened=True, delay_s=0.0)
 
     def reset(self):

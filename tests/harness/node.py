@@ -3,14 +3,13 @@
 import os
 import re
 import signal
-import socket
-import struct
 import subprocess
 import time
 from pathlib import Path
 
 from tests.harness.assertions import eq, one_line
 from tests.harness.cleanup import defer, kill
+from tests.harness.connection import Connection
 from tests.harness.ports import free_ports
 from tests.harness.programs import KAFKA, KRAFTIG, run
 from tests.harness.waiting import LIMIT_S
@@ -103,13 +102,10 @@ class Node:
         return self
 
     def names_a_broker(self):
-        """Sends Metadata v1 without topics, without a client library."""
+        """Returns whether the node responds to Metadata with at least one broker."""
         try:
-            with socket.create_connection((self.host, self.port), 5) as s:
-                s.settimeout(5)
-                s.sendall(struct.pack(">ihhihi", 14, 3, 1, 1, -1, 0))
-                answer = s.recv(65536)
-                return len(answer) >= 12 and struct.unpack_from(">i", answer, 8)[0] > 0
+            with Connection(self.port, self.host, 5) as connection:
+                return bool(connection.send("Metadata", 1, Topics=[])["Brokers"])
         except OSError:
             return False
 

@@ -8,14 +8,14 @@ from tests.harness.assertions import one_line
 from tests.harness.node import Node
 from tests.harness.waiting import LIMIT_S
 
-GIVEN_UP_S = 55  # a Kafka broker stops waiting for a controller after 60 s
+BROKER_TIMEOUT_S = 55  # a Kafka broker stops waiting for a controller after 60 s
 
 
 def admin(*brokers: Node) -> AdminClient:
-    """Creates a client with the timeouts of these scripts, which reconnects quickly to restarted brokers."""
+    """Creates a client with the timeouts of these tests, which reconnects quickly to restarted brokers."""
     servers = ",".join(node.bootstrap for node in brokers)
-    soon = {"reconnect.backoff.ms": 10, "reconnect.backoff.max.ms": 50}
-    return AdminClient({"bootstrap.servers": servers, "log_level": 0, "socket.timeout.ms": (LIMIT_S + 10) * 1000, **soon})
+    backoff = {"reconnect.backoff.ms": 10, "reconnect.backoff.max.ms": 50}
+    return AdminClient({"bootstrap.servers": servers, "log_level": 0, "socket.timeout.ms": (LIMIT_S + 10) * 1000, **backoff})
 
 
 def create(client: AdminClient, name: str, replicas: int = 1, limit_s: float = LIMIT_S, config: dict[str, str] | None = None) -> None:
@@ -44,12 +44,12 @@ class Creations:
 
     def _create(self, name: str) -> None:
         while not self.stopping.is_set():
-            begun = time.monotonic()
+            started = time.monotonic()
             try:
                 create(self.client, name, self.replicas, 5 if self.stubborn else LIMIT_S)
             except KafkaException as error:
                 if error.args[0].name() != "TOPIC_ALREADY_EXISTS":  # after a retry, by the broker or here, the topic of the first attempt may exist
-                    late = "REQUEST_TIMED_OUT" in str(error) and time.monotonic() - begun > GIVEN_UP_S
+                    late = "REQUEST_TIMED_OUT" in str(error) and time.monotonic() - started > BROKER_TIMEOUT_S
                     self.late += late
                     if self.stubborn or late:
                         continue

@@ -212,7 +212,7 @@ class Dynamic(Quorum):
         was, node.controller_port = node.controller_port, port
         node.configure(listeners=f"CONTROLLER://127.0.0.1:{port}")
         node.spawn()
-        until(f"the voters have node {node.node_id} at {port}, and not at {was}", lambda: f"CONTROLLER://127.0.0.1:{port}" in self.ask("describe", "--status").stdout)
+        until(f"the voters have node {node.node_id} at {port}, and not at {was}", lambda: f"CONTROLLER://127.0.0.1:{port}" in self.quorum_tool("describe", "--status").stdout)
         self.lead(node, "killed")
         self.load.more()
         self.caught_up()
@@ -248,7 +248,7 @@ class Dynamic(Quorum):
         node.kill()
         self.lose_disk(node)
         node.spawn()
-        until("it replaces the previous directory", lambda: node.directory in self.ask("describe", "--status").stdout.split("CurrentObservers")[0])
+        until("it replaces the previous directory", lambda: node.directory in self.quorum_tool("describe", "--status").stdout.split("CurrentObservers")[0])
         self.load.more()
         self.caught_up()
 

@@ -153,7 +153,7 @@ class Faults:
                 node.disk.free()
             if node.clock:
                 node.clock.set(0)
-        self.links.mend()
+        self.links.restore()
         for node in self.stopping:
             try:
                 node.process.wait(LIMIT_S)
