@@ -132,9 +132,6 @@ class Links:
                 writer.transport.abort()
         self._call(abort())
 
-    def close(self):
-        """The operating system closes the sockets when the script ends."""
-
 
 async def _pump(reader, writer, flow):
     """Forwards data until the connection ends; the end is subject to the flow, too."""

@@ -1,16 +1,17 @@
 """Real network links between nodes: each node has its own network namespace, connected to a bridge by a veth pair.
 
 Packets from one node to another are dropped on the bridge (nftables), and a node's outgoing packets are delayed at its interface (tc: with netem, or if
-the kernel does not have it, with a rate at which 10 kB take as long). All namespaces belong to the script and disappear with it. Needs
+the kernel does not have it, with a rate at which 10 kB take as long). The bridge is in a namespace of the test, and all disappear with it. Needs
 root, and `ip`, `tc`, `ss`, `nft`, `nsenter` and `unshare` (Debian's packages iproute2, nftables and util-linux).
 """
-import atexit
+import ctypes
 import os
 import subprocess
-import sys
+
+from tests.harness.cleanup import defer, kill_at_end
 
 PORT = 9092
-INSIDE = "KRAFTIG_NEMESIS_INSIDE"
+CLONE_NEWNET = 0x40000000
 
 
 def sh(*command, text=None):
@@ -20,17 +21,17 @@ def sh(*command, text=None):
     return r.stdout
 
 
-def enter(directory):
-    """Restarts the script in its own namespaces, with a new directory."""
-    if INSIDE not in os.environ:
-        try:
-            sh("unshare", "--net", "--mount", "true")
-        except OSError as error:
-            sys.exit(f"network namespaces are not permitted here: {error}")
-        directory.rmdir()
-        os.environ[INSIDE] = "1"
-        sys.stdout.flush()
-        os.execvp("unshare", ["unshare", "--net", "--mount", sys.executable, *sys.argv])
+def are_permitted() -> bool:
+    return subprocess.run(["unshare", "--net", "true"], capture_output=True, check=False).returncode == 0
+
+
+def _enter_new_network() -> None:
+    """Moves this thread into a new network namespace until the test ends. The threads and processes that it starts inherit the namespace."""
+    libc, original = ctypes.CDLL(None, use_errno=True), open("/proc/thread-self/ns/net")
+    defer(original.close)
+    if libc.unshare(CLONE_NEWNET):
+        raise OSError(f"network namespaces are not permitted here: {os.strerror(ctypes.get_errno())}")
+    defer(lambda: libc.setns(original.fileno(), CLONE_NEWNET))
     sh("ip", "link", "set", "lo", "up")
 
 
@@ -42,6 +43,7 @@ class Links:
     """Has the interface of `links.Links`."""
 
     def __init__(self, nodes, _pairs):
+        _enter_new_network()
         self.holders = {}  # node -> a process that keeps its namespace alive
         self.nodes = list(nodes)
         sh("ip", "link", "add", "hub", "type", "bridge")
@@ -63,7 +65,7 @@ class Links:
 
     def _join(self, node):
         holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        atexit.register(holder.kill)
+        kill_at_end(holder)
         holder.stdout.readline()
         self.holders[node] = holder
         sh("ip", "link", "add", f"node{node}", "type", "veth", "peer", "name", "eth0", "netns", str(holder.pid))
@@ -120,10 +122,3 @@ class Links:
         """Resets all connections."""
         for node in self.nodes:
             self._in(node, "ss", "--kill", "--tcp", "state", "established")
-
-    def close(self):
-        for holder in self.holders.values():
-            holder.kill()
-            holder.wait()
-        sh("ip", "link", "del", "hub")
-        sh("nft", "delete", "table", "bridge", "kraftig")
