@@ -31,7 +31,7 @@ public class Codec {
                 ByteBuffer out = ByteBuffer.allocate(message.size(cache, version));
                 message.write(new ByteBufferAccessor(out), cache, version);
                 if (in.hasRemaining() || !Arrays.equals(out.array(), bytes)) {
-                    throw new IllegalStateException("stock Kafka writes " + HexFormat.of().formatHex(out.array()));
+                    throw new IllegalStateException("Kafka writes " + HexFormat.of().formatHex(out.array()));
                 }
             } catch (Exception e) {
                 wrong++;
@@ -51,6 +51,6 @@ public class Codec {
                 // It has one of the other names.
             }
         }
-        throw new IllegalArgumentException("stock Kafka has no such message");
+        throw new IllegalArgumentException("Kafka has no such message");
     }
 }

@@ -24,7 +24,7 @@ import org.apache.kafka.coordinator.group.modern.GroupSpecImpl;
 import org.apache.kafka.coordinator.group.modern.MemberSubscriptionAndAssignmentImpl;
 
 /**
- * What stock Kafka's own assignors give to random groups, and its hashes of topics.
+ * Prints the results of Kafka's assignors for random groups, and its hashes of topics.
  *
  * `uniform mixed t:4 u:2 | a tu t:01 | b/i u - = t:0123 u:01`: whether all members are taken to want the same; the topics with their numbers of
  * partitions; each member, `/` its instance, with its subscription and what it was to read; behind the `=` what each is to read. The

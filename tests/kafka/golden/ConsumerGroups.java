@@ -1,74 +1,51 @@
-import java.net.InetAddress;
 import java.util.ArrayList;
 import java.util.Collection;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
-import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
-import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.ConsumerGroupHeartbeatRequestData;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.common.security.auth.KafkaPrincipal;
-import org.apache.kafka.common.security.auth.SecurityProtocol;
-import org.apache.kafka.common.utils.LogContext;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorExecutor;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorMetadataDelta;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorMetadataImage;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorRecord;
 import org.apache.kafka.coordinator.common.runtime.CoordinatorResult;
-import org.apache.kafka.coordinator.common.runtime.CoordinatorTimer;
-import org.apache.kafka.coordinator.group.GroupConfigManager;
-import org.apache.kafka.coordinator.group.GroupCoordinatorConfig;
 import org.apache.kafka.coordinator.group.GroupCoordinatorRecordHelpers;
-import org.apache.kafka.coordinator.group.GroupCoordinatorShard;
 import org.apache.kafka.coordinator.group.generated.*;
-import org.apache.kafka.coordinator.group.metrics.GroupCoordinatorMetrics;
-import org.apache.kafka.server.authorizer.AuthorizableRequestContext;
-import org.apache.kafka.timeline.SnapshotRegistry;
 
 /**
- * What stock Kafka's own coordinator says to random consumers, and what it records: `ConsumerGroups.java [CONVERSATIONS [LINES]]`.
+ * Prints the responses and records of Kafka's coordinator for random consumers: `ConsumerGroups [CONVERSATIONS [LINES]]`.
  *
- * A line is an event, `=>`, its records and its answer, `|`, and the timers that run: `Sa` for the session of `a`, `Ra` for the time that
- * it has to give partitions up. `spec/src/group/consumer/tests/world.rs` reads them. Ids are single letters, which a small hash table
- * has in order.
+ * A line is an event, `=>`, its records and its response, `|`, and the running timers: `Sa` for the session of `a`, `Ra` for its rebalance
+ * timeout. `spec/src/group/consumer/tests/world.rs` reads them. Ids are single letters, which a small hash table keeps in order.
  *
- * Bugs that later releases have mended are mended here as well, or are not met: an empty group has the target assignment of its epoch
- * (KAFKA-20442), and a static member that is away has nothing to give up (KAFKA-20641). In 1,500 conversations of 100 lines one line was
- * another: a group that has given up its only regular expression does not see at once that it reads nothing.
+ * Bugs that later releases have fixed are fixed here as well, or avoided: an empty group has the target assignment of its epoch
+ * (KAFKA-20442), and a static member that is away has nothing to revoke (KAFKA-20641). In 1,500 conversations of 100 lines, one line
+ * differed: a group that has dropped its only regular expression does not detect at once that it subscribes to nothing.
  */
-public class ConsumerGroups {
-    private static final String GROUP = "g";
-    private static final GroupCoordinatorMetrics METRICS = new GroupCoordinatorMetrics();
-
-    private final Random random;
-    private final GroupCoordinatorShard shard;
+public class ConsumerGroups extends GroupHarness {
     private final TreeMap<String, Integer> topics = new TreeMap<>();
-    /** One that came back would have another id. */
+    /** Deleted topics are not recreated, as they would need another id. */
     private final Set<String> deleted = new TreeSet<>();
     private Image image = new Image(0, Map.of());
     private final TreeMap<String, Client> clients = new TreeMap<>();
     /** The members, and whether each is away. */
     private final TreeMap<String, Boolean> members = new TreeMap<>();
-    private final TreeMap<String, CoordinatorTimer.TimeoutOperation<Void, CoordinatorRecord>> timers = new TreeMap<>();
     private Supplier<CoordinatorResult<Void, CoordinatorRecord>> search;
     private String searched;
-    /** Whether the group has met a bug that is not mended, which ends the conversation. */
+    /** Whether the group has met a bug that is not fixed, which ends the conversation. */
     private boolean isWrong;
     private long now;
     private long version;
     private long offset;
 
-    /** All members ask for the same assignor: stock Kafka does not see that most have changed their minds (KAFKA-20434). */
+    /** All members request the same assignor: Kafka does not detect that the majority has changed (KAFKA-20434). */
     private final String assignor;
 
     private static class Client {
@@ -77,20 +54,20 @@ public class ConsumerGroups {
         Map<Uuid, Set<Integer>> owned = new TreeMap<>();
     }
 
-    public static void main(String[] args) throws Exception {
+    public static void main(String[] args) {
         int conversations = args.length > 0 ? Integer.parseInt(args[0]) : 25;
         int lines = args.length > 1 ? Integer.parseInt(args[1]) : 55;
         for (int conversation = 0; conversation < conversations; conversation++) {
             System.out.println("begin");
-            ConsumerGroups groups = new ConsumerGroups(new Random(conversation));
+            ConsumerGroups groups = new ConsumerGroups(conversation);
             for (int line = 0; line < lines && !groups.isWrong; line++) {
-                groups.go();
+                groups.step();
             }
         }
     }
 
-    private ConsumerGroups(Random random) {
-        this.random = random;
+    private ConsumerGroups(int seed) {
+        super(seed, new TreeMap<>());
         assignor = random.nextInt(4) == 0 ? "range" : null;
         Time time = new Time() {
             @Override
@@ -113,42 +90,8 @@ public class ConsumerGroups {
                 throw new UnsupportedOperationException();
             }
         };
-        GroupCoordinatorConfig config = GroupCoordinatorConfig.fromProps(Map.of());
-        GroupCoordinatorShard.Builder builder = new GroupCoordinatorShard.Builder(config, new GroupConfigManager(Map.of()));
-        builder.withAuthorizerPlugin(Optional.empty());
-        shard = builder.withLogContext(new LogContext()).withSnapshotRegistry(new SnapshotRegistry(new LogContext())).withTime(time)
-            .withTimer(new Timers()).withExecutor(new Searches()).withCoordinatorMetrics(METRICS)
-            .withTopicPartition(new TopicPartition("__consumer_offsets", 0)).build();
+        createShard(Map.of(), time, new Searches());
         publish();
-    }
-
-    private class Timers implements CoordinatorTimer<Void, CoordinatorRecord> {
-        @Override
-        public void schedule(String key, long delay, TimeUnit unit, boolean retry, TimeoutOperation<Void, CoordinatorRecord> operation) {
-            timers.put(key, operation);
-        }
-
-        @Override
-        public void schedule(String key, long delay, TimeUnit unit, boolean retry, long backoff,
-                             TimeoutOperation<Void, CoordinatorRecord> operation) {
-            timers.put(key, operation);
-        }
-
-        @Override
-        public void scheduleIfAbsent(String key, long delay, TimeUnit unit, boolean retry,
-                                     TimeoutOperation<Void, CoordinatorRecord> operation) {
-            timers.putIfAbsent(key, operation);
-        }
-
-        @Override
-        public void cancel(String key) {
-            timers.remove(key);
-        }
-
-        @Override
-        public boolean isScheduled(String key) {
-            return timers.containsKey(key);
-        }
     }
 
     private class Searches implements CoordinatorExecutor<CoordinatorRecord> {
@@ -181,30 +124,29 @@ public class ConsumerGroups {
         }
     }
 
-    private void go() throws Exception {
+    @Override
+    void step() {
         int dice = random.nextInt(100);
         if (topics.isEmpty() || dice < 7) {
             changeTopics();
         } else if (dice < 11) {
-            int ms = List.of(1000, 10_001, 600_001).get(random.nextInt(3));
+            int ms = one(List.of(1000, 10_001, 600_001));
             now += ms;
             System.out.println("after " + ms);
         } else if (dice < 22 && search != null) {
             Supplier<CoordinatorResult<Void, CoordinatorRecord>> run = search;
             search = null;
             CoordinatorResult<Void, CoordinatorRecord> result = run.get();
-            tell("found " + searched, result.records(), null);
+            print("found " + searched, result.records(), null);
         } else if (dice < 26 && !running().isEmpty()) {
-            List<String> running = new ArrayList<>(running().keySet());
-            String timer = running.get(random.nextInt(running.size()));
+            String timer = one(List.copyOf(running().keySet()));
             CoordinatorResult<Void, CoordinatorRecord> result = timers.remove(running().get(timer)).generateRecords();
             String member = timer.substring(1);
-            tell((timer.startsWith("S") ? "session " : "revocation ") + member, result.records(), null);
+            print((timer.startsWith("S") ? "session " : "revocation ") + member, result.records(), null);
         } else if (clients.isEmpty() || dice < 36 && clients.size() < 6) {
             join();
         } else {
-            List<String> ids = new ArrayList<>(clients.keySet());
-            live(ids.get(random.nextInt(ids.size())));
+            heartbeat(one(List.copyOf(clients.keySet())));
         }
     }
 
@@ -242,7 +184,7 @@ public class ConsumerGroups {
 
             @Override
             public Set<Uuid> deletedTopicIds() {
-                return deleted.stream().map(topic -> new Uuid(0, topic.charAt(0))).collect(Collectors.toSet());
+                return deleted.stream().map(GroupHarness::topicId).collect(Collectors.toSet());
             }
 
             @Override
@@ -252,7 +194,7 @@ public class ConsumerGroups {
         });
     }
 
-    private void join() throws Exception {
+    private void join() {
         String id = letter("abcdefghijklmno");
         if (members.containsKey(id)) {
             return;
@@ -263,15 +205,15 @@ public class ConsumerGroups {
         joinAs(id, client);
     }
 
-    private void joinAs(String id, Client client) throws Exception {
+    private void joinAs(String id, Client client) {
         client.owned.clear();
         ConsumerGroupHeartbeatRequestData request = request(id, client).setMemberEpoch(0).setRebalanceTimeoutMs(1000)
             .setTopicPartitions(List.of());
-        String said = subscribe(request) + (assignor == null ? "" : " assignor=" + assignor);
-        send(id, client, request.setServerAssignor(assignor), said);
+        String words = subscribe(request) + (assignor == null ? "" : " assignor=" + assignor);
+        send(id, client, request.setServerAssignor(assignor), words);
     }
 
-    private void live(String id) throws Exception {
+    private void heartbeat(String id) {
         Client client = clients.get(id);
         ConsumerGroupHeartbeatRequestData request = request(id, client).setMemberEpoch(client.epoch);
         int dice = random.nextInt(100);
@@ -290,18 +232,18 @@ public class ConsumerGroups {
             send(id, client, request.setMemberEpoch(away ? -2 : -1), "");
             return;
         }
-        String said = "";
+        String words = "";
         if (dice < 18) {
             request.setMemberEpoch(Math.max(1, client.epoch + random.nextInt(3) - 1));
         } else if (dice < 28) {
-            said = subscribe(request);
+            words = subscribe(request);
         }
         if (random.nextInt(3) > 0) {
             request.setTopicPartitions(client.owned.entrySet().stream().map(entry -> new ConsumerGroupHeartbeatRequestData.TopicPartitions()
                 .setTopicId(entry.getKey()).setPartitions(new ArrayList<>(entry.getValue()))).toList());
-            said += " owned=" + (client.owned.isEmpty() ? "" : text(client.owned));
+            words += " owned=" + (client.owned.isEmpty() ? "" : text(client.owned));
         }
-        send(id, client, request, said);
+        send(id, client, request, words);
     }
 
     private static ConsumerGroupHeartbeatRequestData request(String id, Client client) {
@@ -309,36 +251,36 @@ public class ConsumerGroups {
     }
 
     private String subscribe(ConsumerGroupHeartbeatRequestData request) {
-        String said = "";
+        String words = "";
         int dice = assignor == null ? random.nextInt(10) : 0;
         if (dice < 7 || dice == 9) {
             List<String> names = "tuvw".chars().filter(t -> random.nextInt(3) > 0).mapToObj(t -> String.valueOf((char) t)).toList();
             names = names.isEmpty() && assignor != null ? List.of("t") : names;
             request.setSubscribedTopicNames(names);
-            said += " topics=" + String.join(",", names);
+            words += " topics=" + String.join(",", names);
         }
         if (dice >= 7) {
-            String regex = List.of("", "[tu]", "t|v", ".*").get(random.nextInt(4));
+            String regex = one(List.of("", "[tu]", "t|v", ".*"));
             request.setSubscribedTopicRegex(regex);
-            said += " regex=" + regex;
+            words += " regex=" + regex;
         }
-        return said;
+        return words;
     }
 
-    private void send(String id, Client client, ConsumerGroupHeartbeatRequestData request, String said) throws Exception {
+    private void send(String id, Client client, ConsumerGroupHeartbeatRequestData request, String words) {
         String instance = client.instance == null ? "" : " instance=" + client.instance;
-        String event = id + " " + request.memberEpoch() + said + instance;
+        String event = id + " " + request.memberEpoch() + words + instance;
         boolean searching = search != null;
         try {
-            var result = shard.consumerGroupHeartbeat(new Context(), request);
+            var result = shard.consumerGroupHeartbeat(context(1), request);
             var response = result.response();
-            String answer = String.valueOf(response.memberEpoch());
-            TreeMap<Uuid, Set<Integer>> assigned = new TreeMap<>();
+            String outcome = String.valueOf(response.memberEpoch());
+            Map<Uuid, Set<Integer>> assigned = null;
             if (response.assignment() != null) {
-                response.assignment().topicPartitions().forEach(t -> assigned.put(t.topicId(), new TreeSet<>(t.partitions())));
-                answer += " " + text(assigned);
+                assigned = byTopic(response.assignment().topicPartitions(), t -> t.topicId(), t -> t.partitions());
+                outcome += " " + text(assigned);
             }
-            // Some answers are lost.
+            // Some responses are lost.
             if (random.nextInt(10) > 0) {
                 client.epoch = response.memberEpoch();
                 client.owned = response.assignment() == null ? client.owned : assigned;
@@ -347,18 +289,16 @@ public class ConsumerGroups {
                 isWrong = true;
                 return;
             }
-            tell(event + (!searching && search != null ? " searches" : ""), result.records(), answer);
+            print(event + (!searching && search != null ? " searches" : ""), result.records(), outcome);
         } catch (org.apache.kafka.common.errors.ApiException e) {
             clients.remove(id);
-            String error = List.of(Errors.forException(e).name().split("_")).stream()
-                .map(word -> word.charAt(0) + word.substring(1).toLowerCase()).collect(Collectors.joining());
-            tell(event, List.of(), error);
+            print(event, List.of(), text(Errors.forException(e)));
         }
     }
 
     /**
-     * Whether an assignment was made for a member that is new, or has just changed its mind, without a new epoch. Stock Kafka then goes by
-     * whether all members wanted the same before, and can take everything away from the others.
+     * Whether an assignment was computed for a new or changed member without a new epoch. Kafka then uses the previous subscription type, and
+     * can revoke all partitions of the other members.
      */
     private static boolean isStale(List<CoordinatorRecord> records) {
         Set<Class<?>> keys = records.stream().map(record -> record.key().getClass()).collect(Collectors.toSet());
@@ -366,8 +306,8 @@ public class ConsumerGroups {
             && !keys.contains(ConsumerGroupMetadataKey.class);
     }
 
-    private void tell(String event, List<CoordinatorRecord> records, String answer) {
-        List<String> told = new ArrayList<>();
+    private void print(String event, List<CoordinatorRecord> records, String outcome) {
+        List<String> effects = new ArrayList<>();
         List<CoordinatorRecord> all = new ArrayList<>(records);
         int epoch = 0;
         for (int i = 0; i < all.size(); i++) {
@@ -382,20 +322,20 @@ public class ConsumerGroups {
             shard.replay(offset++, -1, (short) -1, record);
             String text = text(record);
             // The target of a static member that comes back under another id is written twice.
-            if (!told.contains(text)) {
-                told.add(text);
+            if (!effects.contains(text)) {
+                effects.add(text);
             }
             if (i == records.size() - 1 && members.isEmpty() && epoch > 0) {
                 all.add(GroupCoordinatorRecordHelpers.newConsumerGroupTargetAssignmentEpochRecord(GROUP, epoch));
             }
         }
-        if (answer != null) {
-            told.add("answer " + answer);
+        if (outcome != null) {
+            effects.add("answer " + outcome);
         }
-        System.out.println(event + " => " + String.join(", ", told) + " | " + String.join(" ", running().keySet()));
+        System.out.println(event + " => " + String.join(", ", effects) + " | " + String.join(" ", running().keySet()));
     }
 
-    /** The timers of members that there are, and their keys. */
+    /** Returns the keys of the timers of current members, by their short names. */
     private TreeMap<String, String> running() {
         TreeMap<String, String> running = new TreeMap<>();
         members.forEach((id, isAway) -> timers.keySet().stream().filter(key -> key.endsWith("-" + id)).forEach(key -> {
@@ -411,7 +351,6 @@ public class ConsumerGroups {
     private String text(CoordinatorRecord record) {
         var key = record.key();
         var value = record.value() == null ? null : record.value().message();
-        String no = value == null ? "no " : "";
         if (key instanceof ConsumerGroupMetadataKey) {
             var epoch = (ConsumerGroupMetadataValue) value;
             return String.format("epoch %d #%04x", epoch.epoch(), epoch.metadataHash() & 0xffff);
@@ -428,12 +367,11 @@ public class ConsumerGroups {
         } else if (key instanceof ConsumerGroupTargetAssignmentMetadataKey) {
             return "target epoch " + ((ConsumerGroupTargetAssignmentMetadataValue) value).assignmentEpoch();
         } else if (key instanceof ConsumerGroupTargetAssignmentMemberKey member) {
-            TreeMap<Uuid, Set<Integer>> partitions = new TreeMap<>();
-            if (value != null) {
-                ((ConsumerGroupTargetAssignmentMemberValue) value).topicPartitions()
-                    .forEach(t -> partitions.put(t.topicId(), new TreeSet<>(t.partitions())));
+            if (value == null) {
+                return "no target " + member.memberId();
             }
-            return no + "target " + member.memberId() + (value == null ? "" : " " + text(partitions));
+            var topics = ((ConsumerGroupTargetAssignmentMemberValue) value).topicPartitions();
+            return "target " + member.memberId() + " " + text(byTopic(topics, t -> t.topicId(), t -> t.partitions()));
         } else if (key instanceof ConsumerGroupCurrentMemberAssignmentKey member) {
             if (value == null) {
                 return "no current " + member.memberId();
@@ -441,9 +379,9 @@ public class ConsumerGroups {
             var current = (ConsumerGroupCurrentMemberAssignmentValue) value;
             members.put(member.memberId(), current.memberEpoch() == -2);
             String state = List.of("Stable", "UnrevokedPartitions", "UnreleasedPartitions").get(current.state());
-            String revoking = text(partitions(current.partitionsPendingRevocation()));
+            String revoking = text(byTopic(current.partitionsPendingRevocation()));
             return "current " + member.memberId() + " " + current.memberEpoch() + "<" + current.previousMemberEpoch() + " " + state + " "
-                + text(partitions(current.assignedPartitions())) + (revoking.equals("-") ? "" : " revoking " + revoking);
+                + text(byTopic(current.assignedPartitions())) + (revoking.equals("-") ? "" : " revoking " + revoking);
         } else if (key instanceof ConsumerGroupRegularExpressionKey regex) {
             if (value == null) {
                 return "no regex " + regex.regularExpression();
@@ -452,12 +390,6 @@ public class ConsumerGroups {
             return "regex " + regex.regularExpression() + " " + (names.isEmpty() ? "-" : String.join(",", new TreeSet<>(names)));
         }
         throw new IllegalStateException(record.toString());
-    }
-
-    private static Map<Uuid, Set<Integer>> partitions(List<ConsumerGroupCurrentMemberAssignmentValue.TopicPartitions> list) {
-        TreeMap<Uuid, Set<Integer>> partitions = new TreeMap<>();
-        list.forEach(t -> partitions.put(t.topicId(), new TreeSet<>(t.partitions())));
-        return partitions;
     }
 
     private static String text(Map<Uuid, Set<Integer>> partitions) {
@@ -470,91 +402,5 @@ public class ConsumerGroups {
     private String letter(String letters) {
         int index = random.nextInt(letters.length());
         return letters.substring(index, index + 1);
-    }
-
-    private record Topic(String name, int partitionCount) implements CoordinatorMetadataImage.TopicMetadata {
-        @Override
-        public Uuid id() {
-            return new Uuid(0, name.charAt(0));
-        }
-
-        @Override
-        public List<String> partitionRacks(int partition) {
-            return new ArrayList<>();
-        }
-    }
-
-    private record Image(long version, Map<String, Integer> topics) implements CoordinatorMetadataImage {
-        @Override
-        public Set<Uuid> topicIds() {
-            return topics.keySet().stream().map(name -> new Uuid(0, name.charAt(0))).collect(Collectors.toSet());
-        }
-
-        @Override
-        public Set<String> topicNames() {
-            return topics.keySet();
-        }
-
-        @Override
-        public Optional<TopicMetadata> topicMetadata(String name) {
-            return Optional.ofNullable(topics.get(name)).map(count -> new Topic(name, count));
-        }
-
-        @Override
-        public Optional<TopicMetadata> topicMetadata(Uuid id) {
-            return topicMetadata(String.valueOf((char) id.getLeastSignificantBits()));
-        }
-
-        @Override
-        public CoordinatorMetadataDelta emptyDelta() {
-            return CoordinatorMetadataDelta.EMPTY;
-        }
-
-        @Override
-        public boolean isEmpty() {
-            return topics.isEmpty();
-        }
-    }
-
-    private static class Context implements AuthorizableRequestContext {
-        @Override
-        public String listenerName() {
-            return "";
-        }
-
-        @Override
-        public SecurityProtocol securityProtocol() {
-            return SecurityProtocol.PLAINTEXT;
-        }
-
-        @Override
-        public KafkaPrincipal principal() {
-            return KafkaPrincipal.ANONYMOUS;
-        }
-
-        @Override
-        public InetAddress clientAddress() {
-            return InetAddress.getLoopbackAddress();
-        }
-
-        @Override
-        public int requestType() {
-            return 68;
-        }
-
-        @Override
-        public int requestVersion() {
-            return 1;
-        }
-
-        @Override
-        public String clientId() {
-            return "";
-        }
-
-        @Override
-        public int correlationId() {
-            return 0;
-        }
     }
 }

@@ -8,7 +8,7 @@ import org.apache.kafka.common.protocol.Message;
 import org.apache.kafka.common.protocol.ObjectSerializationCache;
 
 /**
- * Turns messages from JSON to bytes and from bytes to JSON, with the classes of stock Kafka.
+ * Converts messages from JSON to bytes and from bytes to JSON, with the classes of Kafka.
  *
  * Each line of standard input is a message's name, its version, and either its fields in JSON or its bytes in hexadecimal digits. For
  * each, a line of JSON and a line of digits is printed: `java -cp 'JARS/*' Golden.java`.
@@ -20,7 +20,7 @@ public class Golden {
         while (lines.hasNextLine()) {
             String line = lines.nextLine();
             try {
-                turn(json, line.split(" ", 3));
+                convert(json, line.split(" ", 3));
             } catch (ReflectiveOperationException | RuntimeException e) {
                 System.err.println(line + ": " + (e.getCause() == null ? e : e.getCause()));
                 System.exit(1);
@@ -28,7 +28,7 @@ public class Golden {
         }
     }
 
-    private static void turn(ObjectMapper json, String[] words) throws Exception {
+    private static void convert(ObjectMapper json, String[] words) throws Exception {
         String name = "org.apache.kafka.common.message." + words[0] + "Data";
         short version = Short.parseShort(words[1]);
         Class<?> data = Class.forName(name);
@@ -48,7 +48,7 @@ public class Golden {
         ObjectSerializationCache cache = new ObjectSerializationCache();
         ByteBuffer out = ByteBuffer.allocate(message.size(cache, version));
         message.write(new ByteBufferAccessor(out), cache, version);
-        // Records come out as their length: the converter has no other way that says anything of them.
+        // Records come out as their length: the converter has no other useful form for them.
         JsonNode fields = (JsonNode) converter.getMethod("write", data, short.class, boolean.class)
             .invoke(null, message, version, false);
         System.out.println(json.writeValueAsString(fields));
