@@ -15,3 +15,12 @@ def has(text, *wanted):
     for w in wanted:
         if w not in text:
             raise AssertionError(f"no {w!r} in {one_line(text)!r}")
+
+
+def time_limit_s(reference_s: float) -> float:
+    """Returns the time limit for an operation that took Kafka `reference_s`. It detects unnecessary waits; it does not measure speed."""
+    return 2 * reference_s + 15
+
+
+def in_time(ours_s: float, kafka_s: float) -> None:
+    assert ours_s <= time_limit_s(kafka_s), f"{ours_s:.1f} s, Kafka took {kafka_s:.1f} s"
