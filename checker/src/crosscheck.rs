@@ -169,7 +169,7 @@ impl Explorable for Within<'_> {
         self.model.decode(bytes)
     }
 
-    fn story(&self, path: &[Packed]) -> Story {
+    fn describe_path(&self, path: &[Packed]) -> Story {
         self.model.story(path)
     }
 }

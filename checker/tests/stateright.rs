@@ -59,7 +59,7 @@ impl Explorable for Graph {
         u32::from_le_bytes(bytes.try_into().unwrap())
     }
 
-    fn story(&self, _: &[u32]) -> Story {
+    fn describe_path(&self, _: &[u32]) -> Story {
         Story { lanes: Vec::new(), steps: Vec::new() }
     }
 }
@@ -104,7 +104,7 @@ impl<B: Clone + Eq + Hash + Debug + Send + Sync> Explorable for Boxes<B> {
         (one(bytes[0]), one(bytes[1]))
     }
 
-    fn story(&self, _: &[(B, B)]) -> Story {
+    fn describe_path(&self, _: &[(B, B)]) -> Story {
         Story { lanes: Vec::new(), steps: Vec::new() }
     }
 }
@@ -223,7 +223,7 @@ impl Explorable for Twins {
         [bytes[0] == 1, bytes[1] == 1]
     }
 
-    fn story(&self, _: &[[bool; 2]]) -> Story {
+    fn describe_path(&self, _: &[[bool; 2]]) -> Story {
         Story { lanes: Vec::new(), steps: Vec::new() }
     }
 }

@@ -13,7 +13,11 @@
 #![forbid(unsafe_code)]
 
 #[macro_use]
+mod tables;
+#[macro_use]
 mod mutant;
+#[macro_use]
+mod aliases;
 
 pub mod authorizer;
 pub mod broker;

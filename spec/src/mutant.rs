@@ -24,23 +24,14 @@ pub(crate) mod names {
 #[cfg(feature = "mutants")]
 macro_rules! mutants {
     ($($mutant:ident = $name:literal: $bug:literal [$($expected:literal),*],)+) => {
-        /// A known bug that can be enabled.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Mutant {
-            $(#[doc = $bug] $mutant,)+
+        named_enum! {
+            /// A known bug that can be enabled.
+            pub enum Mutant { $(#[doc = $bug] $mutant = $name,)+ }
         }
 
+        impl_known_bug!();
+
         impl Mutant {
-            /// All mutants of the protocol.
-            pub const ALL: [Self; [$($name),+].len()] = [$(Self::$mutant),+];
-
-            /// The mutant's name on the command line.
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$mutant => $name,)+
-                }
-            }
-
             /// A description of the bug, and where it was seen.
             pub fn bug(self) -> &'static str {
                 match self {
@@ -53,11 +44,6 @@ macro_rules! mutants {
                 match self {
                     $(Self::$mutant => &[$($expected),*],)+
                 }
-            }
-
-            /// Returns the mutant with this name.
-            pub fn named(name: &str) -> Option<Self> {
-                Self::ALL.into_iter().find(|mutant| mutant.name() == name)
             }
 
             /// Whether the mutant is enabled in this thread.
@@ -106,6 +92,33 @@ macro_rules! mutants {
             }
             let _restore = Restore(ON.replace(mutants));
             work()
+        }
+    };
+}
+
+/// Implements `KnownBug` with the items `Mutant`, `Mutants` and `within` of the module.
+#[cfg(feature = "mutants")]
+macro_rules! impl_known_bug {
+    () => {
+        #[cfg(feature = "model")]
+        impl crate::model::KnownBug for Mutant {
+            type Set = Mutants;
+
+            fn bug(self) -> &'static str {
+                self.bug()
+            }
+
+            fn expected(self) -> &'static [&'static str] {
+                self.expected()
+            }
+
+            fn set(mutants: &[Self]) -> Mutants {
+                Mutants::of(mutants)
+            }
+
+            fn within<T>(mutants: Mutants, work: impl FnOnce() -> T) -> T {
+                within(mutants, work)
+            }
         }
     };
 }

@@ -112,7 +112,7 @@ impl Explorable for Ladder {
         vec![StepProperty { name: "never down", holds: |_, before, _, after| before <= after }]
     }
 
-    fn landmarks(&self) -> Vec<Landmark> {
+    fn witnesses(&self) -> Vec<Landmark> {
         ["up", "down"].map(|name| Landmark { name, required: true }).to_vec()
     }
 
@@ -120,7 +120,7 @@ impl Explorable for Ladder {
         action.map_or(0, |step| if *step > 0 { 1 } else { 2 })
     }
 
-    fn story(&self, _: &[u32]) -> Story {
+    fn describe_path(&self, _: &[u32]) -> Story {
         Story { lanes: Vec::new(), steps: Vec::new() }
     }
 }
@@ -180,7 +180,7 @@ impl Explorable for Counter {
         bytes[0]
     }
 
-    fn story(&self, _: &[u8]) -> Story {
+    fn describe_path(&self, _: &[u8]) -> Story {
         Story { lanes: Vec::new(), steps: Vec::new() }
     }
 }
@@ -249,7 +249,7 @@ impl Explorable for Fork {
         u64::from(action == Some(&1)) << FAULTS
     }
 
-    fn story(&self, _: &[u8]) -> Story {
+    fn describe_path(&self, _: &[u8]) -> Story {
         Story { lanes: Vec::new(), steps: Vec::new() }
     }
 }

@@ -6,73 +6,27 @@ use super::decision::{decide, is_for};
 use super::{Client, Decision, LITERAL, Operation, PREFIXED, ResourceType, Rule, Rules, WILDCARD};
 use crate::controller::record::Acl;
 
-/// A property of a set of ACLs, or of a change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Property {
-    /// After each change, the index equals a new one of the same ACLs.
-    IndexIsExact,
-    /// A decision by the index is that of a scan of all ACLs.
-    IndexFindsAll,
-    /// Another DENY changes nothing except that it denies its own operation, and another ALLOW denies nothing. With `allow.everyone.if.no.acl.found`, the first ALLOW for a
-    /// resource denies it to all others.
-    AclsChangeOneWay,
-    /// No operation is allowed that a DENY covers.
-    DenyTakesPrecedence,
-    /// `allow.everyone.if.no.acl.found` allows nothing on resources that an ACL matches.
-    DefaultNeedsNoAcl,
-    /// A client may perform an operation on any topic exactly if there is a name for which it may.
-    AnyMeansSome,
-}
-
-impl Property {
-    /// All properties, in the order of reports.
-    pub const ALL: [Self; 6] = [
-        Self::IndexIsExact,
-        Self::IndexFindsAll,
-        Self::AclsChangeOneWay,
-        Self::DenyTakesPrecedence,
-        Self::DefaultNeedsNoAcl,
-        Self::AnyMeansSome,
-    ];
-
-    /// The property's name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::IndexIsExact => "IndexIsExact",
-            Self::IndexFindsAll => "IndexFindsAll",
-            Self::AclsChangeOneWay => "AclsChangeOneWay",
-            Self::DenyTakesPrecedence => "DenyTakesPrecedence",
-            Self::DefaultNeedsNoAcl => "DefaultNeedsNoAcl",
-            Self::AnyMeansSome => "AnyMeansSome",
-        }
-    }
-
-    /// The property as a sentence.
-    pub fn meaning(self) -> &'static str {
-        match self {
-            Self::IndexIsExact => "After each change, the index equals a new one of the same ACLs.",
-            Self::IndexFindsAll => "A decision by the index is that of a scan of all ACLs.",
-            Self::AclsChangeOneWay => {
-                "Another DENY changes nothing except that it denies its own operation, and another ALLOW denies nothing."
-            }
-            Self::DenyTakesPrecedence => "No operation is allowed that a DENY covers.",
-            Self::DefaultNeedsNoAcl => {
-                "`allow.everyone.if.no.acl.found` allows nothing on resources that an ACL matches."
-            }
-            Self::AnyMeansSome => {
-                "A client may perform an operation on any topic exactly if there is a name for which it may."
-            }
-        }
-    }
-
-    /// The property's bit in [`Violations`].
-    pub const fn bit(self) -> Violations {
-        1 << self as u8
+properties! {
+    /// A property of a set of ACLs, or of a change.
+    pub enum Property: u8 {
+        /// After each change, the index equals a new one of the same ACLs.
+        IndexIsExact,
+        /// A decision by the index is that of a scan of all ACLs.
+        IndexFindsAll,
+        // With `allow.everyone.if.no.acl.found`, the first ALLOW for a resource denies it to all
+        // others.
+        /// Another DENY changes nothing except that it denies its own operation, and another ALLOW
+        /// denies nothing.
+        AclsChangeOneWay,
+        /// No operation is allowed that a DENY covers.
+        DenyTakesPrecedence,
+        /// `allow.everyone.if.no.acl.found` allows nothing on resources that an ACL matches.
+        DefaultNeedsNoAcl,
+        /// A client may perform an operation on any topic exactly if there is a name for which it
+        /// may.
+        AnyMeansSome,
     }
 }
-
-/// A set of violated properties, one bit each.
-pub type Violations = u8;
 
 /// Whether an ACL applies to a resource.
 pub fn matches(acl: &Acl, resource_type: ResourceType, name: &str) -> bool {

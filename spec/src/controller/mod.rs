@@ -131,16 +131,7 @@ pub use update_features::{
     ChangeFeatures, FeatureUpdate, UpgradeType, change_features, update_features,
 };
 
-// The former names of some decisions.
-pub use directories::assign_replicas_to_dirs as assign_replicas;
-pub use elect_leaders::{
-    maybe_balance_partition_leaders as balance_leaders,
-    maybe_elect_unclean_leaders as elect_unclean_leaders,
-};
-pub use heartbeat::{
-    maybe_fence_stale_broker as expire_session, process_broker_heartbeat as heartbeat,
-};
-pub use reassignments::alter_partition_reassignments as alter_reassignments;
+aliases_of!(controller);
 
 use crate::types::Offset;
 

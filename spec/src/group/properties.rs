@@ -20,72 +20,23 @@ pub struct MemberView {
     pub is_spoken_for: bool,
 }
 
-/// A property of a state or of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Property {
-    /// No partition has two owners in one generation.
-    OneOwner,
-    /// A member reads a partition only after the previous owner has revoked it or was removed.
-    GivenUpFirst,
-    /// Requests of removed members or of other generations change nothing and commit nothing.
-    PastChangesNothing,
-    /// After an offset commit is acknowledged, the log contains that offset or a later one.
-    CommitsStay,
-    /// The log contains the whole group: its members, their assignments and the committed offsets.
-    LogIsGroup,
-    /// Each request gets exactly one response.
-    AnsweredOnce,
-}
-
-impl Property {
-    /// All properties, in the order of reports.
-    pub const ALL: [Self; 6] = [
-        Self::OneOwner,
-        Self::GivenUpFirst,
-        Self::PastChangesNothing,
-        Self::CommitsStay,
-        Self::LogIsGroup,
-        Self::AnsweredOnce,
-    ];
-
-    /// The property's name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::OneOwner => "OneOwner",
-            Self::GivenUpFirst => "GivenUpFirst",
-            Self::PastChangesNothing => "PastChangesNothing",
-            Self::CommitsStay => "CommitsStay",
-            Self::LogIsGroup => "LogIsGroup",
-            Self::AnsweredOnce => "AnsweredOnce",
-        }
-    }
-
-    /// The property as a sentence.
-    pub fn meaning(self) -> &'static str {
-        match self {
-            Self::OneOwner => "A partition has at most one owner in a generation.",
-            Self::GivenUpFirst => {
-                "A member reads a partition only after the previous owner revoked it or was removed."
-            }
-            Self::PastChangesNothing => {
-                "A request from a removed member or from another generation changes nothing."
-            }
-            Self::CommitsStay => {
-                "After an offset commit is acknowledged, the log contains that offset or a later one."
-            }
-            Self::LogIsGroup => "The log contains everything that the next coordinator needs.",
-            Self::AnsweredOnce => "Each request gets exactly one response.",
-        }
-    }
-
-    /// The property's bit in [`Violations`].
-    pub const fn bit(self) -> Violations {
-        1 << self as u8
+properties! {
+    /// A property of a state or of a step.
+    pub enum Property: u8 {
+        /// A partition has at most one owner in a generation.
+        OneOwner,
+        /// A member reads a partition only after the previous owner revoked it or was removed.
+        GivenUpFirst,
+        /// A request from a removed member or from another generation changes nothing.
+        PastChangesNothing,
+        /// After an offset commit is acknowledged, the log contains that offset or a later one.
+        CommitsStay,
+        /// The log contains everything that the next coordinator needs.
+        LogIsGroup,
+        /// Each request gets exactly one response.
+        AnsweredOnce,
     }
 }
-
-/// A set of violated properties, one bit each.
-pub type Violations = u8;
 
 /// Checks the assignments of members against each other.
 pub fn owners(members: &[MemberView]) -> Violations {

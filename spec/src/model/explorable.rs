@@ -26,7 +26,7 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
         }
     }
 
-    /// Does the same with encoded states: calls `visit` with the landmarks and the encoded successor of each step. Models override it if
+    /// Does the same with encoded states: calls `visit` with the witnesses and the encoded successor of each step. Models override it if
     /// they can avoid decoding every state.
     fn each_successor(&self, bytes: &[u8], visit: impl FnMut(u64, &[u8])) {
         each_by_value(self, bytes, visit);
@@ -46,12 +46,12 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
         Vec::new()
     }
 
-    /// The landmarks that a search counts; at most [`FAULTS`]. [`Self::covered`] has a bit for each, in this order.
-    fn landmarks(&self) -> Vec<Landmark> {
+    /// The witnesses that a search counts; at most [`FAULTS`]. [`Self::covered`] has a bit for each, in this order.
+    fn witnesses(&self) -> Vec<Witness> {
         Vec::new()
     }
 
-    /// The landmarks that a step reaches. `action` is `None` for the initial state. The bits from [`FAULTS`] on contain the number of
+    /// The witnesses that a step reaches. `action` is `None` for the initial state. The bits from [`FAULTS`] on contain the number of
     /// faults in the step, at most 3.
     fn covered(&self, _action: Option<&Self::Action>, _next: &Self::State) -> u64 {
         0
@@ -63,7 +63,7 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
     }
 
     /// Names the nodes or records that violate a property at the end of a path, and describes the violation.
-    fn culprits(&self, _path: &[Self::State], _property: &str) -> Option<String> {
+    fn describe_violation(&self, _path: &[Self::State], _property: &str) -> Option<String> {
         None
     }
 
@@ -73,7 +73,9 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
     }
 
     /// Describes a path, which starts with an initial state.
-    fn story(&self, path: &[Self::State]) -> Story;
+    fn describe_path(&self, path: &[Self::State]) -> Path;
+
+    aliases_of!(Explorable);
 }
 
 /// The first bit of the number of faults in [`Explorable::covered`]. A fault is a crash, a lost or late message, or a timeout. Of the
@@ -105,7 +107,7 @@ pub struct StepProperty<M: Model> {
 
 /// A situation that a search may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Landmark {
+pub struct Witness {
     /// The name in reports.
     pub name: &'static str,
     /// Whether a search within these bounds has no significance without reaching it.
@@ -114,16 +116,16 @@ pub struct Landmark {
 
 /// A path in a form for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Story {
+pub struct Path {
     /// The names of the lanes: the nodes, and others such as the network.
     pub lanes: Vec<String>,
     /// The initial state, and each step.
-    pub steps: Vec<Told>,
+    pub steps: Vec<PathStep>,
 }
 
 /// A step of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Told {
+pub struct PathStep {
     /// The action in words.
     pub action: String,
     /// The sending and the receiving lane, if the action delivers a message.

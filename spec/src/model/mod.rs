@@ -2,9 +2,13 @@
 //! a node is a call of the protocol's own `step`. Only [`kraft_tla`] implements its own nodes, because it serves to validate the
 //! checker.
 
+#[macro_use]
+mod named;
+
 mod bytes;
+mod checked;
 mod explorable;
-mod live;
+mod liveness;
 mod metadata;
 pub mod proof;
 mod set;
@@ -25,7 +29,13 @@ pub mod sasl;
 pub mod sender;
 pub mod transaction;
 
-pub use explorable::{Explorable, FAULTS, Landmark, StepProperty, Story, Told, brief};
-pub use live::{Condition, Kind, Live, Promise};
-pub use system::{Checked, Healed, Healing, System, Transition};
+pub use checked::Checked;
+pub use explorable::{Explorable, FAULTS, Path, PathStep, StepProperty, Witness, brief};
+pub use liveness::{
+    Condition, Kind, Live, Liveness, LivenessModel, LivenessProperty, TemporalProperty,
+};
+pub use named::{KnownBug, Named, SafetyProperty, Situation};
+pub use system::{System, Transition};
 pub use walk::{Move, Step, Walk, follow};
+
+aliases_of!(model);

@@ -3,22 +3,9 @@
 /// `switches! { u8; /// Description. Name = "name", ... }` defines the enum `Switch`, and the set `Switches` with this integer type.
 macro_rules! switches {
     ($bits:ty; $($(#[$doc:meta])+ $name:ident = $text:literal,)+) => {
-        /// An optional kind of action, or a variant of the model.
-        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Switch {
-            $($(#[$doc])+ $name,)+
-        }
-
-        impl Switch {
-            /// All switches.
-            pub const ALL: [Self; [$($text),+].len()] = [$(Self::$name),+];
-
-            /// The name on the command line.
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$name => $text,)+
-                }
-            }
+        named_enum! {
+            /// An optional kind of action, or a variant of the model.
+            pub enum Switch { $($(#[$doc])+ $name = $text,)+ }
         }
 
         /// A set of [`Switch`]es.

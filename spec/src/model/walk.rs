@@ -1,6 +1,6 @@
 //! Step-by-step execution of a model in which nodes keep their names.
 
-use super::explorable::{Explorable, Story, Told};
+use super::explorable::{Explorable, Path, PathStep};
 use super::proof::Explanation;
 
 /// A model that can be executed step by step.
@@ -24,7 +24,7 @@ pub trait Walk: Explorable {
     fn moves(&self, world: &Self::World) -> Vec<Move<Self>>;
 
     /// Describes a world, and the event that led to it. Without an event it is the start.
-    fn tell(&self, event: Option<&Self::Event>, world: &Self::World) -> Told;
+    fn describe_step(&self, event: Option<&Self::Event>, world: &Self::World) -> PathStep;
 
     /// Returns the state of a search that has this world's names, unlike the canonical `state` of the same world.
     fn named(&self, world: &Self::World, state: &Self::State) -> Self::State;
@@ -34,7 +34,7 @@ pub trait Walk: Explorable {
 
     /// Names the nodes or records that violate a property after a step, and describes the violation: "nodes 1 and 2, which both lead
     /// epoch 1".
-    fn blame(
+    fn describe_violating_step(
         &self,
         property: &str,
         before: &Self::World,
@@ -56,18 +56,20 @@ pub trait Walk: Explorable {
     fn start(&self) -> Step<Self> {
         let world = self.start_world();
         let [state] = &self.init_states()[..] else { panic!("a walk has one start") };
-        Step { told: self.tell(None, &world), world, state: state.clone() }
+        Step { told: self.describe_step(None, &world), world, state: state.clone() }
     }
 
     /// All possible next steps, always in the same order.
     fn steps(&self, world: &Self::World) -> Vec<Step<Self>> {
         let step = |Move { event, world, state, .. }| Step {
-            told: self.tell(Some(&event), &world),
+            told: self.describe_step(Some(&event), &world),
             world,
             state,
         };
         self.moves(world).into_iter().map(step).collect()
     }
+
+    aliases_of!(Walk);
 }
 
 /// An event and the resulting world.
@@ -85,7 +87,7 @@ pub struct Move<M: Walk> {
 /// A step of a walk.
 pub struct Step<M: Walk> {
     /// The event in words, and the fields of each lane after it.
-    pub told: Told,
+    pub told: PathStep,
     /// The resulting world.
     pub world: M::World,
     /// The canonical state of this world.
@@ -96,13 +98,13 @@ pub struct Step<M: Walk> {
 /// model may reach a successor in several ways that a walk does not distinguish.
 pub(super) fn distinct<M: Walk>(model: &M, moves: impl Iterator<Item = Move<M>>) -> Vec<Move<M>> {
     let named = |it: &Move<M>| model.named(&it.world, &it.state);
-    let told = |it: &Move<M>| model.tell(Some(&it.event), &it.world);
+    let described = |it: &Move<M>| model.describe_step(Some(&it.event), &it.world);
     let mut distinct = Vec::new();
     for next in moves {
         let is_same = |it: &Move<M>| {
             (it.faults, &it.state) == (next.faults, &next.state)
                 && named(it) == named(&next)
-                && told(it) == told(&next)
+                && described(it) == described(&next)
         };
         if !distinct.iter().any(is_same) {
             distinct.push(next);
@@ -113,27 +115,31 @@ pub(super) fn distinct<M: Walk>(model: &M, moves: impl Iterator<Item = Move<M>>)
 
 /// Follows a path of a search, which starts with an initial state. Returns the index of each step in [`Walk::steps`], and the described
 /// path. If several events lead to the next state, it uses the first with the fewest faults.
-pub fn follow<M: Walk>(model: &M, path: &[M::State]) -> (Vec<usize>, Story) {
+pub fn follow<M: Walk>(model: &M, path: &[M::State]) -> (Vec<usize>, Path) {
     let mut world = model.start_world();
-    let (mut indices, mut steps) = (Vec::new(), vec![model.tell(None, &world)]);
+    let (mut indices, mut steps) = (Vec::new(), vec![model.describe_step(None, &world)]);
     for next in path.iter().skip(1) {
         let (index, event, after) = to(model, &world, next);
         indices.push(index);
-        steps.push(model.tell(Some(&event), &after));
+        steps.push(model.describe_step(Some(&event), &after));
         world = after;
     }
-    (indices, Story { lanes: model.lanes(), steps })
+    (indices, Path { lanes: model.lanes(), steps })
 }
 
-/// Names what violates a property at the end of a path ([`Walk::blame`]).
-pub(super) fn culprits<M: Walk>(model: &M, path: &[M::State], property: &str) -> Option<String> {
+/// Names what violates a property at the end of a path ([`Walk::describe_violating_step`]).
+pub(super) fn describe_violation<M: Walk>(
+    model: &M,
+    path: &[M::State],
+    property: &str,
+) -> Option<String> {
     let mut world = model.start_world();
     let (last, path) = path.get(1..)?.split_last()?;
     for next in path {
         world = to(model, &world, next).2;
     }
     let (_, event, after) = to(model, &world, last);
-    model.blame(property, &world, &event, &after)
+    model.describe_violating_step(property, &world, &event, &after)
 }
 
 /// Explains each step of a path ([`Walk::explain`]).
@@ -157,8 +163,8 @@ fn to<M: Walk>(model: &M, world: &M::World, next: &M::State) -> (usize, M::Event
 }
 
 /// Formats the names of what violates a property. For example, `broker`, `1` and `2`, and `which lack(s) records` give "brokers 1 and 2,
-/// which lack records". Without names, it blames the last step.
-pub(super) fn accused(
+/// which lack records". Without names, the result is "the last step".
+pub(super) fn name_violators(
     kind: &str,
     names: impl IntoIterator<Item = impl ToString>,
     how: &str,

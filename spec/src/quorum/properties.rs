@@ -48,157 +48,57 @@ pub struct NodeView<'a, V> {
     pub high_watermark: Option<Offset>,
 }
 
-/// A property of a state or of a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Property {
-    /// An epoch has at most one leader. Counts the roles of nodes, the leaders that they know, and the records that start epochs.
-    ElectionSafety,
-    /// If two logs have an entry with the same offset and epoch, they are equal up to that entry.
-    LogMatching,
-    /// A leader has every entry that was committed in its epoch or an earlier one.
-    LeaderCompleteness,
-    /// A committed entry is flushed on a majority of the voters.
-    Durability,
-    /// A committed entry never changes.
-    CommittedImmutable,
-    /// A high watermark is never beyond the end of the node's log.
-    HighWatermarkWithinLog,
-    /// A high watermark never decreases while the node keeps its role.
-    HighWatermarkMonotonic,
-    /// A truncation removes no committed entry.
-    NoTruncationBelowHighWatermark,
-    /// A leader never truncates its log.
-    LeaderAppendOnly,
-    /// A node starts an epoch only with a majority of pre-votes, or when it leaves the epoch that it led.
-    CampaignHasPreVotes,
-    /// A request carries the current epoch of its sender, so that no node is deposed by an epoch that no node has entered.
-    EpochNotInvented,
-    /// A follower follows another node.
-    NoSelfFollower,
-    /// A snapshot contains exactly the committed entries before its end offset, and its id has the epoch of the last one.
-    SnapshotEqualsPrefix,
-    /// A snapshot contains the entries that were deleted from the start of the log.
-    SnapshotCoversLogStart,
-    /// Only voters campaign. A removed voter counts as one until it knows that its removal is committed.
-    CandidateIsVoter,
-    /// A vote counts only if the directory that granted it is a voter.
-    VotesAreOfVoters,
-    /// Consecutive committed voter sets differ by one voter.
-    VotersChangeByOne,
-    /// A node uses the latest voter set of its log and snapshot.
-    VotersAreOfLog,
-    /// A directory that continues alone has every committed entry of the directories that it was compared with, and every committed entry
-    /// at all if these were enough ([`super::loses_nothing`]).
-    RecoveryKeepsCommitted,
-}
-
-impl Property {
-    /// All properties, in the order of reports.
-    pub const ALL: [Self; 19] = [
-        Self::ElectionSafety,
-        Self::LogMatching,
-        Self::LeaderCompleteness,
-        Self::Durability,
-        Self::CommittedImmutable,
-        Self::HighWatermarkWithinLog,
-        Self::HighWatermarkMonotonic,
-        Self::NoTruncationBelowHighWatermark,
-        Self::LeaderAppendOnly,
-        Self::CampaignHasPreVotes,
-        Self::EpochNotInvented,
-        Self::NoSelfFollower,
-        Self::SnapshotEqualsPrefix,
-        Self::SnapshotCoversLogStart,
-        Self::CandidateIsVoter,
-        Self::VotesAreOfVoters,
-        Self::VotersChangeByOne,
-        Self::VotersAreOfLog,
-        Self::RecoveryKeepsCommitted,
-    ];
-
-    /// The property's name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::ElectionSafety => "ElectionSafety",
-            Self::LogMatching => "LogMatching",
-            Self::LeaderCompleteness => "LeaderCompleteness",
-            Self::Durability => "Durability",
-            Self::CommittedImmutable => "CommittedImmutable",
-            Self::HighWatermarkWithinLog => "HighWatermarkWithinLog",
-            Self::HighWatermarkMonotonic => "HighWatermarkMonotonic",
-            Self::NoTruncationBelowHighWatermark => "NoTruncationBelowHighWatermark",
-            Self::LeaderAppendOnly => "LeaderAppendOnly",
-            Self::CampaignHasPreVotes => "CampaignHasPreVotes",
-            Self::EpochNotInvented => "EpochNotInvented",
-            Self::NoSelfFollower => "NoSelfFollower",
-            Self::SnapshotEqualsPrefix => "SnapshotEqualsPrefix",
-            Self::SnapshotCoversLogStart => "SnapshotCoversLogStart",
-            Self::CandidateIsVoter => "CandidateIsVoter",
-            Self::VotesAreOfVoters => "VotesAreOfVoters",
-            Self::VotersChangeByOne => "VotersChangeByOne",
-            Self::VotersAreOfLog => "VotersAreOfLog",
-            Self::RecoveryKeepsCommitted => "RecoveryKeepsCommitted",
-        }
-    }
-
-    /// The property as a sentence.
-    pub fn meaning(self) -> &'static str {
-        match self {
-            Self::ElectionSafety => "An epoch has at most one leader.",
-            Self::LogMatching => {
-                "If two logs have an entry with the same offset and epoch, they are equal up to that entry."
-            }
-            Self::LeaderCompleteness => {
-                "A leader has every entry that was committed in its epoch or an earlier one."
-            }
-            Self::Durability => "A committed entry is flushed on a majority of the voters.",
-            Self::CommittedImmutable => "A committed entry never changes.",
-            Self::HighWatermarkWithinLog => {
-                "A high watermark is never beyond the end of the node's log."
-            }
-            Self::HighWatermarkMonotonic => {
-                "A high watermark never decreases while the node keeps its role."
-            }
-            Self::NoTruncationBelowHighWatermark => "A truncation removes no committed entry.",
-            Self::LeaderAppendOnly => "A leader never truncates its log.",
-            Self::CampaignHasPreVotes => {
-                "A node starts an epoch only with a majority of pre-votes, or when it leaves the epoch that it led."
-            }
-            Self::EpochNotInvented => "A request carries the current epoch of its sender.",
-            Self::NoSelfFollower => "A follower follows another node.",
-            Self::SnapshotEqualsPrefix => {
-                "A snapshot contains exactly the committed entries before its end offset."
-            }
-            Self::SnapshotCoversLogStart => {
-                "A snapshot contains the entries that were deleted from the start of the log."
-            }
-            Self::CandidateIsVoter => {
-                "Only voters campaign. A removed voter counts as one until it knows that its removal is committed."
-            }
-            Self::VotesAreOfVoters => {
-                "A vote counts only if the directory that granted it is a voter."
-            }
-            Self::VotersChangeByOne => "Consecutive committed voter sets differ by one voter.",
-            Self::VotersAreOfLog => "A node uses the latest voter set of its log and snapshot.",
-            Self::RecoveryKeepsCommitted => {
-                "A directory that continues alone has every committed entry of the directories that it was compared with."
-            }
-        }
-    }
-
-    /// Returns the property with this name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|property| property.name() == name)
-    }
-
-    /// The property's bit in [`Violations`].
-    pub fn bit(self) -> Violations {
-        1 << self as u16
+properties! {
+    /// A property of a state or of a step.
+    pub enum Property: u32 {
+        // Counts the roles of nodes, the leaders that they know, and the records that start epochs.
+        /// An epoch has at most one leader.
+        ElectionSafety,
+        /// If two logs have an entry with the same offset and epoch, they are equal up to that
+        /// entry.
+        LogMatching,
+        /// A leader has every entry that was committed in its epoch or an earlier one.
+        LeaderCompleteness,
+        /// A committed entry is flushed on a majority of the voters.
+        Durability,
+        /// A committed entry never changes.
+        CommittedImmutable,
+        /// A high watermark is never beyond the end of the node's log.
+        HighWatermarkWithinLog,
+        /// A high watermark never decreases while the node keeps its role.
+        HighWatermarkMonotonic,
+        /// A truncation removes no committed entry.
+        NoTruncationBelowHighWatermark,
+        /// A leader never truncates its log.
+        LeaderAppendOnly,
+        /// A node starts an epoch only with a majority of pre-votes, or when it leaves the epoch
+        /// that it led.
+        CampaignHasPreVotes,
+        // Otherwise a node could be deposed by an epoch that no node has entered.
+        /// A request carries the current epoch of its sender.
+        EpochNotInvented,
+        /// A follower follows another node.
+        NoSelfFollower,
+        // Its id also has the epoch of the last one.
+        /// A snapshot contains exactly the committed entries before its end offset.
+        SnapshotEqualsPrefix,
+        /// A snapshot contains the entries that were deleted from the start of the log.
+        SnapshotCoversLogStart,
+        /// Only voters campaign. A removed voter counts as one until it knows that its removal is
+        /// committed.
+        CandidateIsVoter,
+        /// A vote counts only if the directory that granted it is a voter.
+        VotesAreOfVoters,
+        /// Consecutive committed voter sets differ by one voter.
+        VotersChangeByOne,
+        /// A node uses the latest voter set of its log and snapshot.
+        VotersAreOfLog,
+        // If these were enough (`loses_nothing`), it has every committed entry at all.
+        /// A directory that continues alone has every committed entry of the directories that it
+        /// was compared with.
+        RecoveryKeepsCommitted,
     }
 }
-
-/// The set of violated properties, a bit for each.
-pub type Violations = u32;
 
 /// Returns the violated properties of a state. Properties of steps have functions of their own.
 ///

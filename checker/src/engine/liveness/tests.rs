@@ -62,7 +62,7 @@ impl Explorable for Drawn {
         bytes[0]
     }
 
-    fn story(&self, _: &[u8]) -> Story {
+    fn describe_path(&self, _: &[u8]) -> Story {
         Story { lanes: Vec::new(), steps: Vec::new() }
     }
 }
@@ -77,7 +77,7 @@ impl Live for Drawn {
         named.fold(0, |groups, (index, _)| groups | 1 << index)
     }
 
-    fn promises(&self) -> Vec<Promise<Self>> {
+    fn liveness_properties(&self) -> Vec<Promise<Self>> {
         let kind = match self.kind {
             Wanted::Again(_) => Kind::AlwaysEventually(good),
             Wanted::Only(_) => Kind::EventuallyAlways(good),

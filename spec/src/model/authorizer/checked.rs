@@ -7,9 +7,9 @@ use super::judge::{Judge, allowed};
 use super::witness::Witness;
 use super::world::{Action, Bounds, BoundsError, Transition, World};
 use crate::authorizer::properties::{Property, Violations};
-use crate::authorizer::{Acls, mutant, properties};
+use crate::authorizer::{Acls, mutant};
 use crate::controller::record::Acl;
-use crate::model::system::{Checked, System, of_protocol, of_world};
+use crate::model::{Checked, System};
 
 /// The model of the authorizer within bounds.
 pub type AuthorizerModel = Checked<Authorizer>;
@@ -36,23 +36,29 @@ fn index_of(acls: &[Arc<Acl>]) -> Acls {
 }
 
 impl System for Authorizer {
-    of_protocol!();
-    of_world!();
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
         Ok(Self { bounds, acls: (0..ACLS).map(acl).collect() })
     }
 
-    fn anew(&self) -> Self {
-        self.clone()
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     fn initial(&self) -> World {
         World::EMPTY
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
         let before = index_of(&self.acls_of(*world));
         let allowed = allowed(&before);
         let has_place = world.numbers().count() < self.bounds.acls.into();
@@ -72,22 +78,26 @@ impl System for Authorizer {
             let acls: &Vec<&Acl> = &acls.iter().map(AsRef::as_ref).collect();
             let judge = Judge { acls, index: &index, new_index, before: allowed, action, changed };
             let (violations, seen) = judge.judge();
-            let next = World { violations: violations & judged as Violations, ..next };
+            let next = World { violations: violations & enabled as Violations, ..next };
             Transition { action, next, seen, is_fault: false }
         };
         additions.chain(world.numbers().map(Action::Remove)).map(step).collect()
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn faults(_: Action) -> u8 {
         0
     }
 
-    fn culprits(&self, _: Property, _: &World, action: Action, _: &World) -> String {
+    fn describe_violation(&self, _: Property, _: &World, action: Action, _: &World) -> String {
         let (Action::Add(number) | Action::Remove(number)) = action;
         format!("the ACL {}", text(&self.acls[usize::from(number)]))
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
@@ -95,7 +105,7 @@ impl System for Authorizer {
         (1..=self.bounds.acls).map(|number| format!("ACL {number}")).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let texts = self.acls_of(*world).into_iter().map(|acl| text(&acl));
         let texts = texts.chain(std::iter::repeat(String::new()));
         texts.take(self.bounds.acls.into()).map(|text| vec![("", text)]).collect()

@@ -4,35 +4,17 @@ use super::world::Bounds;
 use crate::authorizer::{ALLOW, Decision, PREFIXED, Rule};
 use crate::controller::record::Acl;
 
-/// A situation that a search may reach.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Witness {
+witnesses! {
+    |bounds: Bounds|
     /// An ACL for a prefix allows an operation.
-    PrefixAllows,
+    PrefixAllows = "allowed by a prefix",
     /// A new DENY denies what was allowed.
-    DenyPrevails,
+    DenyPrevails = "denied in spite of an ALLOW" if bounds.acls > 1,
     /// The removal of an ALLOW denies what it allowed.
-    AllowIsRemoved,
+    AllowIsRemoved = "denied after a removal",
 }
 
 impl Witness {
-    /// All witnesses, in the order of reports.
-    pub const ALL: [Self; 3] = [Self::PrefixAllows, Self::DenyPrevails, Self::AllowIsRemoved];
-
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::PrefixAllows => "allowed by a prefix",
-            Self::DenyPrevails => "denied in spite of an ALLOW",
-            Self::AllowIsRemoved => "denied after a removal",
-        }
-    }
-
-    /// Whether a search within these bounds must reach it.
-    pub(super) fn required(self, bounds: Bounds) -> bool {
-        self != Self::DenyPrevails || bounds.acls > 1
-    }
-
     /// The witnesses that a decision after a change shows, a bit for each.
     pub(super) fn of(decision: &Decision<'_>, was_allowed: bool, changed: &Acl) -> u64 {
         let is_denied = was_allowed && !decision.is_allowed;
@@ -43,6 +25,6 @@ impl Witness {
             Self::DenyPrevails => is_denied && changed.permission_type != ALLOW,
             Self::AllowIsRemoved => is_denied && changed.permission_type == ALLOW,
         };
-        Self::ALL.into_iter().filter(|it| is_seen(*it)).fold(0, |all, it| all | 1 << it as u8)
+        Self::ALL.into_iter().filter(|it| is_seen(*it)).fold(0, |all, it| all | it.bit())
     }
 }

@@ -1,14 +1,14 @@
 //! Finds the brokers that violate a property.
 
 use super::action::Action;
-use super::checked::Lives;
+use super::checked::BrokerLifecycle;
 use super::judge;
 use super::world::{Late, World, broker_on};
 use crate::broker::properties::Property;
 use crate::model::set::Set;
-use crate::model::walk::accused;
+use crate::model::walk::name_violators;
 
-impl Lives {
+impl BrokerLifecycle {
     /// Names the brokers that violate a property after a step, and describes the violation.
     pub(in crate::model) fn accuse(
         &self,
@@ -32,7 +32,7 @@ impl Lives {
             let actor = action.and_then(|action| self.actor(before, action));
             found = actor.map_or(Set::NONE, Set::of);
         }
-        accused("broker", found.iter().map(|id| id + 1), how)
+        name_violators("broker", found.iter().map(|id| id + 1), how)
     }
 
     /// The broker that an action concerns.

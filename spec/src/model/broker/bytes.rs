@@ -65,4 +65,4 @@ fields!(Registered { process, is_fenced, stops, was_stopped, session });
 fields!(Leadership { leader, isr, elr, last_known });
 fields!(Known { brokers, partition });
 fields!(Machine { stage, run, epoch, found, replayed, lacks });
-fields!(World { known, machines, late, is_calm, violations });
+fields!(World { known, machines, late, faults_stopped, violations });

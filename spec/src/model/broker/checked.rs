@@ -7,35 +7,41 @@ use super::action::{Action, Named, Request, machine, process};
 use super::bounds::{Bounds, BoundsError, Switch, Switches};
 use super::canonical::{canonical, settled};
 use super::controller::Controller;
-use super::finder::{Finder, Transition};
+use super::finder::{Successors, Transition};
 use super::witness::Witness;
 use super::world::{Epoch, Machine, Process, Registered, Replayed, Session, World};
 use crate::broker::properties::{Property, Violations};
-use crate::broker::{Stage, mutant, properties};
+use crate::broker::{Stage, mutant};
 use crate::model::set::Set;
-use crate::model::system::{Checked, System, of_protocol, of_world};
+use crate::model::{Checked, System};
 
 /// The model of broker lifecycles within bounds.
-pub type BrokerModel = Checked<Lives>;
+pub type BrokerModel = Checked<BrokerLifecycle>;
 
 /// The lifecycle of brokers, and the controller that they register with.
 #[derive(Clone, Debug)]
-pub struct Lives {
+pub struct BrokerLifecycle {
     pub(super) bounds: Bounds,
     pub(super) controller: Arc<Controller>,
 }
 
-impl System for Lives {
-    of_protocol!();
-    of_world!();
+impl System for BrokerLifecycle {
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
         Ok(Self { bounds, controller: Arc::new(Controller::new(bounds)) })
     }
 
-    fn anew(&self) -> Self {
-        Self { controller: Arc::new(Controller::new(self.bounds)), ..*self }
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     /// All brokers are online, and the first one leads.
@@ -64,8 +70,12 @@ impl System for Lives {
         settled(world, self.bounds)
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
-        Finder::successors(self.bounds, &self.controller, judged as Violations, world)
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
+        Successors::successors(self.bounds, &self.controller, enabled as Violations, world)
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn canonical(&self, world: World) -> World {
@@ -76,7 +86,7 @@ impl System for Lives {
         action.faults()
     }
 
-    fn culprits(
+    fn describe_violation(
         &self,
         property: Property,
         before: &World,
@@ -86,7 +96,7 @@ impl System for Lives {
         self.accuse(property, before, Some(action), after)
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         Named(action, self.bounds.brokers).to_string()
     }
 
@@ -99,7 +109,7 @@ impl System for Lives {
         processes.chain(registrations).chain(beside).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let Bounds { brokers, .. } = self.bounds;
         let machines = 0..self.bounds.machines();
         let mut lanes: Vec<_> = machines.map(|at| about(*world.machine(at), at, brokers)).collect();

@@ -12,7 +12,7 @@ use crate::broker::{self, Answer, Stage};
 use crate::controller::{
     self, AlterPartition, Broker, ElectLeaders, ElectionType, ErrorCode, Image, IsrChange,
     LastHeard, Now, Record, Remembered, Sessions, Settings, alter_partition, elect_leaders,
-    expire_session, has_ended, heartbeat, register_broker, unregister_broker,
+    has_ended, heartbeat, maybe_fence_stale_broker, register_broker, unregister_broker,
 };
 use crate::model::metadata::{self, Leadership, NAME, TOPIC, directory, registration};
 use crate::model::set::{Set, node};
@@ -176,7 +176,7 @@ impl Controller {
                 if let Input::Probe { broker, finding } = input {
                     sessions.probed(&finding.probe(broker));
                 }
-                expire_session(&image, &mut sessions, NOW_MS, settings)
+                maybe_fence_stale_broker(&image, &mut sessions, NOW_MS, settings)
                     .map_or_else(Vec::new, |decision| decision.records)
             }
             Input::Unregister(broker) => {

@@ -16,10 +16,10 @@ use crate::model::set::Set;
 /// An action and the resulting world.
 pub type Transition = crate::model::system::Transition<Action, World>;
 
-pub(super) struct Finder<'a> {
+pub(super) struct Successors<'a> {
     bounds: Bounds,
     controller: &'a Controller,
-    judged: Violations,
+    enabled: Violations,
     world: &'a World,
     found: Vec<(Transition, Change)>,
 }
@@ -27,15 +27,15 @@ pub(super) struct Finder<'a> {
 /// A run number that does not occur in canonical worlds.
 const NEW_RUN: u8 = 9;
 
-impl<'a> Finder<'a> {
+impl<'a> Successors<'a> {
     /// Returns the successors that differ from the present world.
     pub(super) fn successors(
         bounds: Bounds,
         controller: &'a Controller,
-        judged: Violations,
+        enabled: Violations,
         world: &'a World,
     ) -> Vec<Transition> {
-        let all = Self::steps(bounds, controller, judged, world).into_iter();
+        let all = Self::steps(bounds, controller, enabled, world).into_iter();
         all.map(|(step, _)| step).filter(|step| step.next != *world).collect()
     }
 
@@ -43,22 +43,22 @@ impl<'a> Finder<'a> {
     pub(super) fn steps(
         bounds: Bounds,
         controller: &'a Controller,
-        judged: Violations,
+        enabled: Violations,
         world: &'a World,
     ) -> Vec<(Transition, Change)> {
-        let mut finder = Self { bounds, controller, judged, world, found: Vec::new() };
+        let mut finder = Self { bounds, controller, enabled, world, found: Vec::new() };
         for machine in 0..bounds.machines() {
             finder.process(machine);
         }
         for id in 0..bounds.brokers {
             finder.controller_acts(id);
         }
-        if !world.is_calm {
+        if !world.faults_stopped {
             finder.late();
             let next = World { late: None, ..*world };
             finder.decided(next, Input::Failover, Action::Failover, |_, _| {});
             if finder.has(Switch::Heals) {
-                let next = World { is_calm: true, late: None, ..*world };
+                let next = World { faults_stopped: true, late: None, ..*world };
                 finder.push(Action::Calm, next, Change::default());
             }
         }
@@ -74,10 +74,10 @@ impl<'a> Finder<'a> {
         let mut seen = 0;
         if next != *self.world {
             next.violations |= judge::broken(&next, self.bounds);
-            next.violations &= self.judged;
+            next.violations &= self.enabled;
             seen = Witness::of(self.world, action, &next);
         }
-        let is_fault = !next.is_calm;
+        let is_fault = !next.faults_stopped;
         let step = (Transition { action, next, seen, is_fault }, change);
         if self.found.last() != Some(&step) {
             self.found.push(step);
@@ -129,11 +129,11 @@ impl<'a> Finder<'a> {
         let world = *self.world;
         let machine = *world.machine(at);
         let tracks_ends = self.has(Switch::Restarts);
-        if !tracks_ends && !world.is_calm {
+        if !tracks_ends && !world.faults_stopped {
             self.restarts(at);
         }
         let Some(stage) = machine.stage else {
-            if !world.is_calm && tracks_ends {
+            if !world.faults_stopped && tracks_ends {
                 self.change(Action::Start(at), at, |machine| {
                     (machine.stage, machine.run) = (Some(Stage::Registering), NEW_RUN);
                 });
@@ -155,12 +155,12 @@ impl<'a> Finder<'a> {
                     Action::Ask { by: at, what, is_answered: true },
                     on_response,
                 );
-                if tracks_ends && !world.is_calm {
+                if tracks_ends && !world.faults_stopped {
                     let action = Action::Ask { by: at, what, is_answered: false };
                     self.decided(world, input, action, |_, _| {});
                 }
             }
-            if self.has(Switch::Late) && !world.is_calm {
+            if self.has(Switch::Late) && !world.faults_stopped {
                 let next = World { late: Some(request), ..world };
                 self.push(Action::Delay { by: at, what }, next, Change::default());
             }
@@ -168,7 +168,7 @@ impl<'a> Finder<'a> {
         if self.has(Switch::Replays) && machine.epoch == Epoch::Present {
             self.change(Action::Replay(at), at, |machine| machine.replayed = Set(u8::MAX));
         }
-        if world.is_calm {
+        if world.faults_stopped {
             return;
         }
         if tracks_ends {
@@ -224,7 +224,7 @@ impl<'a> Finder<'a> {
             return vec![Late::Registration { process, found: machine.found }];
         }
         let broker = broker_on(at, self.bounds.brokers);
-        let may_stop = !self.has(Switch::Restarts) && !self.world.is_calm;
+        let may_stop = !self.has(Switch::Restarts) && !self.world.faults_stopped;
         let wishes: &[bool] = match stage {
             Stage::Leaving => &[true],
             Stage::Serving if may_stop => &[false, true],
@@ -260,7 +260,7 @@ impl<'a> Finder<'a> {
         let world = *self.world;
         let Some(broker) = world.registered(id) else { return };
         let partition = world.known.partition;
-        if !broker.is_fenced && (!world.is_calm || world.runs(id).is_none()) {
+        if !broker.is_fenced && (!world.faults_stopped || world.runs(id).is_none()) {
             self.decided(world, Input::Expire(id), Action::Expire(id), |_, _| {});
             for finding in Finding::ALL {
                 // The address of a running process may begin to refuse too, if it is a proxy's.
@@ -281,7 +281,7 @@ impl<'a> Finder<'a> {
                 self.push(Action::Join(id), next, outcome.change);
             }
         }
-        if world.is_calm {
+        if world.faults_stopped {
             return;
         }
         if partition.isr.contains(id) && partition.leader.is_some() {
@@ -321,7 +321,7 @@ fn inputs(world: &World, request: Late, bounds: Bounds) -> Vec<Input> {
         }
         Late::Registration { process, found } => {
             let id = broker_on(process.machine, bounds.brokers);
-            let silences: &[Silence] = match (world.runs(id), world.is_calm) {
+            let silences: &[Silence] = match (world.runs(id), world.faults_stopped) {
                 (Some(_), true) => &[Silence::Short],
                 // A running process may be disconnected for as long as a session lasts.
                 (Some(_), false) => &[Silence::Short, Silence::Over],

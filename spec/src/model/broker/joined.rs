@@ -2,9 +2,9 @@
 
 use super::action::Action;
 use super::canonical::signature;
-use super::checked::{Lives, about, registration};
+use super::checked::{BrokerLifecycle, about, registration};
 use super::controller::Change;
-use super::finder::{Finder, Transition};
+use super::finder::{Successors, Transition};
 use super::judge;
 use super::world::{Registered, World};
 use crate::broker::Stage;
@@ -12,14 +12,14 @@ use crate::broker::properties::{Property, Violations};
 use crate::model::metadata::Leadership;
 use crate::model::set::Set;
 
-impl Lives {
+impl BrokerLifecycle {
     /// Returns all possible steps, and their changes of the partition's metadata. The replicas decide which brokers join the ISR.
     pub(in crate::model) fn steps(
         &self,
         world: &World,
-        judged: Violations,
+        enabled: Violations,
     ) -> impl Iterator<Item = (Transition, Change)> {
-        let steps = Finder::steps(self.bounds, &self.controller, by_lives(judged), world);
+        let steps = Successors::steps(self.bounds, &self.controller, by_lives(enabled), world);
         let steps = steps.into_iter().filter(|(step, _)| !matches!(step.action, Action::Join(_)));
         steps.map(|(mut step, change)| {
             step.next.machines.iter_mut().for_each(|machine| machine.lacks = false);
@@ -28,14 +28,14 @@ impl Lives {
     }
 
     /// Checks the properties of a world.
-    pub(in crate::model) fn judge(&self, world: &mut World, judged: Violations) {
-        world.violations |= judge::broken(world, self.bounds) & by_lives(judged);
+    pub(in crate::model) fn judge(&self, world: &mut World, enabled: Violations) {
+        world.violations |= judge::broken(world, self.bounds) & by_lives(enabled);
     }
 }
 
 /// Excludes the property that the cluster model checks on the replicas' logs.
-fn by_lives(judged: Violations) -> Violations {
-    judged & !Property::EligibleLacksNothing.bit()
+fn by_lives(enabled: Violations) -> Violations {
+    enabled & !Property::EligibleLacksNothing.bit()
 }
 
 impl World {

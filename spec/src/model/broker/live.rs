@@ -2,42 +2,31 @@
 
 use super::action::{Action, Request};
 use super::bounds::{Bounds, Switch, Switches};
-use super::checked::Lives;
+use super::checked::BrokerLifecycle;
 use super::world::{Epoch, Registered, World, broker_on};
 use crate::broker::Stage;
-use crate::model::live::{Kind, Promise};
-use crate::model::system::{Healed, Healing};
+use crate::model::{Liveness, LivenessModel};
 
 /// The model for checking liveness properties of brokers.
-pub type LiveBroker = Healed<Lives>;
+pub type LiveBroker = LivenessModel<BrokerLifecycle>;
 
-/// A liveness property: it holds of every fair behaviour once no more faults occur.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LivePromise {
+liveness_properties! {
+    for LiveBroker;
     /// Every process eventually serves, unless its registration was replaced or removed, or another process has its id.
-    BrokersServe,
+    BrokersServe: EventuallyAlways(|model, world| {
+        let bounds = model.bounds();
+        !world.faults_stopped || (0..bounds.machines()).all(|at| serves(bounds, world, at))
+    }),
     /// Every process that wants to stop eventually stops.
-    StopsEnd,
+    StopsEnd: EventuallyAlways(|model, world| {
+        let is_leaving = |at| world.machine(at).stage == Some(Stage::Leaving);
+        !world.faults_stopped || !(0..model.bounds().machines()).any(is_leaving)
+    }),
     /// Every broker whose process has ended is eventually fenced.
-    EndedAreFenced,
-}
-
-impl LivePromise {
-    /// All properties.
-    pub const ALL: [Self; 3] = [Self::BrokersServe, Self::StopsEnd, Self::EndedAreFenced];
-
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::BrokersServe => "BrokersServe",
-            Self::StopsEnd => "StopsEnd",
-            Self::EndedAreFenced => "EndedAreFenced",
-        }
-    }
-}
-
-fn processes(bounds: Bounds) -> std::ops::Range<u8> {
-    0..bounds.machines()
+    EndedAreFenced: EventuallyAlways(|model, world| {
+        let runs_or_is_fenced = |id| world.runs(id).is_some() || world.is_fenced(id);
+        !world.faults_stopped || (0..model.bounds().brokers).all(runs_or_is_fenced)
+    }),
 }
 
 /// Whether `BrokersServe` holds for the process on this machine.
@@ -53,10 +42,10 @@ fn serves(bounds: Bounds, world: &World, at: u8) -> bool {
     }
 }
 
-impl Healing for Lives {
-    type Promise = LivePromise;
+impl Liveness for BrokerLifecycle {
+    type LivenessProperty = LivenessProperty;
+    aliases_of!(impl Liveness);
 
-    const PROMISES: &'static [LivePromise] = &LivePromise::ALL;
     const FAIR: &'static [&'static str] = &[
         "processes register",
         "brokers replay",
@@ -65,7 +54,7 @@ impl Healing for Lives {
         "sessions end",
     ];
 
-    fn healing(bounds: Bounds) -> Bounds {
+    fn with_end_of_faults(bounds: Bounds) -> Bounds {
         // The properties concern running processes, so that the state has to contain whether a process runs.
         let with = Switches::of(&[Switch::Heals, Switch::Restarts, Switch::Replays]);
         Bounds { with: bounds.with.and(with), ..bounds }
@@ -80,32 +69,5 @@ impl Healing for Lives {
             Action::Expire(_) => 1 << 4,
             _ => 0,
         }
-    }
-
-    fn promised(promise: LivePromise) -> &'static str {
-        promise.name()
-    }
-
-    fn promises() -> Vec<Promise<LiveBroker>> {
-        let serve = |model: &LiveBroker, world: &World| {
-            !world.is_calm || processes(model.bounds()).all(|at| serves(model.bounds(), world, at))
-        };
-        let end = |model: &LiveBroker, world: &World| {
-            let wants = |at| world.machine(at).stage == Some(Stage::Leaving);
-            !world.is_calm || !processes(model.bounds()).any(wants)
-        };
-        let fenced = |model: &LiveBroker, world: &World| {
-            let is_fenced = |id| world.registered(id).is_none_or(|broker| broker.is_fenced);
-            !world.is_calm
-                || (0..model.bounds().brokers).all(|id| world.runs(id).is_some() || is_fenced(id))
-        };
-        vec![
-            Promise { name: LivePromise::BrokersServe.name(), kind: Kind::EventuallyAlways(serve) },
-            Promise { name: LivePromise::StopsEnd.name(), kind: Kind::EventuallyAlways(end) },
-            Promise {
-                name: LivePromise::EndedAreFenced.name(),
-                kind: Kind::EventuallyAlways(fenced),
-            },
-        ]
     }
 }

@@ -28,11 +28,14 @@ pub(super) use controller::Change;
 
 pub use action::{Action, Finding, Request};
 pub use bounds::{Bounds, BoundsError, Switch, Switches};
-pub use checked::{BrokerModel, Lives};
+pub use checked::{BrokerLifecycle, BrokerModel};
 pub use finder::Transition;
-pub use live::{LiveBroker, LivePromise};
+pub use live::{LiveBroker, LivenessProperty};
 pub use witness::Witness;
 pub use world::World;
+
+aliases_of!(BrokerLifecycle);
+aliases_of!(LivenessProperty);
 
 #[cfg(test)]
 mod tests;

@@ -1,8 +1,8 @@
 use super::*;
-use crate::model::system;
+use crate::model::checked;
 
 fn count(brokers: u8, with: &[Switch]) -> usize {
-    system::count::<Lives>(Bounds { brokers, with: Switches::of(with) })
+    checked::count::<BrokerLifecycle>(Bounds { brokers, with: Switches::of(with) })
 }
 
 #[test]

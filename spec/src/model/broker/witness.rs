@@ -4,63 +4,27 @@ use super::action::{Action, Finding, Request};
 use super::bounds::Bounds;
 use super::world::World;
 
-/// A situation that a search may reach.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Witness {
+witnesses! {
+    |bounds: Bounds|
     /// A broker is unfenced.
-    Unfenced,
+    Unfenced = "broker unfenced",
     /// A broker is fenced because its session has expired.
-    Silent,
+    Silent = "silent broker fenced",
     /// A broker is fenced because it refuses connections.
-    Refusing,
+    Refusing = "refusing broker fenced",
     /// A broker that wants to stop hands over its leadership.
-    HandsOver,
+    HandsOver = "leadership handed over before a stop" if bounds.brokers > 1,
     /// A process receives permission to stop.
-    Stopped,
+    Stopped = "broker stopped in order",
     /// A process replaces one that has crashed.
-    Replaced,
+    Replaced = "crashed process replaced",
     /// A broker that stopped cleanly registers again, and remains an eligible leader.
-    StaysEligible,
+    StaysEligible = "eligible leader after a clean restart",
     /// The last known leader is elected because no other replica is eligible.
-    LastKnownElected,
+    LastKnownElected = "last known leader elected",
 }
 
 impl Witness {
-    /// All witnesses, in the order of reports.
-    pub const ALL: [Self; 8] = [
-        Self::Unfenced,
-        Self::Silent,
-        Self::Refusing,
-        Self::HandsOver,
-        Self::Stopped,
-        Self::Replaced,
-        Self::StaysEligible,
-        Self::LastKnownElected,
-    ];
-
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Unfenced => "broker unfenced",
-            Self::Silent => "silent broker fenced",
-            Self::Refusing => "refusing broker fenced",
-            Self::HandsOver => "leadership handed over before a stop",
-            Self::Stopped => "broker stopped in order",
-            Self::Replaced => "crashed process replaced",
-            Self::StaysEligible => "eligible leader after a clean restart",
-            Self::LastKnownElected => "last known leader elected",
-        }
-    }
-
-    /// Whether a search within these bounds must reach it.
-    pub(super) fn required(self, bounds: Bounds) -> bool {
-        self != Self::HandsOver || bounds.brokers > 1
-    }
-
-    fn bit(self) -> u64 {
-        1 << self as u8
-    }
-
     /// The witnesses of a step, a bit for each.
     pub(super) fn of(before: &World, action: Action, after: &World) -> u64 {
         let (was, is) = (before.known, after.known);

@@ -16,7 +16,7 @@ pub struct World {
     /// A delayed request, which may arrive any number of times.
     pub(super) late: Option<Late>,
     /// Whether no more faults occur.
-    pub(in crate::model) is_calm: bool,
+    pub(in crate::model) faults_stopped: bool,
     pub(super) violations: Violations,
 }
 

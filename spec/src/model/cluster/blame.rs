@@ -6,7 +6,7 @@ use super::properties::Property;
 use super::world::World;
 use crate::model::broker::Action as Life;
 use crate::model::set::Set;
-use crate::model::walk::accused;
+use crate::model::walk::name_violators;
 
 impl Cluster {
     /// Names the brokers that violate a property after a step, and describes the violation.
@@ -21,7 +21,8 @@ impl Cluster {
             Action::Life(action) => (Some(action), None),
             Action::Replica(action) => (None, Some(action)),
         };
-        let brokers = |found: Set, how: &str| accused("broker", found.iter().map(|id| id + 1), how);
+        let brokers =
+            |found: Set, how: &str| name_violators("broker", found.iter().map(|id| id + 1), how);
         match property {
             Property::Life(property) => {
                 self.lives.accuse(property, &before.lives, life, &after.lives)

@@ -31,7 +31,7 @@ pub enum BoundsError {
     Replicas(#[from] partition::BoundsError),
     /// The bounds of the brokers are invalid.
     #[error(transparent)]
-    Lives(#[from] broker::BoundsError),
+    BrokerLifecycle(#[from] broker::BoundsError),
 }
 
 impl Bounds {

@@ -1,14 +1,13 @@
 //! Implements [`System`] for a whole cluster.
 
 use super::bounds::{Bounds, BoundsError};
-use super::finder::{Action, Finder, Transition};
+use super::finder::{Action, Successors, Transition};
+use super::mutant;
 use super::properties::{LIVES, Property, WHOLE};
 use super::world::World;
-use super::{mutant, properties};
-use crate::model::explorable::Landmark;
 use crate::model::set::Set;
 use crate::model::symmetry::{Signature, smallest};
-use crate::model::system::{Checked, System, of_protocol};
+use crate::model::{Checked, Named, Situation, System};
 use crate::model::{broker, partition};
 
 /// The model of a cluster within bounds.
@@ -18,32 +17,30 @@ pub type ClusterModel = Checked<Cluster>;
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub(super) bounds: Bounds,
-    pub(super) lives: broker::Lives,
+    pub(super) lives: broker::BrokerLifecycle,
     pub(super) replicas: partition::Replicas,
 }
 
 impl System for Cluster {
-    of_protocol!();
-
     type World = World;
     type Action = Action;
     type Bounds = Bounds;
     type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn violations(world: &World) -> u64 {
         let World { lives, replicas, violations, .. } = world;
         partition::Replicas::violations(replicas)
-            | broker::Lives::violations(lives) << LIVES
+            | broker::BrokerLifecycle::violations(lives) << LIVES
             | u64::from(*violations) << WHOLE
     }
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         let replicas = partition::Replicas::new(bounds.replicas())?;
-        Ok(Self { bounds, lives: broker::Lives::new(bounds.lives())?, replicas })
-    }
-
-    fn anew(&self) -> Self {
-        Self { lives: self.lives.anew(), replicas: self.replicas.anew(), ..*self }
+        Ok(Self { bounds, lives: broker::BrokerLifecycle::new(bounds.lives())?, replicas })
     }
 
     fn bounds(&self) -> Bounds {
@@ -61,9 +58,9 @@ impl System for Cluster {
         world.joined()
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
-        let judged = judged & Property::ALL.iter().fold(0, |all, property| all | property.bit());
-        Finder { cluster: self, world, judged }.successors()
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
+        let enabled = enabled & Property::ALL.iter().fold(0, |all, property| all | property.bit());
+        Successors { cluster: self, world, enabled }.successors()
     }
 
     fn canonical(&self, world: World) -> World {
@@ -76,11 +73,6 @@ impl System for Cluster {
         })
     }
 
-    fn landmarks(&self) -> Vec<Landmark> {
-        let replicas = self.replicas.landmarks().into_iter();
-        replicas.chain(self.lives.landmarks().into_iter().map(reachable)).collect()
-    }
-
     fn faults(action: Action) -> u8 {
         match action {
             Action::Life(action) => action.faults(),
@@ -88,7 +80,7 @@ impl System for Cluster {
         }
     }
 
-    fn culprits(
+    fn describe_violation(
         &self,
         property: Property,
         before: &World,
@@ -98,10 +90,10 @@ impl System for Cluster {
         self.accuse(property, before, action, after)
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         match action {
-            Action::Life(action) => self.lives.text(action),
-            Action::Replica(action) => self.replicas.text(action),
+            Action::Life(action) => self.lives.describe_action(action),
+            Action::Replica(action) => self.replicas.describe_action(action),
         }
     }
 
@@ -110,7 +102,7 @@ impl System for Cluster {
         brokers.chain(["controller", "committed"].map(str::to_owned)).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let Bounds { brokers, .. } = self.bounds;
         let broker = |id| {
             let replica = world.replicas.about(id);
@@ -131,15 +123,35 @@ impl System for Cluster {
     }
 }
 
-/// A replica is always eligible, so that the last known leader is never needed: fewer than `min.insync.replicas` brokers lose records at
-/// a time.
-fn reachable(landmark: Landmark) -> Landmark {
-    let needs_more = landmark.name == broker::Witness::LastKnownElected.name();
-    Landmark { required: landmark.required && !needs_more, ..landmark }
+/// A situation that a search must reach for its result to be meaningful.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Witness {
+    /// A witness of replicas.
+    Replica(partition::Witness),
+    /// A witness of brokers.
+    Life(broker::Witness),
 }
 
-/// The names of all witnesses.
-pub fn witnesses() -> Vec<&'static str> {
-    let replicas = partition::Witness::ALL.map(partition::Witness::name);
-    replicas.into_iter().chain(broker::Witness::ALL.map(broker::Witness::name)).collect()
+impl Named for Witness {
+    const ALL: &'static [Self] =
+        &concatenated!(Replica: partition::Witness::ALL, Life: broker::Witness::ALL);
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Replica(witness) => witness.name(),
+            Self::Life(witness) => witness.name(),
+        }
+    }
+}
+
+impl Situation<Bounds> for Witness {
+    fn is_required(self, bounds: Bounds) -> bool {
+        match self {
+            Self::Replica(witness) => witness.is_required(bounds.replicas()),
+            // A replica is always eligible: fewer than `min.insync.replicas` brokers lose records
+            // at a time.
+            Self::Life(broker::Witness::LastKnownElected) => false,
+            Self::Life(witness) => witness.is_required(bounds.lives()),
+        }
+    }
 }

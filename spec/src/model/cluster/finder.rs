@@ -21,24 +21,24 @@ pub enum Action {
 /// An action and the resulting world.
 pub type Transition = crate::model::system::Transition<Action, World>;
 
-pub(super) struct Finder<'a> {
+pub(super) struct Successors<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) world: &'a World,
     /// The properties to check, a bit for each.
-    pub(super) judged: u64,
+    pub(super) enabled: u64,
 }
 
 #[mutable]
-impl Finder<'_> {
+impl Successors<'_> {
     pub(super) fn successors(&self) -> Vec<Transition> {
         let mut found = Vec::new();
         for (step, change) in
-            self.cluster.lives.steps(&self.world.lives, (self.judged >> LIVES) as u8)
+            self.cluster.lives.steps(&self.world.lives, (self.enabled >> LIVES) as u8)
         {
             self.lives(&step, change, &mut found);
         }
-        let judged = self.judged as u16;
-        for step in self.cluster.replicas.replication(&self.world.replicas, judged) {
+        let enabled = self.enabled as u16;
+        for step in self.cluster.replicas.replication(&self.world.replicas, enabled) {
             let next = World { replicas: step.next, ..*self.world };
             self.push(Action::Replica(step.action), next.joined(), step.seen, &mut found);
         }
@@ -105,10 +105,10 @@ impl Finder<'_> {
         };
         let before = &self.world.replicas;
         let Cluster { lives, replicas, .. } = self.cluster;
-        let shown = replicas.judge(before, of_replica, &mut next.replicas, self.judged as u16);
-        lives.judge(&mut next.lives, (self.judged >> LIVES) as u8);
-        next.violations |= self.broken(action, &next) & (self.judged >> WHOLE) as u8;
-        let is_fault = !next.lives.is_calm;
+        let shown = replicas.judge(before, of_replica, &mut next.replicas, self.enabled as u16);
+        lives.judge(&mut next.lives, (self.enabled >> LIVES) as u8);
+        next.violations |= self.broken(action, &next) & (self.enabled >> WHOLE) as u8;
+        let is_fault = !next.lives.faults_stopped;
         found.push(Transition { action, next, seen: seen | shown, is_fault });
     }
 

@@ -16,12 +16,15 @@ mod properties;
 mod world;
 
 pub use bounds::{Bounds, BoundsError, Switch, Switches};
-pub use checked::{Cluster, ClusterModel, witnesses};
+pub use checked::{Cluster, ClusterModel, Witness};
 pub use finder::{Action, Transition};
-pub use live::{LiveCluster, LivePromise};
+pub use live::{LiveCluster, LivenessProperty};
 pub use mutant::{Mutant, Mutants};
 pub use properties::Property;
 pub use world::World;
+
+aliases_of!(cluster);
+aliases_of!(LivenessProperty);
 
 #[cfg(test)]
 mod tests;

@@ -72,7 +72,21 @@ impl Property {
             Self::StoppedHasNoFollowers => 2 << WHOLE,
         }
     }
+}
 
+impl_named!(Property);
+
+impl crate::model::SafetyProperty for Property {
+    fn meaning(self) -> &'static str {
+        self.meaning()
+    }
+
+    fn mask(self) -> u64 {
+        self.bit()
+    }
+}
+
+impl Property {
     /// The bit among the properties of the whole cluster.
     pub(super) fn of_whole(self) -> u8 {
         (self.bit() >> WHOLE) as u8

@@ -1,6 +1,6 @@
 use super::*;
+use crate::model::checked::count;
 use crate::model::partition::Faults;
-use crate::model::system::count;
 
 #[test]
 fn counts() {

@@ -5,7 +5,7 @@ use super::checked::Members;
 use super::request::letter;
 use super::world::World;
 use crate::group::properties::Property;
-use crate::model::walk::accused;
+use crate::model::walk::name_violators;
 
 impl Members {
     /// Names the members or partitions that violate a property after a step, and describes the violation.
@@ -26,23 +26,23 @@ impl Members {
                         .any(|(it, other)| it != at && own & other.owned != 0)
                 };
                 let found = members.filter(|(at, _)| shares(*at)).map(|(at, _)| letter(at));
-                accused("member", found, "which read the same partition")
+                name_violators("member", found, "which read the same partition")
             }
             Property::PastChangesNothing => {
-                accused("member", actor, "whose outdated request changed the group")
+                name_violators("member", actor, "whose outdated request changed the group")
             }
             Property::CommitsStay => {
                 let log = self.table.get(after.log);
                 let offsets = after.acknowledged.iter().zip(&log.offsets).enumerate();
                 let lost = offsets.filter(|(_, (acknowledged, offset))| offset < acknowledged);
                 let lost = lost.map(|(partition, _)| partition);
-                accused("partition", lost, "whose acknowledged offset is not in the log")
+                name_violators("partition", lost, "whose acknowledged offset is not in the log")
             }
             Property::LogIsGroup => {
                 "the log, which differs from the coordinator's group".to_owned()
             }
             Property::AnsweredOnce => {
-                accused("member", actor, "whose request led to a missing or second response")
+                name_violators("member", actor, "whose request led to a missing or second response")
             }
         }
     }

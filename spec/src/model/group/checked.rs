@@ -7,10 +7,10 @@ use super::action::Action;
 use super::request::{letter, timer_at};
 use super::table::{Held, Table};
 use super::witness::Witness;
-use super::world::{Bounds, BoundsError, Finder, Transition, World};
+use super::world::{Bounds, BoundsError, Successors, Transition, World};
 use crate::group::properties::{Property, Violations};
-use crate::group::{Group, Kind, mutant, properties};
-use crate::model::system::{Checked, System, of_protocol, of_world};
+use crate::group::{Group, Kind, mutant};
+use crate::model::{Checked, System};
 
 /// The model of a group within bounds. Its states refer to groups in its own cache, so that they are valid only for this model and its
 /// clones.
@@ -24,16 +24,22 @@ pub struct Members {
 }
 
 impl System for Members {
-    of_protocol!();
-    of_world!();
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
         Ok(Self { bounds, table: Arc::default() })
     }
 
-    fn anew(&self) -> Self {
-        Self { table: Arc::default(), ..*self }
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     fn initial(&self) -> World {
@@ -42,19 +48,29 @@ impl System for Members {
         World { group: vacant, log: vacant, faults, ..World::default() }
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
-        Finder::successors(self.bounds, &self.table, judged as Violations, world)
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
+        Successors::successors(self.bounds, &self.table, enabled as Violations, world)
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn faults(action: Action) -> u8 {
         action.faults()
     }
 
-    fn culprits(&self, property: Property, _: &World, action: Action, after: &World) -> String {
+    fn describe_violation(
+        &self,
+        property: Property,
+        _: &World,
+        action: Action,
+        after: &World,
+    ) -> String {
         self.accuse(property, action, after)
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
@@ -64,7 +80,7 @@ impl System for Members {
         members.chain(["coordinator", "log", "under way"].map(str::to_owned)).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let members = 0..usize::from(self.bounds.members);
         let mut lanes: Vec<_> = members.map(|number| member(world, number)).collect();
         let timers = (0..64).filter(|at| world.timers >> at & 1 == 1).map(timer_at);

@@ -5,40 +5,19 @@ use super::checked::Members;
 use super::member::Turn;
 use super::request::{Id, MEMBERS};
 use super::world::{Bounds, World};
-use crate::model::live::{Kind, Promise};
-use crate::model::system::{Healed, Healing};
+use crate::model::{Liveness, LivenessModel};
 
 /// The model for checking liveness properties of a group.
-pub type LiveGroup = Healed<Members>;
+pub type LiveGroup = LivenessModel<Members>;
 
-/// A liveness property: it holds of every fair behaviour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LivePromise {
+liveness_properties! {
+    for LiveGroup;
     /// Eventually the group consists of exactly the running members, and each of them knows its assignment.
-    GroupIsStable,
+    GroupIsStable: EventuallyAlways(is_stable),
     /// Eventually each partition has exactly one owner, if any member runs.
-    PartitionsAreRead,
+    PartitionsAreRead: EventuallyAlways(are_read),
     /// There are no more rebalances than the faults can explain.
-    RebalancesEnd,
-}
-
-impl LivePromise {
-    /// All properties.
-    pub const ALL: [Self; 3] = [Self::GroupIsStable, Self::PartitionsAreRead, Self::RebalancesEnd];
-
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::GroupIsStable => "GroupIsStable",
-            Self::PartitionsAreRead => "PartitionsAreRead",
-            Self::RebalancesEnd => "RebalancesEnd",
-        }
-    }
-
-    /// The property with this name.
-    pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|promise| promise.name() == name)
-    }
+    RebalancesEnd: EventuallyAlways(|_, world| !world.is_endless()),
 }
 
 fn is_stable(model: &LiveGroup, world: &World) -> bool {
@@ -61,14 +40,14 @@ fn are_read(model: &LiveGroup, world: &World) -> bool {
         || reads.iter().fold(0, |all, reads| all | reads) == all && total == all.count_ones()
 }
 
-impl Healing for Members {
-    type Promise = LivePromise;
+impl Liveness for Members {
+    type LivenessProperty = LivenessProperty;
+    aliases_of!(impl Liveness);
 
-    const PROMISES: &'static [LivePromise] = &LivePromise::ALL;
     const FAIR: &'static [&'static str] =
         &["what a does", "what b does", "what c does", "what is late", "timers"];
 
-    fn healing(bounds: Bounds) -> Bounds {
+    fn with_end_of_faults(bounds: Bounds) -> Bounds {
         bounds.with_faults(bounds.faults.unwrap_or(1))
     }
 
@@ -85,22 +64,5 @@ impl Healing for Members {
             | Action::Expires
             | Action::Fails => 0,
         }
-    }
-
-    fn promised(promise: LivePromise) -> &'static str {
-        promise.name()
-    }
-
-    fn promises() -> Vec<Promise<LiveGroup>> {
-        let kind = |promise| match promise {
-            LivePromise::GroupIsStable => {
-                Kind::EventuallyAlways(is_stable as fn(&LiveGroup, &World) -> bool)
-            }
-            LivePromise::PartitionsAreRead => Kind::EventuallyAlways(are_read),
-            LivePromise::RebalancesEnd => {
-                Kind::EventuallyAlways(|_, world: &World| !world.is_endless())
-            }
-        };
-        LivePromise::ALL.map(|it| Promise { name: it.name(), kind: kind(it) }).into()
     }
 }

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::request::{
-    ALL, Id, Kind, MEMBERS, Mask, NOTHING, OWNED, PARTITIONS, Request, Shares, Speaks,
+    ALL, Id, Kind, MEMBERS, Mask, NOTHING, OWNED, PARTITIONS, Protocol, Request, Shares,
     caller_at_once, mask, named_in, put_shares, shares_of,
 };
 use crate::group::{Answer, Error, JoinAnswer, JoinedMember, SyncAnswer};
@@ -127,8 +127,8 @@ impl Member {
 
     /// The next request of this kind, or `None` if the state does not allow one. `number` is the member's number. A join without a
     /// member id still needs a generated one.
-    pub(super) fn request(&self, number: usize, kind: Kind, speaks: Speaks) -> Option<Request> {
-        let is_consumer = speaks == Speaks::Consumer;
+    pub(super) fn request(&self, number: usize, kind: Kind, speaks: Protocol) -> Option<Request> {
+        let is_consumer = speaks == Protocol::Consumer;
         let may = match kind {
             Kind::Join => !is_consumer && self.turn == Turn::Joins,
             Kind::Sync => self.turn == Turn::Syncs,
@@ -152,7 +152,7 @@ impl Member {
         };
         may.then(|| match kind {
             // The member has revoked all partitions before, so that it reports none.
-            Kind::Join if speaks == Speaks::Eager || self.epoch == 0 => {
+            Kind::Join if speaks == Protocol::Eager || self.epoch == 0 => {
                 Request { owned: 0, epoch: 0, ..request }
             }
             Kind::Join => request,
@@ -172,10 +172,10 @@ impl Member {
     }
 
     /// Updates the state after a request is sent.
-    pub(super) fn sent(&mut self, kind: Kind, speaks: Speaks) {
+    pub(super) fn sent(&mut self, kind: Kind, speaks: Protocol) {
         match kind {
             Kind::Join => {
-                if speaks == Speaks::Eager || self.epoch == 0 {
+                if speaks == Protocol::Eager || self.epoch == 0 {
                     self.reads(0);
                 }
                 self.turn = Turn::AwaitsGeneration;
@@ -237,14 +237,14 @@ impl Member {
     }
 
     /// Handles a response.
-    pub(super) fn receive(&mut self, answer: &Answer, speaks: Speaks, partitions: u8) {
+    pub(super) fn receive(&mut self, answer: &Answer, speaks: Protocol, partitions: u8) {
         match answer {
             Answer::Join(answer) => self.joined(answer, speaks, partitions),
             Answer::Sync(answer) => self.synced(answer, speaks),
             Answer::Heartbeat(Err(error)) => self.refused(error),
             Answer::Commit(answer) => match answer.iter().flatten().next() {
                 // Members of the consumer protocol handle errors only in heartbeat responses.
-                Some(_) if speaks == Speaks::Consumer => {}
+                Some(_) if speaks == Protocol::Consumer => {}
                 None | Some(Error::RebalanceInProgress) => {}
                 Some(error) => self.refused(error),
             },
@@ -275,7 +275,7 @@ impl Member {
         }
     }
 
-    fn joined(&mut self, answer: &JoinAnswer, speaks: Speaks, partitions: u8) {
+    fn joined(&mut self, answer: &JoinAnswer, speaks: Protocol, partitions: u8) {
         self.spoken_for = false;
         if let Some(error) = &answer.error {
             if *error == Error::MemberIdRequired {
@@ -294,12 +294,12 @@ impl Member {
         }
     }
 
-    fn synced(&mut self, answer: &SyncAnswer, speaks: Speaks) {
+    fn synced(&mut self, answer: &SyncAnswer, speaks: Protocol) {
         if let Some(error) = &answer.error {
             return self.refused(error);
         }
         let assigned = answer.assignment.first().copied().unwrap_or(0);
-        let gives_up = speaks == Speaks::Cooperative && self.owned & !assigned != 0;
+        let gives_up = speaks == Protocol::Cooperative && self.owned & !assigned != 0;
         self.reads(assigned);
         // The next generation assigns the revoked partitions to other members.
         self.turn = if gives_up { Turn::Joins } else { Turn::Reads };
@@ -329,7 +329,7 @@ impl Member {
 
 /// Computes the leader's assignment, which is balanced, with members in the order of their ids. Cooperative members keep their
 /// partitions as far as balance allows, and get none that another member still owns.
-fn assign(members: &[JoinedMember], speaks: Speaks, partitions: u8) -> Shares {
+fn assign(members: &[JoinedMember], speaks: Protocol, partitions: u8) -> Shares {
     let mut shares = Shares::default();
     let claims: Vec<(Mask, u8)> = members.iter().map(|it| claim(&it.metadata)).collect();
     let most = usize::from(partitions).div_ceil(members.len().max(1)) as u32;
@@ -344,7 +344,7 @@ fn assign(members: &[JoinedMember], speaks: Speaks, partitions: u8) -> Shares {
         let keeps = owner.filter(|at| readers[*at].1.count_ones() < most);
         let least = (0..readers.len()).min_by_key(|at| readers[*at].1.count_ones());
         let Some(next) = keeps.or(least) else { continue };
-        if speaks == Speaks::Eager || owners.clone().all(|(at, _)| at == next) {
+        if speaks == Protocol::Eager || owners.clone().all(|(at, _)| at == next) {
             readers[next].1 |= bit;
         }
     }

@@ -22,10 +22,13 @@ mod world;
 
 pub use action::Action;
 pub use checked::{GroupModel, Members};
-pub use live::{LiveGroup, LivePromise};
-pub use request::{Kind, Speaks};
+pub use live::{LiveGroup, LivenessProperty};
+pub use request::{Kind, Protocol};
 pub use witness::Witness;
 pub use world::{Bounds, BoundsError, Transition, World};
+
+aliases_of!(Protocol);
+aliases_of!(LivenessProperty);
 
 #[cfg(test)]
 mod tests;

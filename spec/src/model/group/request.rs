@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use crate::group::{
     Caller, Client, Commit, Committing, ConsumerHeartbeat, EmbeddedAssignment, EmbeddedProtocol,
-    Event, Heartbeat, Join, Leave, Leaving, Partitions, PartitionsByName, Protocol, Subscription,
-    Sync, Text, Timer, Topic, TopicPartition, Topics,
+    Event, Heartbeat, Join, Leave, Leaving, Partitions, PartitionsByName, Subscription, Sync, Text,
+    Timer, Topic, TopicPartition, Topics,
 };
 use crate::types::{TopicId, Uuid};
 
@@ -243,7 +243,7 @@ const TOPIC_ID: TopicId = TopicId(Uuid([7; 16]));
 
 /// The group protocol that all members use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Speaks {
+pub enum Protocol {
     /// The classic protocol with eager rebalances: members revoke all partitions before they rejoin.
     Eager,
     /// The classic protocol with cooperative rebalances: members revoke only partitions that move to another member (KIP-429).
@@ -313,14 +313,14 @@ const REBALANCE_MS: i32 = 3_000;
 
 impl Request {
     /// Converts the request to the event that the group handles. Static members have a `group.instance.id`.
-    pub(super) fn event(&self, caller: u8, speaks: Speaks, is_static: bool) -> Event {
+    pub(super) fn event(&self, caller: u8, speaks: Protocol, is_static: bool) -> Event {
         let Self { kind, member, id, new_id, epoch, owned, fields_set, shares } = *self;
         let caller = Caller(caller.into());
         let instance = is_static.then(|| Text::from(letter(member.into()).to_string()));
         let (member, generation) = (id.text(), i32::from(epoch));
         match kind {
             Kind::Join => {
-                let name = if speaks == Speaks::Eager { "range" } else { "cooperative-sticky" };
+                let name = if speaks == Protocol::Eager { "range" } else { "cooperative-sticky" };
                 let metadata = Bytes::copy_from_slice(&[owned, epoch as u8]);
                 let join = Join {
                     member,
@@ -330,7 +330,7 @@ impl Request {
                     session_ms: SESSION_MS,
                     rebalance_ms: REBALANCE_MS,
                     protocol_type: "consumer".into(),
-                    protocols: vec![Protocol { name: name.into(), metadata }],
+                    protocols: vec![crate::group::Protocol { name: name.into(), metadata }],
                     knows_id_first: true,
                     can_skip_assignment: true,
                 };

@@ -8,7 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use super::request::{
-    Cluster, IDS, Id, MEMBERS, Request, Speaks, TOPIC, free_late_caller, timer_at, timer_bit,
+    Cluster, IDS, Id, MEMBERS, Protocol, Request, TOPIC, free_late_caller, timer_at, timer_bit,
 };
 use crate::group::properties::{callers_mut, generation, log_is_group};
 use crate::group::{
@@ -96,7 +96,7 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Setting {
     pub(super) partitions: u8,
-    pub(super) speaks: Speaks,
+    pub(super) speaks: Protocol,
     pub(super) is_static: bool,
 }
 

@@ -1,8 +1,8 @@
 use super::*;
-use crate::model::system;
+use crate::model::checked;
 
 /// Returns the number of states, and checks that none violates a property.
-fn count(speaks: Speaks, generations: u8) -> usize {
+fn count(speaks: Protocol, generations: u8) -> usize {
     let bounds = Bounds {
         speaks,
         is_static: false,
@@ -14,11 +14,11 @@ fn count(speaks: Speaks, generations: u8) -> usize {
         fails: true,
         faults: None,
     };
-    system::count::<Members>(bounds)
+    checked::count::<Members>(bounds)
 }
 
 #[test]
 fn counts() {
-    assert_eq!(count(Speaks::Eager, 1), 1256);
-    assert_eq!(count(Speaks::Consumer, 2), 565);
+    assert_eq!(count(Protocol::Eager, 1), 1256);
+    assert_eq!(count(Protocol::Consumer, 2), 565);
 }

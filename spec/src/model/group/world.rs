@@ -7,7 +7,7 @@ use thiserror::Error;
 use super::action::Action;
 use super::member::{MEMBER, Member, Turn};
 use super::request::{
-    ALL, IDS, Id, Kind, MEMBERS, PARTITIONS, REQUEST, Request, Speaks, caller, caller_at_once,
+    ALL, IDS, Id, Kind, MEMBERS, PARTITIONS, Protocol, REQUEST, Request, caller, caller_at_once,
     free_late_caller, member_of, timer_at,
 };
 use super::table::{Held, Input, Outcome, Print, Setting, Table};
@@ -23,7 +23,7 @@ const ENDLESS: Violations = 1 << 7;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     /// The group protocol that the members use.
-    pub speaks: Speaks,
+    pub speaks: Protocol,
     /// Whether members are static: each has a `group.instance.id` (KIP-345).
     pub is_static: bool,
     /// The number of members that can join and leave.
@@ -145,10 +145,10 @@ impl World {
 pub type Transition = crate::model::system::Transition<Action, World>;
 
 /// Finds the successors of a world.
-pub(super) struct Finder<'a> {
+pub(super) struct Successors<'a> {
     bounds: Bounds,
     table: &'a Table,
-    judged: Violations,
+    enabled: Violations,
     world: &'a World,
     group: Arc<Held>,
     log: Arc<Held>,
@@ -178,18 +178,18 @@ impl Stepped {
     }
 }
 
-impl<'a> Finder<'a> {
+impl<'a> Successors<'a> {
     pub(super) fn successors(
         bounds: Bounds,
         table: &'a Table,
-        judged: Violations,
+        enabled: Violations,
         world: &'a World,
     ) -> Vec<Transition> {
         if world.violations != 0 {
             return Vec::new();
         }
         let (group, log) = (table.get(world.group), table.get(world.log));
-        let mut finder = Self { bounds, table, judged, world, group, log, found: Vec::new() };
+        let mut finder = Self { bounds, table, enabled, world, group, log, found: Vec::new() };
         for number in 0..usize::from(bounds.members) {
             finder.member(number);
         }
@@ -218,7 +218,7 @@ impl<'a> Finder<'a> {
 
     /// A newly started member.
     fn started(&self, number: usize) -> Option<Member> {
-        if self.bounds.speaks == Speaks::Consumer {
+        if self.bounds.speaks == Protocol::Consumer {
             let id = self.free_id(number)?;
             return Some(Member { turn: Turn::Reads, id, fields_set: ALL, ..Member::default() });
         }
@@ -244,7 +244,7 @@ impl<'a> Finder<'a> {
         }
         let mut next = member;
         next.settles();
-        if next.owned != member.owned && self.bounds.speaks == Speaks::Consumer {
+        if next.owned != member.owned && self.bounds.speaks == Protocol::Consumer {
             self.becomes(Action::Settles(number as u8), number, next, false);
         }
         for kind in Kind::ALL {
@@ -480,7 +480,7 @@ impl<'a> Finder<'a> {
             next.violations &= ENDLESS;
         } else {
             // A static member that missed a rebalance stays in the group, but its partitions are assigned to other members.
-            let is_placed = self.bounds.is_static && self.bounds.speaks != Speaks::Consumer;
+            let is_placed = self.bounds.is_static && self.bounds.speaks != Protocol::Consumer;
             let takes_part = |it: &Member| !is_placed || i32::from(it.epoch) == group.generation;
             let views = next.members.map(|member| MemberView {
                 is_member: group.members & member.id.bit() != 0 && takes_part(&member),
@@ -496,7 +496,7 @@ impl<'a> Finder<'a> {
             if !log.matches(&group) {
                 next.violations |= Property::LogIsGroup.bit();
             }
-            next.violations &= self.judged;
+            next.violations &= self.enabled;
         }
         if next.members.iter().filter(|member| member.owned != 0).count() > 1 {
             seen |= Witness::SeveralRead.bit();

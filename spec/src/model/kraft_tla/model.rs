@@ -10,8 +10,8 @@ use super::code::Code;
 use super::server::{Role, Server};
 use super::state::{Progress, State};
 use super::step::{self, Action, What, apply, candidates};
-use crate::model::walk::{culprits, follow};
-use crate::model::{Explorable, FAULTS, Landmark, Story};
+use crate::model::walk::{describe_violation, follow};
+use crate::model::{Explorable, FAULTS, Path, Witness};
 
 /// The model of the quorum according to the public `TLA+` specification, within bounds.
 pub struct KraftTla {
@@ -206,7 +206,7 @@ impl Explorable for KraftTla {
         });
     }
 
-    fn landmarks(&self) -> Vec<Landmark> {
+    fn witnesses(&self) -> Vec<Witness> {
         let Bounds { servers, values, elections, restarts } = self.bounds;
         let elects = elections > 0;
         let answers = elects && servers > 1;
@@ -226,14 +226,14 @@ impl Explorable for KraftTla {
             What::HandleRefused => answers && (elections > 1 && servers > 2 || restarts > 0),
             What::AnswerDiverging | What::HandleDiverging => diverges,
         };
-        let mut landmarks: Vec<_> = What::ALL
+        let mut witnesses: Vec<_> = What::ALL
             .iter()
-            .map(|what| Landmark { name: what.landmark(), required: is_required(*what) })
+            .map(|what| Witness { name: what.landmark(), required: is_required(*what) })
             .collect();
         let acknowledges = answers && values > 0;
-        landmarks.push(Landmark { name: "a value acknowledged", required: acknowledges });
-        landmarks.push(Landmark { name: "a log truncated", required: diverges });
-        landmarks
+        witnesses.push(Witness { name: "a value acknowledged", required: acknowledges });
+        witnesses.push(Witness { name: "a log truncated", required: diverges });
+        witnesses
     }
 
     fn covered(&self, action: Option<&Action>, next: &State) -> u64 {
@@ -262,11 +262,11 @@ impl Explorable for KraftTla {
         }
     }
 
-    fn culprits(&self, path: &[State], property: &str) -> Option<String> {
-        culprits(self, path, property)
+    fn describe_violation(&self, path: &[State], property: &str) -> Option<String> {
+        describe_violation(self, path, property)
     }
 
-    fn story(&self, path: &[State]) -> Story {
+    fn describe_path(&self, path: &[State]) -> Path {
         follow(self, path).1
     }
 }

@@ -6,8 +6,8 @@ use super::KraftTla;
 use super::server::{ASKED, Log, Role, Server, VOTED, VOTES, end_of};
 use super::state::State;
 use super::step::Action;
-use crate::model::walk::{accused, distinct};
-use crate::model::{Move, Told, Walk};
+use crate::model::walk::{distinct, name_violators};
+use crate::model::{Move, PathStep, Walk};
 
 impl Walk for KraftTla {
     type World = State;
@@ -33,7 +33,7 @@ impl Walk for KraftTla {
         distinct(self, actions.into_iter().filter_map(step))
     }
 
-    fn tell(&self, event: Option<&Action>, state: &State) -> Told {
+    fn describe_step(&self, event: Option<&Action>, state: &State) -> PathStep {
         let action = event.map_or_else(|| "all begin".to_owned(), |event| format!("{event:?}"));
         let message = event.and_then(|event| event.message);
         let message = message.map(|it| (usize::from(it.from()) - 1, usize::from(it.to()) - 1));
@@ -48,20 +48,35 @@ impl Walk for KraftTla {
         state.clone()
     }
 
-    fn blame(&self, property: &str, _: &State, _: &Action, after: &State) -> Option<String> {
+    fn describe_violating_step(
+        &self,
+        property: &str,
+        _: &State,
+        _: &Action,
+        after: &State,
+    ) -> Option<String> {
         let ids = 1..=self.bounds().servers;
         let breaks = |some: &[u8]| self.breaks(property, after, some);
         let found: Vec<u8> = ids.clone().filter(|id| breaks(&[*id])).collect();
         if !found.is_empty() {
-            return Some(accused("server", found, "whose state violates it"));
+            return Some(name_violators("server", found, "whose state violates it"));
         }
         let pairs = ids.clone().flat_map(|one| ids.clone().map(move |other| [one, other]));
         let pair = pairs.into_iter().find(|pair| pair[0] < pair[1] && breaks(pair));
-        Some(accused("server", pair.into_iter().flatten(), "whose states contradict each other"))
+        Some(name_violators(
+            "server",
+            pair.into_iter().flatten(),
+            "whose states contradict each other",
+        ))
     }
 }
 
-fn told(model: &KraftTla, action: String, message: Option<(usize, usize)>, state: &State) -> Told {
+fn told(
+    model: &KraftTla,
+    action: String,
+    message: Option<(usize, usize)>,
+    state: &State,
+) -> PathStep {
     let servers = 1..=model.bounds().servers;
     let mut lanes: Vec<_> = servers.clone().map(|id| server(model, state.server(id))).collect();
     let values = 1..=model.bounds().values;
@@ -73,7 +88,7 @@ fn told(model: &KraftTla, action: String, message: Option<(usize, usize)>, state
         count => format!("{message} ({count} times)"),
     });
     lanes.push(vec![("under way", under_way.collect::<Vec<_>>().join("; "))]);
-    Told { action, message, lanes }
+    PathStep { action, message, lanes }
 }
 
 fn server(model: &KraftTla, server: Server) -> Vec<(&'static str, String)> {

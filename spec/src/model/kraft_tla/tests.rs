@@ -217,7 +217,7 @@ fn what_must_be_come_across_is_come_across_and_nothing_else() {
     for bounds in all {
         let model = model(bounds, true);
         let covered = search(&model).covered;
-        for (index, landmark) in model.landmarks().into_iter().enumerate() {
+        for (index, landmark) in model.witnesses().into_iter().enumerate() {
             let is_covered = covered >> index & 1 == 1;
             assert_eq!(is_covered, landmark.required, "{} in {bounds:?}", landmark.name);
         }
@@ -260,7 +260,7 @@ fn a_log_that_diverges_is_cut() {
     assert_eq!(state.server(1).entry(1), Some((2, 1)));
     let (action, next) = follow(&model, &state, What::HandleDiverging, 1);
     assert_eq!(next.server(1).end(), 0);
-    let cut = model.landmarks().iter().position(|landmark| landmark.name == "a log truncated");
+    let cut = model.witnesses().iter().position(|landmark| landmark.name == "a log truncated");
     let cut = 1 << cut.unwrap();
     assert_eq!((covered & cut, model.covered(Some(&action), &next) & cut), (0, cut));
 }
@@ -315,7 +315,7 @@ fn a_story_keeps_the_names_of_servers() {
         });
         paths = longer.collect();
     };
-    let story = model.story(&path);
+    let story = model.describe_path(&path);
     assert_eq!(story.steps.len(), 7);
     let epochs = |lane: usize| {
         story.steps.iter().map(move |step| step.lanes[lane][1].1.parse::<u32>().unwrap())

@@ -5,7 +5,7 @@ use super::checked::Replicas;
 use super::judge;
 use super::world::World;
 use crate::model::set::Set;
-use crate::model::walk::accused;
+use crate::model::walk::name_violators;
 use crate::partition::properties::Property;
 
 impl Replicas {
@@ -49,6 +49,6 @@ impl Replicas {
                 }
             };
         }
-        accused("broker", found.iter().map(|id| id + 1), how)
+        name_violators("broker", found.iter().map(|id| id + 1), how)
     }
 }

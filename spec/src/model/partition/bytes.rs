@@ -60,7 +60,7 @@ fields!(World {
     late_fetch,
     late_alter,
     late_answer,
-    is_calm,
+    faults_stopped,
     long,
     violations
 });

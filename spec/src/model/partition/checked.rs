@@ -7,7 +7,7 @@ use super::action::Action;
 use super::bounds::{Bounds, BoundsError, Switch};
 use super::canonical::canonical;
 use super::controller::{Controller, Decided, Rules};
-use super::finder::{Finder, Transition};
+use super::finder::{Successors, Transition};
 use super::node::{Node, Role};
 use super::proved;
 use super::records::Records;
@@ -15,9 +15,9 @@ use super::witness::Witness;
 use super::world::World;
 use crate::model::proof::Explanation;
 use crate::model::set::{BROKERS, Set};
-use crate::model::system::{Checked, System, of_protocol, of_world};
+use crate::model::{Checked, System};
+use crate::partition::mutant;
 use crate::partition::properties::{Property, Violations};
-use crate::partition::{mutant, properties};
 
 /// The model of a partition within bounds.
 pub type PartitionModel = Checked<Replicas>;
@@ -30,8 +30,14 @@ pub struct Replicas {
 }
 
 impl System for Replicas {
-    of_protocol!();
-    of_world!();
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     const UNPROVED: u64 = proved::UNPROVED as u64;
 
@@ -40,8 +46,8 @@ impl System for Replicas {
         Ok(Self { bounds, controller: Arc::new(Controller::new(rules(bounds))) })
     }
 
-    fn anew(&self) -> Self {
-        Self { controller: Arc::new(Controller::new(rules(self.bounds))), ..*self }
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     /// All replicas are in sync, the first one leads, and all brokers have replayed this.
@@ -51,14 +57,18 @@ impl System for Replicas {
         let mut world = World { partition, processes: [1; BROKERS], ..World::default() };
         world.nodes.fill(Node { epoch: -1, ..Node::default() });
         for id in all.iter() {
-            let finder = Finder::new(self.bounds, &self.controller, Violations::MAX, &world);
+            let finder = Successors::new(self.bounds, &self.controller, Violations::MAX, &world);
             world = finder.with_newest_metadata(id);
         }
         world
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
-        Finder::successors(self.bounds, &self.controller, judged as Violations, world)
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
+        Successors::successors(self.bounds, &self.controller, enabled as Violations, world)
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn canonical(&self, world: World) -> World {
@@ -69,7 +79,7 @@ impl System for Replicas {
         action.faults()
     }
 
-    fn culprits(
+    fn describe_violation(
         &self,
         property: Property,
         before: &World,
@@ -87,7 +97,7 @@ impl System for Replicas {
         Some(proved::explain(self.bounds, before, action, after))
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
@@ -96,7 +106,7 @@ impl System for Replicas {
         brokers.chain(["controller", "committed", "under way"].map(str::to_owned)).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let number = |id: Option<u8>| id.map_or_else(String::new, |id| (id + 1).to_string());
         let brokers = 0..self.bounds.brokers;
         let mut lanes: Vec<_> = brokers.map(|id| about(world, id)).collect();
@@ -180,7 +190,7 @@ impl World {
     }
 
     /// Whether there is a leader, all replicas are in sync, and all records in the logs are committed.
-    pub(in crate::model) fn is_healed(&self, brokers: u8) -> bool {
+    pub(in crate::model) fn is_fully_replicated(&self, brokers: u8) -> bool {
         let Some(leader) = self.partition.leader else { return false };
         let log: Records = self.node(leader).log;
         self.partition.isr == self.partition.replicas

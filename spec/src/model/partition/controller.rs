@@ -9,7 +9,7 @@ use super::set::{Names, Renamed, Set, node, number};
 use crate::controller::{
     AlterPartition, AlterReassignments, Broker, Decision, ElectLeaders, ElectionType, ErrorCode,
     Heartbeat, Image, IsrChange, Now, Partition, Reassignment, Record, Sessions, alter_partition,
-    alter_reassignments, elect_leaders, heartbeat, register_broker,
+    alter_partition_reassignments, elect_leaders, heartbeat, register_broker,
 };
 use crate::model::metadata::{self, NAME, TOPIC, directory, registration};
 use crate::partition::IsrMember;
@@ -216,7 +216,7 @@ impl Controller {
                 topics: vec![(NAME.to_owned(), vec![reassignment])],
                 allow_replication_factor_change: true,
             };
-            alter_reassignments(&image, &request, &settings).records
+            alter_partition_reassignments(&image, &request, &settings).records
         };
         let records = match input {
             Input::Fence(broker) => beats(broker, true),

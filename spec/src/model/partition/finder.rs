@@ -18,23 +18,23 @@ use crate::types::Epoch;
 /// An action and the resulting world.
 pub type Transition = crate::model::system::Transition<Action, World>;
 
-pub(super) struct Finder<'a> {
+pub(super) struct Successors<'a> {
     pub(super) bounds: Bounds,
     controller: &'a Controller,
-    judged: Violations,
+    enabled: Violations,
     pub(super) world: &'a World,
     found: Vec<Transition>,
 }
 
 #[mutable]
-impl<'a> Finder<'a> {
+impl<'a> Successors<'a> {
     pub(super) fn new(
         bounds: Bounds,
         controller: &'a Controller,
-        judged: Violations,
+        enabled: Violations,
         world: &'a World,
     ) -> Self {
-        Self { bounds, controller, judged, world, found: Vec::new() }
+        Self { bounds, controller, enabled, world, found: Vec::new() }
     }
 
     /// The world after this broker has replayed all metadata.
@@ -47,10 +47,10 @@ impl<'a> Finder<'a> {
     pub(super) fn successors(
         bounds: Bounds,
         controller: &'a Controller,
-        judged: Violations,
+        enabled: Violations,
         world: &'a World,
     ) -> Vec<Transition> {
-        let mut finder = Self::new(bounds, controller, judged, world);
+        let mut finder = Self::new(bounds, controller, enabled, world);
         finder.controller_acts();
         for id in 0..bounds.brokers {
             finder.learns(id);
@@ -58,11 +58,11 @@ impl<'a> Finder<'a> {
             if world.long.down.contains(id) {
                 finder.registers(id);
             }
-            if !world.is_calm {
+            if !world.faults_stopped {
                 finder.restarts(id);
             }
         }
-        if !world.is_calm {
+        if !world.faults_stopped {
             finder.late();
             if bounds.has(Switch::Heals) {
                 finder.calms_down();
@@ -77,7 +77,7 @@ impl<'a> Finder<'a> {
         self.changes_isr(id);
         self.alters(id);
         self.flushes(id);
-        if !self.world.is_calm {
+        if !self.world.faults_stopped {
             self.produces(id);
         }
     }
@@ -104,14 +104,14 @@ impl<'a> Finder<'a> {
         }
         next.violations |= judge::broken(&next, self.controller.rules());
         next.violations |= judge::broken_by(action, &next, self.controller.rules());
-        if self.judged & UNPROVED != 0
+        if self.enabled & UNPROVED != 0
             && explain(self.bounds, self.world, action, &next).broken.is_some()
         {
             next.violations |= UNPROVED;
         }
-        next.violations &= self.judged;
+        next.violations &= self.enabled;
         let seen = Witness::of(self.world, Some(action), &next, self.controller.rules());
-        let is_fault = !next.is_calm;
+        let is_fault = !next.faults_stopped;
         self.found.push(Transition { action, next, seen, is_fault });
     }
 
@@ -121,7 +121,7 @@ impl<'a> Finder<'a> {
         let all = Set::first(self.bounds.brokers);
         let serving = if self.has(Switch::Fencing) {
             Serving::Known(all.without(self.world.long.fenced))
-        } else if self.world.is_calm {
+        } else if self.world.faults_stopped {
             Serving::Known(all)
         } else {
             Serving::Open
@@ -171,7 +171,7 @@ impl<'a> Finder<'a> {
     }
 
     fn controller_acts(&mut self) {
-        let World { partition, long, is_calm, .. } = *self.world;
+        let World { partition, long, faults_stopped, .. } = *self.world;
         let tracks_fencing = self.has(Switch::Fencing);
         for id in 0..self.bounds.brokers {
             let one = Set::of(id);
@@ -183,7 +183,7 @@ impl<'a> Finder<'a> {
                     world.long.fenced = world.long.fenced.without(one);
                 });
             }
-            if !is_fenced && may_be_fenced && !is_calm {
+            if !is_fenced && may_be_fenced && !faults_stopped {
                 self.decided(Action::Fence(id), Input::Fence(id), |world| {
                     if tracks_fencing {
                         world.long.fenced = world.long.fenced.with(one);
@@ -191,11 +191,11 @@ impl<'a> Finder<'a> {
                 });
             }
             let may_lead = partition.isr.contains(id) && partition.leader.is_some();
-            if self.has(Switch::Elections) && may_lead && !is_calm {
+            if self.has(Switch::Elections) && may_lead && !faults_stopped {
                 self.decided(Action::Elect(id), Input::Elect(id), |_| {});
             }
         }
-        if !is_calm {
+        if !faults_stopped {
             self.reassigns();
         }
     }
@@ -357,7 +357,8 @@ impl<'a> Finder<'a> {
 
     fn calms_down(&mut self) {
         let (late_fetch, late_alter, late_answer) = (None, None, None);
-        let next = World { is_calm: true, late_fetch, late_alter, late_answer, ..*self.world };
+        let next =
+            World { faults_stopped: true, late_fetch, late_alter, late_answer, ..*self.world };
         self.push(Action::Calm, next);
     }
 }

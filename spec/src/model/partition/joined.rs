@@ -4,7 +4,7 @@ use super::action::Action;
 use super::canonical::{ranked, signature};
 use super::checked::{Replicas, about};
 use super::controller::{Answer, Decided, Outcome};
-use super::finder::{Finder, Transition};
+use super::finder::{Successors, Transition};
 use super::judge;
 use super::node::Role;
 use super::witness::Witness;
@@ -14,17 +14,17 @@ use crate::model::set::Set;
 use crate::partition::properties::Violations;
 
 impl Replicas {
-    fn finder<'a>(&'a self, world: &'a World, judged: Violations) -> Finder<'a> {
-        Finder::new(self.bounds, &self.controller, judged, world)
+    fn finder<'a>(&'a self, world: &'a World, enabled: Violations) -> Successors<'a> {
+        Successors::new(self.bounds, &self.controller, enabled, world)
     }
 
     /// The actions that replicas take by themselves: fetches, appends, and `AlterPartition` requests.
     pub(in crate::model) fn replication(
         &self,
         world: &World,
-        judged: Violations,
+        enabled: Violations,
     ) -> Vec<Transition> {
-        self.finder(world, judged).replication()
+        self.finder(world, enabled).replication()
     }
 
     /// The world after a broker has replayed all metadata.
@@ -68,10 +68,10 @@ impl Replicas {
         before: &World,
         action: Option<Action>,
         after: &mut World,
-        judged: Violations,
+        enabled: Violations,
     ) -> u64 {
         let rules = self.controller.rules();
-        after.violations = (after.violations | judge::broken(after, rules)) & judged;
+        after.violations = (after.violations | judge::broken(after, rules)) & enabled;
         Witness::of(before, action, after, rules)
     }
 
@@ -98,7 +98,7 @@ impl World {
 
     /// The same world, with no faults from now on.
     pub(in crate::model) fn calmed(&self) -> Self {
-        Self { is_calm: true, ..*self }
+        Self { faults_stopped: true, ..*self }
     }
 
     /// Whether the replica on broker `id` follows `leader`.

@@ -7,7 +7,7 @@ use super::action::Action;
 use super::bounds::Switch;
 use super::bytes::Bytes;
 use super::controller::{Answer, Input};
-use super::finder::Finder;
+use super::finder::Successors;
 use super::node::{FORMER, NEWEST, OVERTAKEN};
 use super::records::Records;
 use super::set::{BROKERS, Names, Renamed, Set, moved, node};
@@ -157,7 +157,7 @@ impl World {
     }
 }
 
-impl Finder<'_> {
+impl Successors<'_> {
     /// Delivers delayed messages. Responses to delayed requests are ignored.
     pub(super) fn late(&mut self) {
         if let Some(late) = self.world.late_fetch {
@@ -185,7 +185,7 @@ impl Finder<'_> {
 
     /// Adds the successor in which this response is delayed.
     pub(super) fn delays(&mut self, next: World, answer: LateAnswer) {
-        let may_be_late = self.has(Switch::LateAnswers) && !self.world.is_calm;
+        let may_be_late = self.has(Switch::LateAnswers) && !self.world.faults_stopped;
         if may_be_late && self.world.late_answer.is_none() {
             let next = World { late_answer: Some(answer), ..next };
             self.push(Action::DelayAnswer(answer.to), next);

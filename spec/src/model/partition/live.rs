@@ -3,37 +3,24 @@
 use super::action::Action;
 use super::bounds::{Bounds, Switch, Switches};
 use super::checked::Replicas;
-use super::world::World;
-use crate::model::live::{Kind, Promise};
-use crate::model::system::{Healed, Healing};
+use crate::model::{Liveness, LivenessModel};
 
 /// The model for checking liveness properties of a partition.
-pub type LivePartition = Healed<Replicas>;
+pub type LivePartition = LivenessModel<Replicas>;
 
-/// A liveness property: it holds of every fair behaviour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LivePromise {
+liveness_properties! {
+    for LivePartition;
     /// Once no faults occur, the partition eventually has a leader, all replicas are in sync, and all records in their logs are
     /// committed.
-    Heals,
+    Heals: EventuallyAlways(|model, world| {
+        !world.faults_stopped || world.is_fully_replicated(model.bounds().brokers)
+    }),
 }
 
-impl LivePromise {
-    /// All properties.
-    pub const ALL: [Self; 1] = [Self::Heals];
+impl Liveness for Replicas {
+    type LivenessProperty = LivenessProperty;
+    aliases_of!(impl Liveness);
 
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Heals => "Heals",
-        }
-    }
-}
-
-impl Healing for Replicas {
-    type Promise = LivePromise;
-
-    const PROMISES: &'static [LivePromise] = &LivePromise::ALL;
     const FAIR: &'static [&'static str] = &[
         "brokers replay",
         "followers fetch",
@@ -42,7 +29,7 @@ impl Healing for Replicas {
         "brokers start",
     ];
 
-    fn healing(bounds: Bounds) -> Bounds {
+    fn with_end_of_faults(bounds: Bounds) -> Bounds {
         Bounds { with: bounds.with.and(Switches::of(&[Switch::Heals])), ..bounds }
     }
 
@@ -55,16 +42,5 @@ impl Healing for Replicas {
             Action::Register(_) | Action::Unfence(_) => 1 << 4,
             _ => 0,
         }
-    }
-
-    fn promised(promise: LivePromise) -> &'static str {
-        promise.name()
-    }
-
-    fn promises() -> Vec<Promise<LivePartition>> {
-        let heals = |model: &LivePartition, world: &World| {
-            !world.is_calm || world.is_healed(model.bounds().brokers)
-        };
-        vec![Promise { name: LivePromise::Heals.name(), kind: Kind::EventuallyAlways(heals) }]
     }
 }

@@ -33,9 +33,11 @@ pub use action::{Action, Brings};
 pub use bounds::{Bounds, BoundsError, Faults, Switch, Switches};
 pub use checked::{PartitionModel, Replicas};
 pub use finder::Transition;
-pub use live::{LivePartition, LivePromise};
+pub use live::{LivePartition, LivenessProperty};
 pub use witness::Witness;
 pub use world::World;
+
+aliases_of!(LivenessProperty);
 
 #[cfg(test)]
 mod tests;

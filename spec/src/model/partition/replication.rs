@@ -5,7 +5,7 @@ use kraftig_mutable::mutable;
 use super::action::{Action, Brings};
 use super::bounds::Switch;
 use super::controller::{Alter, Answer, Decided, Input};
-use super::finder::Finder;
+use super::finder::Successors;
 use super::late::{Content, LateAlter, LateAnswer, LateFetch};
 use super::node::{NEWEST, Node, Role};
 use super::records::Records;
@@ -18,7 +18,7 @@ use crate::partition::{
 use crate::types::{Epoch, Offset};
 
 #[mutable]
-impl Finder<'_> {
+impl Successors<'_> {
     /// Runs one step of a replica and carries out its effects. `records`: the log from which the records of a response come, up to their
     /// end.
     pub(super) fn step(
@@ -108,7 +108,10 @@ impl Finder<'_> {
             offset,
             last_epoch,
         };
-        if self.has(Switch::LateFetch) && !self.world.is_calm && self.world.late_fetch.is_none() {
+        if self.has(Switch::LateFetch)
+            && !self.world.faults_stopped
+            && self.world.late_fetch.is_none()
+        {
             let late = LateFetch {
                 by: id,
                 process,
@@ -122,7 +125,7 @@ impl Finder<'_> {
         }
         let mut after_request = *self.world;
         let answer = self.step(&mut after_request, leader, Event::Fetch(fetch), None);
-        if !self.world.is_calm {
+        if !self.world.faults_stopped {
             self.push(Action::Fetch { by: id, brings: None }, after_request);
         }
         let epoch = own.epoch;
@@ -164,7 +167,7 @@ impl Finder<'_> {
             if !isr.contains(who) {
                 self.step(&mut next, id, Event::Add(node(who)), None);
                 self.push(Action::Add { by: id, who }, next);
-            } else if !self.world.is_calm {
+            } else if !self.world.faults_stopped {
                 self.step(&mut next, id, Event::Drop(vec![node(who)]), None);
                 self.push(Action::Drop { by: id, who }, next);
             }
@@ -201,7 +204,7 @@ impl Finder<'_> {
             let mut next = *self.world;
             self.decide(&mut next, outcome);
             let is_refused = outcome.answer != Answer::Done;
-            if outcome.is_recorded && !self.world.is_calm {
+            if outcome.is_recorded && !self.world.faults_stopped {
                 // The response is lost. The leader learns the result from the metadata.
                 self.push(Action::Alter { by: id, is_refused }, next);
             }
@@ -211,7 +214,7 @@ impl Finder<'_> {
             self.step(&mut next, id, late.event(), None);
             self.push(Action::Alter { by: id, is_refused }, next);
         }
-        let may_be_late = self.has(Switch::LateAlter) && !self.world.is_calm;
+        let may_be_late = self.has(Switch::LateAlter) && !self.world.faults_stopped;
         if may_be_late && is_open && self.world.late_alter.is_none() {
             let mut next = *self.world;
             next.late_alter = Some(LateAlter {

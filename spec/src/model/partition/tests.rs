@@ -1,11 +1,11 @@
 use super::*;
+use crate::model::checked;
 use crate::model::proof::tests::all_rules_were_evaluated;
-use crate::model::system;
 
 fn count(brokers: u8, length: u8, min_isr: u8, with: &[Switch]) -> usize {
     let with = Switches::of(with);
     let faults = Faults::Unclean;
-    system::count::<Replicas>(Bounds { brokers, length, min_isr, faults, with, epochs: None })
+    checked::count::<Replicas>(Bounds { brokers, length, min_isr, faults, with, epochs: None })
 }
 
 #[test]
@@ -30,7 +30,7 @@ fn the_rules_are_those_of_the_proof() {
     let with = Switches::of(&[Switch::Flushes]);
     let faults = Faults::Any;
     let flushing = Bounds { brokers: 2, length: 1, min_isr: 2, faults, with, epochs: None };
-    system::count::<Replicas>(flushing);
+    checked::count::<Replicas>(flushing);
     // The model does not store the replicas that a former leader waits for.
     let except = ["wait for a replica", "stop waiting for a replica"];
     all_rules_were_evaluated(include_str!("../../../proof/partition.py"), &except);

@@ -5,72 +5,32 @@ use super::bounds::{Bounds, Faults};
 use super::controller::Rules;
 use super::world::World;
 
-/// A situation that a search may reach.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Witness {
+witnesses! {
+    |bounds: Bounds|
     /// A high watermark advances.
-    Committed,
+    Committed = "records committed" if bounds.length > 0,
     /// Another replica becomes the leader.
-    LeaderReplaced,
+    LeaderReplaced = "leader replaced" if has_elections(bounds),
     /// A replica joins the ISR.
-    JoinsIsr,
+    JoinsIsr = "replica joins the ISR" if has_elections(bounds),
     /// The ISR is smaller than `min.insync.replicas`.
-    BelowMinIsr,
+    BelowMinIsr = "ISR below min.insync.replicas" if has_elections(bounds) && bounds.min_isr > 1,
     /// An eligible leader replica outside the ISR is elected.
-    ElectedFromElr,
+    ElectedFromElr = "leader elected from the ELR"
+        if has_elections(bounds) && bounds.min_isr > 1 && !bounds.has(super::Switch::NoElr),
     /// A follower learns that its log diverges from the leader's.
-    LogsDiffer,
+    LogsDiffer = "logs differ" if has_elections(bounds) && bounds.length > 0,
     /// A restart loses records.
-    RecordsLost,
+    RecordsLost = "records lost by a restart"
+        if bounds.length > 0 && bounds.faults != Faults::Kills && bounds.min_isr > 1,
+}
+
+/// Whether the leadership can move to another broker.
+fn has_elections(bounds: Bounds) -> bool {
+    bounds.brokers > 1 && bounds.epochs.is_none_or(|epochs| epochs > 2)
 }
 
 impl Witness {
-    /// All witnesses, in the order of reports.
-    pub const ALL: [Self; 7] = [
-        Self::Committed,
-        Self::LeaderReplaced,
-        Self::JoinsIsr,
-        Self::BelowMinIsr,
-        Self::ElectedFromElr,
-        Self::LogsDiffer,
-        Self::RecordsLost,
-    ];
-
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Committed => "records committed",
-            Self::LeaderReplaced => "leader replaced",
-            Self::JoinsIsr => "replica joins the ISR",
-            Self::BelowMinIsr => "ISR below min.insync.replicas",
-            Self::ElectedFromElr => "leader elected from the ELR",
-            Self::LogsDiffer => "logs differ",
-            Self::RecordsLost => "records lost by a restart",
-        }
-    }
-
-    /// Whether a search within these bounds must reach it.
-    pub(super) fn required(self, bounds: Bounds) -> bool {
-        let has_records = bounds.length > 0;
-        let has_several = bounds.brokers > 1 && bounds.epochs.is_none_or(|epochs| epochs > 2);
-        match self {
-            Self::Committed => has_records,
-            Self::LeaderReplaced | Self::JoinsIsr => has_several,
-            Self::LogsDiffer => has_several && has_records,
-            Self::BelowMinIsr => has_several && bounds.min_isr > 1,
-            Self::ElectedFromElr => {
-                has_several && bounds.min_isr > 1 && !bounds.has(super::Switch::NoElr)
-            }
-            Self::RecordsLost => {
-                has_records && bounds.faults != Faults::Kills && bounds.min_isr > 1
-            }
-        }
-    }
-
-    fn bit(self) -> u64 {
-        1 << self as u8
-    }
-
     /// The witnesses of a step, a bit for each.
     pub(super) fn of(before: &World, action: Option<Action>, after: &World, rules: Rules) -> u64 {
         let (was, is) = (&before.partition, &after.partition);

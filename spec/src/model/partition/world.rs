@@ -22,7 +22,7 @@ pub struct World {
     pub(super) late_alter: Option<LateAlter>,
     pub(super) late_answer: Option<LateAnswer>,
     /// Whether no more faults occur.
-    pub(super) is_calm: bool,
+    pub(super) faults_stopped: bool,
     pub(super) long: Long,
     pub(super) violations: Violations,
 }

@@ -6,13 +6,13 @@ use super::action::{Action, Rpc};
 use super::node::Node;
 use super::value::Value;
 use super::world::World;
-use crate::model::walk::accused;
+use crate::model::walk::name_violators;
 use crate::quorum::Role;
 use crate::quorum::properties::{self, NodeView, Property};
 use crate::types::{Epoch, NodeId};
 
 /// Names the nodes that violate a property after a step, and describes the violation.
-pub(super) fn culprits(
+pub(super) fn describe_violation(
     property: Property,
     before: &World,
     action: Action,
@@ -21,7 +21,11 @@ pub(super) fn culprits(
     // Selects nodes by their state before and after the step.
     let nodes = |how: &str, is_one: &dyn Fn(&Node, &Node) -> bool| {
         let nodes = before.nodes.iter().zip(&after.nodes);
-        accused("node", nodes.filter(|(was, is)| is_one(was, is)).map(|(_, is)| is.id()), how)
+        name_violators(
+            "node",
+            nodes.filter(|(was, is)| is_one(was, is)).map(|(_, is)| is.id()),
+            how,
+        )
     };
     let committed = &after.committed;
     match property {
@@ -65,7 +69,7 @@ pub(super) fn culprits(
                 Action::Send(leg) | Action::Receive(leg, ..) => Some(leg.from),
                 _ => None,
             };
-            accused("node", sender, "which sent another epoch")
+            name_violators("node", sender, "which sent another epoch")
         }
         Property::SnapshotEqualsPrefix
         | Property::VotesAreOfVoters
@@ -88,7 +92,7 @@ fn smallest(property: Property, world: &World, how: &str) -> String {
         found =
             pairs.find(|[one, other]| breaks(&[**one, **other])).into_iter().flatten().collect();
     }
-    accused("node", found.iter().map(|view| view.id), how)
+    name_violators("node", found.iter().map(|view| view.id), how)
 }
 
 /// The leaders of an epoch that has several. Logs and other nodes' leaders identify one that no longer leads.
@@ -113,8 +117,8 @@ fn leaders(world: &World) -> String {
     let Some(((epoch, ids), verb)) =
         lead.or_else(|| several(&known).map(|found| (found, "were elected in")))
     else {
-        return accused("node", [0; 0], "");
+        return name_violators("node", [0; 0], "");
     };
     let both = if ids.len() == 2 { "both" } else { "all" };
-    accused("node", ids, &format!("which {both} {verb} epoch {epoch}"))
+    name_violators("node", ids, &format!("which {both} {verb} epoch {epoch}"))
 }

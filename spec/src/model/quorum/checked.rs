@@ -13,9 +13,9 @@ use super::proved::UNPROVED;
 use super::snapshots::Snapshots;
 use super::witness::{Witness, roles, witnessed};
 use super::world::{Successor, World};
-use crate::model::explorable::{Explorable, Landmark, Story, each_by_value};
+use crate::model::explorable::{Explorable, Path, each_by_value};
 use crate::model::proof::{self, Explanation};
-use crate::model::walk::{culprits, explanations, follow};
+use crate::model::walk::{describe_violation, explanations, follow};
 use crate::quorum::mutant::{self, Mutants};
 use crate::quorum::properties::{Property, Violations};
 
@@ -25,7 +25,7 @@ pub struct QuorumModel {
     bounds: Bounds,
     network: Network,
     mutants: Mutants,
-    judged: Violations,
+    enabled: Violations,
     /// The caches of all threads, if no action involves more than two nodes.
     memos: Option<Arc<Memos>>,
 }
@@ -52,50 +52,50 @@ impl QuorumModel {
     pub fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check(Network::Rpc)?;
         let assumed = Property::CampaignHasPreVotes.bit();
-        let judged = Violations::MAX & if bounds.assumes_pre_votes { !assumed } else { !0 };
+        let enabled = Violations::MAX & if bounds.assumes_pre_votes { !assumed } else { !0 };
         let mutants = Mutants::NONE;
-        let model = Self { bounds, network: Network::Rpc, mutants, judged, memos: None };
+        let model = Self { bounds, network: Network::Rpc, mutants, enabled, memos: None };
         Ok(model.remembering_nothing())
     }
 
     /// The same model with this kind of network.
     pub fn over(self, network: Network) -> Result<Self, BoundsError> {
         self.bounds.check(network)?;
-        let judged = self.judged & if network == Network::Rpc { !0 } else { !UNPROVED };
-        Ok(Self { network, judged, ..self }.remembering_nothing())
+        let enabled = self.enabled & if network == Network::Rpc { !0 } else { !UNPROVED };
+        Ok(Self { network, enabled, ..self }.remembering_nothing())
     }
 
     /// The same model with these mutants enabled. Then a search does not end with the first step that breaks a rule of the proof, but shows
     /// what comes of it; see [`Self::with_rules`].
     #[must_use]
     pub fn with_mutants(self, mutants: Mutants) -> Self {
-        let judged = self.judged & if mutants == Mutants::NONE { !0 } else { !UNPROVED };
-        Self { mutants, judged, ..self }.remembering_nothing()
+        let enabled = self.enabled & if mutants == Mutants::NONE { !0 } else { !UNPROVED };
+        Self { mutants, enabled, ..self }.remembering_nothing()
     }
 
     /// The same model with the rules of the proof checked, unless messages are part of the state.
     #[must_use]
     pub fn with_rules(self) -> Self {
-        let judged = self.judged | if self.network == Network::Rpc { UNPROVED } else { 0 };
-        Self { judged, ..self }.remembering_nothing()
+        let enabled = self.enabled | if self.network == Network::Rpc { UNPROVED } else { 0 };
+        Self { enabled, ..self }.remembering_nothing()
     }
 
     /// The same model without checks of this property.
     #[must_use]
     pub fn without(self, property: Property) -> Self {
-        Self { judged: self.judged & !property.bit(), ..self }.remembering_nothing()
+        Self { enabled: self.enabled & !property.bit(), ..self }.remembering_nothing()
     }
 
     /// The same model with only this property checked.
     #[must_use]
     pub fn only(self, property: Property) -> Self {
-        Self { judged: property.bit(), ..self }.remembering_nothing()
+        Self { enabled: property.bit(), ..self }.remembering_nothing()
     }
 
     /// The same model with only the rules of the proof checked.
     #[cfg(test)]
     pub(super) fn only_rules(self) -> Self {
-        Self { judged: 0, ..self }.with_rules()
+        Self { enabled: 0, ..self }.with_rules()
     }
 
     /// The same model with empty caches. There is no cache if voters can change, or if messages or snapshots are part of the state,
@@ -113,12 +113,12 @@ impl QuorumModel {
             Some(memos) => memos.with(self, |memo| memo.violations(state)),
             None => state.world().violations(),
         };
-        state.violations | found & self.judged
+        state.violations | found & self.enabled
     }
 
     /// The properties that are checked.
-    pub(super) fn judged(&self) -> Violations {
-        self.judged
+    pub(super) fn enabled(&self) -> Violations {
+        self.enabled
     }
 
     /// The enabled mutants.
@@ -127,8 +127,8 @@ impl QuorumModel {
     }
 
     /// Whether `property` is checked.
-    pub fn judges(&self, property: Property) -> bool {
-        self.judged & property.bit() != 0
+    pub fn is_enabled(&self, property: Property) -> bool {
+        self.enabled & property.bit() != 0
     }
 
     /// The bounds of the model.
@@ -151,7 +151,7 @@ impl QuorumModel {
     pub fn following(&self, world: &World) -> Vec<Successor> {
         let mut successors = mutant::within(self.mutants, || world.successors(self.bounds));
         for successor in &mut successors {
-            successor.violations &= self.judged;
+            successor.violations &= self.enabled;
         }
         successors
     }
@@ -183,10 +183,10 @@ fn holds<const PROPERTY: usize>(model: &QuorumModel, state: &Packed) -> bool {
         static LAST: RefCell<Option<(Packed, Violations, Violations)>> = const { RefCell::new(None) };
     }
     let broken = LAST.with_borrow_mut(|last| match last {
-        Some((known, judged, broken)) if known == state && *judged == model.judged => *broken,
+        Some((known, enabled, broken)) if known == state && *enabled == model.enabled => *broken,
         _ => {
             let broken = model.broken(state);
-            *last = Some((state.clone(), model.judged, broken));
+            *last = Some((state.clone(), model.enabled, broken));
             broken
         }
     });
@@ -241,7 +241,7 @@ impl stateright::Model for QuorumModel {
         ];
         let named = Property::ALL.into_iter().map(Property::name).zip(all);
         let is_proved: fn(&Self, &Packed) -> bool = holds::<{ Property::ALL.len() }>;
-        let follows = (self.judged & UNPROVED != 0).then_some((proof::NAME, is_proved));
+        let follows = (self.enabled & UNPROVED != 0).then_some((proof::NAME, is_proved));
         named
             .chain(follows)
             .map(|(name, holds)| stateright::Property::always(name, holds))
@@ -280,8 +280,8 @@ impl Explorable for QuorumModel {
         Some(self.broken(state).into())
     }
 
-    fn landmarks(&self) -> Vec<Landmark> {
-        let landmark = |witness: Witness| Landmark {
+    fn witnesses(&self) -> Vec<crate::model::Witness> {
+        let landmark = |witness: Witness| crate::model::Witness {
             name: witness.name(),
             required: witness.required(self.bounds, self.network),
         };
@@ -300,15 +300,15 @@ impl Explorable for QuorumModel {
         }
     }
 
-    fn culprits(&self, path: &[Packed], property: &str) -> Option<String> {
-        culprits(self, path, property)
+    fn describe_violation(&self, path: &[Packed], property: &str) -> Option<String> {
+        describe_violation(self, path, property)
     }
 
     fn explanations(&self, path: &[Packed]) -> Vec<Explanation> {
         explanations(self, path)
     }
 
-    fn story(&self, path: &[Packed]) -> Story {
+    fn describe_path(&self, path: &[Packed]) -> Path {
         follow(self, path).1
     }
 }

@@ -304,7 +304,7 @@ impl Memo {
             committed,
             proposed: after.used - world.used,
             crashed: left(world) - left(after),
-            violations: successor.violations & model.judged(),
+            violations: successor.violations & model.enabled(),
             seen: happened(successor),
         }
     }

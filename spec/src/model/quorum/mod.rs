@@ -38,7 +38,7 @@ mod world;
 pub use action::{Action, Cut, Leg, Rpc};
 pub use bounds::{Bounds, BoundsError, Changes};
 pub use checked::{QuorumModel, Transition};
-pub use liveness::{LiveAction, LiveBounds, LiveModel, LivePromise, LiveVoters, LiveWorld};
+pub use liveness::{LiveAction, LiveBounds, LiveModel, LiveVoters, LiveWorld, LivenessProperty};
 pub use message::{Brought, Message};
 pub use network::Network;
 pub use node::Node;
@@ -47,6 +47,8 @@ pub use snapshots::Snapshots;
 pub use value::Value;
 pub use witness::Witness;
 pub use world::{Successor, World};
+
+aliases_of!(LivenessProperty);
 
 #[cfg(test)]
 mod tests;

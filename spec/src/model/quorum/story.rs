@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::action::{Action, Leg, Rpc};
-use super::blame::culprits;
+use super::blame::describe_violation;
 use super::checked::QuorumModel;
 use super::directory::{FIRST, generation};
 use super::network::{Network, leg};
@@ -13,7 +13,7 @@ use super::pieces::SAME;
 use super::proved;
 use super::value::{Value, named_by};
 use super::world::{Successor, World, index};
-use crate::model::explorable::{Told, brief};
+use crate::model::explorable::{PathStep, brief};
 use crate::model::proof::Explanation;
 use crate::model::walk::{Move, Walk, distinct};
 use crate::quorum::properties::{Entry, Property};
@@ -45,11 +45,11 @@ impl Walk for QuorumModel {
         distinct(self, self.following(world).into_iter().map(step))
     }
 
-    fn tell(&self, event: Option<&Action>, world: &World) -> Told {
+    fn describe_step(&self, event: Option<&Action>, world: &World) -> PathStep {
         let action = event.map_or_else(|| "start".to_owned(), Action::to_string);
         let message = event.and_then(|event| message(*event));
         let message = message.map(|(from, to)| (index(from), index(to)));
-        Told { action, message, lanes: lanes(world) }
+        PathStep { action, message, lanes: lanes(world) }
     }
 
     fn named(&self, world: &World, state: &Packed) -> Packed {
@@ -61,7 +61,7 @@ impl Walk for QuorumModel {
         state.world()
     }
 
-    fn blame(
+    fn describe_violating_step(
         &self,
         property: &str,
         before: &World,
@@ -69,7 +69,7 @@ impl Walk for QuorumModel {
         after: &World,
     ) -> Option<String> {
         match Property::named(property) {
-            Some(property) => Some(culprits(property, before, *event, after)),
+            Some(property) => Some(describe_violation(property, before, *event, after)),
             None => Some(self.explain(before, event, after)?.broken?.to_string()),
         }
     }

@@ -393,7 +393,7 @@ fn bugs_break_rules_of_the_proof() {
         while let Some(path) = paths.pop_front() {
             let last = path.last().unwrap();
             if last.violations != 0 {
-                return model.culprits(&path, proof::NAME);
+                return model.describe_violation(&path, proof::NAME);
             }
             for transition in model.transitions(last) {
                 if seen.insert(transition.next.clone()) {

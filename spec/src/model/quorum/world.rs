@@ -122,8 +122,8 @@ impl World {
 
     /// The properties that this world violates.
     pub fn violations(&self) -> Violations {
-        let judged = (0..self.nodes.len()).filter(|node| !self.is_lost(*node));
-        let views: Vec<_> = judged.map(|node| self.nodes[node].view()).collect();
+        let enabled = (0..self.nodes.len()).filter(|node| !self.is_lost(*node));
+        let views: Vec<_> = enabled.map(|node| self.nodes[node].view()).collect();
         let named = |(at, entry): (usize, &Entry<Value>)| {
             named_by(entry.value).map(|voters| (voters, is_recovery(&self.committed, at)))
         };

@@ -6,9 +6,9 @@ use super::world::{
     Action, Bounds, BoundsError, HIGH, LONG_S, LOW, MAX_AHEAD, NOW_MS, SIZES, Transition, Used,
     WINDOWS, World,
 };
-use crate::model::system::{Checked, System, of_protocol, of_world};
+use crate::model::{Checked, System};
 use crate::quota::properties::{Property, Violations};
-use crate::quota::{Meter, mutant, properties};
+use crate::quota::{Meter, mutant};
 
 /// The model of quotas within bounds.
 pub type QuotaModel = Checked<Quotas>;
@@ -159,16 +159,22 @@ impl Quotas {
 }
 
 impl System for Quotas {
-    of_protocol!();
-    of_world!();
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
         Ok(Self { bounds })
     }
 
-    fn anew(&self) -> Self {
-        *self
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     fn initial(&self) -> World {
@@ -185,20 +191,30 @@ impl System for Quotas {
         }
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
         let step = |action| {
             let (next, seen) = Self::step(world, action);
-            let next = World { violations: next.violations & judged as Violations, ..next };
+            let next = World { violations: next.violations & enabled as Violations, ..next };
             Transition { action, next, seen, is_fault: false }
         };
         self.actions(world).into_iter().map(step).collect()
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn faults(_: Action) -> u8 {
         0
     }
 
-    fn culprits(&self, property: Property, _: &World, action: Action, after: &World) -> String {
+    fn describe_violation(
+        &self,
+        property: Property,
+        _: &World,
+        action: Action,
+        after: &World,
+    ) -> String {
         match action {
             Action::Produce { by, .. } | Action::Consume { by, .. } => {
                 let pause = after.connections[usize::from(by)].paused_s;
@@ -209,7 +225,7 @@ impl System for Quotas {
         }
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
@@ -219,7 +235,7 @@ impl System for Quotas {
         connections.chain(["limit", "quotas"].map(str::to_owned)).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let number = |number: u8| if number == 0 { String::new() } else { number.to_string() };
         let connections = world.connections.iter().take(self.bounds.connections.into());
         let mut lanes: Vec<_> = connections

@@ -9,9 +9,9 @@ use super::finder::{Proofs, Steps, rules};
 use super::table::{Memo, Table};
 use super::witness::Witness;
 use super::world::{Bounds, BoundsError, Transition, World};
-use crate::model::system::{Checked, System, of_protocol, of_world};
+use crate::model::{Checked, System};
 use crate::sasl::properties::{Property, Violations};
-use crate::sasl::{Rules, mutant, properties};
+use crate::sasl::{Rules, mutant};
 
 /// The model of the authentication within bounds. Its states refer to connections in its own cache, so that they are valid only for this
 /// model and its clones.
@@ -30,8 +30,14 @@ pub struct Authentication {
 }
 
 impl System for Authentication {
-    of_protocol!();
-    of_world!();
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
@@ -45,9 +51,8 @@ impl System for Authentication {
         })
     }
 
-    fn anew(&self) -> Self {
-        let (connections, proofs, steps) = (Arc::default(), Arc::default(), Arc::default());
-        Self { connections, proofs, steps, ..self.clone() }
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     fn initial(&self) -> World {
@@ -56,15 +61,25 @@ impl System for Authentication {
         World { clock: 0, nonces: 0, connections: [new; 2], proofs, violations: 0 }
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
-        self.find_successors(world, judged as Violations)
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
+        self.find_successors(world, enabled as Violations)
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn faults(_: Action) -> u8 {
         0
     }
 
-    fn culprits(&self, property: Property, _: &World, action: Action, _: &World) -> String {
+    fn describe_violation(
+        &self,
+        property: Property,
+        _: &World,
+        action: Action,
+        _: &World,
+    ) -> String {
         let connection = match action {
             Action::Send { connection, .. } => usize::from(connection),
             Action::MeetImpostor | Action::Wait => 0,
@@ -82,7 +97,7 @@ impl System for Authentication {
         format!("the {}, {what}", client(connection))
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
@@ -91,7 +106,7 @@ impl System for Authentication {
         clients.chain(["time".to_owned()]).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let connections = world.connections.iter().take(self.bounds.connections.into());
         let mut lanes: Vec<_> =
             connections.map(|print| about(&self.connections.get(*print))).collect();

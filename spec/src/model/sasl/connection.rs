@@ -37,7 +37,7 @@ pub(super) enum Stage {
 }
 
 impl Connection {
-    /// Checks an action of the server, and updates the model's part of the connection. Returns the violated properties and the landmarks.
+    /// Checks an action of the server, and updates the model's part of the connection. Returns the violated properties and the witnesses.
     pub(super) fn judge(
         &mut self,
         number: usize,

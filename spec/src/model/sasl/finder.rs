@@ -16,7 +16,7 @@ use crate::sasl::{Action as Decision, Event, Mechanism, Response, Rules, Secret,
 /// The client's part of each nonce. A server must be safe even if a client repeats it.
 const CLIENT_NONCE: &str = "c";
 
-/// The frames that a client can send, with the resulting state and the landmarks.
+/// The frames that a client can send, with the resulting state and the witnesses.
 pub(super) type Steps = Vec<(Frame, World, u64)>;
 
 /// The proofs that the client has sent, in the order of their first use.
@@ -36,7 +36,7 @@ pub(super) fn rules() -> Rules {
 }
 
 impl Authentication {
-    pub(super) fn find_successors(&self, world: &World, judged: Violations) -> Vec<Transition> {
+    pub(super) fn find_successors(&self, world: &World, enabled: Violations) -> Vec<Transition> {
         let mut found = Vec::new();
         if world.clock < self.bounds.seconds {
             let next = World { clock: world.clock + 1, violations: 0, ..*world };
@@ -44,7 +44,7 @@ impl Authentication {
         }
         // The result depends on no state, so that the initial one suffices.
         if usize::from(self.bounds.connections) > ATTACKER && *world == self.initial() {
-            found.push(meet_impostor(world, judged));
+            found.push(meet_impostor(world, enabled));
         }
         for number in 0..usize::from(self.bounds.connections) {
             // A step depends on no other connection, so that most steps are known.
@@ -54,7 +54,7 @@ impl Authentication {
             for (frame, next, seen) in steps.iter() {
                 let mut connections = world.connections;
                 connections[number] = next.connections[number];
-                let next = World { connections, violations: next.violations & judged, ..*next };
+                let next = World { connections, violations: next.violations & enabled, ..*next };
                 let action = Action::Send { connection: number as u8, frame: *frame };
                 found.push(Transition { action, next, seen: *seen, is_fault: false });
             }

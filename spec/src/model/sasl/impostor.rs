@@ -8,9 +8,9 @@ use crate::sasl::properties::{Property, Violations};
 use crate::sasl::{ClientExchange, ExchangeError, Login, Mechanism};
 
 /// Lets the client authenticate to the attacker's server.
-pub(super) fn meet_impostor(world: &World, judged: Violations) -> Transition {
+pub(super) fn meet_impostor(world: &World, enabled: Violations) -> Transition {
     let is_accepted = authenticate() == Ok(None);
-    let violations = if is_accepted { Property::ServerIsProved.bit() & judged } else { 0 };
+    let violations = if is_accepted { Property::ServerIsProved.bit() & enabled } else { 0 };
     Transition {
         action: Action::MeetImpostor,
         next: World { violations, ..*world },

@@ -1,9 +1,9 @@
 use super::*;
-use crate::model::system;
+use crate::model::checked;
 
 /// Returns the number of states, and checks that none violates a property.
 fn count(connections: u8, seconds: u8, exchanges: u8) -> usize {
-    system::count::<Authentication>(Bounds { connections, seconds, exchanges })
+    checked::count::<Authentication>(Bounds { connections, seconds, exchanges })
 }
 
 #[test]

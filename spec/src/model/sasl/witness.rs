@@ -2,68 +2,22 @@
 
 use super::world::Bounds;
 
-/// A situation that a search may reach.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Witness {
+witnesses! {
+    |bounds: Bounds|
     /// A client is authenticated by a password.
-    Authenticated,
+    Authenticated = "authenticated by a password",
     /// A client is authenticated by a delegation token.
-    ByToken,
+    ByToken = "authenticated by a delegation token",
     /// A request is served.
-    Served,
+    Served = "request served",
     /// A client authenticates again.
-    Renewed,
+    Renewed = "authenticated again",
     /// A client fails to authenticate again.
-    RenewalFails,
+    RenewalFails = "second authentication fails",
     /// A request arrives after the end of its session.
-    Expired,
+    Expired = "session expired" if bounds.seconds > 0,
     /// The attacker repeats a proof, and is rejected.
-    RepetitionFails,
+    RepetitionFails = "repeated proof rejected" if bounds.connections > 1,
     /// The client rejects a server of the attacker.
-    ImpostorFails,
-}
-
-impl Witness {
-    /// All witnesses, in the order of reports.
-    pub const ALL: [Self; 8] = [
-        Self::Authenticated,
-        Self::ByToken,
-        Self::Served,
-        Self::Renewed,
-        Self::RenewalFails,
-        Self::Expired,
-        Self::RepetitionFails,
-        Self::ImpostorFails,
-    ];
-
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Authenticated => "authenticated by a password",
-            Self::ByToken => "authenticated by a delegation token",
-            Self::Served => "request served",
-            Self::Renewed => "authenticated again",
-            Self::RenewalFails => "second authentication fails",
-            Self::Expired => "session expired",
-            Self::RepetitionFails => "repeated proof rejected",
-            Self::ImpostorFails => "attacker's server rejected",
-        }
-    }
-
-    /// Whether a search within these bounds must reach it.
-    pub(super) fn required(self, bounds: Bounds) -> bool {
-        match self {
-            Self::Authenticated
-            | Self::ByToken
-            | Self::Served
-            | Self::Renewed
-            | Self::RenewalFails => true,
-            Self::Expired => bounds.seconds > 0,
-            Self::RepetitionFails | Self::ImpostorFails => bounds.connections > 1,
-        }
-    }
-
-    pub(super) fn bit(self) -> u64 {
-        1 << self as u8
-    }
+    ImpostorFails = "attacker's server rejected" if bounds.connections > 1,
 }

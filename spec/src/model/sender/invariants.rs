@@ -98,67 +98,30 @@ impl World {
     }
 }
 
-/// A situation that a search must reach for its result to be meaningful.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Witness {
+witnesses! {
+    |bounds: Bounds|
     /// A record is reported as delivered.
-    Delivered,
+    Delivered = "record delivered",
     /// A batch is sent while another one is in flight.
-    Pipelined,
+    Pipelined = "several batches in flight" if bounds.records >= 3,
     /// The leader acknowledges a batch that it has written before.
-    DuplicateRecognized,
+    DuplicateRecognized = "repeated batch recognized" if bounds.faults >= 1 && bounds.retries >= 1,
     /// The leader writes a batch whose request has timed out.
-    LateRequestWritten,
+    LateRequestWritten = "late request written" if bounds.faults >= 1,
     /// A batch is split.
-    Split,
+    Split = "batch split" if bounds.faults >= 1 && bounds.records >= 2,
     /// The producer starts a new epoch.
-    NewEpoch,
+    NewEpoch = "new epoch"
+        if bounds.faults >= 1 && bounds.records >= 2 && !bounds.is_transactional,
     /// A batch fails because it cannot be renumbered.
-    FailedAfterGap,
+    FailedAfterGap = "batch failed after a gap"
+        if bounds.faults >= 1 && bounds.records >= 3 && bounds.retries >= 1,
 }
 
 impl Witness {
-    /// All witnesses, in the order of reports.
-    pub const ALL: [Self; 7] = [
-        Self::Delivered,
-        Self::Pipelined,
-        Self::DuplicateRecognized,
-        Self::LateRequestWritten,
-        Self::Split,
-        Self::NewEpoch,
-        Self::FailedAfterGap,
-    ];
-
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Delivered => "record delivered",
-            Self::Pipelined => "several batches in flight",
-            Self::DuplicateRecognized => "repeated batch recognized",
-            Self::LateRequestWritten => "late request written",
-            Self::Split => "batch split",
-            Self::NewEpoch => "new epoch",
-            Self::FailedAfterGap => "batch failed after a gap",
-        }
-    }
-
-    /// Whether a search within these bounds must reach it.
-    pub(super) fn required(self, bounds: Bounds) -> bool {
-        let Bounds { records, faults, retries, is_transactional } = bounds;
-        match self {
-            Self::Delivered => true,
-            Self::Pipelined => records >= 3,
-            Self::DuplicateRecognized => faults >= 1 && retries >= 1,
-            Self::LateRequestWritten => faults >= 1,
-            Self::Split => faults >= 1 && records >= 2,
-            Self::NewEpoch => faults >= 1 && records >= 2 && !is_transactional,
-            Self::FailedAfterGap => faults >= 1 && records >= 3 && retries >= 1,
-        }
-    }
-
     /// Returns the witness's bit if it is reached, or 0.
     pub(super) fn when(self, is_reached: bool) -> u64 {
-        u64::from(is_reached) << self as u8
+        if is_reached { self.bit() } else { 0 }
     }
 
     pub(super) fn of(effect: Effect) -> u64 {

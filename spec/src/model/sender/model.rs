@@ -4,10 +4,10 @@ use super::actions::Action;
 use super::display;
 use super::invariants::Witness;
 use super::state::{MAX_RECORDS, World};
-use crate::model::system::{Checked, System, Transition, of_protocol, of_world};
+use crate::model::{Checked, System, Transition};
 use crate::producer::REMEMBERED_BATCHES;
 use crate::sender::properties::{Property, Violations};
-use crate::sender::{Config, Mode, mutant, properties};
+use crate::sender::{Config, Mode, mutant};
 
 /// Maximum number of faults and of retries.
 const MAX_FAULTS: u8 = 16;
@@ -56,8 +56,14 @@ pub struct Senders {
 }
 
 impl System for Senders {
-    of_protocol!();
-    of_world!();
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         if !(1..=MAX_RECORDS).contains(&bounds.records.into()) {
@@ -69,34 +75,44 @@ impl System for Senders {
         }
     }
 
-    fn anew(&self) -> Self {
-        *self
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     fn initial(&self) -> World {
         World::default()
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition<Action, World>> {
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition<Action, World>> {
         let step = |action: Action| {
             let mut next = World { violations: 0, ..world.clone() };
             let seen = next.apply(self.bounds, action);
             next.check_state(self.bounds);
-            next.violations &= judged as Violations;
+            next.violations &= enabled as Violations;
             Transition { action, next, seen, is_fault: action.is_fault() }
         };
         world.actions(self.bounds).into_iter().map(step).collect()
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn faults(action: Action) -> u8 {
         action.is_fault().into()
     }
 
-    fn culprits(&self, property: Property, before: &World, _: Action, after: &World) -> String {
+    fn describe_violation(
+        &self,
+        property: Property,
+        before: &World,
+        _: Action,
+        after: &World,
+    ) -> String {
         display::violation(property, before, after)
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
@@ -104,7 +120,7 @@ impl System for Senders {
         ["producer", "network", "leader"].map(str::to_owned).into()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         display::lanes(world)
     }
 }

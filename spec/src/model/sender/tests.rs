@@ -1,5 +1,5 @@
 use super::*;
-use crate::model::system::count;
+use crate::model::checked::count;
 
 #[test]
 fn counts() {

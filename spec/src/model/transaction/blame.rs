@@ -4,7 +4,7 @@ use super::action::{Action, name};
 use super::bytes::partition;
 use super::checked::Transactions;
 use super::world::World;
-use crate::model::walk::accused;
+use crate::model::walk::name_violators;
 use crate::transaction::properties::{Property, will_hear};
 
 impl Transactions {
@@ -16,7 +16,7 @@ impl Transactions {
         };
         let World { transaction, logs, clients, attempts, .. } = after;
         let producers = |is_one: &dyn Fn(usize) -> bool, how: &str| {
-            accused(
+            name_violators(
                 "producer",
                 (0..clients.len()).filter(|at| is_one(*at)).map(|at| name(at as u8)),
                 how,
@@ -30,9 +30,9 @@ impl Transactions {
                     .filter(|(_, it)| it.aborted != 0 && (it.committed != 0 || it.is_promised));
                 let differs: Vec<_> = differs.map(|(at, _)| format!("t{at}")).collect();
                 if differs.is_empty() {
-                    return accused("producer", actor, "whose transaction is incomplete");
+                    return name_violators("producer", actor, "whose transaction is incomplete");
                 }
-                accused("transaction", differs, "which was committed and aborted")
+                name_violators("transaction", differs, "which was committed and aborted")
             }
             Property::CommitsAreWanted => {
                 let unwanted = attempts
@@ -40,7 +40,7 @@ impl Transactions {
                     .enumerate()
                     .filter(|(_, it)| it.committed != 0 && !it.is_wanted);
                 let unwanted = unwanted.map(|(at, _)| format!("t{at}"));
-                accused("transaction", unwanted, "which was committed without a request")
+                name_violators("transaction", unwanted, "which was committed without a request")
             }
             Property::OpenIsKnown => {
                 let is_unknown = |at: &u8| {
@@ -49,16 +49,22 @@ impl Transactions {
                     })
                 };
                 let found = (0..logs.len() as u8).filter(is_unknown);
-                accused("partition", found, "whose open transaction the coordinator does not know")
+                name_violators(
+                    "partition",
+                    found,
+                    "whose open transaction the coordinator does not know",
+                )
             }
             Property::OneWriter => {
                 let [one, other] = clients.map(|client| client.producer);
                 if one.is_some() && one == other {
                     return producers(&|_| true, "which have the same epoch");
                 }
-                accused("producer", actor, "which wrote after a newer one")
+                name_violators("producer", actor, "which wrote after a newer one")
             }
-            Property::FormerChangesNothing => accused("producer", actor, "which was replaced"),
+            Property::FormerChangesNothing => {
+                name_violators("producer", actor, "which was replaced")
+            }
             Property::GivenIsWritten => {
                 let bounds = self.bounds;
                 let latest = transaction.value().map(|value| bounds.age(value.successor()));

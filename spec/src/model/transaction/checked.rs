@@ -4,12 +4,12 @@ use std::fmt;
 
 use super::action::{Action, epoch, name};
 use super::bytes::mask;
-use super::finder::{Finder, Transition, initial};
+use super::finder::{Successors, Transition, initial};
 use super::mutant;
 use super::witness::Witness;
 use super::world::{Bounds, BoundsError, PARTITIONS, World};
-use crate::model::system::{Checked, System, of_protocol, of_world};
-use crate::transaction::properties::{self, Property, Violations};
+use crate::model::{Checked, System};
+use crate::transaction::properties::{Property, Violations};
 
 /// The model of a transactional id within bounds.
 pub type TransactionModel = Checked<Transactions>;
@@ -21,35 +21,51 @@ pub struct Transactions {
 }
 
 impl System for Transactions {
-    of_protocol!();
-    of_world!();
+    type World = World;
+    type Action = Action;
+    type Bounds = Bounds;
+    type Error = BoundsError;
+    type Property = Property;
+    type Witness = Witness;
+    type Mutant = mutant::Mutant;
+    type Mutants = mutant::Mutants;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
         Ok(Self { bounds })
     }
 
-    fn anew(&self) -> Self {
-        *self
+    fn bounds(&self) -> Bounds {
+        self.bounds
     }
 
     fn initial(&self) -> World {
         initial(self.bounds)
     }
 
-    fn successors(&self, world: &World, judged: u64) -> Vec<Transition> {
-        Finder::successors(self.bounds, judged as Violations, world)
+    fn successors(&self, world: &World, enabled: u64) -> Vec<Transition> {
+        Successors::successors(self.bounds, enabled as Violations, world)
+    }
+
+    fn violations(world: &World) -> u64 {
+        world.violations.into()
     }
 
     fn faults(action: Action) -> u8 {
         action.faults()
     }
 
-    fn culprits(&self, property: Property, _: &World, action: Action, after: &World) -> String {
+    fn describe_violation(
+        &self,
+        property: Property,
+        _: &World,
+        action: Action,
+        after: &World,
+    ) -> String {
         self.accuse(property, action, after)
     }
 
-    fn text(&self, action: Action) -> String {
+    fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
@@ -61,7 +77,7 @@ impl System for Transactions {
         producers.chain(coordinator).chain(partitions).chain(late).collect()
     }
 
-    fn told(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
+    fn describe_state(&self, world: &World) -> Vec<Vec<(&'static str, String)>> {
         let clients = world.clients.iter().take(self.bounds.producers.into());
         let mut lanes: Vec<_> = clients
             .map(|client| {

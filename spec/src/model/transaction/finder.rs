@@ -19,7 +19,7 @@ pub type Transition = crate::model::system::Transition<Action, World>;
 #[derive(Clone, Copy, Debug)]
 struct Setting {
     bounds: Bounds,
-    judged: Violations,
+    enabled: Violations,
 }
 
 /// A state under construction.
@@ -31,23 +31,23 @@ struct Draft {
     is_beyond: bool,
 }
 
-pub(super) struct Finder<'a> {
+pub(super) struct Successors<'a> {
     setting: Setting,
     world: &'a World,
     found: Vec<Transition>,
 }
 
-impl<'a> Finder<'a> {
+impl<'a> Successors<'a> {
     /// Returns all successors of `world`.
     pub(super) fn successors(
         bounds: Bounds,
-        judged: Violations,
+        enabled: Violations,
         world: &'a World,
     ) -> Vec<Transition> {
         if world.violations != 0 {
             return Vec::new();
         }
-        let setting = Setting { bounds, judged };
+        let setting = Setting { bounds, enabled };
         let mut finder = Self { setting, world, found: Vec::new() };
         for number in 0..usize::from(setting.bounds.producers) {
             finder.client(number);
@@ -459,7 +459,7 @@ impl Draft {
         if clients.iter().filter_map(|it| it.producer).any(|it| Some(bounds.age(it)) > latest) {
             broken |= Property::GivenIsWritten.bit();
         }
-        self.world.violations = (self.world.violations | broken) & self.setting.judged;
+        self.world.violations = (self.world.violations | broken) & self.setting.enabled;
     }
 
     /// Removes what no part of the state refers to. Delayed requests remain until they arrive: whether they have an effect is decided by

@@ -3,43 +3,33 @@
 use super::action::Action;
 use super::checked::Transactions;
 use super::client::Turn;
-use super::world::{Bounds, PRODUCERS, World};
-use crate::model::live::{Kind, Promise};
-use crate::model::system::{Healed, Healing};
+use super::world::{Bounds, PRODUCERS};
+use crate::model::{Liveness, LivenessModel};
 
 /// The model for checking liveness properties of a transactional id.
-pub type LiveTransaction = Healed<Transactions>;
+pub type LiveTransaction = LivenessModel<Transactions>;
 
-/// A liveness property: it holds of every fair behaviour.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LivePromise {
+liveness_properties! {
+    for LiveTransaction;
     /// Eventually no partition has an open transaction, so that its last stable offset advances.
-    TransactionsEnd,
+    TransactionsEnd: EventuallyAlways(|_, world| {
+        world.logs.iter().flatten().all(|log| log.open == 0)
+    }),
     /// Eventually each running producer has completed its transaction, and can begin another one.
-    ProducersGoOn,
+    ProducersGoOn: EventuallyAlways(|_, world| {
+        let mut clients = world.clients.iter();
+        clients.all(|it| it.turn == Turn::Out || it.turn == Turn::Writes && it.attempt.is_none())
+    }),
 }
 
-impl LivePromise {
-    /// All properties.
-    pub const ALL: [Self; 2] = [Self::TransactionsEnd, Self::ProducersGoOn];
+impl Liveness for Transactions {
+    type LivenessProperty = LivenessProperty;
+    aliases_of!(impl Liveness);
 
-    /// The name in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::TransactionsEnd => "TransactionsEnd",
-            Self::ProducersGoOn => "ProducersGoOn",
-        }
-    }
-}
-
-impl Healing for Transactions {
-    type Promise = LivePromise;
-
-    const PROMISES: &'static [LivePromise] = &LivePromise::ALL;
     const FAIR: &'static [&'static str] =
         &["what a does", "what b does", "what is late", "markers", "the timer"];
 
-    fn healing(bounds: Bounds) -> Bounds {
+    fn with_end_of_faults(bounds: Bounds) -> Bounds {
         Bounds { faults: bounds.faults.or(Some(0)), ..bounds }
     }
 
@@ -52,30 +42,5 @@ impl Healing for Transactions {
             // Producers need not start.
             Action::Starts(_) | Action::Dies(_) | Action::Fails => 0,
         }
-    }
-
-    fn promised(promise: LivePromise) -> &'static str {
-        promise.name()
-    }
-
-    fn promises() -> Vec<Promise<LiveTransaction>> {
-        let end = |_: &LiveTransaction, world: &World| {
-            world.logs.iter().flatten().all(|log| log.open == 0)
-        };
-        let go_on = |_: &LiveTransaction, world: &World| {
-            let mut clients = world.clients.iter();
-            clients
-                .all(|it| it.turn == Turn::Out || it.turn == Turn::Writes && it.attempt.is_none())
-        };
-        vec![
-            Promise {
-                name: LivePromise::TransactionsEnd.name(),
-                kind: Kind::EventuallyAlways(end),
-            },
-            Promise {
-                name: LivePromise::ProducersGoOn.name(),
-                kind: Kind::EventuallyAlways(go_on),
-            },
-        ]
     }
 }

@@ -25,10 +25,12 @@ mod world;
 pub use action::Action;
 pub use checked::{TransactionModel, Transactions};
 pub use finder::Transition;
-pub use live::{LivePromise, LiveTransaction};
+pub use live::{LiveTransaction, LivenessProperty};
 pub use mutant::{Mutant, Mutants};
 pub use witness::Witness;
 pub use world::{Bounds, BoundsError, Protocol, World};
+
+aliases_of!(LivenessProperty);
 
 #[cfg(test)]
 mod tests;

@@ -3,8 +3,8 @@
 use super::code;
 use super::story;
 use super::world::{Fate, LiveAction, LiveWorld, Member, Nodes, index};
-use crate::model::explorable::{Explorable, Story};
-use crate::model::live::{Kind, Live, Promise};
+use crate::model::explorable::{Explorable, Path};
+use crate::model::liveness::{Kind, Live};
 use crate::quorum::mutant::{self, Mutants};
 use crate::quorum::{Contact, Role};
 
@@ -41,7 +41,7 @@ pub struct LiveModel {
 
 /// A liveness property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LivePromise {
+pub enum LivenessProperty {
     /// While any majority is connected, there is infinitely often a leader that a majority follows over links that are up.
     EventuallyLeader,
     /// Eventually there is such a leader forever, or no majority is connected.
@@ -57,7 +57,7 @@ pub enum LivePromise {
     VotersChange,
 }
 
-impl LivePromise {
+impl LivenessProperty {
     /// All properties.
     pub const ALL: [Self; 6] = [
         Self::EventuallyLeader,
@@ -213,7 +213,7 @@ impl LiveModel {
     }
 
     /// Describes a path with known actions: the initial world, and each action with the resulting world.
-    pub fn tell(&self, path: &[(Option<LiveAction>, LiveWorld)]) -> Story {
+    pub fn describe(&self, path: &[(Option<LiveAction>, LiveWorld)]) -> Path {
         story::tell(path)
     }
 
@@ -268,7 +268,7 @@ impl Explorable for LiveModel {
         found.extend(mutant::within(self.mutants, || world.successors()));
     }
 
-    fn story(&self, path: &[LiveWorld]) -> Story {
+    fn describe_path(&self, path: &[LiveWorld]) -> Path {
         story::story(self, path)
     }
 }
@@ -303,8 +303,11 @@ impl Live for LiveModel {
         }
     }
 
-    fn promises(&self) -> Vec<Promise<Self>> {
-        let promise = |it: LivePromise| Promise { name: it.name(), kind: it.kind() };
-        LivePromise::ALL.map(promise).into()
+    fn liveness_properties(&self) -> Vec<crate::model::LivenessProperty<Self>> {
+        let entry = |it: LivenessProperty| crate::model::LivenessProperty {
+            name: it.name(),
+            kind: it.kind(),
+        };
+        LivenessProperty::ALL.map(entry).into()
     }
 }

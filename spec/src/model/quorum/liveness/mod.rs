@@ -23,7 +23,7 @@ mod settle;
 mod story;
 mod world;
 
-pub use live::{LiveBounds, LiveModel, LivePromise, LiveVoters};
+pub use live::{LiveBounds, LiveModel, LiveVoters, LivenessProperty};
 pub use world::{LiveAction, LiveWorld};
 
 #[cfg(test)]

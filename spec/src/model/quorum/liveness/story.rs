@@ -2,13 +2,13 @@
 
 use super::live::LiveModel;
 use super::world::{Fate, LiveAction, LiveWorld, Member, Nodes, id, index};
-use crate::model::explorable::{Explorable, Story, Told};
+use crate::model::explorable::{Explorable, Path, PathStep};
 use crate::model::quorum::story::role_name;
 use crate::quorum::{Contact, Role, State};
 use crate::types::NodeId;
 
 /// Describes a path. If several actions lead to the next world, it uses the first.
-pub(super) fn story(model: &LiveModel, path: &[LiveWorld]) -> Story {
+pub(super) fn story(model: &LiveModel, path: &[LiveWorld]) -> Path {
     let start = path.first().map(|start| (None, start.clone()));
     let steps = path.windows(2).map(|pair| {
         let mut found = Vec::new();
@@ -21,7 +21,7 @@ pub(super) fn story(model: &LiveModel, path: &[LiveWorld]) -> Story {
 }
 
 /// Describes a path: the initial world, and each action with the resulting world.
-pub(super) fn tell(path: &[(Option<LiveAction>, LiveWorld)]) -> Story {
+pub(super) fn tell(path: &[(Option<LiveAction>, LiveWorld)]) -> Path {
     let nodes = path.first().map_or(0, |(_, start)| start.members.len());
     let mut lanes: Vec<_> = (0..nodes).map(|node| format!("node {}", id(node))).collect();
     lanes.push("links down".to_owned());
@@ -29,7 +29,7 @@ pub(super) fn tell(path: &[(Option<LiveAction>, LiveWorld)]) -> Story {
         Some(action) => told(action.to_string(), message(*action), world),
         None => told("start".to_owned(), None, world),
     });
-    Story { lanes, steps: steps.collect() }
+    Path { lanes, steps: steps.collect() }
 }
 
 fn message(action: LiveAction) -> Option<(usize, usize)> {
@@ -41,7 +41,7 @@ fn message(action: LiveAction) -> Option<(usize, usize)> {
     }
 }
 
-fn told(action: String, message: Option<(usize, usize)>, world: &LiveWorld) -> Told {
+fn told(action: String, message: Option<(usize, usize)>, world: &LiveWorld) -> PathStep {
     let mut lanes: Vec<_> = world.members.iter().map(Member::fields).collect();
     let nodes = 0..world.members.len();
     let pairs = nodes.clone().flat_map(|one| nodes.clone().map(move |other| (one, other)));
@@ -64,7 +64,7 @@ fn told(action: String, message: Option<(usize, usize)>, world: &LiveWorld) -> T
         ("voters", if named { names_of(world.committed) } else { String::new() }),
         ("timers fired", fired.join("+")),
     ]);
-    Told { action, message, lanes }
+    PathStep { action, message, lanes }
 }
 
 fn names_of(nodes: Nodes) -> String {

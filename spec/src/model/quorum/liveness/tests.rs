@@ -2,7 +2,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use super::*;
 use crate::model::explorable::Explorable;
-use crate::model::live::Live;
+use crate::model::liveness::Live;
 use crate::quorum::Role;
 use crate::types::{Epoch, Offset};
 use world::{Item, summary};

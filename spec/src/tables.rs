@@ -1,0 +1,181 @@
+//! Macros for the tables of properties, witnesses and mutants, in which each entry is written once.
+
+/// Defines an enum with `ALL`, `name` and `named`. A variant without a text has its own name.
+///
+/// ```text
+/// named_enum! {
+///     /// A kind of fault.
+///     pub enum Fault {
+///         /// A node loses its memory.
+///         Crash = "crash",
+///     }
+/// }
+/// ```
+macro_rules! named_enum {
+    (
+        $(#[$attribute:meta])*
+        pub enum $enum:ident { $($(#[$doc:meta])* $variant:ident $(= $text:literal)?,)+ }
+    ) => {
+        $(#[$attribute])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum $enum {
+            $($(#[$doc])* $variant,)+
+        }
+
+        impl $enum {
+            /// All values, in the order of reports.
+            pub const ALL: [Self; [$(Self::$variant),+].len()] = [$(Self::$variant),+];
+
+            /// The name in reports and on the command line.
+            pub fn name(self) -> &'static str {
+                match self {
+                    $(Self::$variant => [$($text,)? stringify!($variant)][0],)+
+                }
+            }
+
+            /// Returns the value with this name.
+            pub fn named(name: &str) -> Option<Self> {
+                Self::ALL.into_iter().find(|it| it.name() == name)
+            }
+        }
+
+        impl_named!($enum);
+    };
+}
+
+/// Implements `Named` for an enum that has `ALL` and `name`.
+macro_rules! impl_named {
+    ($enum:ident) => {
+        #[cfg(feature = "model")]
+        impl crate::model::Named for $enum {
+            const ALL: &'static [Self] = &Self::ALL;
+
+            fn name(self) -> &'static str {
+                self.name()
+            }
+        }
+    };
+}
+
+/// Defines a protocol's enum `Property` and its set `Violations`. The doc comment of a property is
+/// the sentence that reports print.
+///
+/// ```text
+/// properties! {
+///     /// A property of a quorum.
+///     pub enum Property: u8 {
+///         /// An epoch has at most one leader.
+///         ElectionSafety,
+///     }
+/// }
+/// ```
+macro_rules! properties {
+    (
+        $(#[$attribute:meta])*
+        pub enum Property: $bits:ty { $($(#[doc = $sentence:literal])+ $name:ident,)+ }
+    ) => {
+        named_enum! {
+            $(#[$attribute])*
+            #[allow(clippy::doc_markdown, reason = "reports print the sentences as plain text")]
+            pub enum Property { $($(#[doc = $sentence])+ $name,)+ }
+        }
+
+        /// A set of violated properties, a bit for each.
+        pub type Violations = $bits;
+
+        const _: () = assert!(Property::ALL.len() <= <$bits>::BITS as usize, "use a wider integer");
+
+        impl Property {
+            /// The property as a sentence.
+            pub fn meaning(self) -> &'static str {
+                match self {
+                    $(Self::$name => concat!($($sentence),+).trim_start(),)+
+                }
+            }
+
+            /// The property's bit in [`Violations`].
+            pub const fn bit(self) -> Violations {
+                1 << self as u8
+            }
+        }
+
+        #[cfg(feature = "model")]
+        impl crate::model::SafetyProperty for Property {
+            fn meaning(self) -> &'static str {
+                self.meaning()
+            }
+
+            fn mask(self) -> u64 {
+                self.bit().into()
+            }
+        }
+    };
+}
+
+/// Defines a model's enum `Witness`. A search must reach each witness whose condition holds of its
+/// bounds.
+///
+/// ```text
+/// witnesses! {
+///     |bounds: Bounds|
+///     /// A broker is unfenced.
+///     Unfenced = "broker unfenced",
+///     /// A broker that wants to stop hands over its leadership.
+///     HandsOver = "leadership handed over" if bounds.brokers > 1,
+/// }
+/// ```
+#[cfg(feature = "model")]
+macro_rules! witnesses {
+    (
+        |$bounds:tt: $type:ty|
+        $($(#[$doc:meta])* $name:ident = $text:literal $(if $is_required:expr)?,)+
+    ) => {
+        named_enum! {
+            /// A situation that a search must reach for its result to be meaningful.
+            #[allow(missing_docs, reason = "the text of a witness may say everything")]
+            pub enum Witness { $($(#[$doc])* $name = $text,)+ }
+        }
+
+        impl Witness {
+            /// The bit in the set of witnesses that a step reaches.
+            pub(super) const fn bit(self) -> u64 {
+                1 << self as u8
+            }
+        }
+
+        impl crate::model::Situation<$type> for Witness {
+            fn is_required(self, $bounds: $type) -> bool {
+                match self {
+                    $(Self::$name => [$($is_required,)? true][0],)+
+                }
+            }
+        }
+    };
+}
+
+/// Defines a model's enum `LivenessProperty`, each with its [`Kind`](crate::model::Kind).
+///
+/// ```text
+/// liveness_properties! {
+///     for LiveGroup;
+///     /// There are no more rebalances than the faults can explain.
+///     RebalancesEnd: EventuallyAlways(|_model, state| !state.is_endless()),
+/// }
+/// ```
+#[cfg(feature = "model")]
+macro_rules! liveness_properties {
+    (for $model:ty; $($(#[$doc:meta])+ $name:ident: $kind:ident($($condition:expr),+ $(,)?),)+) => {
+        named_enum! {
+            /// A property of every fair behaviour.
+            pub enum LivenessProperty { $($(#[$doc])+ $name,)+ }
+        }
+
+        impl crate::model::TemporalProperty<$model> for LivenessProperty {
+            fn kind(self) -> crate::model::Kind<$model> {
+                match self {
+                    $(Self::$name => crate::model::Kind::<$model>::$kind($($condition),+),)+
+                }
+            }
+        }
+    };
+}
