@@ -16,12 +16,14 @@ signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 
 
 @contextmanager
-def scope() -> Iterator[None]:
+def scope() -> Iterator[ExitStack]:
     """At its end, runs everything that was deferred within it, in reverse order."""
     with ExitStack() as stack:
         _scopes.append(stack)
-        stack.callback(_scopes.pop)
-        yield
+        try:
+            yield stack
+        finally:
+            _scopes.pop()
 
 
 def defer(action: Callable[[], object]) -> None:

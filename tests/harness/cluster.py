@@ -23,7 +23,7 @@ from tests.harness.disks import Disk
 from tests.harness.node import STOPPED_WHILE_READING, Node
 from tests.harness.ports import free_ports
 from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, kafka_tool, run
-from tests.harness.raw_client import Client, Partition, Quorum
+from tests.harness.raw_client import Partition, Quorum
 from tests.harness.records import parse_batches
 from tests.harness.voters import change_voters
 from tests.harness.waiting import LIMIT_S, until
@@ -131,13 +131,13 @@ class Member(Node):
     def _describe_quorum(self, limit_s: float) -> Quorum | None:
         if not self.alive() or self.paused:
             return None
-        with Client(self.controller_port, self.host, limit_s) as client:
+        with self.connect(self.controller_port, limit_s) as client:
             return client.quorum()
 
     def metadata(self) -> tuple[list, list]:
         """Returns the brokers and topics in this broker's metadata; nothing if it does not respond."""
         try:
-            with Client(self.port, self.host) as client:
+            with self.connect() as client:
                 return client.metadata(every=True)
         except OSError:
             return [], []
@@ -182,6 +182,8 @@ class Cluster:
     kraftig nodes write traces. `links` are those of links.py or namespaces.py: nodes connect to controllers through them, and with
     namespaces to all nodes."""
 
+    member_class = Member
+
     def __init__(self, base: Path, combined: str = "", controllers: str = "", brokers: str = "", *, ids: Iterable[int] | None = None,
                  voters: Collection[int] | None = None, dynamic: bool | None = None, traced: bool = False, links: type | None = None, **properties: object):
         kinds = combined + controllers + brokers
@@ -200,10 +202,10 @@ class Cluster:
     def _member(self, i: int, kind: str, role: str) -> Member:
         port, controller_port = free_ports(2)
         if not self.links:
-            return Member(kind, self.base / str(i), i, ports=(port, controller_port), roles=role)
+            return self.member_class(kind, self.base / str(i), i, ports=(port, controller_port), roles=role)
         host, linked = self.links.place(i)
         ports = (port, linked) if "controller" in role else (linked, controller_port)
-        node = Member(kind, self.base / str(i), i, ports=ports, roles=role, host=host)
+        node = self.member_class(kind, self.base / str(i), i, ports=ports, roles=role, host=host)
         node.prefix = tuple(self.links.command(i))
         return node
 

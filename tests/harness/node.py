@@ -9,9 +9,9 @@ from pathlib import Path
 
 from tests.harness.assertions import eq, one_line
 from tests.harness.cleanup import defer, kill
-from tests.harness.connection import Connection
 from tests.harness.ports import free_ports
 from tests.harness.programs import KAFKA, KRAFTIG, run
+from tests.harness.raw_client import Client
 from tests.harness.waiting import LIMIT_S
 
 STOPPED_BY_SIGTERM = 143  # 128 + 15, the exit status of a JVM that was stopped by SIGTERM
@@ -36,6 +36,7 @@ class Node:
         self.file = self.base / "server.properties"
         self.log = self.base / "node.log"
         self.process = None
+        self.env = {}  # additional environment variables of the process
         defer(lambda: kill(self.process))
         self.properties = {
             "process.roles": roles,
@@ -57,8 +58,8 @@ class Node:
         self.configure(**properties)
 
     def configure(self, **properties):
-        """Sets keys (`_` stands for `.`), removes those with the value None, and writes the file."""
-        self.properties.update({k.replace("_", "."): v for k, v in properties.items()})
+        """Sets keys (`_` stands for `.` in a key without dots), removes those with the value None, and writes the file."""
+        self.properties.update({k if "." in k else k.replace("_", "."): v for k, v in properties.items()})
         self.properties = {k: v for k, v in self.properties.items() if v is not None}
         self.file.write_text("".join(f"{k}={v}\n" for k, v in self.properties.items()))
 
@@ -82,7 +83,7 @@ class Node:
 
     def spawn(self, *args):
         """Starts the process without waiting until it is ready."""
-        env = dict(os.environ)
+        env = os.environ | self.env
         if self.kind == "kafka":
             env.setdefault("KAFKA_HEAP_OPTS", "-Xmx512M")
         with open(self.log, "ab") as log:
@@ -101,10 +102,14 @@ class Node:
             time.sleep(0.01)
         return self
 
+    def connect(self, port=None, limit_s=LIMIT_S):
+        """Connects to one of the node's ports, by default that for clients."""
+        return Client(port or self.port, self.host, limit_s)
+
     def names_a_broker(self):
         """Returns whether the node responds to Metadata with at least one broker."""
         try:
-            with Connection(self.port, self.host, 5) as connection:
+            with self.connect(limit_s=5) as connection:
                 return bool(connection.send("Metadata", 1, Topics=[])["Brokers"])
         except OSError:
             return False
