@@ -1,4 +1,5 @@
-"""Runs Kafka on its log directories for two lives: the first ends with a clean stop, the second with kill -9. Used by aged.py."""
+"""Workloads that leave in Kafka's log directories what long use would: transactions, compaction, deleted records, retention, groups."""
+
 import random
 import time
 
@@ -6,11 +7,13 @@ from confluent_kafka import ConsumerGroupTopicPartitions, Producer, TopicPartiti
 from confluent_kafka.admin import (AclBinding, AclOperation, AclPermissionType, AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource,
                                    NewTopic, ResourcePatternType, ResourceType, ScramCredentialInfo, ScramMechanism, UserScramCredentialUpsertion)
 
-from tests.kafka.directories import files as aged_files
-from tests.kafka.directories.reads import START_MS
 from tests.harness.assertions import eq
+from tests.harness.contents import CODECS
 from tests.harness.programs import kafka_tool
-from tests.harness.waiting import LIMIT_S
+from tests.harness.records import parse_batches
+from tests.harness.waiting import LIMIT_S, until
+from tests.kafka.directories import files
+from tests.kafka.directories.reads import START_MS
 
 # Configuration for Kafka only, so that processes that normally take days complete within seconds.
 OVERRIDES = {
@@ -31,25 +34,26 @@ TOPICS = {
     "transactions": (3, {**FOREVER, "segment.bytes": "1048576"}),
     "compacted": (2, COMPACT),
     "compacted-transactions": (1, {**COMPACT, "segment.ms": "50"}),
-    "interrupted": (len(aged_files.INTERRUPTED), {**COMPACT, "min.cleanable.dirty.ratio": AT_REST}),
+    "interrupted": (len(files.INTERRUPTED), {**COMPACT, "min.cleanable.dirty.ratio": AT_REST}),
     "deleted-records": (3, SMALL),
     "segments": (1, SMALL),
     "retained": (1, {**SMALL, "retention.bytes": "4000"}),
-    "formats": (len(aged_files.FORMATS), SMALL),
+    "formats": (len(files.FORMATS), SMALL),
     "appended": (1, {**FOREVER, "message.timestamp.type": "LogAppendTime"}),
-    "gone-in-first-life": (2, FOREVER),
-    "gone-in-second-life": (2, FOREVER),
+    "gone-in-first-run": (2, FOREVER),
+    "gone-in-second-run": (2, FOREVER),
 }
-CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
 GROUPS = ("group-a", "group-b")
 
 
-def stock_options():
-    return [word for k, v in OVERRIDES.items() for word in ("--override", f"{k}={v}")]
+def wait_all(futures):
+    """Waits for the futures of an admin client."""
+    for future in futures.values():
+        future.result(LIMIT_S)
 
 
-class Life:
-    """A running Kafka node, and the clients that use it."""
+class Workload:
+    """The clients of a running node."""
 
     def __init__(self, node, seed):
         self.node, self.random = node, random.Random(seed)
@@ -57,27 +61,24 @@ class Life:
         self.left_open = []
 
     def create(self, topics):
-        for f in self.admin.create_topics([NewTopic(n, p, 1, config=c) for n, (p, c) in topics.items()]).values():
-            f.result(LIMIT_S)
+        wait_all(self.admin.create_topics([NewTopic(n, p, 1, config=c) for n, (p, c) in topics.items()]))
 
     def delete(self, topic):
         self.admin.delete_topics([topic])[topic].result(LIMIT_S)
-        self.wait(lambda: not aged_files.partition_dirs(self.node, f"{topic}-[0-9]"), f"{topic} is deleted")
+        until(f"{topic} is deleted", lambda: not files.partition_dirs(self.node, f"{topic}-[0-9]"), every_s=0.05)
 
     def set(self, topic, **configs):
         entries = [ConfigEntry(k.replace("_", "."), v, incremental_operation=AlterConfigOpType.SET) for k, v in configs.items()]
-        for f in self.admin.incremental_alter_configs([ConfigResource(ConfigResource.Type.TOPIC, topic, incremental_configs=entries)]).values():
-            f.result(LIMIT_S)
-
-    def wait(self, done, what):
-        end = time.monotonic() + LIMIT_S
-        while not done():
-            assert time.monotonic() < end, f"not within {LIMIT_S} s: {what}"
-            time.sleep(0.05)
+        wait_all(self.admin.incremental_alter_configs([ConfigResource(ConfigResource.Type.TOPIC, topic, incremental_configs=entries)]))
 
     def producer(self, codec="none", **config):
         config = {k.replace("_", "."): v for k, v in config.items()}
         return Producer({"bootstrap.servers": self.node.bootstrap, "log_level": 0, "compression.type": codec, "linger.ms": 1000, "enable.idempotence": True, **config})
+
+    def transactional_producer(self, id, codec="none"):
+        producer = self.producer(codec, transactional_id=id, transaction_timeout_ms=86_400_000)
+        producer.init_transactions(LIMIT_S)
+        return producer
 
     def batch(self, producer, topic, partition, rows):
         """Writes one batch: rows are (key, value, time after the start in ms)."""
@@ -104,23 +105,21 @@ class Life:
 
     def transactions(self, topic, partitions, steps, size, name):
         """Runs several concurrent producers, whose transactions start and end at any time; a producer without transactions writes in between."""
-        producers = [self.producer(codec, transactional_id=f"{name}-{codec}", transaction_timeout_ms=86_400_000) for codec in CODECS[:4]]
-        for p in producers:
-            p.init_transactions(LIMIT_S)
+        producers = [self.transactional_producer(f"{name}-{codec}", codec) for codec in CODECS[:4]]
         plain, open_ = self.producer(), set()
         for step in range(steps):
-            who = self.random.randrange(len(producers) + 1)
-            p = producers[who] if who < len(producers) else plain
+            index = self.random.randrange(len(producers) + 1)
+            p = producers[index] if index < len(producers) else plain
             rows = [(f"key {self.random.randrange(9)}", self.random.randbytes(size), step * 1000 + i) for i in range(self.random.randint(1, 4))]
-            if p is not plain and who not in open_:
+            if p is not plain and index not in open_:
                 p.begin_transaction()
-                open_.add(who)
+                open_.add(index)
             self.batch(p, topic, self.random.randrange(partitions), rows)
-            if who in open_ and self.random.random() < 0.25:
-                open_.discard(who)
+            if index in open_ and self.random.random() < 0.25:
+                open_.discard(index)
                 self.end(p)
-        for who in open_:
-            self.end(producers[who])
+        for index in open_:
+            self.end(producers[index])
 
     def end(self, producer):
         if self.random.random() < 0.5:
@@ -130,8 +129,7 @@ class Life:
 
     def leave_open(self, topic, partition, name):
         """Leaves a transaction open; other transactions follow it."""
-        p = self.producer(transactional_id=name, transaction_timeout_ms=86_400_000)
-        p.init_transactions(LIMIT_S)
+        p = self.transactional_producer(name)
         p.begin_transaction()
         self.batch(p, topic, partition, [("open", f"{name} {i}", i) for i in range(3)])
         self.left_open.append(p)  # a clean end of the producer would abort it
@@ -151,7 +149,7 @@ class Life:
             self.wait_for_cleaner(topic, partitions)
 
     def wait_for_cleaner(self, topic, partitions):
-        self.wait(lambda: all(aged_files.cleaned(self.node, topic, p) for p in range(partitions)), f"{topic} is compacted")
+        until(f"{topic} is compacted", lambda: all(files.cleaned(self.node, topic, p) for p in range(partitions)), every_s=0.05)
 
     def commit(self, offset):
         for i, group in enumerate(GROUPS):
@@ -161,12 +159,12 @@ class Life:
     def committed(self):
         found = {}
         for group in GROUPS:
-            answer = self.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group].result(LIMIT_S)
-            found[group] = sorted((p.topic, p.partition, p.offset) for p in answer.topic_partitions)
+            response = self.admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(group)])[group].result(LIMIT_S)
+            found[group] = sorted((p.topic, p.partition, p.offset) for p in response.topic_partitions)
         return found
 
-    # ---------- the first life
-    def first(self):
+    # ---------- the first run
+    def first_run(self):
         self.create(TOPICS)
         for p in range(2):
             self.fill("compacted", p, 100, keys=12)
@@ -175,7 +173,7 @@ class Life:
         self.fill("appended", 0, 30)
         for p in range(3):
             self.fill("deleted-records", p, 60)
-        for topic in ("gone-in-first-life", "gone-in-second-life"):
+        for topic in ("gone-in-first-run", "gone-in-second-run"):
             self.fill(topic, 0, 20)
         self.transactions("transactions", 3, 120, 20_000, "first")
         self.leave_open("transactions", 0, "left-open")
@@ -185,34 +183,33 @@ class Life:
             self.compact(topic, partitions)
             self.set(topic, min_cleanable_dirty_ratio=AT_REST)
         self.delete_records()
-        self.wait(lambda: not aged_files.segment(self.node, "retained-0", 0).exists(), "retention removes segments")
+        until("retention removes segments", lambda: not files.segment(self.node, "retained-0", 0).exists(), every_s=0.05)
         self.set("retained", retention_bytes="-1")
         self.commit(10)
-        partitions = len(aged_files.INTERRUPTED)
+        partitions = len(files.INTERRUPTED)
         for p in range(partitions):
             self.fill("interrupted", p, 60, keys=7)
         self.transactions("interrupted", partitions, 100, 100, "interrupted")
         for p in range(partitions):
             self.roll("interrupted", p, "last")
-        self.delete("gone-in-first-life")
+        self.delete("gone-in-first-run")
 
     def delete_records(self):
         """Deletes records up to the middle of a batch, up to the end of the log, and up to the start of a segment."""
-        bases = aged_files.bases(self.node, "deleted-records-1")
+        bases = files.bases(self.node, "deleted-records-1")
         at = [TopicPartition("deleted-records", p, offset) for p, offset in enumerate((self.inside_a_batch("deleted-records-0"), bases[2], -1))]
-        for f in self.admin.delete_records(at).values():
-            f.result(LIMIT_S)
+        wait_all(self.admin.delete_records(at))
 
     def inside_a_batch(self, partition):
         """Returns an offset that is the first one neither of a batch nor of a segment."""
-        for base in aged_files.bases(self.node, partition)[2:]:
-            for first, last in aged_files.batches(aged_files.segment(self.node, partition, base)):
-                if first > base and last > first:
-                    return last
+        for base in files.bases(self.node, partition)[2:]:
+            for batch in parse_batches(files.segment(self.node, partition, base).read_bytes()):
+                if base < batch.base_offset < batch.last_offset:
+                    return batch.last_offset
         raise AssertionError(f"{partition} has no batch of several records")
 
-    # ---------- the second life
-    def second(self):
+    # ---------- the second run
+    def second_run(self):
         """Continues with the existing data, and creates topics that are missing in the metadata backup."""
         self.create({"late": (2, SMALL)})
         for p in range(2):
@@ -222,19 +219,18 @@ class Life:
         self.transactions("transactions", 3, 40, 20_000, "second")
         self.leave_open("transactions", 1, "left-open-too")
         self.batch(self.producer(), "transactions", 1, [("behind", f"{i}", i) for i in range(4)])
-        self.delete("gone-in-second-life")
+        self.delete("gone-in-second-run")
         self.commit(20)
 
     def compact_interrupted(self):
         self.set("interrupted", min_cleanable_dirty_ratio=COMPACT["min.cleanable.dirty.ratio"])
-        self.wait_for_cleaner("interrupted", len(aged_files.INTERRUPTED))
+        self.wait_for_cleaner("interrupted", len(files.INTERRUPTED))
         self.set("interrupted", min_cleanable_dirty_ratio=AT_REST)
 
-    def guard(self):
+    def write_security_metadata(self):
         """Writes data that exists only in the metadata log: ACLs, SCRAM credentials, quotas, client metrics."""
         acl = AclBinding(ResourceType.TOPIC, "private", ResourcePatternType.LITERAL, "User:alice", "*", AclOperation.READ, AclPermissionType.ALLOW)
-        for f in self.admin.create_acls([acl]).values():
-            f.result(LIMIT_S)
+        wait_all(self.admin.create_acls([acl]))
         scram = UserScramCredentialUpsertion("alice", ScramCredentialInfo(ScramMechanism.SCRAM_SHA_256, 4096), b"secret")
         self.admin.alter_user_scram_credentials([scram])["alice"].result(LIMIT_S)
         where = ("--bootstrap-server", self.node.bootstrap)

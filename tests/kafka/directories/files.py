@@ -1,13 +1,13 @@
-"""Modifies log directories while no node runs on them: copies, backups, old formats, and the intermediate states that a kill leaves. Used by
-aged.py."""
+"""Modifies log directories while no node runs on them: copies, backups, old formats, and the intermediate states that a kill leaves."""
+
 import os
 import shutil
 import struct
 import uuid
 from pathlib import Path
 
-from tests.kafka.directories.reads import START_MS
 from tests.harness.programs import ROOT, kafka_tool, run
+from tests.kafka.directories.reads import START_MS
 
 # The segments of each partition of `formats`, as FORMAT:CODEC:RECORDS of their batches.
 FORMATS = (
@@ -57,16 +57,6 @@ def bases(node, partition):
     return sorted(int(f.stem) for f in partition_dir(node, partition).glob("*.log"))
 
 
-def batches(log):
-    """Returns (first offset, last offset) of each batch of the latest format."""
-    data, at, found = log.read_bytes(), 0, []
-    while at + 61 <= len(data):
-        base, size = struct.unpack_from(">qi", data, at)
-        found.append((base, base + struct.unpack_from(">i", data, at + 23)[0]))
-        at += 12 + size
-    return found
-
-
 def cleaned(node, topic, partition):
     """Whether the log has been compacted up to the active segment."""
     directory = partition_dir(node, f"{topic}-{partition}")
@@ -82,9 +72,9 @@ def put_old_formats(node):
         directory, offset = partition_dir(node, f"formats-{p}"), 0
         for f in (*directory.glob("0*"), directory / "leader-epoch-checkpoint"):
             f.unlink(missing_ok=True)
-        for batches_ in logs:
-            segments.append(f"{directory}/{offset:020}.log={batches_}")
-            offset += sum(int(b.split(":")[2]) for b in batches_.split(","))
+        for batches in logs:
+            segments.append(f"{directory}/{offset:020}.log={batches}")
+            offset += sum(int(b.split(":")[2]) for b in batches.split(","))
             sizes.append(offset)
     ends = kafka_tool("run", ROOT / "tests/kafka/apache/OldFormats.java", START_MS, *segments).stdout.split()
     assert ends == [str(s) for s in sizes], ends
@@ -121,12 +111,10 @@ def interrupt_compactions(node, old, new):
                 os.truncate(target / (log.name + log_suffix), log.stat().st_size // 2)
 
 
-def keep(node, pattern, target):
-    """Copies some partitions."""
+def copy_partitions(node, pattern, target):
     target.mkdir(parents=True)
     for d in partition_dirs(node, pattern):
         copy(d, target / d.name)
-    return target
 
 
 def internal_logs(node):
@@ -159,7 +147,7 @@ def raise_epochs(node, by):
         raised = [f"{int(epoch) + by * (epoch != '0')} {start}" for epoch, start in map(str.split, epochs)]
         checkpoint.write_text("\n".join((version, count, *raised, "")))
         for log in directory.glob("*.log"):
-            data, at = bytearray(log.read_bytes()), 0
+            data, at = bytearray(log.read_bytes()), 0  # messages of the old formats are shorter than the header of a batch
             while at + 17 <= len(data):
                 size, epoch, magic = struct.unpack_from(">iib", data, at + 8)
                 if magic == 2 and epoch > 0:

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Runs transactional producers of librdkafka according to the lines of standard input, like Producers.java for Kafka's: BOOTSTRAP MAX_BLOCK_MS."""
 import os
 import sys
@@ -11,7 +10,7 @@ def main() -> None:
     patience_s = int(sys.argv[2]) / 1000
     producers: dict[str, Producer] = {}
 
-    def carry_out(what: str, id: str, *words: str) -> None:
+    def execute(what: str, id: str, *words: str) -> None:
         if what == "init":
             producers[id] = Producer({**where, "transactional.id": id, "transaction.timeout.ms": int(words[0]), "linger.ms": 0})
         producer = producers[id]
@@ -34,12 +33,13 @@ def main() -> None:
 
     for line in sys.stdin:
         try:
-            carry_out(*line.split())
-            answer = "ok"
+            execute(*line.split())
+            response = "ok"
         except Exception as error:  # the caller interprets the error
-            answer = f"{type(error).__name__}: {error}".replace("\n", " ")
-        print(answer, flush=True)
+            response = f"{type(error).__name__}: {error}".replace("\n", " ")
+        print(response, flush=True)
     os._exit(0)  # exits without aborting transactions
 
 
-main()
+if __name__ == "__main__":
+    main()

@@ -1,4 +1,5 @@
-"""Reads all data of a node as a consumer, to compare two nodes with the same directories. Used by aged.py."""
+"""Reads all data of a node as a consumer, to compare two nodes with the same directories."""
+
 import time
 from dataclasses import dataclass, field, replace
 
@@ -59,8 +60,8 @@ class Reader:
         not have yet."""
         found, open_, end = {}, list(partitions), time.monotonic() + ERROR_S
         while open_:
-            asked = {TopicPartition(*p): spec for p in open_}
-            for p, f in self.admin.list_offsets(asked, isolation_level=ISOLATION[isolation], request_timeout=LIMIT_S).items():
+            specs = {TopicPartition(*p): spec for p in open_}
+            for p, f in self.admin.list_offsets(specs, isolation_level=ISOLATION[isolation], request_timeout=LIMIT_S).items():
                 try:
                     found[p.topic, p.partition] = f.result(LIMIT_S).offset
                 except Exception as e:  # affects only this partition
@@ -99,8 +100,8 @@ class Reader:
 
     def configs(self, names):
         """Returns the configuration of each topic."""
-        answers = self.admin.describe_configs([ConfigResource(ConfigResource.Type.TOPIC, n) for n in names])
-        return {r.name: {c.name: c.value for c in f.result(LIMIT_S).values() if c.source == 1} for r, f in answers.items()}
+        responses = self.admin.describe_configs([ConfigResource(ConfigResource.Type.TOPIC, n) for n in names])
+        return {r.name: {c.name: c.value for c in f.result(LIMIT_S).values() if c.source == 1} for r, f in responses.items()}
 
     def read(self, want=None):
         """Returns all data, or only the partitions of `want`, as {name: Topic}."""
@@ -148,22 +149,22 @@ def same_topic(got, want, name):
     assert got is not None, f"{name} is not there"
     wrong = []
 
-    def look(check, *args):
+    def collect(check, *args):
         try:
             check(*args)
         except AssertionError as e:
             wrong.append(str(e))
 
-    look(eq, got.id, want.id, "id")
-    look(eq, got.configs, want.configs, "configs")
-    look(eq, sorted(got.partitions), sorted(want.partitions), "partitions")
+    collect(eq, got.id, want.id, "id")
+    collect(eq, got.configs, want.configs, "configs")
+    collect(eq, sorted(got.partitions), sorted(want.partitions), "partitions")
     for i, w in want.partitions.items():
         if g := got.partitions.get(i):
             for what in ("start", "end", "stable"):
-                look(eq, getattr(g, what), getattr(w, what), f"{name}-{i} {what}")
-            look(eq, g.at_time, tuple(map(found_by_time, g.at_time, w.at_time, (*SAMPLES_MS, None), [w] * len(w.at_time))), f"{name}-{i} at_time")
+                collect(eq, getattr(g, what), getattr(w, what), f"{name}-{i} {what}")
+            collect(eq, g.at_time, tuple(map(found_by_time, g.at_time, w.at_time, (*SAMPLES_MS, None), [w] * len(w.at_time))), f"{name}-{i} at_time")
             for isolation, rows in w.records.items():
-                look(same_records, g.records.get(isolation, []), rows, f"{name}-{i} {isolation}")
+                collect(same_records, g.records.get(isolation, []), rows, f"{name}-{i} {isolation}")
     assert not wrong, "; ".join(wrong[:4]) + f" and {len(wrong) - 4} more" * (len(wrong) > 4)
 
 

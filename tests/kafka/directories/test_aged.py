@@ -1,94 +1,64 @@
-#!/usr/bin/env python3
 """Switches log directories that Kafka has used for a while to kraftig, and back: consumers must read the same data.
 
-    aged.py [--server kraftig|stock] [--quick] [--seed N] [--only CASE ...] [--break HOW]
-
-Kafka runs twice on two log directories (aged_lives.py): transactions, compaction, DeleteRecords, retention, groups, formats 0 and 1. Each case uses a copy
-of them:
-
-  killed    kill -9 of stock, interrupted compactions, deleted, future and stray replicas
-  clean     a clean stop, old formats in the active segments
-  restored  as killed, with a metadata log that is older than the data
-  missing   one log directory cannot be read at first
-
-In each case consumers must read the same data from the node under test as from Kafka (aged_reads.py). The node then gets more records, is killed, is read
-again and stops; finally Kafka must return the same data.
-
-  --quick   only `killed`, without the switch back to Kafka
-  --from    uses the directories of an earlier run with --keep, instead of running Kafka again
-  --break   shows that the check can fail: a batch is missing (`record`), a replica's directory is missing (`partition`), the time limit is 0 (`time`)
+Kafka runs twice on two log directories (aging.py). The first run ends with a clean stop, the second with kill -9. Each test uses a copy of the directories.
+Consumers must read the same data from the node under test as from Kafka. The node then gets more records, is killed, is read again and stops; finally Kafka
+must return the same data.
 """
-import pickle
+
+import re
+import shutil
 import time
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import NamedTuple
 
-from tests.kafka.directories import files as aged_files
-from tests.kafka.directories.aging import Life, stock_options
-from tests.kafka.directories.reads import ISOLATION, SAMPLES_MS, Partition, Reader, add_records, same_topic
-from tests.harness.assertions import eq
-from tests.harness.node import Checks, Node, arguments, time_limit_s
+import pytest
 
-CASES = ("killed", "clean", "restored", "missing")
+from tests.harness.assertions import eq, time_limit_s
+from tests.harness.node import Node
+from tests.harness.steps import failures_of
+from tests.harness.waiting import LIMIT_S
+from tests.kafka.directories import files
+from tests.kafka.directories.aging import OVERRIDES, Workload
+from tests.kafka.directories.reads import ISOLATION, SAMPLES_MS, Partition, Reader, Topic, add_records, same_topic
+
+pytestmark = pytest.mark.kafka
 DIRS = ("data", "other")
 
-a = arguments(__doc__, quick={"action": "store_true", "help": "one case, one way"}, seed={"type": int, "default": 1},
-              only={"nargs": "+", "choices": CASES, "default": CASES}, **{
-                  "from": {"type": Path, "metavar": "DIR"},
-                  "break": {"choices": ["record", "partition", "time"]}})
-how = getattr(a, "break")
-aged = getattr(a, "from") or a.dir  # first/ and second/: the directories after each life
-check = Checks()
+
+class Run(NamedTuple):
+    """The state after a run of Kafka."""
+
+    path: Path  # contains the log directories
+    topics: dict[str, Topic]
+    committed: dict[str, list]  # the offsets of groups
 
 
-# ---------- setup with Kafka
+@dataclass(frozen=True)
+class Aged:
+    base: Path
+    stopped: Run
+    killed: Run
+    limits_s: list[float]  # for reading everything, and for reading the log with many segments
+
+    def copy(self, run, base):
+        """Returns a node with a copy of a run's directories, in which compactions were interrupted."""
+        node = Node("kafka", base, dirs=DIRS)
+        for directory in node.dirs:
+            files.copy(run.path / directory.name, directory)
+        files.interrupt_compactions(node, self.base / "before", self.base / "after")
+        return node
+
+
 def start(node, kind):
     node.kind = kind
-    node.start(*(stock_options() if kind == "kafka" else ()))
+    node.start(*(word for key, value in OVERRIDES.items() for word in ("--override", f"{key}={value}") if kind == "kafka"))
 
 
-def first_life():
-    node = Node("kafka", a.dir / "second", dirs=DIRS)
-    node.format()
-    start(node, "kafka")
-    life = Life(node, a.seed)
-    life.first()
-    aged_files.copy(node.dirs[0] / "__cluster_metadata-0", a.dir / "backup")
-    node.stop()
-    aged_files.put_old_formats(node)
-    aged_files.keep(node, "interrupted-*", a.dir / "before")
-    (a.dir / "first").mkdir()
-    for d in node.dirs:
-        aged_files.copy(d, a.dir / "first" / d.name)
-    return node
-
-
-def second_life(node):
-    """Runs the second life. Returns (records that consumers read, offsets that groups committed) after the first and the second life, and the time
-    that reading took."""
-    start(node, "kafka")
-    life = Life(node, a.seed + 1)
-    first = read(node)[0], life.committed()
-    life.compact_interrupted()
-    life.second()
-    if not a.quick:
-        life.guard()
-    topics, seconds = read(node)
-    second = topics, life.committed()
-    node.kill()
-    aged_files.keep(node, "interrupted-*", a.dir / "after")
-    old, new = first[0]["interrupted"], topics["interrupted"]
-    halfway = {p: (new if counts else old).partitions[p] for p, (*_, counts) in enumerate(aged_files.INTERRUPTED)}
-    for t, _ in (first, second):
-        t["interrupted"] = replace(t["interrupted"], partitions=halfway)
-    (a.dir / "read.pickle").write_bytes(pickle.dumps((first, second, seconds)))
-
-
-# ---------- consumers
-def read(node, want=None, limit=None):
+def read(node, want=None, limit_s=LIMIT_S):
     """Returns the data that consumers read from a node, or only the partitions of `want`, and the duration from the election of all leaders: for all
     partitions, and for the log with many segments."""
-    reader = Reader(node, **({"limit": limit} if limit else {}))
+    reader = Reader(node, limit_s)
     missing = reader.wait_for_leaders(want) if want else []
     assert not missing, f"no leader for {' '.join(missing)}"
     began = time.monotonic()
@@ -96,137 +66,174 @@ def read(node, want=None, limit=None):
     return found, (time.monotonic() - began, reader.seconds_alone("segments") if "segments" in found else 0)
 
 
-def reads_the_same(name, node, want, seconds):
-    """Checks that consumers read the data in `want`, within the time limit."""
-    limits = [time_limit_s(s) for s in seconds]
-    result = check(f"{name} reads", read, node, want, limits[0])
-    if not result:
-        return
-    got, took = result
-    for topic in want:
-        check(f"{name} reads {topic}", same_topic, got.get(topic), want[topic], topic)
-    check(f"{name} reads from the middle", Reader(node, limits[0]).from_the_middle, want)
-    check(f"{name} is in time", in_time, took, (0, 0) if how == "time" else limits, seconds)
+def age(base, config, with_security):
+    """Runs Kafka twice. The option --seeds replaces the seed of the workloads."""
+    seed = int((config.getoption("seeds") or "1").partition("-")[0])
+    node = Node("kafka", base / "killed", dirs=DIRS)
+    node.format()
+    start(node, "kafka")
+    Workload(node, seed).first_run()
+    files.copy(node.metadata_log.parent, base / "backup")
+    node.stop()
+    files.put_old_formats(node)
+    files.copy_partitions(node, "interrupted-*", base / "before")
+    files.copy(node.base, base / "stopped")
+
+    start(node, "kafka")
+    workload = Workload(node, seed + 1)
+    stopped = Run(base / "stopped", read(node)[0], workload.committed())
+    workload.compact_interrupted()
+    workload.second_run()
+    if with_security:
+        workload.write_security_metadata()
+    topics, seconds = read(node)
+    killed = Run(node.base, topics, workload.committed())
+    node.kill()
+    files.copy_partitions(node, "interrupted-*", base / "after")
+
+    old, new = stopped.topics["interrupted"], killed.topics["interrupted"]
+    halfway = {p: (new if is_effective else old).partitions[p] for p, (*_, is_effective) in enumerate(files.INTERRUPTED)}
+    for run in (stopped, killed):
+        run.topics["interrupted"] = replace(run.topics["interrupted"], partitions=halfway)
+    return Aged(base, stopped, killed, [time_limit_s(s) for s in seconds])
 
 
-def in_time(took, limits, stock):
-    for what, t, limit, s in zip(("everything", "many segments"), took, limits, stock):
-        assert t <= limit, f"{what}: {t:.1f} s, stock took {s:.1f} s"
+@pytest.fixture(scope="module")
+def aged(tmp_path_factory, pytestconfig):
+    return age(tmp_path_factory.mktemp("aged"), pytestconfig, with_security=True)
+
+
+@pytest.fixture(scope="module")
+def briefly_aged(tmp_path_factory, pytestconfig):
+    """Without the metadata that needs Kafka's tools."""
+    return age(tmp_path_factory.mktemp("aged"), pytestconfig, with_security=False)
+
+
+def reads_the_same(step, name, node, want, limits_s, allowed_s=None):
+    """Checks that consumers read the data in `want`, within `allowed_s` or else `limits_s`."""
+    if result := step(f"{name} reads", read, node, want, limits_s[0]):
+        got, took_s = result
+        for topic in want:
+            step(f"{name} reads {topic}", same_topic, got.get(topic), want[topic], topic)
+        step(f"{name} reads from the middle", Reader(node, limits_s[0]).from_the_middle, want)
+        step(f"{name} is in time", is_in_time, took_s, allowed_s or limits_s)
+
+
+def is_in_time(took_s, limits_s):
+    for what, seconds, limit_s in zip(("everything", "many segments"), took_s, limits_s):
+        assert seconds <= limit_s, f"{what}: {seconds:.1f} s, the limit is {limit_s:.1f} s"
 
 
 def shows(node, want):
     eq(sorted(t for t in Reader(node).topics() if not t.startswith("__")), sorted(want), "topics")
 
 
-# ---------- the cases
-def copy_of(life, case):
-    node = Node("kafka", a.dir / case, dirs=DIRS)
-    for d in node.dirs:
-        aged_files.copy(aged / life / d.name, d)
-    return node
-
-
-def take_over(name, node, want, committed, seconds):
-    """Runs the node under test on the directories, and then Kafka again."""
-    before = aged_files.internal_logs(node)
-    if not check(f"{name}: it starts", start, node, a.server):
-        return
-    check(f"{name}: it shows the topics", shows, node, want)
-    reads_the_same(f"{name}: it", node, want, seconds)
-    if not a.quick:
-        want = add(node, want, name)
-        node.kill()
-        if not check(f"{name}: it starts after a kill", start, node, a.server):
-            return
-        reads_the_same(f"{name}: after a kill it", node, want, seconds)
-    check(f"{name}: it stops", node.stop)
-    check(f"{name}: groups and transactions are left whole", internal_logs_are_whole, node, before)
-    if not a.quick and check(f"{name}: stock starts again", start, node, "kafka"):
-        reads_the_same(f"{name}: stock again", node, want, seconds)
-        check(f"{name}: stock finds the groups", lambda: eq(Life(node, 0).committed(), committed, "offsets"))
-        check(f"{name}: stock stops", node.stop)
-
-
-def add(node, want, name):
-    extended, failed = add_records(node, want, name)
-    check(f"{name}: it accepts records", eq, failed[:5], [], "failed")
-    return extended
-
-
 def internal_logs_are_whole(node, before):
-    after = aged_files.internal_logs(node)
+    after = files.internal_logs(node)
     cut = [name for name, data in before.items() if not after.get(name, b"").startswith(data)]
     assert before and not cut, f"changed: {cut}"
 
 
-def killed(_, second, seconds):
-    node = copy_of("second", "killed")
-    aged_files.interrupt_compactions(node, aged / "before", aged / "after")
-    aged_files.put_odd_directories(node)
-    if how == "record":
-        log = sorted(aged_files.partition_dir(node, "appended-0").glob("*.log"))[-1]
+def are_offline(node, partitions):
+    leaders = Reader(node).topics()
+    eq([(topic, index) for topic, index in partitions if leaders[topic][index] >= 0], [], "partitions with a leader")
+
+
+def take_over(step, node, server, want, limits_s, allowed_s=None, writes=False):
+    """Runs the node under test on the directories. Returns the topics at the end, or None if it did not start."""
+    before = files.internal_logs(node)
+    if not step("it starts", start, node, server):
+        return None
+    step("it shows the topics", shows, node, want)
+    reads_the_same(step, "it", node, want, limits_s, allowed_s)
+    if writes:
+        want, failed = add_records(node, want, "added")
+        step("it accepts records", eq, failed[:5], [], "failed")
+        node.kill()
+        if not step("it starts after a kill", start, node, server):
+            return None
+        reads_the_same(step, "after a kill it", node, want, limits_s)
+    step("it stops", node.stop)
+    step("groups and transactions are left whole", internal_logs_are_whole, node, before)
+    return want
+
+
+def take_over_and_return(step, node, server, run, limits_s):
+    """Runs the node under test on the directories, and then Kafka again."""
+    want = take_over(step, node, server, run.topics, limits_s, writes=True)
+    if want and step("Kafka starts again", start, node, "kafka"):
+        reads_the_same(step, "Kafka again", node, want, limits_s)
+        step("Kafka finds the groups", lambda: eq(Workload(node, 0).committed(), run.committed, "offsets"))
+        step("Kafka stops", node.stop)
+
+
+def killed_node(aged, base):
+    """Besides the effects of kill -9, the directories have deleted, future and stray replicas."""
+    node = aged.copy(aged.killed, base)
+    files.put_odd_directories(node)
+    return node
+
+
+def test_killed_one_way(briefly_aged, step, server, tmp_path):
+    take_over(step, killed_node(briefly_aged, tmp_path), server, briefly_aged.killed.topics, briefly_aged.limits_s)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("fault", "detected_by"), [("record", "it reads appended"), ("partition", "it reads"), ("time", "it is in time")])
+def test_detects_fault(briefly_aged, server, tmp_path, fault, detected_by):
+    """A batch is missing; a replica's directory is missing; the time limit is 0."""
+    node = killed_node(briefly_aged, tmp_path)
+    if fault == "record":
+        log = max(files.partition_dir(node, "appended-0").glob("*.log"))
         log.write_bytes(log.read_bytes()[:-1])
-    elif how == "partition":
-        aged_files.shutil.rmtree(aged_files.partition_dir(node, "compacted-0"))
-    take_over("killed", node, second[0], second[1], seconds)
+    elif fault == "partition":
+        shutil.rmtree(files.partition_dir(node, "compacted-0"))
+    allowed_s = (0, 0) if fault == "time" else None
+    failures = failures_of(lambda step: take_over(step, node, server, briefly_aged.killed.topics, briefly_aged.limits_s, allowed_s))
+    assert re.search(f"^{detected_by}", failures, re.M)
 
 
-def clean(first, _, seconds):
-    node = copy_of("first", "clean")
-    aged_files.interrupt_compactions(node, aged / "before", aged / "after")
-    take_over("clean", node, first[0], first[1], seconds)
+@pytest.mark.slow
+def test_killed(aged, step, server, tmp_path):
+    take_over_and_return(step, killed_node(aged, tmp_path), server, aged.killed, aged.limits_s)
 
 
-def restored(first, second, seconds):
-    """The restored metadata contains a topic that was deleted after the backup, which is recreated, and lacks a topic that was created after it,
-    whose records remain on the disk."""
-    node = copy_of("second", "restored")
-    aged_files.restore_metadata(node, aged / "backup")
-    aged_files.interrupt_compactions(node, aged / "before", aged / "after")
-    aged_files.raise_epochs(node, 10)
-    unknown = aged_files.logs(node, "late-*")
+@pytest.mark.slow
+def test_stopped_cleanly(aged, step, server, tmp_path):
+    """The active segments have old formats."""
+    take_over_and_return(step, aged.copy(aged.stopped, tmp_path), server, aged.stopped, aged.limits_s)
+
+
+@pytest.mark.slow
+def test_restored_metadata(aged, step, server, tmp_path):
+    """The metadata log is older than the data. It contains a topic that was deleted after the backup, which is recreated, and lacks a topic that was
+    created after it, whose records remain on the disk."""
+    node = aged.copy(aged.killed, tmp_path)
+    files.restore_metadata(node, aged.base / "backup")
+    files.raise_epochs(node, 10)
+    unknown = files.logs(node, "late-*")
     empty = Partition(0, 0, 0, (-1,) * (len(SAMPLES_MS) + 1), {i: [] for i in ISOLATION})
-    gone = first[0]["gone-in-second-life"]
-    want = {**second[0], "gone-in-second-life": replace(gone, partitions={p: empty for p in gone.partitions})}
+    gone = aged.stopped.topics["gone-in-second-run"]
+    want = {**aged.killed.topics, "gone-in-second-run": replace(gone, partitions={p: empty for p in gone.partitions})}
     del want["late"]
-    take_over("restored", node, want, second[1], seconds)
-    check("restored: partitions that are missing in the metadata are preserved", lambda: eq(sorted(aged_files.logs(node, "late-*")), sorted(unknown), "logs"))
+    take_over_and_return(step, node, server, aged.killed._replace(topics=want), aged.limits_s)
+    step("partitions that are missing in the metadata are preserved", eq, sorted(files.logs(node, "late-*")), sorted(unknown), "logs")
 
 
-def missing(first, second, seconds):
+@pytest.mark.slow
+def test_missing_directory(aged, step, server, tmp_path):
     """One log directory cannot be read: its partitions are offline and are not created elsewhere. Later it is available again. A killed Kafka node
-    does recreate some partitions (its first storage error aborts the first pass over all partitions), so this is tested after a clean stop."""
-    life, (topics, committed) = ("first", first) if a.server == "kafka" else ("second", second)
-    node = copy_of(life, "missing")
-    aged_files.interrupt_compactions(node, aged / "before", aged / "after")
-    here = {n: replace(t, partitions={i: p for i, p in t.partitions.items() if (node.dirs[0] / f"{n}-{i}").exists()}) for n, t in topics.items()}
-    here = {n: t for n, t in here.items() if t.partitions}
-    directories = aged_files.partition_names(node.dirs[0])
-    away = aged_files.make_unreadable(node.dirs[1])
-    if check("missing: it starts without a directory", start, node, a.server):
-        reads_the_same("missing: without a directory it", node, here, seconds)
-        check("missing: the others are offline", offline, node, topics, here)
-        check("missing: it stops without a directory", node.stop)
-        check("missing: nothing is recreated", lambda: eq(aged_files.partition_names(node.dirs[0]) - directories, set(), "new directories"))
-    aged_files.make_readable(node.dirs[1], away)
-    take_over("missing", node, topics, committed, seconds)
-
-
-def offline(node, topics, here):
-    shown = Reader(node).topics()
-    wrong = [f"{n}-{i}" for n, t in topics.items() for i in t.partitions if (n not in here or i not in here[n].partitions) and shown[n][i] >= 0]
-    eq(wrong, [], "partitions with a leader")
-
-
-def main():
-    if aged == a.dir:
-        node = check("first run of stock", first_life)
-        if not (node and check("second run of stock", second_life, node)):
-            check.finish()
-    read_by_stock = pickle.loads((aged / "read.pickle").read_bytes())
-    for case in CASES[:1] if a.quick else a.only:
-        globals()[case](*read_by_stock)
-    check.finish()
-
-
-main()
+    does recreate some partitions (its first storage error aborts the first pass over all partitions), so Kafka is tested after a clean stop."""
+    run = aged.stopped if server == "kafka" else aged.killed
+    node = aged.copy(run, tmp_path)
+    offline = [(name, i) for name, topic in run.topics.items() for i in topic.partitions if not (node.dirs[0] / f"{name}-{i}").exists()]
+    online = {name: replace(t, partitions={i: p for i, p in t.partitions.items() if (name, i) not in offline}) for name, t in run.topics.items()}
+    directories = files.partition_names(node.dirs[0])
+    away = files.make_unreadable(node.dirs[1])
+    if step("it starts without a directory", start, node, server):
+        reads_the_same(step, "without a directory it", node, {name: topic for name, topic in online.items() if topic.partitions}, aged.limits_s)
+        step("the others are offline", are_offline, node, offline)
+        step("it stops without a directory", node.stop)
+        step("nothing is recreated", eq, files.partition_names(node.dirs[0]) - directories, set(), "new directories")
+    files.make_readable(node.dirs[1], away)
+    take_over_and_return(step, node, server, run, aged.limits_s)

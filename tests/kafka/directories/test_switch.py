@@ -1,27 +1,29 @@
-#!/usr/bin/env python3
 """Switches a node's directory between Kafka and kraftig: each can use a directory that the other one formatted or wrote.
-
-    interop_dirs.py [--server kraftig|stock]
-
-  stock formats -> ours runs and is loaded -> stock's kafka-dump-log reads every file -> stock runs on it -> ours runs on it again
-  ours formats  -> stock runs and is loaded -> ours runs on it
-  stock makes every kind of metadata record -> see metadata_records.py
 
 "Runs on it" means: all topics exist with their ids and settings, except for deleted ones, every record has its offset, key and value, and new topics and
 records can be written.
 """
+
 import re
 import time
 
-from tests.kafka.directories import test_metadata_records as metadata_records
+import pytest
+
+from tests.harness.assertions import eq, in_time
 from tests.harness.contents import Contents
-from tests.harness.assertions import eq
-from tests.harness.node import Checks, Node, arguments
+from tests.harness.node import Node
 from tests.harness.programs import kafka_tool
 
-a = arguments(__doc__)
-check = Checks()
-seconds = {"kafka": [], a.server: []}  # duration of each complete check
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
+
+
+@pytest.fixture(scope="module")
+def seconds(server):
+    """Collects the duration of each verification by the kind of the node. At the end, the longest one of the node under test must be in time."""
+    durations = {"kafka": [], server: []}
+    yield durations
+    if all(durations.values()):
+        in_time(max(durations[server]), max(durations["kafka"]))
 
 
 def dump(*args):
@@ -29,7 +31,7 @@ def dump(*args):
     text = kafka_tool("dump-log", *args).stdout
     for bad in ("isvalid: false", "Mismatches in", "Found timestamp mismatch", "Found out of order timestamp", "Non-consecutive offsets", "Found 0 bytes", "invalid bytes at the end"):
         if bad in text:
-            raise AssertionError(f"kafka-dump-log {' '.join(map(str, args))} says: " + next(x for x in text.splitlines() if bad in x)[:200])
+            raise AssertionError(f"kafka-dump-log {' '.join(map(str, args))} prints: " + next(x for x in text.splitlines() if bad in x)[:200])
     return text
 
 
@@ -64,7 +66,7 @@ def dump_indexes(node, contents):
         dump("--verify-index-only", "--files", names)
 
 
-def runs_on(node, contents, kind):
+def runs_on(node, contents, kind, seconds):
     node.kind = kind
     node.start()
     contents.connect()
@@ -74,45 +76,30 @@ def runs_on(node, contents, kind):
         seconds[kind].append(time.monotonic() - began)
 
 
-def from_stock_format():
-    node = Node("kafka", a.dir / "stock-formatted")
+def test_directory_that_kafka_formatted(step, server, seconds, tmp_path):
+    node = Node("kafka", tmp_path)
     contents = Contents(node)
-    if not check("stock formats", node.format):
-        return
-    if not check("it runs on what stock formatted", runs_on, node, contents, a.server):
-        return
-    ok = check("it takes topics and records", contents.write)
-    if not (check("it stops", node.stop) and ok):
-        return
-    check("kafka-dump-log reads its metadata log", dump_metadata, node)
-    check("kafka-dump-log reads its segments", dump_data, node, contents)
-    check("kafka-dump-log trusts its indexes", dump_indexes, node, contents)
-    for kind, name in (("kafka", "kafka"), (a.server, "it")):
-        if not check(f"{name} runs on it and finds all", runs_on, node, contents, kind):
-            return
-        ok = check(f"{name} adds to it", contents.write)
-        if not (check(f"{name} stops again", node.stop) and ok):
-            return
+    node.format()
+    runs_on(node, contents, server, seconds)
+    contents.write()
+    node.stop()
+    step("kafka-dump-log reads its metadata log", dump_metadata, node)
+    step("kafka-dump-log reads its segments", dump_data, node, contents)
+    step("kafka-dump-log trusts its indexes", dump_indexes, node, contents)
+    for kind in ("kafka", server):
+        runs_on(node, contents, kind, seconds)
+        contents.write()
+        node.stop()
 
 
-def from_our_format():
-    node = Node(a.server, a.dir / "our-formatted")
+def test_directory_that_kraftig_formatted(step, server, seconds, tmp_path):
+    node = Node(server, tmp_path)
     contents = Contents(node)
-    if not (check("it formats", node.format) and check("stock runs on what it formatted", runs_on, node, contents, "kafka")):
-        return
-    ok = check("stock takes topics and records there", contents.write)
-    if not (check("stock stops", node.stop) and ok):
-        return
-    if check("it runs on what stock ran on and finds all", runs_on, node, contents, a.server):
-        check("it adds to what stock wrote", contents.write)
-        check("it finds the new and the old", contents.verify)
-        check("it stops after all", node.stop)
-
-
-from_stock_format()
-from_our_format()
-for case in metadata_records.CASES.values():
-    case(a, check)
-if all(seconds.values()):
-    check.in_time("it finds all in time", max(seconds[a.server]), max(seconds["kafka"]))
-check.finish()
+    node.format()
+    runs_on(node, contents, "kafka", seconds)
+    contents.write()
+    node.stop()
+    runs_on(node, contents, server, seconds)
+    step("it adds to what Kafka wrote", contents.write)
+    step("it finds the new and the old", contents.verify)
+    step("it stops after all", node.stop)

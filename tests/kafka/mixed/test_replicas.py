@@ -1,18 +1,17 @@
-#!/usr/bin/env python3
 """Replication between two brokers with a kraftig controller: ISR, leaders and placement of replicas.
 
-    stock_replicas.py [--brokers KINDS]     (default: ss; s is of stock Kafka, k is ours)
-
-One broker is killed, stopped and restarted while records are written with acks=all; all of them must exist at the end. Needs kcat,
-Java and Maven. Prints "ok NAME" or "FAILED NAME why" for each check, and the totals in the last line.
+One broker is killed, stopped and restarted while records are written with acks=all; all of them must exist at the end.
 """
+
 import json
 
-from tests.harness.cluster import HARMLESS, Cluster
+import pytest
+
 from tests.harness.assertions import eq
-from tests.harness.node import Checks, arguments
+from tests.harness.cluster import HARMLESS, Cluster
 from tests.harness.waiting import until
 
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 TOPIC, FIRST, SECOND = "t", 2, 3
 # A killed broker registers again well before this time.
 SESSION_MS = 60_000
@@ -20,80 +19,73 @@ SESSION_MS = 60_000
 # The error that a broker logs when it gets a replica of an existing topic.
 ASSIGNED = r"Expected partition \S+ with topic id \S+ to exist, but it was missing\. Creating"
 
-a = arguments(__doc__, brokers={"default": "ss", "choices": ["ss", "sk", "ks", "kk"], "help": "the kinds of the two brokers"})
-check = Checks()
-cluster = Cluster(a.dir, controllers="k", brokers=a.brokers, broker_session_timeout_ms=SESSION_MS, offsets_topic_replication_factor=1,
-                  leader_imbalance_check_interval_seconds=1, replica_lag_time_max_ms=3000)
-written = []
+
+class Scenario:
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.written = []
+
+    def partition(self):
+        """Returns the partition from the metadata of a running broker."""
+        running = next(node for node in self.cluster.brokers.values() if node.alive())
+        return running.topics()[TOPIC][0]
+
+    def write(self, broker, count=100):
+        values = [f"{len(self.written) + i}" for i in range(count)]
+        self.cluster[broker].kcat("-P", "-t", TOPIC, "-p", 0, "-X", "acks=all", stdin="\n".join(values) + "\n")
+        self.written.extend(values)
+
+    def is_led(self, by, in_sync):
+        until(f"broker {by} leads and {in_sync} are in sync", lambda: (self.partition().leader, set(self.partition().in_sync)) == (by, set(in_sync)))
+
+    def create(self):
+        self.cluster[FIRST].kafka("topics", "--create", "--topic", TOPIC, "--replica-assignment", f"{FIRST}:{SECOND}")
+        self.is_led(FIRST, [FIRST, SECOND])
+        self.write(FIRST)
+
+    def kill(self):
+        """The other broker waits for its follower for at most `replica.lag.time.max.ms`, and then writes alone."""
+        self.cluster[SECOND].kill()
+        self.write(FIRST)
+        self.is_led(FIRST, [FIRST])
+
+    def come_back(self):
+        self.cluster.start(SECOND)
+        self.is_led(FIRST, [FIRST, SECOND])
+
+    def stop(self):
+        self.cluster[FIRST].stop()
+        self.is_led(SECOND, [SECOND])
+        self.write(SECOND)
+
+    def lead_again(self):
+        """The preferred leader is elected again automatically."""
+        self.cluster.start(FIRST)
+        self.is_led(FIRST, [FIRST, SECOND])
+
+    def reassign(self, *replicas):
+        file = self.cluster.base / "reassignment.json"
+        file.write_text(json.dumps({"version": 1, "partitions": [{"topic": TOPIC, "partition": 0, "replicas": replicas}]}))
+        self.cluster[FIRST].kafka("reassign-partitions", "--reassignment-json-file", file, "--execute")
+        until(f"the replicas are {replicas}", lambda: self.partition().replicas == list(replicas))
+        self.is_led(replicas[0], replicas)
+
+    def read(self):
+        found = self.cluster[SECOND].kcat("-C", "-t", TOPIC, "-p", 0, "-e", "-q").stdout.split()
+        eq(found, self.written, "records")
 
 
-def partition():
-    """Returns the partition from the metadata of a running broker."""
-    running = next(node for node in cluster.brokers.values() if node.alive())
-    return running.topics()[TOPIC][0]
-
-
-def write(broker, count=100):
-    values = [f"{len(written) + i}" for i in range(count)]
-    cluster[broker].kcat("-P", "-t", TOPIC, "-p", 0, "-X", "acks=all", stdin="\n".join(values) + "\n")
-    written.extend(values)
-
-
-def is_led(by, in_sync):
-    until(f"broker {by} leads and {in_sync} are in sync", lambda: (partition().leader, set(partition().in_sync)) == (by, set(in_sync)))
-
-
-def create():
-    cluster[FIRST].kafka("topics", "--create", "--topic", TOPIC, "--replica-assignment", f"{FIRST}:{SECOND}")
-    is_led(FIRST, [FIRST, SECOND])
-    write(FIRST)
-
-
-def kill():
-    """The other broker waits for its follower for at most `replica.lag.time.max.ms`, and then writes alone."""
-    cluster[SECOND].kill()
-    write(FIRST)
-    is_led(FIRST, [FIRST])
-
-
-def come_back():
-    cluster.start(SECOND)
-    is_led(FIRST, [FIRST, SECOND])
-
-
-def stop():
-    cluster[FIRST].stop()
-    is_led(SECOND, [SECOND])
-    write(SECOND)
-
-
-def lead_again():
-    """The preferred leader is elected again automatically."""
-    cluster.start(FIRST)
-    is_led(FIRST, [FIRST, SECOND])
-
-
-def reassign(*replicas):
-    file = a.dir / "reassignment.json"
-    file.write_text(json.dumps({"version": 1, "partitions": [{"topic": TOPIC, "partition": 0, "replicas": replicas}]}))
-    cluster[FIRST].kafka("reassign-partitions", "--reassignment-json-file", file, "--execute")
-    until(f"the replicas are {replicas}", lambda: partition().replicas == list(replicas))
-    is_led(replicas[0], replicas)
-
-
-def read():
-    found = cluster[SECOND].kcat("-C", "-t", TOPIC, "-p", 0, "-e", "-q").stdout.split()
-    eq(found, written, "records")
-
-
-with cluster:
-    check("both are in sync", create)
-    check("a follower that was killed leaves", kill)
-    check("it joins again", come_back)
-    check("a leader that stops hands over", stop)
-    check("it leads again", lead_again)
-    check("the leader's replica goes", reassign, SECOND)
-    check("it comes back", reassign, FIRST, SECOND)
-    check("all records are there", read)
-    check("no node complains", lambda: eq(cluster.complaints(f"{HARMLESS}|{ASSIGNED}"), [], "errors"))
-check.finish()
+@pytest.mark.parametrize("brokers", ["aa", "ka"])
+def test_brokers_replicate(step, tmp_path, brokers):
+    properties = {"broker_session_timeout_ms": SESSION_MS, "leader_imbalance_check_interval_seconds": 1, "replica_lag_time_max_ms": 3000}
+    with Cluster(tmp_path, controllers="k", brokers=brokers, **properties) as cluster:
+        scenario = Scenario(cluster)
+        step("both are in sync", scenario.create)
+        step("a follower that was killed leaves", scenario.kill)
+        step("it joins again", scenario.come_back)
+        step("a leader that stops hands over", scenario.stop)
+        step("it leads again", scenario.lead_again)
+        step("the leader's replica is removed", scenario.reassign, SECOND)
+        step("it is added again", scenario.reassign, FIRST, SECOND)
+        step("all records are there", scenario.read)
+        step("no node complains", eq, cluster.complaints(f"{HARMLESS}|{ASSIGNED}"), [], "errors")

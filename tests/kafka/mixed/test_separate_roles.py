@@ -1,31 +1,22 @@
-#!/usr/bin/env python3
-"""A controller and a broker as two processes, each of kraftig or Apache Kafka, tested with Kafka's tools and kcat.
+"""A controller and a broker as two processes, each of kraftig or Apache Kafka, tested with Kafka's tools and kcat."""
 
-    separate.py [--pairs CONTROLLER+BROKER ...]     (default: kraftig+kraftig kraftig+stock stock+kraftig)
-
-Needs kcat, Java and Maven. Prints "ok NAME" or "FAILED NAME why" for each check, and the totals in the last line.
-"""
 import re
 
-from tests.harness.cluster import PATIENT, Cluster, patient_client
+import pytest
+
 from tests.harness.assertions import eq, has, one_line
-from tests.harness.node import Checks, arguments
+from tests.harness.cluster import PATIENT, Cluster, patient_client
 from tests.harness.programs import KAFKA, output_when_ready
 from tests.harness.waiting import until
 
-a = arguments(__doc__, pairs={"nargs": "+", "default": ["kraftig+kraftig", "kraftig+stock", "stock+kraftig"], "metavar": "CONTROLLER+BROKER"})
-check = Checks()
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 
 
 class Pair:
-    def __init__(self, name):
-        controller, broker = name.split("+")
-        self.cluster = Cluster(a.dir / name, controllers=controller[0], brokers=broker[0], num_partitions=2, **PATIENT)
+    def __init__(self, cluster):
+        self.cluster = cluster
         self.controller, self.broker = self.cluster.nodes.values()
         self.patient = patient_client(self.cluster.base)
-
-    def start(self):
-        self.cluster.start()
 
     def topics(self):
         has(self.create("a", "--partitions", "3", "--config", "retention.ms=777000").stdout, "Created topic a.")
@@ -61,8 +52,8 @@ class Pair:
         eq(self.read(), "one\ntwo\nthree\n", "what was produced")
 
     def quorum(self):
-        said = output_when_ready(KAFKA, "metadata-quorum", "--bootstrap-server", self.broker.bootstrap, "describe", "--status")
-        has(said, "LeaderId:               1", "CurrentObservers:       [{\"id\": 2,")
+        output = output_when_ready(KAFKA, "metadata-quorum", "--bootstrap-server", self.broker.bootstrap, "describe", "--status")
+        has(output, "LeaderId:               1", "CurrentObservers:       [{\"id\": 2,")
 
     def broker_restarts(self):
         self.broker.stop()
@@ -76,8 +67,8 @@ class Pair:
         self.produce("four\n", "acks=all")
         self.controller.spawn()
         # The broker forwards the request as soon as possible, and again if the response is lost: then the topic of the first attempt may exist.
-        said = self.create("d", ok=False)
-        assert re.search(r"Created topic d\.|Topic 'd' already exists\.", said.stdout + said.stderr), one_line(said.stdout + said.stderr)
+        r = self.create("d", ok=False)
+        assert re.search(r"Created topic d\.|Topic 'd' already exists\.", r.stdout + r.stderr), one_line(r.stdout + r.stderr)
         self.lists("a", "c", "d")
         eq(self.read(), "one\ntwo\nthree\nfour\n", "what was produced")
 
@@ -85,12 +76,13 @@ class Pair:
         before = len(self.broker.output())
         self.cluster.stop()
         # The nodes must have stopped cleanly, not after a timeout.
-        said = self.broker.output()[before:]
-        assert "The controlled shutdown" not in said, one_line(said)
+        output = self.broker.output()[before:]
+        assert "The controlled shutdown" not in output, one_line(output)
 
 
-for name in a.pairs:
-    pair = Pair(name)
-    for step in (pair.start, pair.topics, pair.records, pair.producer_ids, pair.quorum, pair.broker_restarts, pair.controller_restarts, pair.stop):
-        check(f"{name}: {step.__name__.replace('_', ' ')}", step)
-check.finish()
+@pytest.mark.parametrize(("controller", "broker"), [("k", "k"), ("k", "a"), ("a", "k")])
+def test_controller_and_broker_as_two_processes(step, tmp_path, controller, broker):
+    with Cluster(tmp_path, controllers=controller, brokers=broker, num_partitions=2, **PATIENT) as cluster:
+        pair = Pair(cluster)
+        for check in (pair.topics, pair.records, pair.producer_ids, pair.quorum, pair.broker_restarts, pair.controller_restarts, pair.stop):
+            step(check.__name__.replace("_", " "), check)
