@@ -1,46 +1,37 @@
-"""Responses of Kafka that are stored in a file, so that a server can be compared with them without a JVM."""
+"""Responses of Kafka that are stored in files, so that a server can be compared with them without a JVM.
+
+    python -m tests.kafka.compare.recorded    records them again
+"""
 
 import json
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
-from tests.kafka.compare.sides import Setup, Side, stock_tools
-from tests.kafka.compare.table import Case, Difference, Group
+from tests.harness.cleanup import temp_dir
+from tests.kafka.compare import fetch_sessions, uneven_cluster
+from tests.kafka.compare.sides import Side, kafka_tools
+from tests.kafka.compare.table import Case, Table, case
 
 
-class Known(Side):
+class Recorded(Side):
     """The recorded responses, by the name of the case."""
 
-    def __init__(self, file: Path, base: Path):
-        super().__init__("recorded", stock_tools, base, {})
+    def __init__(self, file: Path):
+        super().__init__("recorded", kafka_tools, file.parent, {})
         self.responses = json.loads(file.read_text())
 
-    def look(self, case: Case, group: Group, common: Iterable[Difference]) -> Any:
+    def result(self, case: Case, allowed: object = (), ordered: bool = False) -> Any:
         return self.responses[case.label]
 
 
-class Recorded(Setup):
-    """A setup with recorded responses, and with servers that are named by their kind."""
+def record(side: Side, tables: Iterable[Table], file: Path) -> None:
+    lines = [f"{json.dumps(one.label)}: {json.dumps(side.result(one))}" for table in tables for one in map(case, table.rows)]
+    file.write_text("{\n" + ",\n".join(lines) + "\n}\n")
 
-    file: Path
-    servers: Sequence[str] = ()
-    servers_without_stock: Sequence[str] = ()
-    reference = ""  # the server whose responses are recorded
-    only_recorded = False  # whether servers of Kafka are left out
 
-    def server(self, kind: str) -> Side:
-        raise NotImplementedError
-
-    def start(self) -> list[Side]:
-        kinds = self.servers_without_stock if self.only_recorded or self.broken else self.servers
-        return [Known(self.file, self.base / "recorded"), *map(self.server, kinds)]
-
-    def record(self) -> None:
-        if not self.reference:
-            return
-        side = self.server(self.reference)
-        found = {case.label: side.look(case, group, ()) for group in self.groups for case in group.cases}
-        self.stop()
-        self.file.write_text("{\n" + ",\n".join(f"{json.dumps(name)}: {json.dumps(value)}" for name, value in found.items()) + "\n}\n")
-        print(f"recorded {len(found)} responses in {self.file.name}", flush=True)
+if __name__ == "__main__":
+    with fetch_sessions.running("kafka", temp_dir()) as kafka:
+        record(kafka, fetch_sessions.TABLES, fetch_sessions.RECORDED)
+    with uneven_cluster.running("aaaa", temp_dir()) as kafka:
+        record(kafka, uneven_cluster.TABLES, uneven_cluster.RECORDED)

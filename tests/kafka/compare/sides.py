@@ -1,6 +1,5 @@
 """What is compared: Kafka's tools with a server of Kafka or kraftig, and the tools of kraftig."""
 
-import atexit
 import json
 import os
 import re
@@ -9,36 +8,36 @@ import shlex
 import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from glob import glob
 from pathlib import Path
 from typing import Any
 
 from tests.harness.assertions import one_line
+from tests.harness.cleanup import kill
+from tests.harness.cluster import Cluster, patient_client
 from tests.harness.programs import KAFKA, KRAFTIG, run
 from tests.harness.waiting import LIMIT_S
-from tests.kafka.compare.table import Case, Difference, Group, Result, lines
+from tests.kafka.compare.table import Case, Difference, Result, lines
 
 # A tool, its standard input and arguments -> standard output, standard error, status
 Runner = Callable[[str, str, Sequence[str]], tuple[str, str, int]]
 
 
-class StockTools:
-    """Kafka's tools, in one JVM if that is possible."""
+class KafkaTools:
+    """Kafka's tools, in one JVM if that is possible. It starts with the first call."""
 
     # These print when their JVM ends, or use its terminal.
     WITH_OWN_JVM = ("verifiable-producer", "verifiable-consumer", "metadata-shell", "console-consumer")
-
-    def __init__(self) -> None:
-        self._process: subprocess.Popen[str] | None = None
-        self._log = tempfile.TemporaryFile("w+")
-        atexit.register(self.stop)
+    _process: subprocess.Popen[str] | None = None
 
     def __call__(self, tool: str, stdin: str, args: Sequence[str]) -> tuple[str, str, int]:
         if tool in self.WITH_OWN_JVM:
             result = run("env", "KAFKA_LOG_LEVEL=OFF", KAFKA, tool, *args, stdin=stdin, ok=False)
             return result.stdout, result.stderr, result.returncode
         if not self._process:
+            self._log = tempfile.TemporaryFile("w+")
             env = {**os.environ, "KAFKA_LOG_LEVEL": "OFF", "KAFKA_HEAP_OPTS": "-Xmx512M"}
             self._process = subprocess.Popen([str(KAFKA), "tools"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, text=True, env=env)
         process = self._process
@@ -55,30 +54,22 @@ class StockTools:
         return out, err, status
 
     def stop(self) -> None:
-        if self._process:
-            self._process.kill()
-            self._process.wait()
-            self._process = None
+        kill(self._process)
+        self._process = None
 
 
-stock_tools = StockTools()
+kafka_tools = KafkaTools()
 
 
-def own_tool(binary: Path) -> Runner:
-    def tool(name: str, stdin: str, args: Sequence[str]) -> tuple[str, str, int]:
-        result = run(binary, name, *args, stdin=stdin, ok=False)
-        return result.stdout, result.stderr, result.returncode
-
-    return tool
+def kraftig_tools(tool: str, stdin: str, args: Sequence[str]) -> tuple[str, str, int]:
+    result = run(KRAFTIG, tool, *args, stdin=stdin, ok=False)
+    return result.stdout, result.stderr, result.returncode
 
 
-def with_another_line(directory: Path) -> Path:
-    """Creates a program that prints a line more than kraftig."""
-    directory.mkdir(parents=True, exist_ok=True)
-    program = directory / "kraftig"
-    program.write_text(f'#!/bin/sh\n"{KRAFTIG}" "$@"\nstatus=$?\necho planted\nexit $status\n')
-    program.chmod(0o755)
-    return program
+def faulty_tools(tool: str, stdin: str, args: Sequence[str]) -> tuple[str, str, int]:
+    """Prints a line more than kraftig."""
+    out, err, status = kraftig_tools(tool, stdin, args)
+    return out + "planted\n", err, status
 
 
 class Side:
@@ -93,14 +84,14 @@ class Side:
         """Whether the side is compared in this case, given the result of the reference."""
         return True
 
-    def look(self, case: Case, group: Group, common: Iterable[Difference]) -> Any:
+    def result(self, case: Case, allowed: Sequence[Difference] = (), ordered: bool = False) -> Any:
         """Returns the result of a case, in a form that can be compared."""
         began = time.monotonic()
         try:
             if not isinstance(case.action, str):
                 return json.loads(json.dumps(case.action(self)))
             out, err, status = self.run(case.action, case.stdin)
-            return Result(*(lines(self.named(text), [*common, *group.allowed], group.ordered) for text in (out, err, f"status {status}")))
+            return Result(*(lines(self.named(text), allowed, ordered) for text in (out, err, f"status {status}")))
         finally:
             self.seconds += time.monotonic() - began
 
@@ -144,43 +135,27 @@ class Side:
         return [*words, flag, address] if tool == "cluster" else [tool, flag, address, *args]
 
 
-class Setup:
-    """What groups need. The first side is the reference."""
-
-    name = ""
-    variant = ""  # distinguishes setups with the same groups
-    groups: Sequence[Group] = ()
-    allowed: Sequence[Difference] = ()  # in all groups
-    patience_s = 20.0  # how long reads may differ; only to detect differences that remain
-    broken = False  # whether the last side must differ
-    ours = "k"  # the nodes that are compared with those of Kafka; `s` shows whether a comparison is steady
-
-    def __init__(self, base: Path):
-        self.base = base
-        self.running: list[Any] = []  # nodes and clusters
-
-    def start(self) -> list[Side]:
-        raise NotImplementedError
-
-    def stop(self) -> None:
-        """Stops the nodes; each of them must exit by itself."""
-        while self.running:
-            self.running.pop().stop()
-
-    def plant(self, group: Group, sides: list[Side]) -> bool:
-        """Makes the last side differ in a group. Returns whether that is possible."""
-        if group.planted:
-            sides[-1].run(group.planted)
-        return bool(group.planted)
+def cluster_side(name: str, cluster: Cluster, broker: int = 1) -> Side:
+    """Kafka's tools with a cluster. Nodes are named by their ids in outputs."""
+    values = {"$BROKER": cluster[broker].bootstrap, "$CONTROLLER": next(iter(cluster.controllers.values())).controller}
+    for i, node in cluster.nodes.items():
+        values |= {f"$PORT{i}": str(node.port), f"$CONTROLLER_PORT{i}": str(node.controller_port)}
+    return Side(name, kafka_tools, cluster.base, values | {"$CLIENT": str(patient_client(cluster.base))}, cluster)
 
 
-class OwnTools(Setup):
-    """Setups for the tools of kraftig."""
+def two_clusters(base: Path, server: str, brokers: int = 0, **properties: Any) -> list[Cluster]:
+    """Returns a cluster of Kafka and one of the server under test, each with a combined node and further brokers."""
+    kinds = {"kafka": "a", "ours": "a" if server == "kafka" else "k"}
+    return [Cluster(base / name, combined=kind, brokers=kind * brokers, **properties) for name, kind in kinds.items()]
 
-    def own_tool(self) -> Runner:
-        if self.ours == "s":
-            return stock_tools
-        return own_tool(with_another_line(self.base / "planted") if self.broken else KRAFTIG)
 
-    def plant(self, group: Group, sides: list[Side]) -> bool:
-        return True
+@contextmanager
+def running(*clusters: Cluster, broker: int = 1) -> Iterator[list[Side]]:
+    """Starts clusters side by side, and returns a side for each, named after its directory. At the end, each node must exit by itself."""
+    for cluster in clusters:
+        cluster.spawn()
+    for cluster in clusters:
+        cluster.start()
+    yield [cluster_side(cluster.base.name, cluster, broker) for cluster in clusters]
+    for cluster in reversed(clusters):
+        cluster.stop()

@@ -1,9 +1,9 @@
-"""The form of the comparisons: groups of cases, what is compared, and the differences that are allowed."""
+"""The form of the comparisons: tables of cases, what is compared, and the differences that are allowed."""
 
 import json
 import re
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 
@@ -57,19 +57,14 @@ def case(row: Row) -> Case:
     return Case(*row) if isinstance(row, tuple) else Case(row)
 
 
-@dataclass(frozen=True)
-class Group:
-    """Cases that run in this order. With `--break`, the command `planted` runs first on the last side, which must result in a difference."""
+class Table(NamedTuple):
+    """Cases that run in this order. If the command `planted` runs first on one side, the comparison must find a difference."""
 
     name: str
     rows: Sequence[Row]
     allowed: Sequence[Difference] = ()
     planted: str = ""
     ordered: bool = False  # whether the order of lines matters
-    cases: list[Case] = field(init=False)
-
-    def __post_init__(self) -> None:
-        object.__setattr__(self, "cases", [case(row) for row in self.rows])
 
 
 class Result(NamedTuple):
@@ -136,7 +131,7 @@ def difference(found: dict[str, Any], wanted: Case) -> str:
         if result == first:
             continue
         if isinstance(result, Result) and isinstance(first, Result):
-            return "; ".join(f"{who}: {only(one, other)}" for who, one, other in ((reference, first, result), (name, result, first)))
+            return "; ".join(f"{side}: {only(one, other)}" for side, one, other in ((reference, first, result), (name, result, first)))
         return first_difference(first, result, reference, name)
     if wanted.has not in str(first):
         return f"no {wanted.has!r} in {shown(first)}"

@@ -1,60 +1,26 @@
-#!/usr/bin/env python3
-"""Catches what a stock node writes into `__consumer_offsets`: `catch_groups FILE`.
+"""Captures what a Kafka node writes to `__consumer_offsets`.
 
-Groups of the classic, the consumer and the share protocol live on it, one of them with members of two protocols; offsets are committed by
-members, in a transaction and by a client without a group, and deleted. Of each kind of record, with a value and without, the shortest and the
-longest are kept, as a line `KEY VALUE` in hexadecimal digits, where `-` is no value. Each run catches other bytes: it is for a new version of
-Kafka, not for CI. Needs confluent-kafka, Java and Maven.
+    python -m tests.kafka.golden.capture_groups FILE
+
+The node has groups of the classic, the consumer and the share protocol, one of them with members of two protocols. Offsets are committed by members, in a
+transaction and by a client without a group, and deleted. Of each kind of record, with a value and without, the shortest and the longest are kept, as a line
+`KEY VALUE` in hexadecimal digits, where `-` is no value. Each run captures other bytes: it is for a new version of Kafka, not for CI.
 """
 
-import struct
 import sys
-import time
 from pathlib import Path
 
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
-HERE = Path(__file__).resolve().parent
 from tests.harness.cleanup import temp_dir
 from tests.harness.node import Node
 from tests.harness.programs import kafka_tool
-from tests.harness.waiting import LIMIT_S
+from tests.harness.records import CONTROL, parse_batches
+from tests.harness.waiting import LIMIT_S, until
 
 
-def varint(data, at):
-    value = shift = 0
-    while True:
-        byte = data[at]
-        value |= (byte & 127) << shift
-        at, shift = at + 1, shift + 7
-        if byte < 128:
-            return value >> 1 ^ -(value & 1), at
-
-
-def records(segment):
-    """Key and value of each record that is no marker."""
-    data, at = segment.read_bytes(), 0
-    while at + 61 <= len(data) and (size := struct.unpack_from(">i", data, at + 8)[0]):
-        attributes, count = struct.unpack_from(">h", data, at + 21)[0], struct.unpack_from(">i", data, at + 57)[0]
-        assert attributes & 7 == 0, "a compressed batch"
-        place = at + 61
-        for _ in range(0 if attributes & 32 else count):
-            length, place = varint(data, place)
-            end, field, pair = place + length, place + 1, []
-            for _ in ("timestamp", "offset"):
-                _, field = varint(data, field)
-            for _ in ("key", "value"):
-                length, field = varint(data, field)
-                pair.append(data[field : field + length] if length >= 0 else None)
-                field += max(length, 0)
-            yield pair
-            place = end
-        at += 12 + size
-
-
-def lives(node):
-    """What users do."""
+def use_groups(node):
     where = {"bootstrap.servers": node.bootstrap, "log_level": 0}
     admin = AdminClient(where)
     for created in admin.create_topics([NewTopic("orders", 3, 1), NewTopic("orders-late", 1, 1)]).values():
@@ -68,21 +34,12 @@ def lives(node):
     producer.commit_transaction(LIMIT_S)
 
     def consumer(group, protocol, **config):
-        config = {
-            "group.id": group,
-            "auto.offset.reset": "earliest",
-            "enable.auto.commit": False,
-            "group.protocol": protocol,
-            **where,
-            **{key.replace("_", "."): value for key, value in config.items()},
-        }
-        return Consumer(config)
+        common = {**where, "group.id": group, "auto.offset.reset": "earliest", "enable.auto.commit": False, "group.protocol": protocol}
+        return Consumer(common | {key.replace("_", "."): value for key, value in config.items()})
 
     def settle(*members):
-        """Until each of them has partitions, and a little longer."""
-        end = time.monotonic() + LIMIT_S
-        while not all([(member.poll(0.1), member.assignment())[1] for member in members]):
-            assert time.monotonic() < end, "no assignment"
+        """Polls until each member has partitions, and a little longer."""
+        until("each member has partitions", lambda: all([(member.poll(0.1), member.assignment())[1] for member in members]))
         for _ in range(20):
             for member in members:
                 member.poll(0.1)
@@ -105,31 +62,32 @@ def lives(node):
             other.close()
         first.close()
         second.close()
-    standalone = consumer("nobody", "classic")
+    standalone = consumer("standalone", "classic")
     standalone.commit(offsets=[TopicPartition("orders", 0, 1)], asynchronous=False)
     standalone.close()
     kafka_tool("console-share-consumer", "--bootstrap-server", node.bootstrap, "--topic", "orders", "--group", "share", "--timeout-ms", "5000", ok=False)
     kafka_tool("consumer-groups", "--bootstrap-server", node.bootstrap, "--group", "classic", "--topic", "orders:0", "--delete-offsets")
     static = admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions("consumer")])["consumer"].result(LIMIT_S)
     assert static.topic_partitions, "no offsets"
-    kafka_tool("consumer-groups", "--bootstrap-server", node.bootstrap, "--delete", "--group", "classic", "--group", "nobody")
+    kafka_tool("consumer-groups", "--bootstrap-server", node.bootstrap, "--delete", "--group", "classic", "--group", "standalone")
 
 
 def main():
     node = Node("kafka", temp_dir() / "node", share_coordinator_state_topic_replication_factor=1, share_coordinator_state_topic_min_isr=1)
     node.format()
     node.start()
-    lives(node)
+    use_groups(node)
     node.stop()
-    caught = {}
+    captured = {}
     for segment in node.dirs[0].glob("__consumer_offsets-*/*.log"):
-        for key, value in records(segment):
-            caught.setdefault((struct.unpack_from(">h", key)[0], value is None), set()).add((key, value))
+        for batch in parse_batches(segment.read_bytes()):
+            for _, key, value in () if batch.attributes & CONTROL else batch.records():
+                captured.setdefault((int.from_bytes(key[:2]), value is None), set()).add((key, value))
     lines = []
-    for (kind, gone), pairs in sorted(caught.items()):
+    for (kind, is_tombstone), pairs in sorted(captured.items()):
         pairs = sorted(pairs, key=lambda pair: (len(pair[0] + (pair[1] or b"")), pair))
         lines += [f"{key.hex()} {'-' if value is None else value.hex()}\n" for key, value in dict.fromkeys((pairs[0], pairs[-1]))]
-        print(f"kind {kind}{' without a value' if gone else ''}: {len(pairs)}")
+        print(f"kind {kind}{' without a value' if is_tombstone else ''}: {len(pairs)}")
     Path(sys.argv[1]).write_text("".join(lines))
 
 

@@ -1,0 +1,1 @@
+"""Clusters with nodes of both Kafka and kraftig."""

@@ -2,21 +2,20 @@
 
 import base64
 import json
-import os
 import re
 import shutil
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any
 
-from tests.kafka.compare.cases_servers import cluster_side
-from tests.harness.cluster import Cluster
-from tests.harness.assertions import eq, has
-from tests.harness.programs import KRAFTIG
-from tests.harness.waiting import until
-from tests.kafka.compare.sides import Setup, Side, own_tool
-from tests.kafka.compare.table import Case, Difference, Group, Result, Row
+import pytest
 
+from tests.harness.assertions import eq, has
+from tests.harness.cluster import Cluster
+from tests.harness.waiting import until
+from tests.kafka.compare.comparison import Comparison, for_each
+from tests.kafka.compare.sides import Side, kraftig_tools, running, two_clusters
+from tests.kafka.compare.table import Case, Difference, Result, Row, Table
+
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 OLD = "3.9.1"
 ELR = "eligible.leader.replicas.version"
 
@@ -156,81 +155,67 @@ class OwnTool(Side):
         return isinstance(reference, Result) and (case.is_read or reference.failed) and "Direct-to-controller" not in str(reference)
 
 
-@contextmanager
-def release(version: str) -> Iterator[None]:
-    """Nodes of Kafka that start meanwhile are of this release."""
-    before = os.environ.get("KAFKA_VERSION")
-    os.environ["KAFKA_VERSION"] = version
-    yield
-    if before is None:
-        del os.environ["KAFKA_VERSION"]
-    else:
-        os.environ["KAFKA_VERSION"] = before
+TABLES = [*(Table(name, commands, planted=PLANTED.get(name, "")) for name, commands in COMMANDS.items()), Table("records", [epochs_increase, records])]
+
+FROM_A_LOW_LEVEL = Table(
+    "from a low level",
+    [
+        Case(lambda side: side.run("topics --create --topic low")[2], name="a topic"),
+        "features describe",
+        "controller features describe",
+        "controller features upgrade --metadata 4.2",
+        "features upgrade --metadata 4.2",
+        "features describe",
+        directory_is_registered,
+        "features upgrade --release-version 4.2",
+        "features describe",
+        records,
+    ],
+)
 
 
-class Upgrade(Setup):
-    """Kafka 3.9 formats a directory and runs on it; a node of each kind continues with a copy."""
-
-    name = "nodes with a directory of Kafka 3.9"
-    allowed = ALLOWED
-    groups = (
-        *(Group(f"features: {name}", commands, planted=PLANTED.get(name, "")) for name, commands in COMMANDS.items()),
-        Group("features: records", [epochs_increase, records]),
-    )
-
-    def prepare(self, cluster: Cluster) -> None:
-        shutil.copytree(self.base / "old" / "1" / "data", cluster[1].dirs[0])
-
-    def start(self) -> list[Side]:
-        old = Cluster(self.base / "old", combined="s", min_insync_replicas=1)
-        self.running.append(old)
-        with release(OLD):
-            old.start()
-        cluster_side("old", old).run("topics --create --topic from-3.9")
-        self.stop()
-        return self.both()
-
-    def both(self) -> list[Side]:
-        stock, ours = (Cluster(self.base / name, combined=kind, min_insync_replicas=1) for name, kind in (("kafka", "s"), ("ours", self.ours)))
-        for cluster in (stock, ours):
-            self.prepare(cluster)
-            cluster.spawn()
-            self.running.append(cluster)
-        for cluster in (stock, ours):
-            cluster.start()
-        sides = [cluster_side("kafka", stock), cluster_side("ours", ours)]
-        if self.ours == "k":
-            sides.append(OwnTool("kraftig features", own_tool(KRAFTIG), ours.base, sides[1].values, ours))
-        return sides
+def with_own_tool(sides: list[Side], server: str) -> Comparison:
+    ours = sides[-1]
+    own_tool = [OwnTool("kraftig features", kraftig_tools, ours.base, ours.values, ours.target)] if server == "kraftig" else []
+    return Comparison([*sides, *own_tool], ALLOWED)
 
 
-class LowLevel(Upgrade):
-    """Nodes with a level at which registrations do not contain directories."""
+@pytest.fixture(scope="module")
+def old_directory(tmp_path_factory):
+    """A directory that Kafka 3.9 has formatted and run on."""
+    old = Cluster(tmp_path_factory.mktemp("old"), combined="a", min_insync_replicas=1)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("KAFKA_VERSION", OLD)
+        old.start()
+    with running(old) as [side]:
+        side.run("topics --create --topic from-3.9")
+    return old[1].dirs[0]
 
-    name = "nodes with the levels of Kafka 3.6"
-    groups = (
-        Group(
-            "features: from a low level",
-            [
-                Case(lambda side: side.run("topics --create --topic low")[2], name="a topic"),
-                "features describe",
-                "controller features describe",
-                "controller features upgrade --metadata 4.2",
-                "features upgrade --metadata 4.2",
-                "features describe",
-                directory_is_registered,
-                "features upgrade --release-version 4.2",
-                "features describe",
-                records,
-            ],
-        ),
-    )
 
-    def prepare(self, cluster: Cluster) -> None:
+@pytest.fixture(scope="class")
+def upgraded(base, server, old_directory):
+    """A node of each kind continues with a copy."""
+    clusters = two_clusters(base, server, min_insync_replicas=1)
+    for cluster in clusters:
+        shutil.copytree(old_directory, cluster[1].dirs[0])
+    with running(*clusters) as sides:
+        yield with_own_tool(sides, server)
+
+
+class TestUpgrade:
+    @for_each(TABLES)
+    def test_same_results(self, upgraded, table):
+        upgraded.check(table)
+
+
+def test_detects_changed_level(upgraded):
+    upgraded.check_detects(TABLES[0])
+
+
+def test_upgrade_from_a_low_level(server, tmp_path):
+    """At the levels of Kafka 3.6, registrations do not contain directories."""
+    clusters = two_clusters(tmp_path, server, min_insync_replicas=1)
+    for cluster in clusters:
         cluster[1].format(cluster.id, "-r", "3.6")
-
-    def start(self) -> list[Side]:
-        return self.both()
-
-
-SETUPS = (Upgrade, LowLevel)
+    with running(*clusters) as sides:
+        with_own_tool(sides, server).check(FROM_A_LOW_LEVEL)

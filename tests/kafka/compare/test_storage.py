@@ -7,16 +7,20 @@ directories, which Kafka takes from a hash table, and the class of an exception.
 import base64
 import re
 import stat
-import struct
 from pathlib import Path
 from typing import Any
+
+import pytest
 
 from tests.harness.assertions import eq, has
 from tests.harness.node import Node
 from tests.harness.programs import kafka_tool
-from tests.kafka.compare.sides import OwnTools, Side, stock_tools
-from tests.kafka.compare.table import Case, Group
+from tests.harness.records import parse_batches
+from tests.kafka.compare.comparison import Comparison, for_each
+from tests.kafka.compare.sides import Side, faulty_tools, kafka_tools
+from tests.kafka.compare.table import Case, Table
 
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 CLUSTER = "4L6g3nShT-eMCtK--X86sw"
 D1, D2, D3 = "ZbiFC_AVJJjPyZEQlINm2A", "5Db5QLSqSZieL3rJBUUegA", "CQkJCQkJCQkJCQkJCQkJCQ"
 LISTENERS = {
@@ -44,13 +48,9 @@ def comparable(path: Path, directory_id: str, is_given: bool) -> str:
         assert re.fullmatch(r"#\w{3} \w{3} \d\d \d\d:\d\d:\d\d UTC \d{4}\n", lines[1]), lines[1]
         text = "".join(lines[:1] + sorted(lines[2:]))
         return text if is_given else text.replace(directory_id, "RANDOM")
-    masked, at = bytearray(data), 0
-    while at < len(data):
-        masked[at + 17 : at + 21] = b"crc!"
-        masked[at + 27 : at + 43] = b"base and greatest"[:16]
-        at += 12 + struct.unpack_from(">i", data, at + 8)[0]
-    eq(at, len(data), "end of the last batch")
-    found = bytes(masked)
+    batches = [batch.data for batch in parse_batches(data)]
+    eq(sum(map(len, batches)), len(data), "end of the last batch")
+    found = b"".join(batch[:17] + b"crc!" + batch[21:27] + b"two timestamps  " + batch[43:] for batch in batches)
     if path.parent.name == "__cluster_metadata-0":  # the time in bootstrap.checkpoint is 0
         found, headers = re.subn(rb"(\x00\x00\x00\x03\x16\x00\x00).{8}", rb"\1 a time ", found, flags=re.S)
         eq(headers, 1, "headers")
@@ -90,27 +90,27 @@ def formatted(side: Side, name: str, args: tuple[str, ...], roles: str, properti
 def formats(name: str, *args: str, roles: str = "controller", size: int = 0, **properties: Any) -> Case:
     """With `size`, there is a snapshot with the first voters, which Kafka can read."""
 
-    def look(side: Side) -> Any:
+    def action(side: Side) -> Any:
         base, (status, out, error) = formatted(side, name, args, roles, properties)
         eq((status, error), (0, ""), "status and error")
         snapshots = list(base.glob("*/__cluster_metadata-0/*"))
         eq([file.stat().st_size for file in snapshots], [size] if size else [], "sizes of snapshots")
         for file in snapshots:
-            decoded, _, _ = stock_tools("dump-log", "", ["--cluster-metadata-decoder", "--files", str(file)])
+            decoded, _, _ = kafka_tools("dump-log", "", ["--cluster-metadata-decoder", "--files", str(file)])
             eq(decoded.count("isvalid: true"), 2, "valid batches")
             has(decoded, 'KRaftVersion {"version":0,"kRaftVersion":1}')
         return out, files(base, " ".join(args))
 
-    return Case(look, name=f"format {name}")
+    return Case(action, name=f"format {name}")
 
 
 def refuses(name: str, *args: str, roles: str = "controller", **properties: Any) -> Case:
-    def look(side: Side) -> str:
+    def action(side: Side) -> str:
         base, (status, _, error) = formatted(side, name, args, roles, properties)
         eq((status, bool(error), files(base, "")), (1, True, {}), "status, error and files")
         return error
 
-    return Case(look, name=f"refuse {name}")
+    return Case(action, name=f"refuse {name}")
 
 
 def prints(command: str) -> Case:
@@ -119,7 +119,7 @@ def prints(command: str) -> Case:
 
 def kafka_starts(side: Side) -> None:
     """Kafka runs on a dynamic quorum of one voter that we formatted, and detects that the directory is the voter."""
-    if side.tool is stock_tools:
+    if side.tool is kafka_tools:
         return
     node = Node("kafka", side.base / "start")
     node.configure(controller_quorum_voters=None, controller_quorum_bootstrap_servers=f"127.0.0.1:{node.controller_port}")
@@ -145,9 +145,9 @@ WRONG_CONTROLLERS = (
     f"{THREE},1@localhost:9096:{D3}",
 )
 
-GROUPS = (
-    Group(
-        "storage: directories are formatted",
+TABLES = (
+    Table(
+        "directories are formatted",
         [
             formats("static", **STATIC),
             formats("static, -N", "-N", **STATIC),
@@ -174,8 +174,8 @@ GROUPS = (
             kafka_starts,
         ],
     ),
-    Group(
-        "storage: wrong flags are refused",
+    Table(
+        "wrong flags are refused",
         [
             refuses("no flag"),
             refuses("standalone broker", "-s", roles="broker"),
@@ -193,8 +193,8 @@ GROUPS = (
             *(refuses(f"controllers {i}: '{wrong}'", "-I", wrong) for i, wrong in enumerate(WRONG_CONTROLLERS)),
         ],
     ),
-    Group(
-        "storage: releases and features",
+    Table(
+        "releases and features",
         [
             prints("version-mapping"),
             prints("version-mapping -r 3.9"),
@@ -210,12 +210,14 @@ GROUPS = (
 )
 
 
-class Storage(OwnTools):
-    name = "kraftig storage"
-    groups = GROUPS
-
-    def start(self) -> list[Side]:
-        return [Side("kafka-storage", stock_tools, self.base / "kafka", {}), Side("kraftig storage", self.own_tool(), self.base / "ours", {})]
+def with_kafkas_tool(tools, base):
+    return Comparison([Side("kafka-storage", kafka_tools, base / "kafka", {}), Side("kraftig storage", tools, base / "ours", {})])
 
 
-SETUPS = (Storage,)
+@for_each(TABLES)
+def test_same_results(own_tools, tmp_path, table):
+    with_kafkas_tool(own_tools, tmp_path).check(table)
+
+
+def test_detects_another_line(tmp_path):
+    with_kafkas_tool(faulty_tools, tmp_path).check_detects(TABLES[-1])

@@ -1,4 +1,4 @@
-"""The command line tools of kraftig, and those of Kafka: the same calls, with the same cluster.
+"""Calls of the tools for administrators, for test_tools.py.
 
 `$MY` is a name for each tool, for what a call creates.
 """
@@ -39,7 +39,7 @@ def down(command: str) -> Case:
     return Case(command, "(?i)time(d ?)?out|refused|failed to find brokers|failed on brokers|not present in metadata", own_message=True)
 
 
-def offsets(topic: str, offset: int) -> str:
+def delete_records(topic: str, offset: int) -> str:
     wanted = {"partitions": [{"topic": topic, "partition": 0, "offset": offset}], "version": 1}
     return f"delete-records --offset-json-file '{json.dumps(wanted)}'"
 
@@ -183,16 +183,16 @@ GET_OFFSETS: list[Row] = [
 ]
 
 DELETE_RECORDS: list[Row] = [
-    (offsets("old", 4), "low_watermark: 4"),
-    (offsets("old", 2), "low_watermark: 4"),
-    unnoticed((offsets("old", 11), "error")),
-    (offsets("old", -1), "low_watermark: 10"),
-    unnoticed(wrong(f"{offsets('nope', 1)} --command-config $IMPATIENT", "nope-0")),
+    (delete_records("old", 4), "low_watermark: 4"),
+    (delete_records("old", 2), "low_watermark: 4"),
+    unnoticed((delete_records("old", 11), "error")),
+    (delete_records("old", -1), "low_watermark: 10"),
+    unnoticed(wrong(f"{delete_records('nope', 1)} --command-config $IMPATIENT", "nope-0")),
     wrong("delete-records", "offset-json-file"),
     wrong("delete-records --offset-json-file $DIR/nope", "nope"),
     wrong("delete-records --offset-json-file '{\"pear\": 1}'", "partitions"),
     wrong("delete-records --nope", "nope"),
-    unnoticed(down(offsets("old", 1))),
+    unnoticed(down(delete_records("old", 1))),
 ]
 
 LOG_DIRS: list[Row] = [

@@ -1,9 +1,9 @@
-"""Further calls of `cases_tools.py`, for tools that write and read records, move replicas, or need users. They run only with a cluster of kraftig."""
+"""Calls of the tools that write and read records, move replicas, or need users, for test_tools.py."""
 
 import json
 
-from tests.kafka.compare.cases_tools import DOWN, down, unnoticed, wrong, wrong_usage
-from tests.kafka.compare.table import Case, Difference, Group
+from tests.kafka.compare.admin_tools import DOWN, down, unnoticed, wrong, wrong_usage
+from tests.kafka.compare.table import Case, Difference, Table
 
 PRODUCE = "console-producer --topic $MY.lines"
 CONSUME = "console-consumer --topic $MY.lines --from-beginning"
@@ -11,8 +11,8 @@ KEYED = "--reader-property parse.key=true --reader-property key.separator=: --re
 ORDERS = "console-consumer --topic orders --partition 0"
 IMPATIENT_PRODUCER = "--command-property max.block.ms=500"
 
-CONSOLE_PRODUCER = Group(
-    "kraftig console-producer",
+CONSOLE_PRODUCER = Table(
+    "console-producer",
     [
         ("topics --create --topic $MY.lines --replica-assignment 1", "Created topic"),
         Case(PRODUCE, stdin="one\n\nthrée\n"),
@@ -29,8 +29,8 @@ CONSOLE_PRODUCER = Group(
     ],
 )
 
-CONSOLE_CONSUMER = Group(
-    "kraftig console-consumer",
+CONSOLE_CONSUMER = Table(
+    "console-consumer",
     [
         (f"{ORDERS} --offset earliest --max-messages 10", "record 9"),
         (f"{ORDERS} --offset 7 --max-messages 2", "record 8"),
@@ -55,8 +55,8 @@ WRITE_ONE = f"producer-perf-test --num-records 1 --throughput -1 --record-size 1
 METRICS = Difference("kraftig has only the metrics that its tools measure", r"^(?!.*:(record-send|record-error|records-consumed)-total:\{client-id=[\w-]+\} )[\w-]+:.* : .*\n")
 WIDTHS = Difference("the widths of columns depend on the metrics", " +", " ")
 
-PRODUCER_PERF_TEST = Group(
-    "kraftig producer-perf-test",
+PRODUCER_PERF_TEST = Table(
+    "producer-perf-test",
     [
         ("topics --create --topic $MY.perf --replica-assignment 1,2", "Created topic"),
         (f"{WRITE} --record-size 100", "50 records sent"),
@@ -77,8 +77,8 @@ PRODUCER_PERF_TEST = Group(
     ],
 )
 
-CONSUMER_PERF_TEST = Group(
-    "kraftig consumer-perf-test",
+CONSUMER_PERF_TEST = Table(
+    "consumer-perf-test",
     [
         ("consumer-perf-test --topic orders --num-records 15", "data.consumed.in.MB"),
         ("consumer-perf-test --include 'order.*' --messages 15 --hide-header", "deprecated"),
@@ -99,8 +99,8 @@ CONSUMER_PERF_TEST = Group(
 
 EVENTS = [Difference("times and rates vary", r'("(?:timestamp|avg_throughput)":)[\d.E]+', r"\g<1>0")]
 
-VERIFIABLE_PRODUCER = Group(
-    "kraftig verifiable-producer",
+VERIFIABLE_PRODUCER = Table(
+    "verifiable-producer",
     [
         ("topics --create --topic $MY.events --replica-assignment 1", "Created topic"),
         ("verifiable-producer --topic $MY.events --max-messages 3", '"acked": 3'),
@@ -112,8 +112,8 @@ VERIFIABLE_PRODUCER = Group(
     allowed=EVENTS,
 )
 
-VERIFIABLE_CONSUMER = Group(
-    "kraftig verifiable-consumer",
+VERIFIABLE_CONSUMER = Table(
+    "verifiable-consumer",
     [
         ("topics --create --topic $MY.read --replica-assignment 1", "Created topic"),
         Case("console-producer --topic $MY.read --timeout 1000", stdin="a\nb\n"),
@@ -133,8 +133,8 @@ def plan(topic: str, *replicas: int) -> str:
 
 GENERATE = "reassign-partitions --generate --topics-to-move-json-file '" + json.dumps({"topics": [{"topic": "old"}], "version": 1}) + "'"
 
-REASSIGN_PARTITIONS = Group(
-    "kraftig reassign-partitions",
+REASSIGN_PARTITIONS = Table(
+    "reassign-partitions",
     [
         ("topics --create --topic $MY.moved --replica-assignment 1", "Created topic"),
         ("reassign-partitions --list", "No partition reassignments found."),
@@ -154,8 +154,8 @@ REASSIGN_PARTITIONS = Group(
     allowed=[Difference("kraftig moves no replicas between directories, and Kafka does not end this line", "None of the specified partition moves are active.")],
 )
 
-TRANSACTIONS = Group(
-    "kraftig transactions",
+TRANSACTIONS = Table(
+    "transactions",
     [
         ("producer-perf-test --topic elect-my-a --num-records 1 --throughput -1 --record-size 1 --transactional-id $MY.ended", "1 records sent"),
         ("transactions list", "CompleteCommit"),
@@ -174,8 +174,8 @@ TRANSACTIONS = Group(
     allowed=[PRODUCER_PERF_TEST.allowed[0], Difference("time passes", r"(?<=\t\d{13}) *\t\d+ *\t(?= *\t?$)")],
 )
 
-CLIENT_METRICS = Group(
-    "kraftig client-metrics",
+CLIENT_METRICS = Table(
+    "client-metrics",
     [
         ("client-metrics --alter --name $MY --metrics org.apache.kafka.producer. --interval 9000 --match client_id=app", "Altered client metrics config"),
         ("client-metrics --describe --name $MY", "interval.ms=9000"),
@@ -190,8 +190,8 @@ CLIENT_METRICS = Group(
     ],
 )
 
-METADATA_QUORUM = Group(
-    "kraftig metadata-quorum",
+METADATA_QUORUM = Table(
+    "metadata-quorum",
     [
         ("metadata-quorum describe --status", "LeaderId"),
         ("metadata-quorum describe --replication", "Observer"),
@@ -221,8 +221,8 @@ ON_FILLED_CLUSTER = (
 ADMIN = "--command-config $ADMIN"
 READER = f"acls {ADMIN} --allow-principal User:$MY --operation Read --topic $MY"
 
-ACLS = Group(
-    "kraftig acls",
+ACLS = Table(
+    "acls",
     [
         (f"{READER} --add", "Adding ACLs"),
         (f"acls {ADMIN} --add --deny-principal User:$MY --deny-host 192.0.2.1 --operation All --topic $MY --resource-pattern-type prefixed", "DENY"),
@@ -246,8 +246,8 @@ ACLS = Group(
 TOKENS = f"delegation-tokens {ADMIN}"
 UNKNOWN_HMAC = "--hmac AAAA"
 
-DELEGATION_TOKENS = Group(
-    "kraftig delegation-tokens",
+DELEGATION_TOKENS = Table(
+    "delegation-tokens",
     [
         (f"{TOKENS} --describe", "Total number of tokens : 0"),
         (f"{TOKENS} --create --max-life-time-period -1 --owner-principal User:$MY --renewer-principal User:guest", "Created delegation token"),
@@ -264,8 +264,8 @@ DELEGATION_TOKENS = Group(
 
 SHELL = "unaddressed metadata-shell --snapshot $SNAPSHOT"
 
-METADATA_SHELL = Group(
-    "kraftig metadata-shell",
+METADATA_SHELL = Table(
+    "metadata-shell",
     [
         (f"{SHELL} ls /image", "topics"),
         (f"{SHELL} cat /image/topics/byName/orders/0", "replicas"),

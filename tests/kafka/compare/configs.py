@@ -1,7 +1,7 @@
 """Kafka's kafka-configs, with a cluster of Kafka and one of kraftig: configurations of topics, brokers, groups, client metrics subscriptions, users, clients
 and hosts are described, set, deleted and rejected."""
 
-from tests.kafka.compare.table import Difference, Group, Row
+from tests.kafka.compare.table import Difference, Row, Table
 
 TOPIC = "--entity-type topics --entity-name orders"
 BROKER = "--entity-type brokers --entity-name 1"
@@ -147,11 +147,11 @@ ALLOWED = (
     Difference("the type of a newly created set is printed", r"(HashSet|Set)\(", "Set("),
 )
 
-GROUPS = [Group(f"configs: {name}", commands, ALLOWED) for name, commands in COMMANDS.items()]
-GROUPS[0] = Group(GROUPS[0].name, GROUPS[0].rows, ALLOWED, planted=f"configs --alter {TOPIC} --add-config flush.ms=1")
+PLANTED = {"topics": f"configs --alter {TOPIC} --add-config flush.ms=1"}
+TABLES = [Table(f"configs: {name}", commands, ALLOWED, PLANTED.get(name, "")) for name, commands in COMMANDS.items()]
 
 # With a controller and a broker of different kinds, the broker applies its part of a request, and the controller the rest.
-FORWARDED = Group(
+FORWARDED = Table(
     "configs: controller and broker of different kinds",
     [
         "alter-configs TOPIC orders SET:flush.ms=9",

@@ -2,17 +2,19 @@
 
 import shutil
 from pathlib import Path
-from typing import Any
 
-from tests.kafka.compare.cases_servers import cluster_side
-from tests.harness.cluster import Cluster
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
-from tests.harness.waiting import LIMIT_S, until
-from tests.kafka.compare.sides import OwnTools, Side, stock_tools
-from tests.kafka.compare.table import Group, Row
 
-CODECS = ("none", "gzip", "snappy", "lz4", "zstd")
+from tests.harness.cluster import Cluster
+from tests.harness.contents import CODECS
+from tests.harness.waiting import LIMIT_S, until
+from tests.kafka.compare.comparison import Comparison, for_each
+from tests.kafka.compare.sides import Side, cluster_side, faulty_tools, kafka_tools, two_clusters
+from tests.kafka.compare.table import Row, Table
+
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 
 
 def produce(bootstrap: str, topic: str, count: int = 50, size: int = 100, **config: object) -> None:
@@ -106,40 +108,45 @@ def dumps(directory: str) -> list[Row]:
     ]
 
 
-class Files(OwnTools):
-    name = "files of Kafka and kraftig"
-    groups = (
-        Group("dump-log: files of Kafka", [*dumps("$STOCK"), ("dump-log --files $STOCK/*/*.txnindex", "producerId: ")], ordered=True),
-        Group("dump-log: files of kraftig", dumps("$OURS"), ordered=True),
-        Group(
-            "dump-log: damaged files",
-            [
-                ("dump-log --files $DAMAGED/torn/*.log", "invalid bytes at the end of"),
-                ("dump-log --files $DAMAGED/flipped/*.log", "isvalid: false"),
-                ("dump-log --files $DAMAGED/index/*.index", "Mismatches in :"),
-                ("dump-log --files $DAMAGED/times/*.timeindex", "Found timestamp mismatch in :"),
-                ("dump-log --files $DAMAGED/lost/*.timeindex", "not found in the log"),
-                ("dump-log --files $DAMAGED/x.y", "Ignoring unknown file"),
-            ],
-            ordered=True,
-        ),
-    )
-
-    def start(self) -> list[Side]:
-        properties: dict[str, Any] = {
-            "auto_create_topics_enable": "false",
-            "log_segment_bytes": 1048576,
-            "log_index_interval_bytes": 4096,
-            "metadata_log_max_record_bytes_between_snapshots": 2000,
-        }
-        clusters = {name: Cluster(self.base / name, combined=kind, **properties) for name, kind in (("kafka", "s"), ("ours", "k"))}
-        self.running += clusters.values()
-        for cluster in clusters.values():
-            write(cluster)
-        stock, ours = (cluster[1].dirs[0] for cluster in clusters.values())
-        damage(stock, self.base / "damaged")
-        values = {"$STOCK": str(stock), "$OURS": str(ours), "$DAMAGED": str(self.base / "damaged")}
-        return [Side("kafka-dump-log", stock_tools, self.base / "a", values), Side("kraftig dump-log", self.own_tool(), self.base / "b", values)]
+TABLES = (
+    Table("files of Kafka", [*dumps("$KAFKA"), ("dump-log --files $KAFKA/*/*.txnindex", "producerId: ")], ordered=True),
+    Table("files of kraftig", dumps("$OURS"), ordered=True),
+    Table(
+        "damaged files",
+        [
+            ("dump-log --files $DAMAGED/torn/*.log", "invalid bytes at the end of"),
+            ("dump-log --files $DAMAGED/flipped/*.log", "isvalid: false"),
+            ("dump-log --files $DAMAGED/index/*.index", "Mismatches in :"),
+            ("dump-log --files $DAMAGED/times/*.timeindex", "Found timestamp mismatch in :"),
+            ("dump-log --files $DAMAGED/lost/*.timeindex", "not found in the log"),
+            ("dump-log --files $DAMAGED/x.y", "Ignoring unknown file"),
+        ],
+        ordered=True,
+    ),
+)
 
 
-SETUPS = (Files,)
+@pytest.fixture(scope="module")
+def directories(tmp_path_factory):
+    base = tmp_path_factory.mktemp("files")
+    sizes = {"log_segment_bytes": 1048576, "log_index_interval_bytes": 4096, "metadata_log_max_record_bytes_between_snapshots": 2000}
+    clusters = two_clusters(base, "kraftig", auto_create_topics_enable="false", **sizes)
+    for cluster in clusters:
+        write(cluster)
+    kafka, ours = (cluster[1].dirs[0] for cluster in clusters)
+    damage(kafka, base / "damaged")
+    return {"$KAFKA": str(kafka), "$OURS": str(ours), "$DAMAGED": str(base / "damaged")}
+
+
+def with_kafkas_tool(tools, base, directories):
+    return Comparison([Side("kafka-dump-log", kafka_tools, base, directories), Side("kraftig dump-log", tools, base, directories)])
+
+
+@for_each(TABLES)
+def test_same_output(own_tools, tmp_path, directories, table):
+    with_kafkas_tool(own_tools, tmp_path, directories).check(table)
+
+
+@for_each(TABLES)
+def test_detects_another_line(tmp_path, directories, table):
+    with_kafkas_tool(faulty_tools, tmp_path, directories).check_detects(table)

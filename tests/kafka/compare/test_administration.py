@@ -2,24 +2,19 @@
 
 import json
 
-from tests.kafka.compare import cases_configs
-from tests.harness.cluster import Cluster, patient_client
+import pytest
+
 from tests.harness.assertions import eq
+from tests.harness.cluster import Cluster
 from tests.harness.waiting import LIMIT_S
-from tests.kafka.compare.sides import Setup, Side, stock_tools
-from tests.kafka.compare.table import Case, Difference, Group
+from tests.kafka.compare import configs
+from tests.kafka.compare.admin_tools import ELECT, delete_records
+from tests.kafka.compare.comparison import Comparison, for_each
+from tests.kafka.compare.sides import Side, running, two_clusters
+from tests.kafka.compare.table import Difference, Table
 
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 CREATED = "Created topic"
-
-
-def cluster_side(name: str, cluster: Cluster, broker: int = 1) -> Side:
-    """Kafka's tools with a cluster. Nodes are named by their ids in outputs."""
-    values = {"$BROKER": cluster[broker].bootstrap, "$CONTROLLER": next(iter(cluster.controllers.values())).controller}
-    for i, node in cluster.nodes.items():
-        values |= {f"$PORT{i}": str(node.port), f"$CONTROLLER_PORT{i}": str(node.controller_port)}
-    side = Side(name, stock_tools, cluster.base, values, cluster)
-    side.values["$CLIENT"] = str(patient_client(cluster.base))
-    return side
 
 
 # ---------- functions of a side
@@ -46,11 +41,6 @@ def second_broker_stops(side: Side) -> None:
 
 
 # ---------- commands
-def delete(offset: int, topic: str = "records") -> str:
-    wanted = {"partitions": [{"topic": topic, "partition": 0, "offset": offset}], "version": 1}
-    return f"delete-records --offset-json-file '{json.dumps(wanted)}'"
-
-
 def token(action: str) -> tuple[str, str]:
     return f"delegation-tokens --command-config $CLIENT {action}", "Delegation Token requests are not allowed on PLAINTEXT"
 
@@ -59,10 +49,9 @@ ACL = "--allow-principal User:a --operation read --topic t"
 NO_ACLS = "No Authorizer is configured"
 REASSIGNMENT = {"partitions": [{"topic": "pair", "partition": 0, "replicas": [1]}, {"topic": "pair", "partition": 1, "replicas": [2, 1]}], "version": 1}
 REASSIGN = f"reassign-partitions --reassignment-json-file '{json.dumps(REASSIGNMENT)}'"
-ELECT = "leader-election --election-type preferred"
 
-GROUPS = (
-    Group(
+TABLES = (
+    Table(
         "administration: partitions are added",
         [
             ("topics --create --topic t --replica-assignment 1", CREATED),
@@ -74,18 +63,18 @@ GROUPS = (
         ],
         planted="topics --create --topic t --partitions 2",
     ),
-    Group(
+    Table(
         "administration: records are deleted",
         [
             ("topics --create --topic records --replica-assignment 1", CREATED),
             produce,
             ("get-offsets --topic records", "records:0:10"),
-            (delete(4), "partition: records-0 low_watermark: 4"),
+            (delete_records("records", 4), "partition: records-0 low_watermark: 4"),
             ("get-offsets --topic records --time -2", "records:0:4"),
-            (delete(11), "partition: records-0 error: "),
-            (delete(2), "partition: records-0 low_watermark: 4"),
+            (delete_records("records", 11), "partition: records-0 error: "),
+            (delete_records("records", 2), "partition: records-0 low_watermark: 4"),
             ("topics --create --topic compacted --replica-assignment 1 --config cleanup.policy=compact", CREATED),
-            (delete(0, "compacted"), "partition: compacted-0 error: "),
+            (delete_records("compacted", 0), "partition: compacted-0 error: "),
             ("transactions describe-producers --topic records --partition 0", "ProducerId"),
             killed_and_stopped,
             ("get-offsets --topic records --time -2", "records:0:4"),
@@ -93,7 +82,7 @@ GROUPS = (
         # Producers repeat a rejected request for an id with any broker.
         allowed=[Difference("a broker of Kafka rejects producers until it has a block of ids, so the block of an id is random", r"^\d+ (?=\d+ -1 \d+ TIME)", "ID ")],
     ),
-    Group(
+    Table(
         "administration: replicas are reassigned, and leaders elected",
         [
             ("topics --create --topic pair --replica-assignment 1:2,1:2", CREATED),
@@ -110,11 +99,11 @@ GROUPS = (
             (f"{ELECT} --topic pair --partition 9", "No such partition as pair-9"),
         ],
     ),
-    Group(
+    Table(
         "administration: there are no ACLs",
         [("acls --list", NO_ACLS), (f"acls --add {ACL}", NO_ACLS), (f"acls --remove --force {ACL}", NO_ACLS)],
     ),
-    Group(
+    Table(
         "administration: there are no delegation tokens",
         [
             token("--create --max-life-time-period -1"),
@@ -125,12 +114,12 @@ GROUPS = (
     ),
 )
 
-# The last group, as a broker is stopped.
-UNREGISTERED = Group(
+# The last table, as a broker is stopped.
+UNREGISTERED = Table(
     "administration: a broker is unregistered",
     [
         ("topics --create --topic left --replica-assignment 2:1", CREATED),
-        Case(second_broker_stops),
+        second_broker_stops,
         ("cluster list-endpoints --include-fenced-brokers", "fenced"),
         ("cluster unregister --id 2", "Broker 2 is no longer registered."),
         ("cluster list-endpoints --include-fenced-brokers", "$PORT1"),
@@ -139,45 +128,36 @@ UNREGISTERED = Group(
     ],
 )
 
+ALLOWED = (
+    Difference("random ids", r"TopicId: \S+", "TopicId: ID"),
+    Difference("times", r"\b\d{13}\b", "TIME"),
+    Difference("the widths of columns depend on ports and directories", r"[ \t]+", " "),
+)
 
-class TwoClusters(Setup):
+
+@pytest.fixture(scope="class")
+def clusters(base, server):
     """A combined node and a broker of each kind."""
-
-    name = "a cluster of Kafka and one of kraftig"
-    groups = (*GROUPS, *cases_configs.GROUPS, UNREGISTERED)
-    allowed = (
-        Difference("random ids", r"TopicId: \S+", "TopicId: ID"),
-        Difference("times", r"\b\d{13}\b", "TIME"),
-        Difference("the widths of columns depend on ports and directories", r"[ \t]+", " "),
-    )
-
-    def start(self) -> list[Side]:
-        stock, ours = (Cluster(self.base / name, combined=kind, brokers=kind) for name, kind in (("kafka", "s"), ("ours", self.ours)))
-        self.running += [stock, ours]
-        stock.spawn()
-        ours.start()
-        stock.start()
-        sides = [cluster_side("kafka", stock), cluster_side("ours", ours)]
+    with running(*two_clusters(base, server, brokers=1)) as sides:
         for side in sides:
             side.run("topics --create --topic orders --partitions 1")
-        return sides
+        yield Comparison(sides, ALLOWED)
 
 
-class MixedClusters(Setup):
-    """A controller of kraftig with a broker of Kafka, and the reverse."""
+class TestTwoClusters:
+    @for_each([*TABLES, *configs.TABLES, UNREGISTERED])
+    def test_same_results(self, clusters, table):
+        clusters.check(table)
 
-    name = "two clusters with nodes of both"
-    groups = (cases_configs.FORWARDED,)
 
-    def start(self) -> list[Side]:
-        clusters = {name: Cluster(self.base / name, controllers=name[0], brokers=name[1]) for name in ("ks", "sk")}
-        self.running += clusters.values()
-        for cluster in clusters.values():
-            cluster.start()
-        sides = [cluster_side(name, cluster, broker=2) for name, cluster in clusters.items()]
+class TestPlantedChanges:
+    @for_each(table for table in (*TABLES, *configs.TABLES) if table.planted)
+    def test_detects_difference(self, clusters, table):
+        clusters.check_detects(table)
+
+
+def test_configs_with_controller_and_broker_of_different_kinds(tmp_path):
+    with running(*(Cluster(tmp_path / kinds, controllers=kinds[0], brokers=kinds[1]) for kinds in ("ka", "ak")), broker=2) as sides:
         for side in sides:
             side.run("topics --create --topic orders")
-        return sides
-
-
-SETUPS = (TwoClusters, MixedClusters)
+        Comparison(sides).check(configs.FORWARDED)

@@ -3,16 +3,18 @@
 from collections.abc import Callable
 from typing import Any
 
-from tests.kafka.compare.cases_servers import cluster_side
-from tests.harness.cluster import Cluster
+import pytest
 from confluent_kafka import KafkaError, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
-from tests.kafka.compare.decoded_log import comparable
+
 from tests.harness.node import Node
 from tests.harness.waiting import LIMIT_S, until
-from tests.kafka.compare.sides import Setup, Side
-from tests.kafka.compare.table import Case, Group
+from tests.kafka.compare.comparison import Comparison
+from tests.kafka.compare.decoded_log import comparable
+from tests.kafka.compare.sides import Side, running, two_clusters
+from tests.kafka.compare.table import Case, Table
 
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 SESSION_MS = 30_000  # long enough that a running broker is not fenced on a busy machine; a killed broker is accepted again after this time
 CLUSTER = "4L6g3nShT-eMCtK--X86sw"
 
@@ -80,55 +82,52 @@ def log(side: Side) -> list[str]:
     return found
 
 
-class MetadataLogs(Setup):
-    name = "nodes whose metadata logs are compared"
-    groups = (
-        Group(
-            "metadata log",
-            [
-                create("plain"),
-                create("configured", 3, config={"cleanup.policy": "compact", "retention.ms": "12345678", "max.message.bytes": "50000"}),
-                create("defaults", -1, -1),
-                create("placed", 2, replica_assignment=[[1], [1]]),
-                create("checked", validate_only=True),
-                create("plain"),
-                create("bad name!"),
-                create("too.wide", 1, 3),
-                create("nothing", 0),
-                create("pear", config={"retention.ms": "pear"}),
-                create("unknown", config={"no.such.key": "1"}),
-                create("with.dot"),
-                create("with_dot"),
-                delete("nope"),
-                delete("placed"),
-                produce("plain"),
-                produce("first-use"),
-                produce("plain", idempotent=True),
-                restart("a stop", Node.stop),
-                create("second-life"),
-                delete("defaults"),
-                produce("plain", idempotent=True),
-                restart("a kill", Node.kill),
-                create("third-life", 2),
-                produce("plain", idempotent=True),
-                log,
-            ],
-            planted="topics --create --topic pear",
-        ),
-    )
-
-    def start(self) -> list[Side]:
-        stock, ours = (
-            Cluster(self.base / name, combined=kind, num_partitions=2, broker_heartbeat_interval_ms=500, broker_session_timeout_ms=SESSION_MS)
-            for name, kind in (("kafka", "s"), ("ours", self.ours))
-        )
-        for cluster in (stock, ours):
-            cluster.id = CLUSTER
-            cluster.spawn()
-            self.running.append(cluster)
-        for cluster in (stock, ours):
-            cluster.start()
-        return [cluster_side("kafka", stock), cluster_side("ours", ours)]
+TABLE = Table(
+    "metadata log",
+    [
+        create("plain"),
+        create("configured", 3, config={"cleanup.policy": "compact", "retention.ms": "12345678", "max.message.bytes": "50000"}),
+        create("defaults", -1, -1),
+        create("placed", 2, replica_assignment=[[1], [1]]),
+        create("checked", validate_only=True),
+        create("plain"),
+        create("bad name!"),
+        create("too.wide", 1, 3),
+        create("nothing", 0),
+        create("pear", config={"retention.ms": "pear"}),
+        create("unknown", config={"no.such.key": "1"}),
+        create("with.dot"),
+        create("with_dot"),
+        delete("nope"),
+        delete("placed"),
+        produce("plain"),
+        produce("first-use"),
+        produce("plain", idempotent=True),
+        restart("a stop", Node.stop),
+        create("after-stop"),
+        delete("defaults"),
+        produce("plain", idempotent=True),
+        restart("a kill", Node.kill),
+        create("after-kill", 2),
+        produce("plain", idempotent=True),
+        log,
+    ],
+    planted="topics --create --topic pear",
+)
 
 
-SETUPS = (MetadataLogs,)
+@pytest.fixture
+def nodes(server, tmp_path):
+    clusters = two_clusters(tmp_path, server, num_partitions=2, broker_heartbeat_interval_ms=500, broker_session_timeout_ms=SESSION_MS)
+    for cluster in clusters:
+        cluster.id = CLUSTER
+    with running(*clusters) as sides:
+        yield Comparison(sides)
+
+
+def test_same_records(nodes):
+    nodes.check(TABLE)
+
+
+def test_detects_another_topic(nodes):
+    nodes.check_detects(TABLE)
