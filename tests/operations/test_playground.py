@@ -1,46 +1,31 @@
-#!/usr/bin/env python3
-"""`kraftig playground`: all steps without pauses, and on a terminal until Ctrl-C.
+"""`kraftig playground`: all steps without pauses, and on a terminal until Ctrl-C."""
 
-    playground.py
-
-Takes a minute, in which it waits for the cleaner. Needs only Python.
-"""
 import os
 import pty
 import re
 import signal
 import subprocess
+from contextlib import suppress
 from pathlib import Path
 
 from tests.harness.assertions import eq, has
 from tests.harness.cleanup import kill_at_end
-from tests.harness.node import Checks, arguments
 from tests.harness.programs import KRAFTIG, run
 from tests.harness.waiting import LIMIT_S
 
-a = arguments(__doc__)
-check = Checks()
 FIRST_SEGMENT = "00000000000000000000.log"
-
-
-def temporary(name):
-    directory = a.dir / name
-    directory.mkdir()
-    return directory
 
 
 def nothing_is_left(directory):
     eq(list(directory.iterdir()), [], "files")
     for process in Path("/proc").glob("[0-9]*"):
-        try:
+        with suppress(OSError):  # it has ended, or belongs to another user
             assert not os.readlink(process / "cwd").startswith(str(directory)), f"process {process.name} still runs"
-        except OSError:  # it has ended, or belongs to another user
-            pass
 
 
-def all_steps():
-    directory = temporary("steps")
-    out = run("env", f"TMPDIR={directory}", KRAFTIG, "playground", limit=10 * LIMIT_S).stdout
+def test_all_steps(tmp_path):
+    """Takes a minute, in which it waits for the cleaner."""
+    out = run("env", f"TMPDIR={tmp_path}", KRAFTIG, "playground", limit=10 * LIMIT_S).stdout
     start, snapshot, comparison, failure, cleaning = re.split(r"^## \d\. .*$", out, flags=re.M)[1:]
     eq((start.count("Leader"), start.count("Follower"), start.count("Observer")), (1, 2, 3), "roles")
     before, after = (set(re.findall(r"\S+\.checkpoint", files)) for files in snapshot.split("Created topic"))
@@ -55,14 +40,13 @@ def all_steps():
     has(waiting, "Created topic")
     has(cleaned, ".checkpoint\n", ".log\n")
     assert first not in cleaned and FIRST_SEGMENT not in cleaned, cleaned
-    nothing_is_left(directory)
+    nothing_is_left(tmp_path)
 
 
-def pauses_and_ctrl_c():
-    directory = temporary("terminal")
+def test_pauses_and_ctrl_c(tmp_path):
     keyboard, terminal = pty.openpty()
     # A shell lets its background jobs ignore SIGINT.
-    process = subprocess.Popen([KRAFTIG, "playground"], stdin=terminal, stdout=subprocess.PIPE, text=True, env={**os.environ, "TMPDIR": str(directory)},
+    process = subprocess.Popen([KRAFTIG, "playground"], stdin=terminal, stdout=subprocess.PIPE, text=True, env={**os.environ, "TMPDIR": str(tmp_path)},
                                preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL))
     kill_at_end(process)
 
@@ -74,9 +58,4 @@ def pauses_and_ctrl_c():
     has(until_pause(), "## 2. ")
     process.send_signal(signal.SIGINT)
     eq((process.stdout.read(), process.wait(LIMIT_S)), ("", 130), "output and status")
-    nothing_is_left(directory)
-
-
-for f in (pauses_and_ctrl_c, all_steps):
-    check(f.__name__, f)
-check.finish()
+    nothing_is_left(tmp_path)

@@ -1,48 +1,58 @@
-#!/usr/bin/env python3
 """Configurations and directories with which a node must not start, its error messages and exit statuses.
 
-    refusals.py [--server kraftig|stock]
-
 The node must exit with status 1, and its message must contain the file or directory, the actual and the expected value. If the message recommends an action,
-the script executes it, and the node must then start. Needs only Python (and Java for --server stock; there, a second node on a directory damages the first
-one, so this check is left out).
+the test executes it, and the node must then start.
 """
-import os
+
 import re
 import shutil
 import signal
 import socket
 import ssl
-import time
+
+import pytest
 
 from tests.harness.assertions import eq, has, one_line
-from tests.harness.node import Checks, Node, arguments
-from tests.harness.ports import free_ports
+from tests.harness.cluster import Cluster
+from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG, run
 from tests.harness.voters import change_voters
-from tests.harness.waiting import LIMIT_S
+from tests.harness.waiting import LIMIT_S, until
 
-a = arguments(__doc__)
-check = Checks()
-count = iter(range(1000))
+OTHER_CLUSTER = "4L6g3nShT-eMCtK--X86sw"
+# Kafka has other messages, retries forever, or lets a second node damage the directory of the first.
+only_kraftig = pytest.mark.skipif("config.getoption('server') == 'kafka'", reason="Kafka behaves differently")
 
 
-def fresh(formatted=True, **options):
-    node = Node(a.server, a.dir / f"node-{next(count)}", **options)
-    if formatted:
-        node.format()
+@pytest.fixture
+def unformatted(server, tmp_path):
+    return Node(server, tmp_path / "node")
+
+
+@pytest.fixture
+def node(unformatted):
+    """A formatted node that does not run yet."""
+    unformatted.format()
+    return unformatted
+
+
+@pytest.fixture
+def two_dirs(server, tmp_path):
+    """A formatted node with two log directories."""
+    node = Node(server, tmp_path / "node", dirs=("one", "two"))
+    node.format()
     return node
 
 
-def refuses(node, *wanted, untouched=True):
+def refuses(node, *patterns, untouched=True):
+    """The node does not start. A path among the patterns must be in the message literally."""
     before = files(node)
-    status, said = node.refused()
-    eq(status, 1, f"status ({one_line(said)})")
-    for w in wanted:
-        if not re.search(w, said, re.I):
-            raise AssertionError(f"nothing like {w!r} in {one_line(said)!r}")
+    status, output = node.refused()
+    assert status == 1, output
+    for pattern in patterns:
+        assert re.search(pattern if isinstance(pattern, str) else re.escape(str(pattern)), output, re.I), output
     if untouched:
-        eq(files(node), before, "what it left in the directories")
+        eq(files(node), before, "files in the directories")
 
 
 def files(node):
@@ -50,9 +60,7 @@ def files(node):
 
 
 def starts(node):
-    """The node starts after the recommended action."""
-    node.start()
-    node.stop()
+    node.start().stop()
 
 
 def format_the_others(node):
@@ -65,16 +73,16 @@ def edit(path, pattern, by):
     path.write_text(text)
 
 
-def unformatted():
-    node = fresh(formatted=False)
-    refuses(node, r"meta\.properties")
-    node.format()
-    starts(node)
+# ---------- directories and configurations
+def test_unformatted(unformatted):
+    refuses(unformatted, r"meta\.properties")
+    unformatted.format()
+    starts(unformatted)
 
 
-def misspelt_dirs():
+@only_kraftig
+def test_misspelt_dirs(node):
     """The recommended action depends on whether the node has run before."""
-    node = fresh()
     right, wrong = node.dirs[0], node.dirs[0].with_name("daat")
     node.configure(log_dirs=wrong)
     refuses(node, re.escape(f"{wrong} (does not exist)"), r"correct log\.dirs", "storage format")
@@ -86,111 +94,104 @@ def misspelt_dirs():
     starts(node)
 
 
-def one_unformatted():
-    node = fresh(dirs=("one", "two"))
-    shutil.rmtree(node.dirs[1])
-    refuses(node, r"meta\.properties", re.escape(str(node.dirs[1])))
-    format_the_others(node)
-    starts(node)
+def test_one_unformatted(two_dirs):
+    shutil.rmtree(two_dirs.dirs[1])
+    refuses(two_dirs, r"meta\.properties", two_dirs.dirs[1])
+    format_the_others(two_dirs)
+    starts(two_dirs)
 
 
-def other_cluster():
-    node = fresh(dirs=("one", "two"))
-    mine = node.meta_properties()["cluster.id"]
-    edit(node.dirs[1] / "meta.properties", r"^cluster\.id=.*", "cluster.id=4L6g3nShT-eMCtK--X86sw")
-    refuses(node, r"cluster.id", re.escape(mine), "4L6g3nShT-eMCtK--X86sw")
-    node.configure(log_dirs=node.dirs[0])
-    starts(node)
+def test_other_cluster(two_dirs):
+    cluster_id = two_dirs.meta_properties()["cluster.id"]
+    edit(two_dirs.dirs[1] / "meta.properties", r"^cluster\.id=.*", f"cluster.id={OTHER_CLUSTER}")
+    refuses(two_dirs, r"cluster.id", re.escape(cluster_id), OTHER_CLUSTER)
+    two_dirs.configure(log_dirs=two_dirs.dirs[0])
+    starts(two_dirs)
 
 
-def other_node():
-    node = fresh()
+def test_other_node(node):
     edit(node.dirs[0] / "meta.properties", r"^node\.id=.*", "node.id=7")
-    refuses(node, r"node.id", r"\b7\b", r"\b1\b", re.escape(str(node.dirs[0])))
+    refuses(node, r"node.id", r"\b7\b", r"\b1\b", node.dirs[0])
     node.configure(node_id=7, controller_quorum_voters=f"7@127.0.0.1:{node.controller_port}")
     starts(node)
 
 
-def one_id_twice():
-    node = fresh(dirs=("one", "two"))
-    shutil.copy(node.dirs[0] / "meta.properties", node.dirs[1] / "meta.properties")
-    refuses(node, r"directory.id", re.escape(node.meta_properties()["directory.id"]), re.escape(str(node.dirs[0])), re.escape(str(node.dirs[1])))
-    shutil.rmtree(node.dirs[1])
-    format_the_others(node)
-    starts(node)
+def test_one_id_twice(two_dirs):
+    shutil.copy(two_dirs.dirs[0] / "meta.properties", two_dirs.dirs[1] / "meta.properties")
+    refuses(two_dirs, r"directory.id", re.escape(two_dirs.meta_properties()["directory.id"]), two_dirs.dirs[0], two_dirs.dirs[1])
+    shutil.rmtree(two_dirs.dirs[1])
+    format_the_others(two_dirs)
+    starts(two_dirs)
 
 
-def reserved_id():
-    node = fresh()
+def test_reserved_directory_id(node):
     edit(node.dirs[0] / "meta.properties", r"^directory\.id=.*", "directory.id=AAAAAAAAAAAAAAAAAAAAAA")
-    refuses(node, r"directory id", "AAAAAAAAAAAAAAAAAAAAAA", re.escape(str(node.dirs[0])))
+    refuses(node, r"directory id", "AAAAAAAAAAAAAAAAAAAAAA", node.dirs[0])
     edit(node.dirs[0] / "meta.properties", r"^directory\.id=.*\n", "")
     starts(node)
 
 
-def other_metadata_dir():
+def test_other_metadata_dir(two_dirs):
     """The previous metadata directory contains the node's vote."""
-    node = fresh(dirs=("one", "two"))
-    node.start()
-    node.stop()
-    node.configure(metadata_log_dir=node.dirs[1])
-    refuses(node, re.escape(str(node.dirs[0] / "__cluster_metadata-0")), re.escape(str(node.dirs[1])))
-    node.configure(metadata_log_dir=node.dirs[0])
-    starts(node)
+    starts(two_dirs)
+    two_dirs.configure(metadata_log_dir=two_dirs.dirs[1])
+    refuses(two_dirs, two_dirs.dirs[0] / "__cluster_metadata-0", two_dirs.dirs[1])
+    two_dirs.configure(metadata_log_dir=two_dirs.dirs[0])
+    starts(two_dirs)
 
 
-def garbled():
-    node = fresh()
+def test_unknown_version_of_meta_properties(node):
     edit(node.dirs[0] / "meta.properties", r"^version=.*", "version=7")
     refuses(node, r"version.*\b7\b")
 
 
-def answers(node):
+def responds(node):
     """The running node still responds, even on a busy machine."""
-    end = time.monotonic() + LIMIT_S
-    while not node.names_a_broker():
-        assert node.alive() and time.monotonic() < end, f"the first node does not answer any more: {one_line(node.output())}"
-        time.sleep(0.1)
+    until("the node responds", lambda: not node.alive() or node.names_a_broker())
+    assert node.alive(), one_line(node.output())
 
 
-def in_use():
+@only_kraftig
+def test_directory_in_use(node, tmp_path):
     """The second node exits; the first one continues, and its data is intact at the next start."""
-    first = fresh()
-    first.start()
-    second = Node(a.server, a.dir / "second", node_id=1)
+    first, second = node.start(), Node("kraftig", tmp_path / "second")
     second.dirs = first.dirs
     second.configure(log_dirs=",".join(map(str, first.dirs)))
-    refuses(second, "lock", re.escape(str(first.dirs[0])), untouched=False)
+    refuses(second, "lock", first.dirs[0], untouched=False)
     for _ in range(2):
-        answers(first)
+        responds(first)
         first.stop()
         first.start()
     first.stop()
 
 
-def port_taken():
-    node = fresh()
+def test_port_taken(node):
     with socket.create_server(("127.0.0.1", node.port)):
         refuses(node, str(node.port), "in use", untouched=False)
     starts(node)
 
 
-def bad_value(key, value, *wanted):
-    node = fresh()
+@pytest.mark.parametrize(("key", "value", "pattern"), [
+    ("node.id", "-1", r"-1\b"),
+    ("process.roles", "pear", "pear"),
+    ("log.segment.bytes", "7", r"\b7\b"),
+    ("listeners", "PLAINTEXT://localhost:1,PLAINTEXT://localhost:2", "name"),
+    ("controller.quorum.voters", "9@localhost:1", r"\b9\b"),
+    ("advertised.listeners", "PLAINTEXT://0.0.0.0:9092", r"0\.0\.0\.0"),
+])
+def test_bad_value(node, key, value, pattern):
     node.configure(**{key: value})
-    refuses(node, re.escape(key), *wanted)
+    refuses(node, re.escape(key), pattern)
 
 
-def missing_key():
-    node = fresh()
-    del node.properties["process.roles"]
-    node.configure()
+def test_missing_key(node):
+    node.configure(process_roles=None)
     refuses(node, r"process\.roles")
 
 
 # ---------- typical files, clients and signals
-def meta_properties_without_a_line():
-    node = fresh()
+@only_kraftig
+def test_meta_properties_without_a_line(node):
     file = node.dirs[0] / "meta.properties"
     for line in ("node.id", "cluster.id"):
         lost = re.search(rf"^{re.escape(line)}=.*\n", file.read_text(), re.M)[0]
@@ -200,9 +201,9 @@ def meta_properties_without_a_line():
     starts(node)
 
 
-def listener_of_no_host():
+@only_kraftig
+def test_listener_of_no_host(node):
     """No name server is queried for such a name."""
-    node = fresh()
     listeners = node.properties["listeners"]
     node.configure(listeners=listeners.replace("PLAINTEXT://127.0.0.1", "PLAINTEXT://no..such..host"))
     refuses(node, r"no\.\.such\.\.host", "leave the host out", untouched=False)
@@ -210,250 +211,198 @@ def listener_of_no_host():
     starts(node)
 
 
-def two_quorums():
+@only_kraftig
+def test_two_quorums(tmp_path):
     """Two controllers, each formatted with --standalone."""
-    ports = free_ports(2)
-    nodes = []
-    for i, port in enumerate(ports, 1):
-        listener = f"CONTROLLER://127.0.0.1:{port}"
-        node = Node(a.server, a.dir / f"alone-{i}", i, ports=(port, port), process_roles="controller", listeners=listener, advertised_listeners=listener,
-                    controller_quorum_voters="", controller_quorum_bootstrap_servers=",".join(f"127.0.0.1:{p}" for p in ports))
-        node.storage("format", "--standalone", "-t", "4L6g3nShT-eMCtK--X86sw", "-c", node.file)
-        nodes.append(node.spawn())
-    controllers = ",".join(f"127.0.0.1:{port}" for port in ports)
+    cluster = Cluster(tmp_path, controllers="kk", voters=[1])
+    second = cluster[2]
+    for node in cluster.nodes.values():
+        node.configure(advertised_listeners=node.properties["listeners"], controller_quorum_voters="")
+        node.format(cluster.id, "--standalone")
+    cluster.spawn()
 
     def explained(*wanted):
-        end = time.monotonic() + LIMIT_S
-        while not all(w in (r := run(KRAFTIG, "quorum", "explain", "--bootstrap-controller", controllers, ok=False)).stdout for w in wanted):
-            assert time.monotonic() < end, f"{wanted} is not in {one_line(r.stdout)!r}"
-            time.sleep(0.1)
-        return r.returncode
+        def explain():
+            r = run(KRAFTIG, "quorum", "explain", "--bootstrap-controller", cluster.at(), ok=False)
+            return all(text in r.stdout for text in wanted) and r
+        return until(f"it prints {wanted}", explain, every_s=0.1).returncode
 
-    eq(explained("has 2 quorums", "--no-initial-controllers", "add-controller"), 1, "status while there are two")
-    second = nodes[1]
+    assert explained("has 2 quorums", "--no-initial-controllers", "add-controller") == 1
     second.kill()
-    shutil.rmtree(second.dirs[0])
-    second.storage("format", "--no-initial-controllers", "-t", "4L6g3nShT-eMCtK--X86sw", "-c", second.file)
+    cluster.lose_disk(second)
     second.spawn()
-    add = (KRAFTIG, "metadata-quorum", "--bootstrap-controller", f"127.0.0.1:{ports[0]}", "--command-config", second.file, "add-controller")
+    add = (KRAFTIG, "metadata-quorum", "--bootstrap-controller", cluster.at(1), "--command-config", second.file, "add-controller")
     change_voters(lambda: run(*add, ok=False), r"Added controller 2 .*\n")
-    eq(explained("all 2 voters are with it"), 0, "status with one quorum")
-    for node in nodes:
-        node.kill()
+    assert explained("all 2 voters are with it") == 0
 
 
-def tls_client():
-    node = fresh().start()
+@only_kraftig
+def test_tls_client(node):
+    node.start()
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    with socket.create_connection(("127.0.0.1", node.port), LIMIT_S) as s:
-        try:
-            context.wrap_socket(s)
-            raise AssertionError("a TLS handshake on a PLAINTEXT listener")
-        except OSError:  # the node closes the connection after it has logged the reason
-            pass
+    with socket.create_connection(("127.0.0.1", node.port), LIMIT_S) as connection, pytest.raises(OSError):
+        context.wrap_socket(connection)  # the node closes the connection after it has logged the reason
     has(node.output(), "Closing the connection", "speaks TLS", "security.protocol to PLAINTEXT")
     node.stop()
 
 
-def hang_up():
+@only_kraftig
+def test_ignored_sighup(node):
     """If a node is started with an ignored signal, as by nohup, the signal must remain ignored."""
-    node = fresh()
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
         node.start()
     finally:
         signal.signal(signal.SIGHUP, before)
     node.process.send_signal(signal.SIGHUP)
-    answers(node)
+    responds(node)
     node.stop()  # by SIGTERM, with its exit status
 
 
-def saved_on_windows():
-    node = fresh(formatted=False)
+@only_kraftig
+def test_saved_on_windows(unformatted):
     for encoding in ("utf-8-sig", "utf-16"):
-        text = "".join(f"{k}={v}\r\n" for k, v in node.properties.items())
-        node.file.write_bytes(text.encode(encoding))
-        shutil.rmtree(node.dirs[0], ignore_errors=True)
-        node.format()
-        starts(node)
+        text = "".join(f"{k}={v}\r\n" for k, v in unformatted.properties.items())
+        unformatted.file.write_bytes(text.encode(encoding))
+        shutil.rmtree(unformatted.dirs[0], ignore_errors=True)
+        unformatted.format()
+        starts(unformatted)
 
 
-def from_the_environment():
-    node = fresh(formatted=False)
+@only_kraftig
+def test_value_from_the_environment(unformatted, monkeypatch):
     provider = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
-    node.configure(log_dirs="${env:KRAFTIG_TEST_DATA}", config_providers="env", config_providers_env_class=provider)
-    refuses(node, r"log\.dirs", "KRAFTIG_TEST_DATA is not set")
-    os.environ["KRAFTIG_TEST_DATA"] = str(node.dirs[0])
-    try:
-        node.format()
-        assert node.dirs[0].is_dir(), "another directory was formatted"
-        starts(node)
-    finally:
-        del os.environ["KRAFTIG_TEST_DATA"]
+    unformatted.configure(log_dirs="${env:KRAFTIG_TEST_DATA}", config_providers="env", config_providers_env_class=provider)
+    refuses(unformatted, r"log\.dirs", "KRAFTIG_TEST_DATA is not set")
+    monkeypatch.setenv("KRAFTIG_TEST_DATA", str(unformatted.dirs[0]))
+    unformatted.format()
+    assert unformatted.dirs[0].is_dir(), "another directory was formatted"
+    starts(unformatted)
 
 
 # ---------- node ids and cluster membership
-def member(name, node_id, voters, port=None, role="controller", cluster=None, **properties):
-    """Creates a node of the quorum of `voters` (their addresses by id). It listens on `port`, or on its address in `voters`."""
-    port = port or voters[node_id]
-    node = Node(a.server, a.dir / f"{name}-{next(count)}", node_id, ports=(port, port))
-    listener = f"{'CONTROLLER' if role == 'controller' else 'PLAINTEXT'}://127.0.0.1:{port}"
-    quorum = ",".join(f"{i}@127.0.0.1:{p}" for i, p in voters.items())
-    node.configure(process_roles=role, listeners=listener, advertised_listeners=listener, controller_quorum_voters=quorum, **properties)
-    node.format(cluster)
-    return node
+def three_controllers(base, **properties):
+    """Starts three controllers. The brokers 7, 8 and 9 are not formatted yet."""
+    cluster = Cluster(base, controllers="kkk", brokers="kkk", ids=(1, 2, 3, 7, 8, 9), **properties)
+    cluster.spawn(1, 2, 3)
+    return cluster
 
 
-def three(name, **properties):
-    voters = dict(zip((1, 2, 3), free_ports(3)))
-    first = member(name, 1, voters, **properties)
-    cluster = first.meta_properties()["cluster.id"]
-    nodes = [first] + [member(name, i, voters, cluster=cluster, **properties) for i in (2, 3)]
-    for node in nodes:
-        node.spawn()
-    return nodes, voters, cluster
+def continues(cluster, *controllers):
+    """A broker can join the cluster, and these controllers still run."""
+    cluster.format(cluster[9])
+    starts(cluster[9])
+    for i in controllers:
+        assert cluster[i].alive(), one_line(cluster[i].output())
+        cluster[i].stop()
 
 
-def broker_of(name, voters, cluster, node_id=7, **properties):
-    return member(name, node_id, voters, port=free_ports(1)[0], role="broker", cluster=cluster, **properties)
+@only_kraftig
+def test_broker_of_other_cluster(tmp_path):
+    cluster = three_controllers(tmp_path)
+    cluster[7].format(OTHER_CLUSTER)
+    refuses(cluster[7], cluster.id, OTHER_CLUSTER, r"meta\.properties", r"controller\.quorum\.voters", untouched=False)
+    continues(cluster, 1, 2, 3)
 
 
-def goes_on(nodes, name, voters, cluster):
-    """A broker can join the cluster."""
-    broker = broker_of(name, voters, cluster, node_id=9)
-    broker.start()
-    broker.stop()
-    for node in nodes:
-        assert node.alive(), one_line(node.output())
-        node.stop()
-
-
-def broker_of_other_cluster():
-    nodes, voters, cluster = three("foreign")
-    stranger = broker_of("foreign", voters, "4L6g3nShT-eMCtK--X86sw")
-    refuses(stranger, cluster, "4L6g3nShT-eMCtK--X86sw", r"meta\.properties", r"controller\.quorum\.voters", untouched=False)
-    goes_on(nodes, "foreign", voters, cluster)
-
-
-def two_of_one_id():
+@only_kraftig
+def test_two_controllers_of_one_id(tmp_path):
     """A controller with the same configuration as another one, but on another machine with its own directories."""
-    nodes, voters, cluster = three("twice")
-    second = member("twice", 2, voters, port=free_ports(1)[0], cluster=cluster)
-    ids = [node.meta_properties()["directory.id"] for node in (second, nodes[1])]
-    refuses(second, r"node\.id=2\b", *ids, f"127.0.0.1:{voters[2]}", r"controller\.quorum\.voters", untouched=False)
-    goes_on(nodes, "twice", voters, cluster)
+    cluster = three_controllers(tmp_path)
+    second = Node("kraftig", tmp_path / "second", 2, roles="controller", **cluster.quorum_properties(cluster[2]))
+    second.format(cluster.id)
+    directories = second.meta_properties()["directory.id"], cluster[2].directory
+    refuses(second, r"node\.id=2\b", *directories, cluster.at(2), r"controller\.quorum\.voters", untouched=False)
+    continues(cluster, 1, 2, 3)
 
 
-def two_brokers_of_one_id():
+@only_kraftig
+def test_two_brokers_of_one_id(tmp_path):
     """The first broker might have crashed, so the second one waits for the configured time, and not longer."""
-    nodes, voters, cluster = three("brokers", broker_session_timeout_ms=LIMIT_S * 1000)
-    first = broker_of("brokers", voters, cluster)
-    first.start()
-    second = broker_of("brokers", voters, cluster, initial_broker_registration_timeout_ms=20_000)
+    cluster = three_controllers(tmp_path, broker_session_timeout_ms=LIMIT_S * 1000)
+    first, second = cluster[7], cluster[8]
+    cluster.start(7)
+    second.configure(node_id=7, initial_broker_registration_timeout_ms=20_000)
+    cluster.format(second)
     refuses(second, r"unable to register", r"a broker with node\.id=7\b", untouched=False)
-    answers(first)
+    responds(first)
     first.stop()
-    goes_on(nodes, "brokers", voters, cluster)
+    continues(cluster, 1, 2, 3)
 
 
-def swapped_voters():
-    nodes, voters, cluster = three("swapped")
-    nodes[0].kill()
-    nodes[0].configure(controller_quorum_voters=f"1@127.0.0.1:{voters[1]},2@127.0.0.1:{voters[3]},3@127.0.0.1:{voters[2]}")
-    refuses(nodes[0], r"controller\.quorum\.voters", "node [23] at 127.0.0.1:", "but node [23] with", r"node\.id", untouched=False)
-    goes_on(nodes[1:], "swapped", voters, cluster)
+@only_kraftig
+def test_swapped_voters(tmp_path):
+    cluster = three_controllers(tmp_path)
+    cluster.kill(1)
+    cluster[1].configure(controller_quorum_voters=f"1@{cluster.at(1)},2@{cluster.at(3)},3@{cluster.at(2)}")
+    refuses(cluster[1], r"controller\.quorum\.voters", "node [23] at 127.0.0.1:", "but node [23] with", r"node\.id", untouched=False)
+    continues(cluster, 2, 3)
 
 
-def unknown_key():
-    node = fresh()
+def test_unknown_key(node):
     node.configure(**{"no.such.key": "1"})
-    node.start()
-    node.stop()
+    starts(node)
 
 
-def no_such_file():
-    node = Node(a.server, a.dir / "no-file")
-    node.file.unlink()
-    status, said = node.refused()
+def test_no_such_file(unformatted):
+    unformatted.file.unlink()
+    status, output = unformatted.refused()
     eq(status, 1, "status")
-    has(said, "server.properties")
+    has(output, "server.properties")
 
 
 # ---------- storage format and info
-def format_twice():
-    node = fresh()
+def test_format_twice(node):
     r = node.storage("format", "-t", node.meta_properties()["cluster.id"], "-c", node.file, ok=False)
     eq(r.returncode, 1, "status")
     has(r.stderr, f"Log directory {node.dirs[0]} is already formatted. Use --ignore-formatted to ignore this directory and format the others.")
     before = files(node)
     node.storage("format", "-t", node.meta_properties()["cluster.id"], "-c", node.file, "--ignore-formatted")
-    eq(files(node), before, "what format left of a formatted directory")
+    eq(files(node), before, "files")
 
 
-def format_other_cluster():
-    node = fresh()
+def test_format_other_cluster(node):
     before = files(node)
-    r = node.storage("format", "-t", "4L6g3nShT-eMCtK--X86sw", "-c", node.file, "--ignore-formatted", ok=False)
+    r = node.storage("format", "-t", OTHER_CLUSTER, "-c", node.file, "--ignore-formatted", ok=False)
     eq(r.returncode, 1, "status")
-    has(r.stderr, "Invalid cluster.id in: ", "Expected 4L6g3nShT-eMCtK--X86sw, but read " + node.meta_properties()["cluster.id"])
-    eq(files(node), before, "what format left")
+    has(r.stderr, "Invalid cluster.id in: ", f"Expected {OTHER_CLUSTER}, but read " + node.meta_properties()["cluster.id"])
+    eq(files(node), before, "files")
 
 
-def info():
-    node = fresh(formatted=False)
-    node.dirs[0].mkdir()
-    r = node.storage("info", "-c", node.file, ok=False)
+def test_info(unformatted):
+    unformatted.dirs[0].mkdir()
+    r = unformatted.storage("info", "-c", unformatted.file, ok=False)
     eq(r.returncode, 1, "status while unformatted")
-    has(r.stdout, "Found log directory:", f"  {node.dirs[0]} is not formatted.")
-    node.format()
-    has(node.storage("info", "-c", node.file).stdout, "Found metadata: {cluster.id=" + node.meta_properties()["cluster.id"], "node.id=1", "version=1")
+    has(r.stdout, "Found log directory:", f"  {unformatted.dirs[0]} is not formatted.")
+    unformatted.format()
+    has(unformatted.storage("info", "-c", unformatted.file).stdout, "Found metadata: {cluster.id=" + unformatted.meta_properties()["cluster.id"], "node.id=1", "version=1")
 
 
-def random_uuid():
-    node = Node(a.server, a.dir / "uuid")
-    one, two = node.random_uuid(), node.random_uuid()
+def test_random_uuid(unformatted):
+    one, two = unformatted.random_uuid(), unformatted.random_uuid()
     assert one != two and all(re.fullmatch(r"[\w][\w-]{21}", x) for x in (one, two)), (one, two)
 
 
 # ---------- exit
-def sigterm():
-    node = fresh(dirs=("one", "two"))
-    node.start()
-    assert all((d / ".lock").exists() for d in node.dirs), "no .lock while it runs"
-    node.stop()
-    assert all((d / ".kafka_cleanshutdown").exists() for d in node.dirs), "no .kafka_cleanshutdown after SIGTERM"
-    node.start()
-    assert not any((d / ".kafka_cleanshutdown").exists() for d in node.dirs), ".kafka_cleanshutdown while it runs"
-    node.stop()
+def test_sigterm(two_dirs):
+    two_dirs.start()
+    assert all((d / ".lock").exists() for d in two_dirs.dirs), "no .lock while it runs"
+    two_dirs.stop()
+    assert all((d / ".kafka_cleanshutdown").exists() for d in two_dirs.dirs), "no .kafka_cleanshutdown after SIGTERM"
+    two_dirs.start()
+    assert not any((d / ".kafka_cleanshutdown").exists() for d in two_dirs.dirs), ".kafka_cleanshutdown while it runs"
+    two_dirs.stop()
 
 
-def sigkill():
-    node = fresh()
+def test_sigkill(node):
     node.start()
     node.kill()
     assert not (node.dirs[0] / ".kafka_cleanshutdown").exists(), ".kafka_cleanshutdown after kill -9"
-    node.start()
-    node.stop()
+    starts(node)
 
 
-def usage():
-    node = Node(a.server, a.dir / "usage")
+def test_usage(unformatted):
     for command in (("server", "start"), ("storage",), ("storage", "format")):
-        r = run(*node.command(*command), ok=False)
+        r = run(*unformatted.command(*command), ok=False)
         assert r.returncode != 0, f"{command} without arguments ends with 0"
-
-
-for f in (unformatted, one_unformatted, other_cluster, other_node, one_id_twice, reserved_id, other_metadata_dir, garbled, port_taken, missing_key, unknown_key, no_such_file,
-          format_twice, format_other_cluster, info, random_uuid, sigterm, sigkill, usage):
-    check(f.__name__, f)
-if a.server != "kafka":  # which retries forever
-    for f in (misspelt_dirs, meta_properties_without_a_line, listener_of_no_host, two_quorums, tls_client, hang_up, saved_on_windows, from_the_environment):
-        check(f.__name__, f)
-    for f in (in_use, broker_of_other_cluster, two_of_one_id, two_brokers_of_one_id, swapped_voters):
-        check(f.__name__, f)
-for key, value, *wanted in (("node.id", "-1", r"-1\b"), ("process.roles", "pear", "pear"), ("log.segment.bytes", "7", r"\b7\b"),
-                            ("listeners", "PLAINTEXT://localhost:1,PLAINTEXT://localhost:2", "name"),
-                            ("controller.quorum.voters", "9@localhost:1", r"\b9\b"), ("advertised.listeners", "PLAINTEXT://0.0.0.0:9092", r"0\.0\.0\.0")):
-    check(f"bad_{key.replace('.', '_')}", bad_value, key, value, *wanted)
-check.finish()

@@ -1,26 +1,25 @@
-#!/usr/bin/env python3
 """Adds and removes voters in quorums of Kafka and of kraftig, with the tools of both.
-
-    change_voters.py [--quorums stock,kraftig]
 
 Each quorum has one controller formatted with --standalone, others that are not voters, and a broker. Both quorums get the same requests: voters are added,
 directly, through an observer and through the broker, and removed, including the leader; invalid requests must be rejected. Three static voters (kraft.version
 0) are upgraded with kafka-features, and one of them is removed. The output of each tool for the kraftig quorum must equal its output for the Kafka quorum,
-except for directories, ports and the order of voters. A kraftig controller with static voters must reject the requests of both tools. Needs Java and Maven.
-Prints "ok NAME" or "FAILED NAME why" for each check, and the totals in the last line.
+except for directories, ports and the order of voters. A kraftig controller with static voters must reject the requests of both tools.
 """
+
 import re
 import time
 
-from tests.harness.cluster import Cluster
-from tests.harness.assertions import eq, has
-from tests.harness.node import Checks, Node, arguments
-from tests.harness.programs import KAFKA, KRAFTIG, kafka_tool, run, output_when_ready
-from tests.harness.voters import change_voters
-from tests.harness.waiting import LIMIT_S, unless_changed, until
+import pytest
 
-a = arguments(__doc__, quorums={"default": "stock,kraftig", "help": "the kinds of quorums, the first one to compare with"})
-check = Checks()
+from tests.harness.assertions import eq, has, in_time
+from tests.harness.cluster import KINDS, Cluster
+from tests.harness.node import Node
+from tests.harness.programs import KAFKA, KRAFTIG, kafka_tool, output_when_ready, run
+from tests.harness.voters import change_voters
+from tests.harness.waiting import unless_changed, until
+from tests.quorum.tools import explain
+
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 TOOLS = {"kafka": KAFKA, "ours": KRAFTIG}
 BROKER = 10
 # No node is killed, so elections are only needed after a leader was removed or stopped. Long timeouts prevent other elections on a busy machine, and
@@ -31,22 +30,22 @@ PATIENT: dict = {"controller_quorum_fetch_timeout_ms": 30_000, "controller_quoru
 class Quorum(Cluster):
     """One controller that is a voter, three that are not, of which the last one does not run, and a broker."""
 
-    def __init__(self, kind):
-        super().__init__(a.dir / kind, controllers=kind[0] * 4, brokers=kind[0], ids=(1, 2, 3, 4, BROKER), voters=[1], **PATIENT)
-        self.kind, self.printed = kind, {}
+    def __init__(self, base, letter):
+        super().__init__(base, controllers=letter * 4, brokers=letter, ids=(1, 2, 3, 4, BROKER), voters=[1], **PATIENT)
+        self.kind, self.printed = KINDS[letter], {}
 
-    def way(self, at):
+    def command(self, at):
         return "metadata-quorum", *(("--bootstrap-server", self[at].bootstrap) if at == BROKER else ("--bootstrap-controller", self.at(at)))
 
     def tool(self, tool, at, *args, ok=True):
-        return run(TOOLS[tool], *self.way(at), *args, ok=ok)
+        return run(TOOLS[tool], *self.command(at), *args, ok=ok)
 
     def config(self, name, of, *edits):
         """Returns a modified configuration of a node."""
         text = self[of].file.read_text()
         for pattern, by in edits:
             text = re.sub(pattern, by, text, flags=re.M)
-        file = a.dir / self.kind / f"{name}.properties"
+        file = self.base / f"{name}.properties"
         file.write_text(text)
         return file
 
@@ -75,10 +74,10 @@ class Quorum(Cluster):
     def describe(self, at):
         """Both tools print the same description of the quorum."""
         def status(tool):
-            return re.sub(r"(HighWatermark|MaxFollowerLag|MaxFollowerLagTimeMs): +\S+", r"\1", output_when_ready(TOOLS[tool], *self.way(at), "describe", "--status"))
+            return re.sub(r"(HighWatermark|MaxFollowerLag|MaxFollowerLagTimeMs): +\S+", r"\1", output_when_ready(TOOLS[tool], *self.command(at), "describe", "--status"))
 
         def rows(tool):
-            return [re.sub(" +", " ", re.sub(r"\t-?\d+ *", "\tN", line).rstrip()) for line in output_when_ready(TOOLS[tool], *self.way(at), "describe", "--replication").splitlines()]
+            return [re.sub(" +", " ", re.sub(r"\t-?\d+ *", "\tN", line).rstrip()) for line in output_when_ready(TOOLS[tool], *self.command(at), "describe", "--replication").splitlines()]
         unless_changed(lambda: rows("ours"), lambda ours: eq(rows("kafka"), ours, "describe --replication"))
         text = unless_changed(lambda: status("ours"), lambda ours: eq(status("kafka"), ours, "describe --status") or ours)
         self.note(f"describe --status at {at}", re.sub(r"LeaderEpoch: +\S+", "", text))
@@ -97,37 +96,37 @@ class Quorum(Cluster):
 
     def refused(self, name, *args, at=1):
         """Both tools fail, ours with the text of Kafka's error."""
-        said = {}
+        output = {}
         for tool in TOOLS:
             r = self.tool(tool, at, *args, ok=False)
             eq(r.returncode, 1, f"{name}: the status of {tool}'s tool")
             self.note(f"{name}, {tool}'s tool", r.stderr + r.stdout if tool == "ours" else error(r.stderr + r.stdout))
-            said[tool] = self.plain(r.stderr + r.stdout)
-        has(said["kafka"], said["ours"].strip())
+            output[tool] = self.plain(r.stderr + r.stdout)
+        has(output["kafka"], output["ours"].strip())
 
     def refusals(self):
         add = lambda file: ("--command-config", file, "add-controller")
         remove = lambda i, directory: ("remove-controller", "-i", i, "-d", directory)
         self.refused("a voter again", *add(self[1].file))
-        other = Node(self.kind, a.dir / self.kind / "other", 2)
+        other = Node(self.kind, self.base / "other", 2)
         other.properties = {**self[2].properties, "log.dirs": other.dirs[0]}
         other.configure()
         other.storage("format", "-t", self.id, "-c", other.file, "--no-initial-controllers")
         self.refused("the id of a voter with another directory", *add(other.file))
-        self.refused("who is not there", *add(self[4].file))
-        self.refused("who has fetched nothing", *add(self.config("elsewhere", 4, (f"{self.at(4)}$", self.at(3)))))
+        self.refused("a controller that does not run", *add(self[4].file))
+        self.refused("a controller that has fetched nothing", *add(self.config("elsewhere", 4, (f"{self.at(4)}$", self.at(3)))))
         self.refused("without the controllers' listener", *add(self.config("listener", 4, ("CONTROLLER", "OTHER"))))
         self.refused("a voter with another directory", *remove(2, self[1].directory))
-        self.refused("who is no voter", *remove(4, self[4].directory))
-        self.refused("who is no voter, through the broker", *remove(4, self[4].directory), at=BROKER)
+        self.refused("an observer", *remove(4, self[4].directory))
+        self.refused("an observer, through the broker", *remove(4, self[4].directory), at=BROKER)
         self.refused("a voter again, through the broker", *add(self[1].file), at=BROKER)
 
     def explained(self, sentence, others):
         """`quorum explain` reports this, and the number of responding controllers that are not voters."""
-        def says():
-            said = run(KRAFTIG, "quorum", "explain", "--bootstrap-controller", self.at(1, 2, 3), ok=False).stdout
-            return re.fullmatch(sentence, said.splitlines()[-1]) and len(re.findall(r"^\S+ \(no voter\)", said, re.M)) == others
-        until(f"the sentence is {sentence!r} with {others}", says)
+        def matches():
+            _, output = explain(self.at(1, 2, 3))
+            return re.fullmatch(sentence, output.splitlines()[-1]) and len(re.findall(r"^\S+ \(no voter\)", output, re.M)) == others
+        until(f"the sentence is {sentence!r} with {others}", matches)
 
     def last_voter(self):
         self.refused("the last voter", "remove-controller", "-i", 3, "-d", self[3].directory, at=3)
@@ -139,35 +138,34 @@ class Quorum(Cluster):
             eq(self.tool("ours", 1, *args).stdout, self.tool("kafka", 1, *args).stdout, f"{args[-2]} --dry-run")
         self.vote(1)
 
-    def run(self):
-        ours = f"{self.kind}: "
-        if not check(ours + "start with one voter", self.begin):
+    def scenario(self, step):
+        if not step("start with one voter", self.begin):
             return
-        check(ours + "dry runs print what stock's tool prints", self.dry_runs)
-        check(ours + "add the second with stock's tool, through an observer", self.added, "kafka", 2, 3, 1, 2)
-        check(ours + "add the third, through the broker", self.added, "ours", 3, BROKER, 1, 2, 3)
-        check(ours + "explain", self.explained, r"Node 1 leads epoch \d+, and all 3 voters are with it\.", 0)
-        check(ours + "describe", self.describe, 1)
-        check(ours + "describe, through the broker", self.describe, BROKER)
-        check(ours + "what is refused", self.refusals)
-        check(ours + "remove a follower", self.removed, "ours", 2, 1, 1, 3)
-        check(ours + "add it again with our tool", self.added, "ours", 2, 1, 1, 2, 3)
-        check(ours + "remove it with stock's tool, through the broker", self.removed, "kafka", 2, BROKER, 1, 3)
-        check(ours + "remove the leader", self.removed, "ours", 1, 1, 3)
-        check(ours + "explain with two that were removed", self.explained, r"Node 3 leads epoch \d+\.", 2)
-        check(ours + "remove the last voter", self.last_voter)
-        check(ours + "add one while the next leader is elected", self.added, "ours", 1, 2, 1, 3)
+        step("dry runs print what Kafka's tool prints", self.dry_runs)
+        step("add the second with Kafka's tool, through an observer", self.added, "kafka", 2, 3, 1, 2)
+        step("add the third, through the broker", self.added, "ours", 3, BROKER, 1, 2, 3)
+        step("explain", self.explained, r"Node 1 leads epoch \d+, and all 3 voters are with it\.", 0)
+        step("describe", self.describe, 1)
+        step("describe, through the broker", self.describe, BROKER)
+        step("invalid requests", self.refusals)
+        step("remove a follower", self.removed, "ours", 2, 1, 1, 3)
+        step("add it again with our tool", self.added, "ours", 2, 1, 1, 2, 3)
+        step("remove it with Kafka's tool, through the broker", self.removed, "kafka", 2, BROKER, 1, 3)
+        step("remove the leader", self.removed, "ours", 1, 1, 3)
+        step("explain with two that were removed", self.explained, r"Node 3 leads epoch \d+\.", 2)
+        step("remove the last voter", self.last_voter)
+        step("add one while the next leader is elected", self.added, "ours", 1, 2, 1, 3)
         for one in reversed(self.nodes.values()):
             if one.alive():
-                check(ours + f"stop node {one.node_id}", one.stop)
+                step(f"stop node {one.node_id}", one.stop)
 
 
 class Upgrade(Quorum):
     """Three controllers with static voters."""
 
-    def __init__(self, kind):
-        Cluster.__init__(self, a.dir / f"{kind}-static", controllers=kind[0] * 3, controller_quorum_request_timeout_ms=10_000)
-        self.kind, self.printed = kind, {}
+    def __init__(self, base, letter):
+        Cluster.__init__(self, base, controllers=letter * 3, controller_quorum_request_timeout_ms=10_000)
+        self.kind, self.printed = KINDS[letter], {}
 
     def features(self, *args, ok=True):
         return kafka_tool("features", "--bootstrap-controller", self.at(1), *args, ok=ok)
@@ -189,13 +187,12 @@ class Upgrade(Quorum):
         self.is_finalized(0)
 
     def upgraded(self):
-        end = time.monotonic() + LIMIT_S
-        while (r := self.features("upgrade", "--feature", "kraft.version=1", ok=False)).returncode:
-            # A Kafka controller has two ways to write the version.
-            has(r.stdout + r.stderr, "Invalid upgrade of kraft.version to ", "because not all of the voters support it")
-            if time.monotonic() > end:
-                raise AssertionError(f"it is not upgraded: {r.stdout}{r.stderr}")
-        self.note("upgrade", r.stdout)
+        def upgrade():
+            r = self.features("upgrade", "--feature", "kraft.version=1", ok=False)
+            if r.returncode:  # a Kafka controller has two ways to write the version
+                has(r.stdout + r.stderr, "Invalid upgrade of kraft.version to ", "because not all of the voters support it")
+            return r.returncode == 0 and r
+        self.note("upgrade", until("it is upgraded", upgrade).stdout)
         self.is_finalized(1)
         r = self.features("downgrade", "--feature", "kraft.version=0", ok=False)
         self.note("downgrade", f"{r.returncode} {r.stdout}{r.stderr}")
@@ -205,15 +202,14 @@ class Upgrade(Quorum):
         gone = leader % 3 + 1
         self.removed("kafka", gone, leader, *sorted({1, 2, 3} - {gone}))
 
-    def run(self):
-        ours = f"{self.kind}, static voters: "
-        if not check(ours + "start", self.begin):
+    def scenario(self, step):
+        if not step("start", self.begin):
             return
-        check(ours + "features that are refused", self.refused_features)
-        check(ours + "kraft.version 1", self.upgraded)
-        check(ours + "remove one", self.removed_one)
+        step("features that are refused", self.refused_features)
+        step("kraft.version 1", self.upgraded)
+        step("remove one", self.removed_one)
         for one in self.nodes.values():
-            check(ours + f"stop node {one.node_id}", one.stop)
+            step(f"stop node {one.node_id}", one.stop)
 
 
 def error(text):
@@ -222,36 +218,37 @@ def error(text):
     return found[0] if found else text
 
 
-def same(quorums):
-    """The output is the same on the first quorum and on the others."""
-    first, *others = quorums
-    for other in others:
-        eq(sorted(other.printed), sorted(first.printed), "the requests")
-        differs = [f"{name}: {text!r} on {first.kind} and {other.printed[name]!r} on {other.kind}" for name, text in first.printed.items() if other.printed[name] != text]
-        if differs:
-            raise AssertionError("; ".join(differs))
+@pytest.mark.parametrize("setup", [Quorum, Upgrade], ids=["dynamic voters", "static voters"])
+def test_changes_are_those_of_kafka(tmp_path, step, setup):
+    kafka, ours, seconds = setup(tmp_path / "kafka", "a"), setup(tmp_path / "kraftig", "k"), {}
+    for quorum in (kafka, ours):
+        started = time.monotonic()
+        quorum.scenario(lambda name, *call: step(f"{quorum.kind}: {name}", *call))
+        seconds[quorum.kind] = time.monotonic() - started
+    step("the quorum of kraftig in time", in_time, seconds["kraftig"], seconds["kafka"])
+    assert ours.printed == kafka.printed
 
 
-def refused_files():
+def test_tool_rejects_invalid_files(tmp_path):
     """Files that our tool rejects without a request, with Kafka's text."""
-    quorum = Cluster(a.dir / "files", controllers="ss", voters=[1])
+    quorum = Cluster(tmp_path, controllers="aa", voters=[1])
     node = quorum[2]
     quorum.format(node)
     at = "metadata-quorum", "--bootstrap-controller", node.controller
 
     def both(*args):
-        mine, theirs = run(KRAFTIG, *at, *args, ok=False), kafka_tool(*at, *args, ok=False)
-        eq((mine.returncode, theirs.returncode), (1, 1), f"the statuses of {args}")
-        has(theirs.stderr + theirs.stdout, mine.stderr.strip())
+        ours, theirs = run(KRAFTIG, *at, *args, ok=False), kafka_tool(*at, *args, ok=False)
+        eq((ours.returncode, theirs.returncode), (1, 1), f"the statuses of {args}")
+        has(theirs.stderr + theirs.stdout, ours.stderr.strip())
 
     file = node.base / "wrong.properties"
     own = node.file.read_text()
     for without in ("process.roles", "node.id", "log.dirs", "controller.listener.names"):
         file.write_text("".join(line for line in own.splitlines(True) if not line.startswith(without)))
         both("--command-config", file, "add-controller", "--dry-run")
-    file.write_text(re.sub("log.dirs=.*", f"log.dirs={a.dir}/nothing", own))
+    file.write_text(re.sub("log.dirs=.*", f"log.dirs={tmp_path}/nothing", own))
     both("--command-config", file, "add-controller", "--dry-run")
-    both("--command-config", a.dir / "no-file", "add-controller", "--dry-run")
+    both("--command-config", tmp_path / "no-file", "add-controller", "--dry-run")
     both("add-controller")
     both("remove-controller", "-i", -3, "-d", node.directory)
     has(run(KRAFTIG, *at, "remove-controller", "-i", 1, "-d", "xx", ok=False).stderr, "Failed to parse --controller-directory-id: ")
@@ -259,32 +256,17 @@ def refused_files():
     has(run(KRAFTIG, *at, "--command-config", file, "add-controller", "--dry-run", ok=False).stderr, "node.id=7 is not the 2 of meta.properties")
 
 
-def static_voters():
+def test_static_voters_cannot_be_changed(tmp_path):
     """A kraftig node with static voters rejects requests of both tools, like a Kafka node."""
-    alone = Cluster(a.dir / "static", controllers="k", ids=[9])
+    alone = Cluster(tmp_path, controllers="k", ids=[9])
     alone.spawn()
     node, _ = alone.leader()
     at = "metadata-quorum", "--bootstrap-controller", node.controller
     for args, doing in (("--command-config", node.file, "add-controller"), "adding"), (("remove-controller", "-i", 9, "-d", node.directory), "removing"):
         text = f"Cluster doesn't support {doing} voter because the kraft.version feature is 0"
-        mine, theirs = run(KRAFTIG, *at, *args, ok=False), kafka_tool(*at, *args, ok=False)
+        ours, theirs = run(KRAFTIG, *at, *args, ok=False), kafka_tool(*at, *args, ok=False)
         advice = f"  do:   kraftig features --bootstrap-controller {node.controller} upgrade --feature kraft.version=1"
-        eq((mine.returncode, mine.stderr.splitlines()), (1, [text, advice]), "our tool")
-        eq(theirs.returncode, 1, "the status of stock's tool")
+        eq((ours.returncode, ours.stderr.splitlines()), (1, [text, advice]), "our tool")
+        eq(theirs.returncode, 1, "the status of Kafka's tool")
         has(theirs.stderr + theirs.stdout, f"UnsupportedVersionException: {text}")
     node.stop()
-
-
-check("what our tool refuses by itself", refused_files)
-check("static voters of ours", static_voters)
-for kind_of in (Quorum, Upgrade):
-    quorums = [kind_of(kind) for kind in a.quorums.split(",")]
-    seconds = {}
-    for quorum in quorums:
-        began = time.monotonic()
-        quorum.run()
-        seconds[quorum.kind] = time.monotonic() - began
-    check("what the tools print is the same on all quorums", same, quorums)
-    for kind in seconds.keys() - {"kafka"}:
-        check.in_time(f"the quorum of {kind} in time", seconds[kind], seconds.get("kafka", seconds[kind]))
-check.finish()

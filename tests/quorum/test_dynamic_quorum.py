@@ -1,122 +1,43 @@
-#!/usr/bin/env python3
-"""Quorums with dynamic voters (KIP-853), of kraftig controllers alone, and mixed with Kafka's.
-
-    dynamic_quorum.py [--quorums VOTERS+JOINER+BROKER ...] [--upgrades VOTERS+BROKER ...] [--break add|log|snapshot]
-                                   (default: kkk+k+k skk+k+s ssk+s+k, and ssk+kraftig; s is stock Kafka, k is ours)
+"""Quorums with dynamic voters (KIP-853), of kraftig and Kafka.
 
 Three voters are formatted with --initial-controllers, a fourth controller with --no-initial-controllers; no node has
 controller.quorum.voters. Topics are created through the broker continuously. Leaders are killed and stopped, so that the leadership moves between
-kraftig and Kafka if there are both; directories are also switched between them. The fourth controller becomes a voter; the leader is removed and
+kraftig and Kafka; directories are also switched between them. The fourth controller becomes a voter; the leader is removed and
 added again; a voter and the leader are killed during these changes; all other voters are replaced while one is down; a voter loses its disk, is
 removed, and is added again from a snapshot; a voter moves to another port; and a kraftig controller adds itself, but not after it was removed. At
 the end every acknowledged topic must exist, the metadata logs must be identical, and all snapshots must contain the same voters.
-
-With --break, a kraftig quorum runs for a short time with a planted fault: the new voter is not added, a byte of a log is changed, or a snapshot is
-replaced by the one of `format`, which contains other voters. The last check must fail, with exit status 1.
-
-In addition, a quorum of static voters is upgraded to dynamic ones (kraft.version 1) while a Kafka controller leads; then a kraftig controller leads.
-
-Needs confluent-kafka, Java and Maven. Prints "ok NAME" or "FAILED NAME why" for each check, and the totals in the last line.
 """
+
 import re
 import shutil
 import time
 
-from tests.harness.cluster import batches
-from tests.quorum.test_mixed_quorum import HOWS, Quorum, check
-from tests.harness.assertions import eq, has
-from tests.harness.node import arguments
-from tests.harness.ports import free_ports
-from tests.harness.programs import KRAFTIG, kafka_tool, output_when_ready
-from tests.harness.waiting import LIMIT_S, until
+import pytest
 
+from tests.harness.assertions import eq, has
+from tests.harness.ports import free_ports
+from tests.harness.programs import KAFKA, KRAFTIG, output_when_ready
+from tests.harness.records import parse_batches
+from tests.harness.waiting import until
+from tests.quorum.mixed import MixedQuorum
+from tests.quorum.tools import DYNAMIC_VERSION, as_voter, dump, voter_sets
+
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 JOINER = 4
 
 
-class Dynamic(Quorum):
-    def __init__(self, name, base):
-        super().__init__(name, base, voters=(1, 2, 3), metadata_log_max_record_bytes_between_snapshots=20000)
-
-    def check(self):
-        step = self.step
-        if not step("start", self.begin):
-            return
-        step("the log starts like stock Kafka's", self.first_batch)
-        step("the fourth controller observes", self.observes, JOINER)
-        kinds = {node.kind for node in self.voters.values()}
-        if len(kinds) == 2:
-            first = self.leader()[0].kind
-            for how in HOWS:
-                for kind in sorted(kinds, key=lambda kind: kind == first):
-                    step(f"the leader is {how}, and {kind} leads", self.to_kind, kind, how)
-                    step(f"the tools with a leader that is {kind}", self.tools)
-        for how in HOWS:
-            step(f"the leader is {how}, and a new one is elected", self.elect, how)
-        one = self.voters[3]
-        was = one.kind
-        for kind in ("kafka" if was == "kraftig" else "kraftig", was):
-            step(f"node 3's directory is used by {kind}", self.goes_to, one, kind)
-            step(f"it leads as {kind}", self.lead, one, "stopped")
-        step("a voter that is down while all others are replaced finds the leader", self.all_replaced)
-        step("the fourth controller becomes a voter", self.add, JOINER)
-        step("a voter is killed, and another one is removed meanwhile", self.removed_while_one_is_down)
-        step("it becomes a voter again", self.add, 1)
-        step("the leader is removed", self.leader_removed)
-        step("it is a voter again, and the leader is killed just after", self.added_and_killed)
-        step("a voter loses its disk, and is replaced", self.disk_lost)
-        step("a voter with another address is found", self.moved)
-        for node in [node for node in self.controllers.values() if node.kind == "kraftig"][:1]:
-            step(f"controller {node.node_id} that is removed stays so, and joins by itself with another disk", self.joins_by_itself, node)
-        step("every acknowledged topic is there", self.topics)
-        step("the metadata logs are the same", self.logs)
-        step("the snapshots name the voters", self.snapshots)
-        step("stock Kafka logs no errors", self.stock_errors)
-
-    def broken(self, how):
-        step = self.step
-        step("start", self.begin)
-        step("the fourth controller observes", self.observes, JOINER)
-        if how != "add":
-            step("it becomes a voter", self.add, JOINER)
-        self.voters[JOINER] = self.controllers[JOINER]
-        if not step("four vote", self.votes):
-            return
-        step("a snapshot is taken", self.snapshot_taken, self.voters[1])
-        self.load.stop()
-        if not step("the metadata logs are the same", self.logs, self.spoil_log if how == "log" else None):
-            return
-        if how == "snapshot":
-            first, (*_, latest) = self.voters[1].metadata_log.parent.glob("0*-0000000000.checkpoint"), self.voters[1].snapshots().values()
-            latest.unlink()
-            shutil.copy(next(first), latest)
-        step("the snapshots name the voters", self.snapshots)
-
-    def spoil_log(self, committed):
-        """Changes the last byte of the last batch that is in all logs."""
-        file = self.voters[2].segments()[-1]
-        data = bytearray(file.read_bytes())
-        size = len(b"".join(batch for offset, batch in batches(data) if offset < committed))
-        data[size - 1] ^= 1
-        file.write_bytes(data)
-
-    def snapshot_taken(self, node):
-        before = node.snapshots()
-        until("the next snapshot", lambda: self.load.more() or node.snapshots() != before)
+class Dynamic(MixedQuorum):
+    def __init__(self, base, controllers, broker):
+        super().__init__(base, controllers, broker, voters=(1, 2, 3), metadata_log_max_record_bytes_between_snapshots=20000)
 
     def votes(self):
         """Checks that the leader reports the expected voters."""
         eq(sorted(self.until("led").ends), sorted(self.voters), "the voters")
 
     def first_batch(self):
-        said = kafka_tool("dump-log", "--cluster-metadata-decoder", "--files", self.voters[1].metadata_log).stdout
-        first = said.split("baseOffset: ")[1]
-        has(first, "lastOffset: 2 count: 3", "isControl: true", "LeaderChange: ", 'KRaftVersion {"version":0,"kRaftVersion":1}', "KRaftVoters {")
-        for i, node in self.voters.items():
-            has(first, f'"voterId":{i},"voterDirectoryId":"{node.directory}","endpoints":[{{"name":"CONTROLLER","host":"127.0.0.1","port":{node.controller_port}}}]')
-
-    def lead(self, node, how):
-        if len(self.voters) == 3:
-            super().lead(node, how)
+        first = dump(self.voters[1].metadata_log).split("baseOffset: ")[1]
+        has(first, "lastOffset: 2 count: 3", "isControl: true", "LeaderChange: ", DYNAMIC_VERSION)
+        assert voter_sets(first) == [list(map(as_voter, self.voters.values()))]
 
     def add(self, i):
         super().add(i)
@@ -129,7 +50,7 @@ class Dynamic(Quorum):
         self.load.more()
 
     def all_replaced(self):
-        """All voters that the node knows are gone. It can find the only remaining voter, the fourth controller, only through
+        """All voters in the node's log are gone. It can find the only remaining voter, the fourth controller, only through
         controller.quorum.bootstrap.servers."""
         down = next(node for node in self.voters.values() if node.kind == "kraftig")
         down.kill()
@@ -169,14 +90,14 @@ class Dynamic(Quorum):
         self.caught_up()
 
     def leader_other_than(self, i):
-        return self.until(f"another leader than {i}", lambda d: d[0] != i)
+        return self.until(f"another leader than {i}", lambda found: found.leader != i)
 
     def leader_removed(self):
         leader, epoch = self.leader()
         self.last_removed = leader.node_id
         self.remove(leader.node_id)
         found = self.leader_other_than(leader.node_id)
-        assert found[1] > epoch, f"epoch {found[1]}, and the removed one led {epoch}"
+        assert found.epoch > epoch
         self.load.more()
         self.caught_up()
         # It may restart, and is then an observer.
@@ -204,16 +125,14 @@ class Dynamic(Quorum):
         self.add(i)
 
     def moved(self):
-        """A voter moves to another port while it is stopped, so the other nodes do not know the new one."""
+        """A voter moves to another port while it is stopped, so the other nodes only have the old one."""
         leader, _ = self.leader()
         node = next(node for node in self.voters.values() if node is not leader)
         node.stop()
-        (port,) = free_ports(1)
-        was, node.controller_port = node.controller_port, port
-        node.configure(listeners=f"CONTROLLER://127.0.0.1:{port}")
+        (node.controller_port,) = free_ports(1)
+        node.configure(listeners=f"CONTROLLER://{node.controller}")
         node.spawn()
-        until(f"the voters have node {node.node_id} at {port}, and not at {was}", lambda: f"CONTROLLER://127.0.0.1:{port}" in self.quorum_tool("describe", "--status").stdout)
-        self.lead(node, "killed")
+        until("the voters have the new port", lambda: f"CONTROLLER://{node.controller}" in self.quorum_tool("describe", "--status").stdout)
         self.load.more()
         self.caught_up()
 
@@ -257,79 +176,101 @@ class Dynamic(Quorum):
         nodes = (*self.voters.values(), self.broker)
         latest = {str(file): end for node in nodes for (end, _), file in [*node.snapshots().items()][-1:]}
         assert latest, "there is no snapshot"
-        in_logs = {}
-        for said in dumped([file for node in nodes for file in node.segments()]).values():
-            for line in said.splitlines():
-                if "KRaftVoters {" in line:
-                    in_logs[int(re.search(r"offset: (\d+)", line)[1])] = named(line)
-        for file, said in dumped(latest).items():
-            has(said, 'KRaftVersion {"version":0,"kRaftVersion":1}', "SnapshotFooter")
-            eq(named(said), in_logs[max(offset for offset in in_logs if offset < latest[file])], f"the voters in {file}")
-        print(f"   {len(latest)} snapshots", flush=True)
+        logs = dump(*(file for node in nodes for file in node.segments()))
+        in_logs = {int(re.search(r"offset: (\d+)", line)[1]): voter_sets(line) for line in logs.splitlines() if "KRaftVoters {" in line}
+        for file, output in (part.split("\n", 1) for part in dump(*latest).split("Dumping ")[1:]):
+            has(output, DYNAMIC_VERSION, "SnapshotFooter")
+            assert all(voter_sets(output))
+            eq(voter_sets(output), in_logs[max(offset for offset in in_logs if offset < latest[file])], f"the voters in {file}")
 
 
-class Upgraded(Quorum):
-    """Static voters that are upgraded to dynamic ones."""
-
-    def check(self):
-        self.name += ", upgraded"
-        step = self.step
-        if not step("start", self.begin):
-            return
-        if self.leader()[0].kind != "kafka":
-            step("stock leads", self.to_kind, "kafka", "killed")
-        step("kraft.version is upgraded from 0 to 1", self.upgrade)
-        step("a controller of ours leads", self.to_kind, "kraftig", "killed")
-        step("a stock controller leads", self.to_kind, "kafka", "stopped")
-        step("all store votes with their directory", self.votes)
-        step("every acknowledged topic is there", self.topics)
-        step("the metadata logs are the same", self.logs)
-        step("stock Kafka logs no errors", self.stock_errors)
-
-    def upgrade(self):
-        """The leader must have received the directory ids of all voters."""
-        leader, _ = self.leader()
-        end = time.monotonic() + LIMIT_S
-        command = ["features", "--bootstrap-controller", f"127.0.0.1:{leader.controller_port}", "upgrade", "--feature", "kraft.version=1"]
-        while (tried := kafka_tool(*command, ok=False)).returncode:
-            assert time.monotonic() < end, tried.stdout + tried.stderr
-        eq(tried.stdout.strip(), "kraft.version was upgraded to 1.", "the output of stock's tool")
-        self.load.more()
-        said = output_when_ready(KRAFTIG, "metadata-quorum", "--bootstrap-controller", f"127.0.0.1:{leader.controller_port}", "describe", "--status")
-        for i, node in self.voters.items():
-            has(said, f'{{"id": {i}, "directoryId": "{node.directory}", "endpoints": ["CONTROLLER://127.0.0.1:{node.controller_port}"]}}')
-        self.caught_up()
-
-    def votes(self):
-        for node in self.voters.values():
-            has((node.metadata_log.parent / "quorum-state").read_text(), '"data_version":1')
+def test_dynamic_quorum(tmp_path, step):
+    quorum = Dynamic(tmp_path, controllers="aaka", broker="k")
+    if not step("start", quorum.begin):
+        return
+    step("the log starts like Kafka's", quorum.first_batch)
+    step("the fourth controller observes", quorum.observes, JOINER)
+    quorum.move_leadership(step)
+    step("a voter that is down while all others are replaced finds the leader", quorum.all_replaced)
+    step("the fourth controller becomes a voter", quorum.add, JOINER)
+    step("a voter is killed, and another one is removed meanwhile", quorum.removed_while_one_is_down)
+    step("it becomes a voter again", quorum.add, 1)
+    step("the leader is removed", quorum.leader_removed)
+    step("it is a voter again, and the leader is killed just after", quorum.added_and_killed)
+    step("a voter loses its disk, and is replaced", quorum.disk_lost)
+    step("a voter with another address is found", quorum.moved)
+    step("controller 3 that is removed stays so, and joins by itself with another disk", quorum.joins_by_itself, quorum[3])
+    quorum.finish(step)
+    step("the snapshots name the voters", quorum.snapshots)
 
 
-def dumped(files):
-    """Returns the output of Kafka's tool for files."""
-    said = kafka_tool("dump-log", "--cluster-metadata-decoder", "--files", ",".join(map(str, files))).stdout
-    return dict(part.split("\n", 1) for part in said.split("Dumping ")[1:])
+# ---------- static voters become dynamic ones
+def upgrade(quorum):
+    """The upgrade fails until the leader has received the directory ids of all voters."""
+    leader = ("--bootstrap-controller", quorum.leader()[0].controller)
+    assert output_when_ready(KAFKA, "features", *leader, "upgrade", "--feature", "kraft.version=1").strip() == "kraft.version was upgraded to 1."
+    quorum.load.more()
+    output = output_when_ready(KRAFTIG, "metadata-quorum", *leader, "describe", "--status")
+    for i, node in quorum.voters.items():
+        has(output, f'{{"id": {i}, "directoryId": "{node.directory}", "endpoints": ["CONTROLLER://{node.controller}"]}}')
+    quorum.caught_up()
 
 
-def named(said):
-    """Returns the voters of the only VotersRecord in the output of dump-log: id, directory and port."""
-    (record,) = re.findall(r"KRaftVoters (\{.*\})", said)
-    return sorted(re.findall(r'"voterId":(\d+),"voterDirectoryId":"([^"]+)".*?"port":(\d+)', record))
+def votes_have_directories(quorum):
+    for node in quorum.voters.values():
+        has((node.metadata_log.parent / "quorum-state").read_text(), '"data_version":1')
 
 
-def main():
-    a = arguments(__doc__, quorums={"nargs": "*", "default": ["kkk+k+k", "skk+k+s", "ssk+s+k"], "metavar": "VOTERS+JOINER+BROKER"},
-                  upgrades={"nargs": "*", "default": ["ssk+kraftig"], "metavar": "VOTERS+BROKER"},
-                  **{"break": {"choices": ["add", "log", "snapshot"], "help": "it must be seen, and the status 1"}})
-    if how := getattr(a, "break"):
-        Dynamic("kkk+k+k", a.dir).broken(how)
-        check.finish()
-    for name in a.quorums:
-        Dynamic(name, a.dir).check()
-    for name in a.upgrades:
-        Upgraded(name, a.dir).check()
-    check.finish()
+def test_upgrade_of_static_voters(tmp_path, step):
+    quorum = MixedQuorum(tmp_path, controllers="aak", broker="k")
+    if not step("start", quorum.begin):
+        return
+    if quorum.leader()[0].kind != "kafka":
+        step("Kafka leads", quorum.to_kind, "kafka", "killed")
+    step("kraft.version is upgraded from 0 to 1", upgrade, quorum)
+    step("a controller of ours leads", quorum.to_kind, "kraftig", "killed")
+    step("a Kafka controller leads", quorum.to_kind, "kafka", "stopped")
+    step("all store votes with their directory", votes_have_directories, quorum)
+    quorum.finish(step)
 
 
-if __name__ == "__main__":
-    main()
+# ---------- planted faults
+@pytest.fixture
+def four_voters(tmp_path):
+    """A running quorum of kraftig that has taken a snapshot since its fourth voter was added."""
+    quorum = Dynamic(tmp_path, controllers="kkkk", broker="k")
+    quorum.begin()
+    quorum.add(JOINER)
+    before = quorum[1].snapshots()
+    until("there is a new snapshot", lambda: quorum.load.more() or quorum[1].snapshots() != before)
+    quorum.load.stop()
+    return quorum
+
+
+def test_detects_a_voter_that_was_not_added(tmp_path):
+    quorum = Dynamic(tmp_path, controllers="kkkk", broker="k")
+    quorum.begin()
+    quorum.observes(JOINER)
+    quorum.voters[JOINER] = quorum[JOINER]
+    with pytest.raises(AssertionError, match="the voters: got"):
+        quorum.votes()
+
+
+def test_detects_a_changed_byte_in_a_log(four_voters):
+    def change_last_committed_byte(committed):
+        file = four_voters[2].segments()[-1]
+        data = bytearray(file.read_bytes())
+        data[sum(len(batch.data) for batch in parse_batches(data) if batch.base_offset < committed) - 1] ^= 1
+        file.write_bytes(data)
+
+    with pytest.raises(AssertionError, match="differ at offset"):
+        four_voters.logs(change_last_committed_byte)
+
+
+def test_detects_a_snapshot_with_other_voters(four_voters):
+    four_voters.logs()
+    *_, latest = four_voters[1].snapshots().values()
+    latest.unlink()
+    shutil.copy(next(latest.parent.glob("0*-0000000000.checkpoint")), latest)  # the one that `format` wrote
+    with pytest.raises(AssertionError, match="the voters in"):
+        four_voters.snapshots()

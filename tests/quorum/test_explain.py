@@ -1,52 +1,21 @@
-#!/usr/bin/env python3
 """The output of `kraftig quorum explain` with controllers that are running, stopped, paused, of another cluster, or have a full disk.
 
-    explain.py
-
-Uses three kraftig controllers, then three of Kafka, with static voters. The output is compared literally; if a quorum needs time to reach the expected
-state, the command is repeated until the sentence matches. Small disks are tmpfs, so the script must run as root. Needs Java
-and Maven for stock. Prints "ok NAME" or "FAILED NAME why" for each check, and the totals in the last line.
+The output is compared literally; if a quorum needs time to reach the expected state, the command is repeated until the sentence matches.
 """
+
 import json
 import re
 import time
 
+import pytest
+
+from tests.harness.assertions import has
 from tests.harness.cluster import Cluster, new_id
-from tests.harness.assertions import eq, has
-from tests.harness.node import Checks, arguments
-from tests.harness.programs import KAFKA, KRAFTIG, run, output_when_ready
+from tests.harness.programs import KAFKA, KRAFTIG, output_when_ready
 from tests.harness.waiting import LIMIT_S, unless_changed, until
+from tests.quorum.tools import explain
 
-a = arguments(__doc__)
-check = Checks()
-
-
-def ask(quorum, *args, at=()):
-    """Returns (status, output)."""
-    r = run(KRAFTIG, "quorum", "explain", "--bootstrap-controller", quorum.at(*at), *args, ok=False)
-    eq(r.stderr, "", "standard error")
-    return r.returncode, r.stdout
-
-
-def says(quorum, pattern, at=(), others=()):
-    """Repeats the command until its sentence matches; until then it must be one of the `others`, if there are any. Returns the match."""
-    def sentence():
-        status, text = ask(quorum, at=at)
-        said = text.splitlines()[-1]
-        if found := re.fullmatch(pattern, said):
-            eq(status, 0 if said.startswith("Node ") else 1, f"status of {said!r}")
-            print(f"   {said}", flush=True)
-        elif others and not any(re.fullmatch(other, said) for other in others):
-            raise AssertionError(f"it says {said!r}")
-        return found
-    return until(f"it says {pattern!r}", sentence)
-
-
-def leads(quorum):
-    found = says(quorum, ALL)
-    return int(found[1]), int(found[2])
-
-
+pytestmark = pytest.mark.slow
 ALL = r"Node (\d) leads epoch (\d+), and all 3 voters are with it\."
 ELECTION = [
     r"No leader: node \d, which led epoch \d+, (refuses connections|does not answer|no longer leads); .* are a majority and elect another\.",
@@ -62,51 +31,65 @@ ELECTION = [
 ]
 
 
+@pytest.fixture
+def quorum(tmp_path):
+    """Three kraftig controllers with static voters, which do not run yet."""
+    return Cluster(tmp_path, controllers="kkk")
+
+
+def explain_json(quorum):
+    return json.loads(explain(quorum.at(), "--json")[1])
+
+
+def prints(quorum, pattern, at=(), others=()):
+    """Repeats the command until its sentence matches; until then it must be one of the `others`, if there are any. Returns the match."""
+    def matches():
+        status, text = explain(quorum.at(*at))
+        sentence = text.splitlines()[-1]
+        if found := re.fullmatch(pattern, sentence):
+            assert status == (0 if sentence.startswith("Node ") else 1), sentence
+        assert found or not others or any(re.fullmatch(other, sentence) for other in others), sentence
+        return found
+    return until(f"it prints {pattern!r}", matches)
+
+
+def leads(quorum, at=()):
+    """Waits until all voters follow a leader. Returns the leader and its epoch."""
+    found = prints(quorum, ALL, at)
+    return int(found[1]), int(found[2])
+
+
 def refuses(*ids):
     return f"{ids[0]} refuses connections" if len(ids) == 1 else f"nodes {min(ids)} and {max(ids)} refuse connections"
 
 
-def status(tool):
-    return output_when_ready(tool, "metadata-quorum", "--bootstrap-controller", ours.at(1), "describe", "--status")
+def tool_agrees(quorum, tool, leader):
+    output = output_when_ready(tool, "metadata-quorum", "--bootstrap-controller", quorum.at(1), "describe", "--status")
+    has(output, f"LeaderId:               {leader[0]}\n", f"LeaderEpoch:            {leader[1]}\n")
 
 
-def led():
-    """Returns the leader, once the other voters have received its high watermark."""
-    def found():
-        leader = leads(ours)
-        return all(one.get("highWatermark") is not None for one in json.loads(ask(ours, "--json")[1])["controllers"]) and leader
-    return until("all know the high watermark", found)
+def all_up(quorum):
+    def committed_leader():
+        leader = leads(quorum)
+        return all(one.get("highWatermark") is not None for one in explain_json(quorum)["controllers"]) and leader
+
+    quorum.spawn()
+    unless_changed(lambda: until("all voters have the high watermark", committed_leader), lambda leader: all_agree(quorum, leader))
 
 
-def all_up():
-    ours.spawn()
-    unless_changed(led, all_say)
-
-
-def all_say(leader):
+def all_agree(quorum, leader):
     lead, epoch = leader
     for at in ((1,), (2,), (3,), (1, 2, 3)):  # each of them returns all voters
-        found = says(ours, ALL, at)
-        eq((int(found[1]), int(found[2])), leader, f"the leader and its epoch, asked at {at}")
-    has(status(KRAFTIG), f"LeaderId:               {lead}\n", f"LeaderEpoch:            {epoch}\n")
-    ended, text = ask(ours, "--json")
-    said = json.loads(text)
-    eq((ended, said["leaderId"], said["leaderEpoch"]), (0, lead, epoch), "the leader in JSON")
-    for one in said["controllers"]:
-        i = one["id"]
-        directory = ours[i].directory
-        eq((one["role"], one["reachable"], one["voter"]), ("Leader" if i == lead else "Follower", "answers", True), f"node {i}")
-        eq((one["epoch"], one["leaderId"], one["clusterId"], one["directoryId"]), (epoch, lead, ours.id, directory), f"node {i}")
-        eq(0 <= one["highWatermark"] <= one["logEndOffset"] and one["flushedOffset"] <= one["logEndOffset"], True, f"the offsets of node {i}: {one}")
-    voted = [one["votedId"] for one in said["controllers"] if one["id"] != lead]
-    eq(lead in voted, True, f"that a follower voted for {lead}: {voted}")
-
-
-def stock_skips_it():
-    """Kafka's tool can read the responses of our controllers."""
-    def same(leader):
-        has(status(KAFKA), f"LeaderId:               {leader[0]}\n", f"LeaderEpoch:            {leader[1]}\n")
-    unless_changed(lambda: leads(ours), same)
+        assert leads(quorum, at) == leader
+    tool_agrees(quorum, KRAFTIG, leader)
+    status, text = explain(quorum.at(), "--json")
+    report = json.loads(text)
+    assert (status, report["leaderId"], report["leaderEpoch"]) == (0, lead, epoch)
+    for one in report["controllers"]:
+        assert (one["role"], one["reachable"], one["voter"]) == ("Leader" if one["id"] == lead else "Follower", "answers", True)
+        assert (one["epoch"], one["leaderId"], one["clusterId"], one["directoryId"]) == (epoch, lead, quorum.id, quorum[one["id"]].directory)
+        assert 0 <= one["highWatermark"] <= one["logEndOffset"] and one["flushedOffset"] <= one["logEndOffset"]
+    assert lead in [one["votedId"] for one in report["controllers"] if one["id"] != lead]
 
 
 def one_down(quorum):
@@ -114,7 +97,7 @@ def one_down(quorum):
     gone = next(i for i in quorum.nodes if i != lead)
     quorum.kill(gone)
     # On a busy machine another node may have become leader.
-    lead = int(says(quorum, rf"Node ([^{gone}]) leads epoch \d+; {refuses(gone)}\.")[1])
+    lead = int(prints(quorum, rf"Node ([^{gone}]) leads epoch \d+; {refuses(gone)}\.")[1])
     (stays,) = set(quorum.nodes) - {lead, gone}
     return lead, gone, stays
 
@@ -126,10 +109,9 @@ def two_down(quorum):
     if quorum[stays].kind == "kafka":  # only the leader returns the voters
         want = (rf"No leader (of epoch \d+ is reported by {stays}|can be seen: node {lead}, which led epoch \d+, refuses connections); "
                 rf"1 of 3 registered controllers can be reached \({refuses(gone, lead)}\), and it is unknown which of them are voters\.")
-    says(quorum, want, at=(stays,))
-    says(quorum, want)
-    eq(json.loads(ask(quorum, "--json")[1])["leaderId"], None, "the leader in JSON")
-    return lead, gone, stays
+    prints(quorum, want, at=(stays,))
+    prints(quorum, want)
+    assert explain_json(quorum)["leaderId"] is None
 
 
 def majority_just_died(quorum):
@@ -137,113 +119,103 @@ def majority_just_died(quorum):
     lead, _ = leads(quorum)
     gone = [i for i in quorum.nodes if i != lead]
     quorum.kill(*gone)
-    ended, text = ask(quorum)
+    status, text = explain(quorum.at())
     quorum.spawn(*gone)
     leads(quorum)
     sentence = text.splitlines()[-1]
-    eq((ended, sentence.startswith("No ")), (1, True), f"status, and that it says so: {sentence!r}")
-    has(sentence, "majority")
+    assert status == 1 and sentence.startswith("No ") and "majority" in sentence
 
 
 def all_down(quorum):
     stays = next(i for i, node in quorum.nodes.items() if node.alive())
     quorum.kill(stays)
     at = ", ".join(f"{at} refuses connections" for at in sorted(quorum.at().split(",")))
-    says(quorum, re.escape(f"No leader can be seen: no controller responds ({at})."))
+    prints(quorum, re.escape(f"No leader can be seen: no controller responds ({at})."))
     quorum.spawn()
     leads(quorum)
 
 
-def leader_killed():
-    lead, epoch = leads(ours)
-    ours.kill(lead)
-    found = says(ours, rf"Node (\d) leads epoch (\d+); {refuses(lead)}\.", others=ELECTION)
-    eq(int(found[1]) != lead and int(found[2]) > epoch, True, f"that another leads a later epoch than {epoch}: {found[0]}")
-    ours.spawn(lead)
-    leads(ours)
+def leader_killed(quorum):
+    lead, epoch = leads(quorum)
+    quorum.kill(lead)
+    found = prints(quorum, rf"Node (\d) leads epoch (\d+); {refuses(lead)}\.", others=ELECTION)
+    assert int(found[1]) != lead and int(found[2]) > epoch
+    quorum.spawn(lead)
+    leads(quorum)
 
 
-def paused(which):
+def paused(quorum, which):
     """On a busy machine, an unrelated election may occur; it will not occur every time."""
     end = time.monotonic() + LIMIT_S
-    while paused_once(which) != (which == "follower"):
+    while paused_once(quorum, which) != (which == "follower"):
         assert which == "follower" and time.monotonic() < end, f"the leader is {'another' if which == 'follower' else 'the same'}"
 
 
-def paused_once(which):
+def paused_once(quorum, which):
     """Returns whether the leader did not change meanwhile."""
-    lead, epoch = leads(ours)
-    others = [i for i in ours.nodes if i != lead]
+    lead, epoch = leads(quorum)
+    others = [i for i in quorum.nodes if i != lead]
     stopped = {"follower": others[:1], "leader": [lead], "two": [lead, others[0]]}[which]
     for i in stopped:
-        ours[i].pause()
+        quorum[i].pause()
     silent = f"nodes {min(stopped)} and {max(stopped)} do not answer" if which == "two" else f"{stopped[0]} does not answer"
     if which == "two":
-        says(ours, rf"No leader: 2 of 3 voters cannot be reached \({silent}\), so there is no majority\.")
+        prints(quorum, rf"No leader: 2 of 3 voters cannot be reached \({silent}\), so there is no majority\.")
         same = False
     else:
-        found = says(ours, rf"Node (\d) leads epoch (\d+); {silent}\.", others=ELECTION)
+        found = prints(quorum, rf"Node (\d) leads epoch (\d+); {silent}\.", others=ELECTION)
         same = (int(found[1]), int(found[2])) == (lead, epoch)
     for i in stopped:
-        ours[i].resume()
-    leads(ours)
+        quorum[i].resume()
+    leads(quorum)
     return same
 
 
-def another_cluster():
-    """Node 3 belongs to another cluster, and node 1 is down: there is no majority."""
-    mixed, other = Cluster(a.dir / "mixed", controllers="kkk"), new_id()
-    mixed[3].format(other)
-    mixed.spawn(2, 3)
-    says(mixed, re.escape(f"No leader: 2 of 3 voters cannot take part (1 refuses connections, 3 is of another cluster, {other}), so there is no majority."))
-    mixed.kill(2, 3)
+@pytest.mark.kafka
+def test_quorum_of_kraftig(quorum, step):
+    step("all are up", all_up, quorum)
+    step("Kafka's tool skips our additional fields", unless_changed, lambda: leads(quorum), lambda leader: tool_agrees(quorum, KAFKA, leader))
+    step("a majority has just died", majority_just_died, quorum)
+    step("one is down, then two", two_down, quorum)
+    step("all are down", all_down, quorum)
+    step("the leader is killed", leader_killed, quorum)
+    for which in ("follower", "leader", "two"):
+        step(f"paused: {which}", paused, quorum, which)
 
 
-def stock_all_up():
-    stock.spawn()
-
-    def all_say(leader):
+@pytest.mark.kafka
+def test_quorum_of_kafka(tmp_path, step):
+    def all_report(leader):
         lead, epoch = leader
-        said = {one["id"]: one for one in json.loads(ask(stock, "--json")[1])["controllers"]}
-        eq(sorted(said), [1, 2, 3], "who votes")
-        for i, one in said.items():
-            eq((one["role"], one["epoch"], one["leaderId"], one["clusterId"]), ("Leader" if i == lead else None, epoch, lead, stock.id), f"node {i}")
-    unless_changed(lambda: leads(stock), all_say)
+        found = {one["id"]: (one["role"], one["epoch"], one["leaderId"], one["clusterId"]) for one in explain_json(quorum)["controllers"]}
+        assert found == {i: ("Leader" if i == lead else None, epoch, lead, quorum.id) for i in (1, 2, 3)}
+
+    quorum = Cluster(tmp_path, controllers="aaa")
+    quorum.spawn()
+    step("all are up", unless_changed, lambda: leads(quorum), all_report)
+    step("one is down, then two", two_down, quorum)
 
 
-def full_disks():
-    """File systems of 64 MiB; a node needs 16 MiB of free space."""
-    full = Cluster(a.dir / "full", controllers="kkk")
-    for node in full.nodes.values():
+def test_voter_of_another_cluster(quorum):
+    """Node 3 belongs to another cluster, and node 1 is down: there is no majority."""
+    other = quorum[3].format(new_id())
+    quorum.spawn(2, 3)
+    prints(quorum, re.escape(f"No leader: 2 of 3 voters cannot take part (1 refuses connections, 3 is of another cluster, {other}), so there is no majority."))
+
+
+def test_full_disks(quorum):
+    """File systems of 64 MiB; a node needs 16 MiB of free space. Needs the permission to mount."""
+    for node in quorum.nodes.values():
         node.on_disk()
-    full.spawn()
-    first, _ = leads(full)
-    full[first].disk.fill(1 << 20)
+    quorum.spawn()
+    first, _ = leads(quorum)
+    quorum[first].disk.fill(1 << 20)
     # It reports the full disk a moment before it resigns.
-    second = int(says(full, rf"Node ([^{first}]) leads epoch \d+; the disk of {first} is full\.", others=[ALL, *ELECTION])[1])
-    full[second].disk.fill(1 << 20)
+    second = int(prints(quorum, rf"Node ([^{first}]) leads epoch \d+; the disk of {first} is full\.", others=[ALL, *ELECTION])[1])
+    quorum[second].disk.fill(1 << 20)
     both = sorted((first, second))
-    says(full, rf"No leader: only 1 of 3 voters can be reached and have enough disk space \(full: {both[0]}, {both[1]}\), so there is no majority\."
+    prints(quorum, rf"No leader: only 1 of 3 voters can be reached and have enough disk space \(full: {both[0]}, {both[1]}\), so there is no majority\."
          rf"|No majority: only 1 of 3 voters are with node \d, which leads epoch \d+ and is about to resign \(the disk of {both[0]} is full, the disk of {both[1]} is full\)\.")
     for i in both:
-        full[i].disk.free()
-    leads(full)
-    full.kill()
-
-
-ours = Cluster(a.dir / "ours", controllers="kkk")
-check("all are up", all_up)
-check("stock's tool skips what ours tells beside", stock_skips_it)
-check("a majority has just died", majority_just_died, ours)
-check("one is down, then two", two_down, ours)
-check("all are down", all_down, ours)
-check("the leader is killed", leader_killed)
-for who in ("follower", "leader", "two"):
-    check(f"paused: {who}", paused, who)
-ours.kill()
-check("one of another cluster", another_cluster)
-check("full disks", full_disks)
-stock = Cluster(a.dir / "kafka", controllers="sss")
-check("stock: all are up", stock_all_up)
-check("stock: one is down, then two", two_down, stock)
-check.finish()
+        quorum[i].disk.free()
+    leads(quorum)

@@ -1,7 +1,4 @@
-#!/usr/bin/env python3
 """Metadata snapshots (KIP-630): nodes take, load, download and delete them, and Kafka reads them.
-
-    metadata_snapshots.py [--quorums VOTERS ...]     (default: kkk kks ssk; s is a stock voter, k is ours)
 
 First with a single node: Kafka decodes its snapshots, starts from them and has the same metadata, and then kraftig again. Then with quorums of three static
 voters: the last voter is killed while the other two take snapshots and clean their logs, until the records that it lacks are deleted (Kafka checks every
@@ -9,26 +6,24 @@ voters: the last voter is killed while the other two take snapshots and clean th
 metadata, and to a new one. In the end all logs must be equal at common offsets, and everything acknowledged must exist, also after a kill -9 of all nodes.
 
 If all nodes of a quorum are kraftig, their traces are replayed with the model.
-
-Environment: KRAFTIG_CHECK (default target/release/kraftig-check), and KRAFTIG as in node.py. Needs confluent-kafka, Java and Maven. Prints "ok NAME" or "FAILED NAME why" for each check, and the totals in the last line.
 """
 
 import json
 import re
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
-from tests.harness.cluster import HARMLESS, KINDS, Cluster, Member
+import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import ConfigResource, NewTopic
-from tests.harness.topic_creations import admin, create
-from tests.harness.assertions import eq, has
-from tests.harness.node import Checks, arguments
-from tests.harness.programs import kafka_tool
-from tests.harness.waiting import LIMIT_S, until
 
-a = arguments(__doc__, quorums={"nargs": "+", "default": ["kkk", "kks", "ssk"], "metavar": "VOTERS"})
-check = Checks()
+from tests.harness.assertions import eq, has, in_time
+from tests.harness.cluster import HARMLESS, KINDS, Cluster, Member
+from tests.harness.topic_creations import admin, create
+from tests.harness.waiting import LIMIT_S, until
+from tests.quorum.tools import dump
+
+pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 SMALL: dict = {
     "metadata_log_max_record_bytes_between_snapshots": 5000,
     "metadata_max_retention_bytes": 20000,
@@ -46,110 +41,99 @@ def content(file):
         return None
 
 
-# One node
-
-
-def cluster(client):
+# ---------- one node
+def metadata(client):
     """Returns the metadata that clients see: partitions, leaders, topic configurations."""
+    def retention(name):
+        (future,) = client.describe_configs([ConfigResource(ConfigResource.Type.TOPIC, name)]).values()
+        return future.result(LIMIT_S)["retention.ms"].value
     topics = client.list_topics(timeout=LIMIT_S).topics
-    configs = {}
-    for t in topics:
-        for f in client.describe_configs([ConfigResource(ConfigResource.Type.TOPIC, t)]).values():
-            configs[t] = f.result(LIMIT_S)["retention.ms"].value
-    return {name: (configs[name], {p.id: (p.leader, p.replicas, p.isrs) for p in t.partitions.values()}) for name, t in topics.items()}
+    return {name: (retention(name), {p.id: (p.leader, p.replicas, p.isrs) for p in topic.partitions.values()}) for name, topic in topics.items()}
 
 
-def live(node, write=False, want=None):
-    """Starts and stops a node. Returns what clients saw, which in the end must match `want`."""
-    node.start()
-    client = admin(node)
-    if write:
-        for i in range(60):
-            for f in client.create_topics([NewTopic(f"t{i}", 1 + i % 7, 1, config={"retention.ms": str(1000000 + i)})]).values():
-                f.result(LIMIT_S)
-        for i in range(0, 60, 3):
-            for f in client.delete_topics([f"t{i}"]).values():
-                f.result(LIMIT_S)
-        p = Producer({"bootstrap.servers": node.bootstrap, "enable.idempotence": True, "log_level": 0})
-        p.produce("t1", b"x")
-        eq(p.flush(LIMIT_S), 0, "records that are not acknowledged")
-    end = time.monotonic() + LIMIT_S
-    while (seen := cluster(client)) != want and want and time.monotonic() < end:
+def fill(node):
+    """Starts a node, changes its metadata, and stops it. Returns the metadata."""
+    client = admin(node.start())
+    for i in range(60):
+        client.create_topics([NewTopic(f"t{i}", 1 + i % 7, 1, config={"retention.ms": str(1000000 + i)})])[f"t{i}"].result(LIMIT_S)
+    for i in range(0, 60, 3):
+        client.delete_topics([f"t{i}"])[f"t{i}"].result(LIMIT_S)
+    producer = Producer({"bootstrap.servers": node.bootstrap, "enable.idempotence": True, "log_level": 0})
+    producer.produce("t1", b"x")
+    assert producer.flush(LIMIT_S) == 0
+    found = metadata(client)
+    node.stop()
+    return found
+
+
+def starts_with(node, kind, expected):
+    """Runs a node of this kind on the directory until it has the expected metadata. Returns the seconds from start to stop."""
+    node.kind, started = kind, time.monotonic()
+    client = admin(node.start())
+    while (found := metadata(client)) != expected and time.monotonic() - started < LIMIT_S:
         time.sleep(0.1)
     node.stop()
-    return seen
+    assert found == expected
+    return time.monotonic() - started
 
 
 def decoded(node):
     """Decodes the latest snapshot with Kafka's tool."""
     *_, (latest, file) = node.snapshots().items()
     eq(oct(file.stat().st_mode)[-3:], "400", "mode")
-    said = kafka_tool("dump-log", "--cluster-metadata-decoder", "--files", file).stdout
-    assert "isvalid: false" not in said, said[-500:]
-    has(said, f"Snapshot end offset: {latest[0]}, epoch: {latest[1]}", "SnapshotHeader", "SnapshotFooter")
-    records = [json.loads(r) for r in re.findall(r" payload: (\{.*\})$", said, re.M)]
+    output = dump(file)
+    assert "isvalid: false" not in output, output[-500:]
+    has(output, f"Snapshot end offset: {latest[0]}, epoch: {latest[1]}", "SnapshotHeader", "SnapshotFooter")
+    records = [json.loads(r) for r in re.findall(r" payload: (\{.*\})$", output, re.M)]
     eq(records[0]["data"]["name"], "metadata.version", "the first record")
     topics = [r["data"]["name"] for r in records if r["type"] == "TOPIC_RECORD"]
     assert len(topics) > 20, topics
 
 
-def without_the_log(node, want):
+def without_the_log(node, kind, expected):
     """Deletes everything except for the latest snapshot, so that a start must load it."""
     *old, (latest, _) = node.snapshots().items()
     directory = node.metadata_log.parent
     for file in [*directory.glob("*.log"), *directory.glob("*.index"), *directory.glob("*.timeindex"), *(file for _, file in old)]:
         file.unlink()
-    seen = live(node, want=want)
+    starts_with(node, kind, expected)
     eq(min(node.batches()), latest[0], "the first offset of the log")
-    return seen
 
 
-def one_node():
-    node = Member(a.server, a.dir / "node", **SMALL)
+def test_one_node(server, tmp_path, step):
+    node = Member(server, tmp_path, **SMALL)
     node.format()
-    seen = check(f"{a.server}: a run with snapshots", live, node, True)
-    if not seen:
-        return
-    check(f"{a.server}: stock decodes the latest snapshot", decoded, node)
-    for kind in ("kafka", a.server):
-        node.kind = kind
-        check(f"{kind} starts on the directory", lambda: eq(live(node, want=seen), seen, "the cluster"))
-    lives = [check.seconds.get(f"{kind} starts on the directory") for kind in (a.server, "kafka")]
-    if all(lives):
-        check.in_time(f"{a.server} starts in time", *lives)
-    check(f"{a.server} starts from the snapshot alone", lambda: eq(without_the_log(node, seen), seen, "the cluster"))
-    node.kind = "kafka"
-    check("stock starts on that directory", lambda: eq(live(node, want=seen), seen, "the cluster"))
-    node.kind = a.server
-    check(f"{a.server} starts on that directory", lambda: eq(live(node, want=seen), seen, "the cluster"))
+    expected = step(f"{server}: a run with snapshots", fill, node)
+    assert expected
+    step("Kafka decodes the latest snapshot", decoded, node)
+    kafka_s, ours_s = (step(f"{kind} starts on the directory", starts_with, node, kind, expected) for kind in ("kafka", server))
+    if kafka_s and ours_s:
+        step(f"{server} starts in time", in_time, ours_s, kafka_s)
+    step(f"{server} starts from the snapshot alone", without_the_log, node, server, expected)
+    for kind in ("kafka", server):
+        step(f"{kind} starts on that directory", starts_with, node, kind, expected)
 
 
-# Three voters
-
-
+# ---------- three voters
 class Quorum(Cluster):
-    def __init__(self, name):
-        super().__init__(a.dir / name, controllers=name, brokers="kkk", traced=True, **SMALL)
+    def __init__(self, base, name):
+        super().__init__(base / name, controllers=name, brokers="kkk", traced=True, **SMALL)
         self.name, self.late = name, self[3]
         self.broker, self.fresh, self.paused = self.brokers.values()
         self.created, self.tried = [], 0
         self.seconds = None  # total duration of all steps
 
-    def check(self):
-        began = time.monotonic()
-
-        def step(text, function, *args):
-            return check(f"{self.name}: {text}", function, *args)
-
+    def scenario(self, step):
+        started = time.monotonic()
         leader, late = KINDS[self.name[0]], KINDS[self.name[2]]
         if step("start, and load", self.begin) and step(f"a {leader} leader deletes records that a {late} voter lacks", self.clean):
-            step(f"the {late} voter fetches a snapshot from the {leader} leader", self.comes_back)
-            step("a new observer starts with a snapshot", self.begins)
-            step("a paused observer continues with a snapshot", self.goes_on)
+            step(f"the {late} voter fetches a snapshot from the {leader} leader", self.late_voter_returns)
+            step("a new observer starts with a snapshot", self.new_observer_starts)
+            step("a paused observer continues with a snapshot", self.paused_observer_continues)
             step("the logs and the snapshots are the same", self.same)
             step("everything exists after a kill -9 of all nodes", self.after_kill)
             step("no errors are logged", self.errors)
-            self.seconds = time.monotonic() - began
+            self.seconds = time.monotonic() - started
         self.kill()
         if set(self.name) == {"k"}:
             step("the traces replay", self.replay)
@@ -175,7 +159,7 @@ class Quorum(Cluster):
 
     def clean(self):
         """Continues until the logs of the other nodes, for any leader, start after the end of the late node's log."""
-        begun = time.monotonic()
+        started = time.monotonic()
 
         def gone(node):
             ends = [end for end, _ in node.snapshots()]
@@ -183,15 +167,11 @@ class Quorum(Cluster):
 
         others = [node for node in self.voters.values() if node is not self.late]
         while not all(map(gone, others)):
-            assert time.monotonic() - begun < 2 * LIMIT_S, f"not cleaned: {[([*n.snapshots()], min(n.batches())) for n in others]}"
+            assert time.monotonic() - started < 2 * LIMIT_S, f"not cleaned: {[([*n.snapshots()], min(n.batches())) for n in others]}"
             self.load(5)
             time.sleep(0.1)
-        print(
-            f"   after {time.monotonic() - begun:.0f} s and {self.tried} topics; logs begin at {[min(n.batches()) for n in others]}, snapshots {[len(n.snapshots()) for n in others]}",
-            flush=True,
-        )
 
-    def comes_back(self):
+    def late_voter_returns(self):
         leader, _ = self.leader()
         assert leader is not self.late
         self.spawn(3)
@@ -206,20 +186,19 @@ class Quorum(Cluster):
         if theirs:
             assert own in theirs, f"the snapshot {name} is not the one of node {leader.node_id}, nor of another"
         self.caught_up()
-        first = self.begins_later(self.late)
-        print(f"   {self.late.kind}: its log ended at {self.end} and begins at {first}", flush=True)
+        self.begins_later(self.late)
         self.load(2)
 
     def begins_later(self, node):
-        """Whether its log starts after the end of the late node's log. Just before that, its files may be in the middle of a replacement."""
-        return until(f"a log of node {node.node_id} that begins after {self.end}", lambda: (first := min(node.batches(), default=0)) > self.end + 1 and first)
+        """Waits until its log starts after the end of the late node's log. Just before that, its files may be in the middle of a replacement."""
+        until(f"a log of node {node.node_id} that begins after {self.end}", lambda: min(node.batches(), default=0) > self.end + 1)
 
-    def begins(self):
+    def new_observer_starts(self):
         self.start(5)
         self.shows(self.created, exactly=True)
         self.begins_later(self.fresh)
 
-    def goes_on(self):
+    def paused_observer_continues(self):
         self.paused.resume()
         self.shows(self.created, exactly=True)
         self.begins_later(self.paused)
@@ -230,8 +209,7 @@ class Quorum(Cluster):
         """All logs have the same content at common offsets. One may have just been recreated, so that there are few common offsets."""
         until("anything in common", self.compared)
         for node in self.voters.values():
-            file = self.copied(node)
-            has(kafka_tool("dump-log", "--cluster-metadata-decoder", "--files", file).stdout, "SnapshotFooter")
+            has(dump(self.copied(node)), "SnapshotFooter")
 
     def copied(self, node):
         """Copies the latest snapshot, as it may be deleted when there are newer ones."""
@@ -246,10 +224,7 @@ class Quorum(Cluster):
 
     def compared(self):
         self.load(3)
-        shared = self.same_logs(self.caught_up())
-        if len(shared) > 3:
-            print(f"   {len(shared)} batches in common, from offset {min(shared)} on", flush=True)
-        return len(shared) > 3
+        return len(self.same_logs(self.caught_up())) > 3
 
     def after_kill(self):
         self.kill()
@@ -262,16 +237,21 @@ class Quorum(Cluster):
         eq(self.complaints(f"{HARMLESS}|only supported for testing"), [], "errors")
 
 
-one_node()
-# Run in parallel, as they mostly wait for Kafka's interval of 60 s.
-quorums = [Quorum(name) for name in a.quorums]
-threads = [threading.Thread(target=quorum.check) for quorum in quorums]
-for thread in threads:
-    thread.start()
-for thread in threads:
-    thread.join()
-led_by_stock = [quorum.seconds for quorum in quorums if quorum.name[0] == "s" and quorum.seconds]
-for quorum in quorums:
-    if quorum.name[0] == "k" and quorum.seconds and led_by_stock:
-        check.in_time(f"{quorum.name}: in time", quorum.seconds, max(led_by_stock))
-check.finish()
+def test_three_voters(tmp_path, step):
+    """The quorums run in parallel, as they mostly wait for Kafka's interval of 60 s. Only the main thread can report steps, so it does that afterwards."""
+    quorums, outcomes = [Quorum(tmp_path, name) for name in ("kkk", "kka", "aak")], []
+
+    def run_scenario(quorum):
+        def record(name, function):
+            outcomes.append((f"{quorum.name}: {name}", future := pool.submit(function)))
+            return not future.exception()
+        quorum.scenario(record)
+
+    with ThreadPoolExecutor(2 * len(quorums)) as pool:
+        list(pool.map(run_scenario, quorums))
+    for name, future in outcomes:
+        step(name, future.result)
+    *led_by_kraftig, led_by_kafka = quorums
+    for quorum in led_by_kraftig:
+        if quorum.seconds and led_by_kafka.seconds:
+            step(f"{quorum.name}: in time", in_time, quorum.seconds, led_by_kafka.seconds)

@@ -49,7 +49,7 @@ def test_log_append_time(clients):
 def test_records_above_the_partition_fetch_limit(clients, topic):
     clients.write(topic, [os.urandom(900_000) for _ in range(8)])
     values = clients.values(topic, 8, fetch_max_bytes=1_000_000, max_partition_fetch_bytes=1000, message_max_bytes=1_000_000)
-    assert list(map(len, values)) == [900_000] * 8
+    assert [len(value) for value in values] == [900_000] * 8
 
 
 def test_record_above_the_topic_limit_is_rejected(clients):
