@@ -102,7 +102,7 @@ def shape(value):
 
 
 def fields(program, arguments):
-    r = run(program, *arguments, ok=False)
+    r = run(program, *arguments, ok=False, limit=4 * LIMIT_S)
     return shape(json.loads(r.stdout.splitlines()[-1])), r.returncode
 
 
