@@ -35,6 +35,12 @@ macro_rules! aliases_of {
             <Witness as super::Named>::ALL.iter().copied().map(super::Named::name).collect()
         }
     }};
+    (quorum_model) => { deprecated! {
+        "use CrashPoint" pub use CrashPoint as Cut;
+        "use MessageLabel" pub use MessageLabel as Leg;
+        "use ResponseWithEntries" pub use ResponseWithEntries as Brought;
+    }};
+    (ActionKind) => { deprecated! { "use ActionKind" pub use ActionKind as What; } };
     (Explorable) => { deprecated! {
         "use witnesses" fn landmarks(&self) -> Vec<Witness> { self.witnesses() }
         "use describe_path" fn story(&self, path: &[Self::State]) -> Path { self.describe_path(path) }
@@ -92,7 +98,9 @@ macro_rules! aliases_of {
 
 #[cfg(feature = "model")]
 mod methods {
-    use crate::model::quorum::{LiveAction, LiveModel, LiveWorld, QuorumModel};
+    use crate::model::quorum::{
+        BoundsError, LiveAction, LiveModel, LiveWorld, Network, QuorumModel,
+    };
     use crate::model::{Checked, Liveness, LivenessModel, Path, System, Transition};
     use crate::quorum::properties::Property;
 
@@ -105,6 +113,7 @@ mod methods {
 
     impl QuorumModel {
         deprecated! { "use is_enabled" pub fn judges(&self, property: Property) -> bool { self.is_enabled(property) } }
+        deprecated! { "use with_network" pub fn over(self, network: Network) -> Result<Self, BoundsError> { self.with_network(network) } }
     }
 
     impl<S: Liveness> LivenessModel<S> {

@@ -19,16 +19,16 @@ pub struct Bounds {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum BoundsError {
     /// The number of servers is out of range.
-    #[error("--servers {0}: a state has room for 1 to {MAX_SERVERS} servers")]
+    #[error("--servers {0}: the model supports 1 to {MAX_SERVERS} servers")]
     Servers(u8),
     /// The number of values is out of range.
-    #[error("--values {0}: a state has room for 0 to {MAX_VALUES} values")]
+    #[error("--values {0}: the model supports 0 to {MAX_VALUES} values")]
     Values(u8),
     /// The number of elections is out of range.
-    #[error("--elections {0}: a state has room for 0 to {MAX_ELECTIONS} elections")]
+    #[error("--elections {0}: the model supports 0 to {MAX_ELECTIONS} elections")]
     Elections(u8),
     /// The number of restarts is out of range.
-    #[error("--restarts {0}: a state has room for 0 to {MAX_RESTARTS} restarts")]
+    #[error("--restarts {0}: the model supports 0 to {MAX_RESTARTS} restarts")]
     Restarts(u8),
 }
 

@@ -31,13 +31,13 @@ impl Field {
         ((1 << self.width) - 1) << self.at
     }
 
-    /// The mask of the bits that numbers up to `most` need.
-    pub(super) const fn used(self, most: u64) -> u64 {
-        ((1 << bits(most)) - 1) << self.at
+    /// The mask of the bits that numbers up to `max` need.
+    pub(super) const fn used(self, max: u64) -> u64 {
+        ((1 << bits(max)) - 1) << self.at
     }
 }
 
-/// The number of bits that numbers up to `most` need.
-pub(super) const fn bits(most: u64) -> u32 {
-    64 - most.leading_zeros()
+/// The number of bits that numbers up to `max` need.
+pub(super) const fn bits(max: u64) -> u32 {
+    64 - max.leading_zeros()
 }

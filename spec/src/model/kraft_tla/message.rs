@@ -1,7 +1,5 @@
 //! Messages, packed into words.
 
-use std::fmt;
-
 use super::field::Field;
 
 /// A message, and the number of its copies in flight. A message stays in the state after its last copy is delivered, because some
@@ -140,7 +138,7 @@ impl Message {
     }
 
     /// The epoch of the server that sent this response.
-    pub(super) fn answering_epoch(self) -> u8 {
+    pub(super) fn responder_epoch(self) -> u8 {
         if self.kind() == Kind::Refused { self.get(DETAIL_EPOCH) as u8 } else { self.epoch() }
     }
 
@@ -158,56 +156,5 @@ impl Message {
             Kind::VoteResponse | Kind::BeginQuorumResponse => self.get(DETAIL) == FENCED,
             kind => kind == Kind::Refused,
         }
-    }
-}
-
-impl fmt::Display for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let get = |field| self.get(field);
-        let (kind, from, to, epoch) = (self.kind(), self.from(), self.to(), self.epoch());
-        write!(f, "{kind:?} {from} -> {to}, epoch {epoch}")?;
-        match kind {
-            Kind::VoteRequest | Kind::FetchRequest => {
-                write!(f, ", log ends at {} in epoch {}", get(OFFSET), get(LAST))
-            }
-            Kind::VoteResponse => {
-                f.write_str(if get(DETAIL) == GRANTED { ", given" } else { ", not given" })?;
-                match get(LEADER) {
-                    0 => Ok(()),
-                    leader => write!(f, ", leader {leader}"),
-                }
-            }
-            Kind::BeginQuorumRequest | Kind::BeginQuorumResponse => Ok(()),
-            Kind::Fetched => {
-                write!(f, " at {}", get(OFFSET))?;
-                match get(DETAIL) {
-                    0 => f.write_str(": nothing")?,
-                    value => write!(f, ": {}:v{value}", get(DETAIL_EPOCH))?,
-                }
-                write!(f, ", high watermark {}", get(HIGH))
-            }
-            Kind::Diverging => {
-                let (offset, epoch) = (get(DETAIL), get(DETAIL_EPOCH));
-                write!(f, " at {}: from {offset} in epoch {epoch}", get(OFFSET))
-            }
-            Kind::Refused => {
-                let error = match get(DETAIL) {
-                    NOT_LEADER => "not the leader",
-                    FENCED_LEADER_EPOCH => "an old epoch",
-                    _ => "an unknown epoch",
-                };
-                write!(f, " at {}: {error} in epoch {}", get(OFFSET), get(DETAIL_EPOCH))?;
-                match get(LEADER) {
-                    0 => Ok(()),
-                    leader => write!(f, ", leader {leader}"),
-                }
-            }
-        }
-    }
-}
-
-impl fmt::Debug for Message {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }

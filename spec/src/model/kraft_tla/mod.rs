@@ -12,24 +12,32 @@
 //!   its epoch to 0. Without restarts this cannot happen. After a restart a server is a follower without a leader, even if it had voted,
 //!   and then it can happen: this is a flaw of the specification and not of Kafka.
 //! * **All servers** start unattached in epoch 1.
+//!
+//! `state.rs` has the state, with `server.rs` and `message.rs`; `actions.rs` the actions and successors, `invariants.rs` the properties,
+//! and `model.rs` the implementation of [`stateright::Model`].
 
+mod actions;
 mod bounds;
-mod canonical;
-mod code;
+mod bytes;
+mod display;
 mod field;
+mod invariants;
 mod message;
 mod model;
 mod server;
 mod state;
-mod step;
-mod story;
+mod symmetry;
+mod witnesses;
 
+pub use actions::{Action, ActionKind};
 pub use bounds::{Bounds, BoundsError};
+pub use invariants::{Property, Violations};
 pub use message::{Kind, Message};
 pub use model::KraftTla;
 pub use server::{Role, Server};
 pub use state::{Progress, State};
-pub use step::{Action, What};
+
+aliases_of!(ActionKind);
 
 #[cfg(test)]
 mod tests;

@@ -2,16 +2,18 @@
 
 use std::fmt;
 
-use stateright::{Model, Property};
+use stateright::Model;
 
+use super::actions::{Action, apply, candidates, step};
 use super::bounds::{Bounds, BoundsError};
-use super::canonical::Renamings;
-use super::code::Code;
-use super::server::{Role, Server};
-use super::state::{Progress, State};
-use super::step::{self, Action, What, apply, candidates};
-use crate::model::walk::{describe_violation, follow};
-use crate::model::{Explorable, FAULTS, Path, Witness};
+use super::bytes::Codec;
+use super::invariants::Property;
+use super::server::Server;
+use super::state::State;
+use super::symmetry::Renamings;
+use super::{display, witnesses};
+use crate::model::walk::{describe_violation, distinct, follow};
+use crate::model::{Explorable, Move, Path, PathStep, Walk, Witness};
 
 /// The model of the quorum according to the public `TLA+` specification, within bounds.
 pub struct KraftTla {
@@ -19,7 +21,7 @@ pub struct KraftTla {
     check_illegal_state: bool,
     /// `None` if states that differ in names are different.
     renamings: Option<Renamings>,
-    code: Code,
+    codec: Codec,
 }
 
 impl KraftTla {
@@ -32,7 +34,7 @@ impl KraftTla {
     ) -> Result<Self, BoundsError> {
         bounds.check()?;
         let renamings = symmetry.then(|| Renamings::new(bounds));
-        Ok(Self { bounds, check_illegal_state, renamings, code: Code::new(bounds) })
+        Ok(Self { bounds, check_illegal_state, renamings, codec: Codec::new(bounds) })
     }
 
     /// The bounds of the model.
@@ -63,17 +65,12 @@ impl KraftTla {
         self.renamings.as_ref().map_or(1, |renamings| renamings.orbit(state))
     }
 
-    /// The result of an action, without symmetry reduction.
-    pub(super) fn unrenamed(&self, state: &State, action: Action) -> Option<State> {
-        apply(self.bounds, state, action)
-    }
-
     /// Calls `visit` with each possible action and the resulting state. All results reuse one allocation.
-    fn follow_all(&self, state: &State, mut visit: impl FnMut(Action, &State)) {
-        let room = state.messages.len() + usize::from(self.bounds.servers);
-        let mut next = State { messages: Vec::with_capacity(room), ..State::default() };
+    fn visit_successors(&self, state: &State, mut visit: impl FnMut(Action, &State)) {
+        let capacity = state.messages.len() + usize::from(self.bounds.servers);
+        let mut next = State { messages: Vec::with_capacity(capacity), ..State::default() };
         candidates(self.bounds, state, |action| {
-            if step::follow(self.bounds, state, action, &mut next) {
+            if step(self.bounds, state, action, &mut next) {
                 if let Some(renamings) = &self.renamings {
                     renamings.canonical(&mut next);
                 }
@@ -81,65 +78,6 @@ impl KraftTla {
             }
         });
     }
-
-    fn servers<'a>(&self, state: &'a State) -> &'a [Server] {
-        &state.servers[..usize::from(self.bounds.servers)]
-    }
-
-    /// Whether these servers violate a property by themselves.
-    pub(super) fn breaks(&self, property: &str, state: &State, some: &[u8]) -> bool {
-        let mut alone = state.clone();
-        for id in (1..=self.bounds.servers).filter(|id| !some.contains(id)) {
-            alone.set(id, Server::new());
-        }
-        let mut all = self.properties().into_iter();
-        all.any(|it| it.name == property && !(it.condition)(self, &alone))
-    }
-
-    /// No server observed an inconsistency that the protocol should exclude.
-    fn no_illegal_state(&self, state: &State) -> bool {
-        self.servers(state).iter().all(|server| server.role() != Role::Illegal)
-    }
-
-    /// Two logs are equal up to the lower of both high watermarks.
-    fn no_log_divergence(&self, state: &State) -> bool {
-        pairs(self.servers(state)).all(|(one, other)| {
-            let both = one.high_watermark().min(other.high_watermark());
-            (1..=both).all(|offset| {
-                one.entry(offset).is_some() && one.entry(offset) == other.entry(offset)
-            })
-        })
-    }
-
-    /// No two servers in the same epoch know different leaders.
-    fn never_two_leaders_in_same_epoch(&self, state: &State) -> bool {
-        pairs(self.servers(state)).all(|(one, other)| {
-            one.epoch() != other.epoch()
-                || one.leader() == 0
-                || other.leader() == 0
-                || one.leader() == other.leader()
-        })
-    }
-
-    /// A leader in the highest epoch has every value that was acknowledged to a client.
-    fn leader_has_all_acked_values(&self, state: &State) -> bool {
-        let servers = self.servers(state);
-        let newest = servers.iter().map(|server| server.epoch()).max().unwrap_or(0);
-        (1..=self.bounds.values)
-            .filter(|value| state.progress(*value) == Progress::Acknowledged)
-            .all(|value| {
-                let leads =
-                    |server: &&Server| server.role() == Role::Leader && server.epoch() == newest;
-                servers.iter().filter(leads).all(|leader| leader.holds(value))
-            })
-    }
-}
-
-fn pairs(servers: &[Server]) -> impl Iterator<Item = (Server, Server)> {
-    servers
-        .iter()
-        .enumerate()
-        .flat_map(|(place, one)| servers[..place].iter().map(|other| (*one, *other)))
 }
 
 impl fmt::Debug for KraftTla {
@@ -165,41 +103,33 @@ impl Model for KraftTla {
     }
 
     fn next_state(&self, state: &State, action: Action) -> Option<State> {
-        self.unrenamed(state, action).map(|next| self.canonical(next))
+        apply(self.bounds, state, action).map(|next| self.canonical(next))
     }
 
-    fn properties(&self) -> Vec<Property<Self>> {
-        let mut properties = vec![
-            Property::always("NoLogDivergence", Self::no_log_divergence),
-            Property::always("NeverTwoLeadersInSameEpoch", Self::never_two_leaders_in_same_epoch),
-            Property::always("LeaderHasAllAckedValues", Self::leader_has_all_acked_values),
-        ];
-        if self.check_illegal_state {
-            properties.push(Property::always("NoIllegalState", Self::no_illegal_state));
-        }
-        properties
+    fn properties(&self) -> Vec<stateright::Property<Self>> {
+        let is_enabled =
+            |it: &Property| self.check_illegal_state || *it != Property::NoIllegalState;
+        let enabled = Property::ALL.into_iter().filter(is_enabled);
+        enabled.map(|it| stateright::Property::always(it.name(), it.condition())).collect()
     }
 }
 
-const ACKNOWLEDGED: u64 = 1 << What::ALL.len();
-const TRUNCATED: u64 = ACKNOWLEDGED << 1;
-
 impl Explorable for KraftTla {
     fn encode(&self, state: &State, to: &mut Vec<u8>) {
-        self.code.encode(state, to);
+        self.codec.encode(state, to);
     }
 
     fn decode(&self, bytes: &[u8]) -> State {
-        self.code.decode(bytes)
+        self.codec.decode(bytes)
     }
 
     fn successors(&self, state: &State, found: &mut Vec<(Action, State)>) {
-        self.follow_all(state, |action, next| found.push((action, next.clone())));
+        self.visit_successors(state, |action, next| found.push((action, next.clone())));
     }
 
     fn each_successor(&self, bytes: &[u8], mut visit: impl FnMut(u64, &[u8])) {
         let mut encoded = Vec::with_capacity(2 * bytes.len());
-        self.follow_all(&self.decode(bytes), |action, next| {
+        self.visit_successors(&self.decode(bytes), |action, next| {
             encoded.clear();
             self.encode(next, &mut encoded);
             visit(self.covered(Some(&action), next), &encoded);
@@ -207,59 +137,15 @@ impl Explorable for KraftTla {
     }
 
     fn witnesses(&self) -> Vec<Witness> {
-        let Bounds { servers, values, elections, restarts } = self.bounds;
-        let elects = elections > 0;
-        let answers = elects && servers > 1;
-        let diverges = elections > 1 && servers > 2 && values > 0;
-        let is_required = |what| match what {
-            What::Restart => restarts > 0,
-            What::RequestVote | What::BecomeLeader => elects,
-            What::ClientRequest => elects && values > 0,
-            What::HandleVoteRequest
-            | What::HandleVoteResponse
-            | What::HandleBeginQuorum
-            | What::SendFetch
-            | What::AcceptFetch
-            | What::HandleFetched => answers,
-            What::RefuseFetch => answers && (elections > 1 || restarts > 0),
-            // With two servers, the one that waits for a response would have to cause the refusal itself.
-            What::HandleRefused => answers && (elections > 1 && servers > 2 || restarts > 0),
-            What::AnswerDiverging | What::HandleDiverging => diverges,
-        };
-        let mut witnesses: Vec<_> = What::ALL
-            .iter()
-            .map(|what| Witness { name: what.landmark(), required: is_required(*what) })
-            .collect();
-        let acknowledges = answers && values > 0;
-        witnesses.push(Witness { name: "a value acknowledged", required: acknowledges });
-        witnesses.push(Witness { name: "a log truncated", required: diverges });
-        witnesses
+        witnesses::all(self.bounds)
     }
 
     fn covered(&self, action: Option<&Action>, next: &State) -> u64 {
-        let mut covered = 0;
-        if let Some(action) = action {
-            covered |= 1 << action.what as u32 | u64::from(action.what.faults()) << FAULTS;
-            // When logs diverge, the follower's log is always longer than the common prefix.
-            if action.what == What::HandleDiverging {
-                covered |= TRUNCATED;
-            }
-        }
-        let values = 1..=self.bounds.values;
-        if values.into_iter().any(|value| next.progress(value) == Progress::Acknowledged) {
-            covered |= ACKNOWLEDGED;
-        }
-        covered
+        witnesses::of_step(self.bounds, action, next)
     }
 
     fn meaning(&self, property: &str) -> &'static str {
-        match property {
-            "NoLogDivergence" => "Two logs are equal up to the lower of both high watermarks.",
-            "NeverTwoLeadersInSameEpoch" => "All servers of an epoch know the same leader.",
-            "LeaderHasAllAckedValues" => "The latest leader has every acknowledged value.",
-            "NoIllegalState" => "No server reaches a state that the specification calls illegal.",
-            _ => "",
-        }
+        Property::named(property).map_or("", Property::meaning)
     }
 
     fn describe_violation(&self, path: &[State], property: &str) -> Option<String> {
@@ -268,5 +154,55 @@ impl Explorable for KraftTla {
 
     fn describe_path(&self, path: &[State]) -> Path {
         follow(self, path).1
+    }
+}
+
+impl Walk for KraftTla {
+    type World = State;
+    type Event = Action;
+
+    fn lanes(&self) -> Vec<String> {
+        let servers = (1..=self.bounds.servers).map(|id| format!("server {id}"));
+        servers.chain(["clients", "network"].map(str::to_owned)).collect()
+    }
+
+    fn start_world(&self) -> State {
+        self.initial()
+    }
+
+    fn moves(&self, state: &State) -> Vec<Move<Self>> {
+        let mut actions = Vec::new();
+        self.actions(state, &mut actions);
+        let step = |event: Action| {
+            let world = apply(self.bounds, state, event)?;
+            let state = self.canonical(world.clone());
+            Some(Move { event, faults: event.what.faults(), world, state })
+        };
+        distinct(self, actions.into_iter().filter_map(step))
+    }
+
+    fn describe_step(&self, event: Option<&Action>, state: &State) -> PathStep {
+        let action = event.map_or_else(|| "all begin".to_owned(), |event| format!("{event:?}"));
+        let message = event.and_then(|event| event.message);
+        let message = message.map(|it| (usize::from(it.from()) - 1, usize::from(it.to()) - 1));
+        PathStep { action, message, lanes: display::lanes(self.bounds, state) }
+    }
+
+    fn named(&self, world: &State, _: &State) -> State {
+        world.clone()
+    }
+
+    fn world(&self, state: &State) -> State {
+        state.clone()
+    }
+
+    fn describe_violating_step(
+        &self,
+        property: &str,
+        _: &State,
+        _: &Action,
+        after: &State,
+    ) -> Option<String> {
+        Some(display::violation(self, Property::named(property)?, after))
     }
 }

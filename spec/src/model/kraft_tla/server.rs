@@ -1,7 +1,5 @@
 //! A server, packed into a word.
 
-use std::fmt;
-
 use super::bounds::MAX_VALUES;
 use super::field::Field;
 
@@ -39,7 +37,7 @@ impl Role {
 
 /// The part of a server's state that an election changes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Stance {
+pub(super) struct Election {
     pub(super) role: Role,
     pub(super) epoch: u8,
     /// Servers count from 1; 0 is none.
@@ -53,7 +51,7 @@ pub(super) const LOG: Field = Field::new(8, 15);
 /// The pending fetch, as [`super::message::FETCH`]; 0 if there is none.
 pub(super) const FETCH: Field = Field::new(23, 8);
 /// The server that the pending fetch was sent to.
-pub(super) const ASKED: Field = Field::new(31, 3);
+pub(super) const FETCH_TARGET: Field = Field::new(31, 3);
 pub(super) const VOTED: Field = Field::new(34, 3);
 pub(super) const LEADER: Field = Field::new(37, 3);
 /// The three fields that name servers.
@@ -157,41 +155,17 @@ impl Server {
         last.map_or((0, 0), |offset| (offset, self.get(epoch_at(offset))))
     }
 
-    pub(super) fn stance(self) -> Stance {
-        Stance { role: self.role(), epoch: self.epoch(), leader: self.leader() }
+    pub(super) fn election(self) -> Election {
+        Election { role: self.role(), epoch: self.epoch(), leader: self.leader() }
     }
 
     #[must_use]
-    pub(super) fn takes(self, Stance { role, epoch, leader }: Stance) -> Self {
+    pub(super) fn with_election(self, Election { role, epoch, leader }: Election) -> Self {
         self.with(ROLE, role as u64).with(EPOCH, u64::from(epoch)).with(LEADER, u64::from(leader))
     }
 
     #[must_use]
-    pub(super) fn waits_for_nothing(self) -> Self {
-        self.with(FETCH, 0).with(ASKED, 0)
-    }
-}
-
-/// Displays a log as epochs and values.
-pub(super) struct Log(pub(super) Server);
-
-impl fmt::Display for Log {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("[")?;
-        for offset in 1..=self.0.end() {
-            let gap = if offset > 1 { " " } else { "" };
-            write!(f, "{gap}{}:v{}", self.0.get(epoch_at(offset)), self.0.get(value_at(offset)))?;
-        }
-        f.write_str("]")
-    }
-}
-
-impl fmt::Debug for Server {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Stance { role, epoch, leader } = self.stance();
-        write!(f, "{role:?} e{epoch} leader {leader} voted {}", self.get(VOTED))?;
-        write!(f, " log {} hw {}", Log(*self), self.high_watermark())?;
-        write!(f, " votes {:b} ends {:b}", self.get(VOTES), self.get(ENDS))?;
-        write!(f, " fetch {:b} of {}", self.get(FETCH), self.get(ASKED))
+    pub(super) fn without_pending_fetch(self) -> Self {
+        self.with(FETCH, 0).with(FETCH_TARGET, 0)
     }
 }

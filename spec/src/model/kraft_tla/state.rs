@@ -40,7 +40,7 @@ impl State {
     }
 
     /// Copies another state into this one and reuses its allocation.
-    pub(super) fn become_like(&mut self, other: &Self) {
+    pub(super) fn copy_from(&mut self, other: &Self) {
         let mut messages = std::mem::take(&mut self.messages);
         messages.clear();
         messages.extend_from_slice(&other.messages);
@@ -84,7 +84,7 @@ impl State {
             Ok(_) if once => return false,
             Ok(at) => {
                 let count = self.messages[at].get(COUNT) + 1;
-                assert!(count <= COUNT.mask(), "a message has room for {} copies", COUNT.mask());
+                assert!(count <= COUNT.mask(), "a message has at most {} copies", COUNT.mask());
                 self.messages[at] = self.messages[at].with(COUNT, count);
             }
             Err(at) => self.messages.insert(at, message.with(COUNT, 1)),
@@ -94,13 +94,13 @@ impl State {
 
     /// Removes a copy.
     pub(super) fn deliver(&mut self, message: Message) {
-        let at = self.find(message).expect("what is delivered was sent");
+        let at = self.find(message).expect("a delivered message was sent");
         let count = self.messages[at].get(COUNT);
         self.messages[at] = self.messages[at].with(COUNT, count - 1);
     }
 
     /// Whether a copy is in flight.
-    pub(super) fn is_under_way(&self, message: Message) -> bool {
+    pub(super) fn is_in_flight(&self, message: Message) -> bool {
         self.find(message).is_ok_and(|at| self.messages[at].get(COUNT) > 0)
     }
 

@@ -15,6 +15,18 @@ fn model(bounds: Bounds, symmetry: bool) -> KraftTla {
     KraftTla::new(bounds, symmetry, bounds.restarts == 0).unwrap()
 }
 
+fn encoded(model: &KraftTla, state: &State) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    model.encode(state, &mut bytes);
+    bytes
+}
+
+fn successors(model: &KraftTla, state: &State) -> Vec<(Action, State)> {
+    let mut found = Vec::new();
+    model.successors(state, &mut found);
+    found
+}
+
 /// The results of a breadth-first search.
 #[derive(Default)]
 struct Found {
@@ -33,10 +45,7 @@ fn search(model: &KraftTla) -> Found {
     assert!(properties.iter().all(|property| property.expectation == Expectation::Always));
     let mut found = Found { generated: 1, ..Found::default() };
     let mut level = vec![model.initial()];
-    let mut successors = Vec::new();
-    let mut bytes = Vec::new();
-    model.encode(&level[0], &mut bytes);
-    found.states.insert(bytes.clone());
+    found.states.insert(encoded(model, &model.initial()));
     while !level.is_empty() {
         let mut next_level = Vec::new();
         for state in level {
@@ -46,14 +55,10 @@ fn search(model: &KraftTla) -> Found {
                     found.broken.entry(property.name).or_insert(found.levels);
                 }
             }
-            model.successors(&state, &mut successors);
-            found.generated += successors.len() as u64;
-            for (action, next) in successors.drain(..) {
+            for (action, next) in successors(model, &state) {
+                found.generated += 1;
                 found.covered |= model.covered(Some(&action), &next);
-                bytes.clear();
-                model.encode(&next, &mut bytes);
-                if !found.states.contains(&bytes) {
-                    found.states.insert(bytes.clone());
+                if found.states.insert(encoded(model, &next)) {
                     next_level.push(next);
                 }
             }
@@ -97,7 +102,7 @@ fn tlc_finds_the_same_numbers() {
 }
 
 #[test]
-fn what_symmetry_leaves_out_is_counted_by_orbits() {
+fn orbits_add_up_to_all_states() {
     for ((servers, values, elections, restarts), states) in [
         ((2, 1, 2, 0), 1_230),
         ((2, 2, 2, 0), 8_076),
@@ -114,21 +119,16 @@ fn what_symmetry_leaves_out_is_counted_by_orbits() {
 /// All reachable states.
 fn reachable(model: &KraftTla) -> HashSet<State> {
     let mut seen = HashSet::from([model.initial()]);
-    let mut next = vec![model.initial()];
-    let mut successors = Vec::new();
-    while let Some(state) = next.pop() {
-        model.successors(&state, &mut successors);
-        for (_, successor) in successors.drain(..) {
-            if seen.insert(successor.clone()) {
-                next.push(successor);
-            }
-        }
+    let mut pending = vec![model.initial()];
+    while let Some(state) = pending.pop() {
+        let next = successors(model, &state).into_iter().map(|(_, next)| next);
+        pending.extend(next.filter(|next| seen.insert(next.clone())));
     }
     seen
 }
 
 #[test]
-fn a_state_is_its_bytes() {
+fn encoding_is_reversible() {
     for (bounds, symmetry) in [
         (bounds(2, 1, 2, 1), false),
         (bounds(2, 2, 2, 0), true),
@@ -151,7 +151,7 @@ fn a_state_is_its_bytes() {
 
 /// The state after server `i` is renamed to `names[i - 1]`, computed field by field.
 fn renamed(state: &State, names: &[u8]) -> State {
-    use super::server::{ASKED, LEADER, VOTED, VOTES, end_of};
+    use super::server::{FETCH_TARGET, LEADER, VOTED, VOTES, end_of};
     let new = |name: u64| match name {
         0 => 0,
         name => u64::from(names[name as usize - 1]),
@@ -159,7 +159,7 @@ fn renamed(state: &State, names: &[u8]) -> State {
     let mut renamed = state.clone();
     for old in 1..=names.len() as u8 {
         let mut server = state.server(old);
-        for field in [ASKED, LEADER, VOTED] {
+        for field in [FETCH_TARGET, LEADER, VOTED] {
             server = server.with(field, new(state.server(old).get(field)));
         }
         server = server.with(VOTES, 0);
@@ -186,18 +186,18 @@ fn renamed_states_are_one() {
     let (plain, symmetric) = (model(bounds(3, 1, 1, 0), false), model(bounds(3, 1, 1, 0), true));
     let mut canonical = HashSet::new();
     for state in reachable(&plain) {
-        let stands = symmetric.canonical(state.clone());
+        let representative = symmetric.canonical(state.clone());
         let forms: HashSet<_> = orders.iter().map(|names| renamed(&state, names)).collect();
-        assert!(forms.contains(&stands));
-        assert_eq!(symmetric.orbit(&stands), forms.len() as u64);
-        assert!(forms.into_iter().all(|form| symmetric.canonical(form) == stands));
-        canonical.insert(stands);
+        assert!(forms.contains(&representative));
+        assert_eq!(symmetric.orbit(&representative), forms.len() as u64);
+        assert!(forms.into_iter().all(|form| symmetric.canonical(form) == representative));
+        canonical.insert(representative);
     }
     assert_eq!(canonical, reachable(&symmetric));
 }
 
 #[test]
-fn a_restart_leads_to_what_should_be_impossible() {
+fn a_restart_reaches_an_illegal_state() {
     for symmetry in [false, true] {
         let model = KraftTla::new(bounds(3, 1, 1, 1), symmetry, true).unwrap();
         assert_eq!(search(&model).broken, HashMap::from([("NoIllegalState", 6)]));
@@ -205,90 +205,90 @@ fn a_restart_leads_to_what_should_be_impossible() {
 }
 
 #[test]
-fn what_must_be_come_across_is_come_across_and_nothing_else() {
+fn exactly_the_required_witnesses_are_reached() {
     let mut all = Vec::new();
     for servers in 1..=3 {
         for values in 0..=2 {
-            let most = if servers == 3 { 1 } else { 2 };
-            all.extend((0..=most).map(|elections| bounds(servers, values, elections, 0)));
+            let max = if servers == 3 { 1 } else { 2 };
+            all.extend((0..=max).map(|elections| bounds(servers, values, elections, 0)));
         }
     }
     all.extend([bounds(2, 1, 1, 1), bounds(2, 1, 2, 1), bounds(3, 1, 1, 1), bounds(2, 0, 0, 1)]);
     for bounds in all {
         let model = model(bounds, true);
         let covered = search(&model).covered;
-        for (index, landmark) in model.witnesses().into_iter().enumerate() {
+        for (index, witness) in model.witnesses().into_iter().enumerate() {
             let is_covered = covered >> index & 1 == 1;
-            assert_eq!(is_covered, landmark.required, "{} in {bounds:?}", landmark.name);
+            assert_eq!(is_covered, witness.required, "{} in {bounds:?}", witness.name);
         }
     }
 }
 
 /// The result of the action of this kind at a server.
-fn follow(model: &KraftTla, state: &State, what: What, server: u8) -> (Action, State) {
-    let mut successors = Vec::new();
-    model.successors(state, &mut successors);
-    let is_it = |(action, _): &(Action, State)| action.what == what && action.server == server;
-    successors.into_iter().find(is_it).unwrap_or_else(|| panic!("{what:?} at {server}: {state:#?}"))
+fn follow(model: &KraftTla, state: &State, what: ActionKind, server: u8) -> (Action, State) {
+    let is_match = |(action, _): &(Action, State)| action.what == what && action.server == server;
+    let step = successors(model, state).into_iter().find(is_match);
+    step.unwrap_or_else(|| panic!("{what:?} at {server}: {state:#?}"))
 }
 
 #[test]
-fn a_log_that_diverges_is_cut() {
+fn a_diverging_log_is_truncated() {
     let model = model(bounds(3, 1, 2, 0), false);
     let mut state = model.initial();
     let mut covered = 0;
     for (what, server) in [
-        (What::RequestVote, 1),
-        (What::HandleVoteRequest, 2),
-        (What::HandleVoteResponse, 1),
-        (What::BecomeLeader, 1),
-        (What::ClientRequest, 1),
-        (What::HandleBeginQuorum, 2),
-        (What::RequestVote, 2),
-        (What::HandleVoteRequest, 3),
-        (What::HandleVoteRequest, 3),
-        (What::HandleVoteResponse, 2),
-        (What::BecomeLeader, 2),
-        (What::HandleBeginQuorum, 1),
-        (What::SendFetch, 1),
-        (What::AnswerDiverging, 2),
+        (ActionKind::RequestVote, 1),
+        (ActionKind::HandleVoteRequest, 2),
+        (ActionKind::HandleVoteResponse, 1),
+        (ActionKind::BecomeLeader, 1),
+        (ActionKind::ClientRequest, 1),
+        (ActionKind::HandleBeginQuorum, 2),
+        (ActionKind::RequestVote, 2),
+        (ActionKind::HandleVoteRequest, 3),
+        (ActionKind::HandleVoteRequest, 3),
+        (ActionKind::HandleVoteResponse, 2),
+        (ActionKind::BecomeLeader, 2),
+        (ActionKind::HandleBeginQuorum, 1),
+        (ActionKind::SendFetch, 1),
+        (ActionKind::AnswerDiverging, 2),
     ] {
         let (action, next) = follow(&model, &state, what, server);
         covered |= model.covered(Some(&action), &next);
         state = next;
     }
     assert_eq!(state.server(1).entry(1), Some((2, 1)));
-    let (action, next) = follow(&model, &state, What::HandleDiverging, 1);
+    let (action, next) = follow(&model, &state, ActionKind::HandleDiverging, 1);
     assert_eq!(next.server(1).end(), 0);
-    let cut = model.witnesses().iter().position(|landmark| landmark.name == "a log truncated");
-    let cut = 1 << cut.unwrap();
-    assert_eq!((covered & cut, model.covered(Some(&action), &next) & cut), (0, cut));
+    let truncated = model.witnesses().iter().position(|witness| witness.name == "a log truncated");
+    let truncated = 1 << truncated.unwrap();
+    assert_eq!(
+        (covered & truncated, model.covered(Some(&action), &next) & truncated),
+        (0, truncated)
+    );
 }
 
-/// A follower whose log diverges always has a longer log before it is truncated. Therefore the landmark needs no other condition.
+/// A follower whose log diverges always has a longer log before it is truncated. Therefore the witness needs no other condition.
 #[test]
-fn a_divergence_always_cuts() {
+fn a_divergence_always_truncates() {
     let model = model(bounds(3, 2, 3, 0), false);
-    let (mut draw, mut cuts) = (1_u64, 0);
-    let mut successors = Vec::new();
+    let (mut draw, mut truncations) = (1_u64, 0);
     for _ in 0..3_000 {
         let mut state = model.initial();
         for _ in 0..80 {
-            model.successors(&state, &mut successors);
+            let mut successors = successors(&model, &state);
             if successors.is_empty() {
                 break;
             }
             draw = draw.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             let (action, next) = successors.swap_remove((draw >> 33) as usize % successors.len());
-            if action.what == What::HandleDiverging {
+            if action.what == ActionKind::HandleDiverging {
                 assert!(next.server(action.server).end() < state.server(action.server).end());
-                cuts += 1;
+                truncations += 1;
             }
             state = next;
-            successors.clear();
         }
     }
-    assert!(cuts > 10, "{cuts} divergences");
+    assert!(truncations > 10, "{truncations} divergences");
 }
 
 #[test]
@@ -299,7 +299,7 @@ fn stateright_finds_as_many() {
 }
 
 #[test]
-fn a_story_keeps_the_names_of_servers() {
+fn a_path_keeps_the_names_of_servers() {
     let model = KraftTla::new(bounds(3, 1, 1, 1), true, true).unwrap();
     let property = &model.properties()[3];
     let mut paths = vec![vec![model.initial()]];
@@ -309,18 +309,17 @@ fn a_story_keeps_the_names_of_servers() {
             break paths.swap_remove(place);
         }
         let longer = paths.iter().flat_map(|path| {
-            let mut successors = Vec::new();
-            model.successors(&path[path.len() - 1], &mut successors);
+            let successors = successors(&model, &path[path.len() - 1]);
             successors.into_iter().map(move |(_, next)| [&path[..], &[next]].concat())
         });
         paths = longer.collect();
     };
-    let story = model.describe_path(&path);
-    assert_eq!(story.steps.len(), 7);
+    let path = model.describe_path(&path);
+    assert_eq!(path.steps.len(), 7);
     let epochs = |lane: usize| {
-        story.steps.iter().map(move |step| step.lanes[lane][1].1.parse::<u32>().unwrap())
+        path.steps.iter().map(move |step| step.lanes[lane][1].1.parse::<u32>().unwrap())
     };
-    let roles = |lane: usize| story.steps.iter().map(move |step| step.lanes[lane][0].1.as_str());
+    let roles = |lane: usize| path.steps.iter().map(move |step| step.lanes[lane][0].1.as_str());
     let illegal = (0..3).filter(|lane| roles(*lane).next_back() == Some("Illegal"));
     let illegal: Vec<_> = illegal.collect();
     assert_eq!(illegal.len(), 1);
@@ -370,13 +369,13 @@ fn broken_properties_are_seen() {
 }
 
 #[test]
-fn bounds_say_what_fits() {
+fn unsupported_bounds_are_rejected() {
     for (bounds, text) in [
-        (bounds(0, 1, 1, 0), "--servers 0: a state has room for 1 to 5 servers"),
-        (bounds(6, 1, 1, 0), "--servers 6: a state has room for 1 to 5 servers"),
-        (bounds(3, 4, 1, 0), "--values 4: a state has room for 0 to 3 values"),
-        (bounds(3, 1, 7, 0), "--elections 7: a state has room for 0 to 6 elections"),
-        (bounds(3, 1, 1, 8), "--restarts 8: a state has room for 0 to 7 restarts"),
+        (bounds(0, 1, 1, 0), "--servers 0: the model supports 1 to 5 servers"),
+        (bounds(6, 1, 1, 0), "--servers 6: the model supports 1 to 5 servers"),
+        (bounds(3, 4, 1, 0), "--values 4: the model supports 0 to 3 values"),
+        (bounds(3, 1, 7, 0), "--elections 7: the model supports 0 to 6 elections"),
+        (bounds(3, 1, 1, 8), "--restarts 8: the model supports 0 to 7 restarts"),
     ] {
         assert_eq!(KraftTla::new(bounds, true, false).unwrap_err().to_string(), text);
     }

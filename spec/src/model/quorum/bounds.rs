@@ -6,7 +6,7 @@ use super::snapshots::Snapshots;
 pub(super) const MAX_NODES: u8 = 7;
 
 /// Limits on changes of the voters.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Changes {
     /// Maximum number of added voters.
     pub adds: u8,
@@ -57,11 +57,11 @@ impl Bounds {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BoundsError {
     /// The number of nodes is out of range.
-    #[error("--nodes {0}: the model holds 1 to 7 nodes")]
+    #[error("--nodes {0}: the model supports 1 to 7 nodes")]
     Nodes(u8),
     /// A log could exceed the size that a state can represent.
     #[error(
-        "--epochs {epochs} --values {values}: with {nodes} nodes a state has room for {room} of both together"
+        "--epochs {epochs} --values {values}: with {nodes} nodes their sum must be at most {room}"
     )]
     Logs {
         /// The requested number of nodes.
@@ -74,18 +74,16 @@ pub enum BoundsError {
         room: u32,
     },
     /// The number of initial voters is zero, or exceeds the number of nodes.
-    #[error("--voters: of {0} nodes 1 to {0} vote at first")]
+    #[error("--voters: with {0} nodes there must be 1 to {0} initial voters")]
     FirstVoters(u8),
     /// A message cannot represent the voters of this number of nodes.
-    #[error("--nodes {0}: where voters change, only the network rpc holds more than 3 nodes")]
+    #[error("--nodes {0}: if voters change, only the network rpc supports more than 3 nodes")]
     NamedVoters(u8),
     /// The number of crashes is too large to count.
     #[error("--crashes {0}: at most 14 can be counted; `any` needs no count")]
     Crashes(u8),
     /// Deferred snapshots need whole RPCs, because loading one is a single action.
-    #[error(
-        "--network: only rpc leaves open which snapshots there are; others take --snapshots stored"
-    )]
+    #[error("--network: only rpc supports deferred snapshots; use --snapshots stored")]
     DeferredSnapshots,
     /// Assumed pre-votes need whole RPCs.
     #[error("--network: only rpc assumes pre-votes")]

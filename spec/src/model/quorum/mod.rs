@@ -11,43 +11,41 @@
 //! * **Symmetry**: states that differ only in the names of nodes or values are equal.
 //!
 //! `papers/quorum.md` explains why each of these forms preserves all reachable states of a node.
+//!
+//! `state.rs` has the state, `actions.rs` the actions and successors, `invariants.rs` the checks of the properties, and `model.rs` the
+//! implementation of [`stateright::Model`]. `liveness` is a second model of the same nodes, with timers and links. `packing` only
+//! makes the search fast.
 
-mod action;
-mod blame;
+mod actions;
 mod bounds;
-mod checked;
 mod directory;
-mod draft;
+mod display;
+mod effects;
+mod invariants;
 mod liveness;
 mod lost_majority;
-mod memo;
-mod message;
+mod model;
 mod network;
-mod next;
-mod node;
-mod pack;
-mod pieces;
+mod packing;
 mod proved;
 mod snapshots;
-mod story;
+mod state;
 mod symmetry;
 mod value;
-mod witness;
-mod world;
+mod witnesses;
 
-pub use action::{Action, Cut, Leg, Rpc};
+pub use actions::{Action, CrashPoint, MessageLabel, Rpc, Successor};
 pub use bounds::{Bounds, BoundsError, Changes};
-pub use checked::{QuorumModel, Transition};
 pub use liveness::{LiveAction, LiveBounds, LiveModel, LiveVoters, LiveWorld, LivenessProperty};
-pub use message::{Brought, Message};
+pub use model::{QuorumModel, Transition};
 pub use network::Network;
-pub use node::Node;
-pub use pack::Packed;
+pub use packing::Packed;
 pub use snapshots::Snapshots;
+pub use state::{Message, Node, ResponseWithEntries, World};
 pub use value::Value;
-pub use witness::Witness;
-pub use world::{Successor, World};
+pub use witnesses::Witness;
 
+aliases_of!(quorum_model);
 aliases_of!(LivenessProperty);
 
 #[cfg(test)]

@@ -1,16 +1,15 @@
 //! Explains the steps of the quorum model by those of the protocol that is proved in `spec/proof/quorum.py`.
 //!
-//! The proof remembers all votes, and all records that a leader ever had. A state of the model does not, and need not: a vote is counted in the
+//! The state of the proof contains all votes, and all records that a leader ever had. A state of the model does not, and need not: a vote is counted in the
 //! step in which it is given, a follower fetches while its leader leads, and nodes keep what they decided in their present epoch. So each rule can
 //! be evaluated on the nodes that a step involves.
 
 use std::collections::BTreeSet;
 
-use super::action::{Action, Rpc};
+use super::actions::{Action, Rpc};
 use super::network::Network;
-use super::node::Node;
-use super::value::{Value, named_by};
-use super::world::{World, index};
+use super::state::{Node, World, index};
+use super::value::{Value, common_prefix, decode_voters};
 use crate::model::proof::Explanation;
 use crate::quorum::properties::{Entry, Property, Violations, changes_by_one};
 use crate::quorum::{Progress, Role, VoterChange, VoterSet};
@@ -33,8 +32,12 @@ const AFTER_LAST: &str = "the offset is after the leader's last";
 
 /// Whether the proof covers the steps of this world. It does not contain messages in flight, and ends with the recovery of a lost majority.
 pub(super) fn covers(world: &World) -> bool {
-    let recovered = |node: &Node| !node.state.config.outside.is_empty();
-    world.network == Network::Rpc && !world.nodes.iter().any(|node| recovered(node))
+    world.network == Network::Rpc && !world.nodes.iter().any(|node| node.is_recovered())
+}
+
+/// Returns [`UNPROVED`] if a step breaks a rule of the proof.
+pub(super) fn violations(before: &World, action: Action, after: &World) -> Violations {
+    if covers(before) && explain(before, action, after).broken.is_some() { UNPROVED } else { 0 }
 }
 
 /// Explains a step from a world that the proof [covers].
@@ -68,7 +71,7 @@ pub(super) fn explain(before: &World, action: Action, after: &World) -> Explanat
         | Action::Crash(node, ..)
         | Action::Resign(node) => change(node, None),
         // The decisive pre-vote of a node arrives.
-        Action::Arrive(leg, ..) => change(leg.from, None),
+        Action::Arrive(label, ..) => change(label.from, None),
         // After the loss of its disk, a node is another node of the proof, which has done nothing yet.
         Action::Wipe(_)
         | Action::Recover(_)
@@ -203,7 +206,7 @@ impl Change<'_> {
     }
 
     fn log(&mut self) {
-        let kept = common(&self.was.log, &self.is.log);
+        let kept = common_prefix(&self.was.log, &self.is.log);
         let loses = kept < self.was.log.len();
         let keeps_flushed = kept >= flushed(self.was);
         let leader = self.peer.map(|[was, _]| was).filter(|peer| {
@@ -213,7 +216,7 @@ impl Change<'_> {
             // A leader that lost records would append others at the same offsets.
             self.explanation.require(APPEND, AFTER_LAST, !loses);
         } else if let Some(leader) = leader.filter(|_| !keeps_flushed) {
-            let keeps_common = common(&self.was.log, &leader.log) <= kept;
+            let keeps_common = common_prefix(&self.was.log, &leader.log) <= kept;
             let keeps_common = ("it keeps what the leader has", keeps_common);
             self.explanation
                 .add("truncate", &[(LEADER, true), (FOLLOWER_NOT_LATER, true), keeps_common]);
@@ -244,7 +247,8 @@ impl Change<'_> {
         }
         let epoch = self.was.state.election.epoch;
         let high_watermark = self.was.state.high_watermark.unwrap_or_default();
-        let last_change = self.was.log.iter().rev().find(|entry| named_by(entry.value).is_some());
+        let last_change =
+            self.was.log.iter().rev().find(|entry| decode_voters(entry.value).is_some());
         let is_committed = last_change.is_none_or(|last| last.end <= high_watermark);
         let known = self.was.log.iter().take_while(|entry| entry.end <= high_watermark);
         let has_committed = known.last().is_some_and(|last| last.epoch == epoch);
@@ -304,7 +308,7 @@ impl Change<'_> {
                     (FOLLOWER_NOT_LATER, is(&|it| it.state.election.epoch == epoch)),
                     (
                         "it has a record of the leader",
-                        is(&|it| common(&it.log, &self.is.log) >= end),
+                        is(&|it| common_prefix(&it.log, &self.is.log) >= end),
                     ),
                     ("it has flushed its log up to there", is(&|it| flushed(it) >= end)),
                 ],
@@ -312,7 +316,7 @@ impl Change<'_> {
         }
     }
 
-    /// What the leader knew of a follower before the step.
+    /// The leader's progress of a follower before the step.
     fn acknowledged(&self, follower: NodeId) -> Option<Progress> {
         match &self.was.state.role {
             Role::Leader { progress, .. } => progress.get(&follower).copied(),
@@ -343,7 +347,8 @@ impl Change<'_> {
                 || peer.is_some_and(|peer| {
                     voters.contains(peer.state.config.local)
                         && peer.state.election.epoch == was.election.epoch
-                        && flushed(peer).min(common(&peer.log, &self.was.log)) as i64 >= end.0
+                        && flushed(peer).min(common_prefix(&peer.log, &self.was.log)) as i64
+                            >= end.0
                 })
         };
         let holders = voters.ids().filter(has_it).count();
@@ -357,7 +362,7 @@ impl Change<'_> {
 
 /// The voters that a log names last, or else the static ones.
 fn voters(node: &Node, log: &[Entry<Value>]) -> VoterSet {
-    let named = log.iter().rev().find_map(|entry| named_by(entry.value));
+    let named = log.iter().rev().find_map(|entry| decode_voters(entry.value));
     named.unwrap_or_else(|| node.state.config.voters.clone())
 }
 
@@ -373,9 +378,4 @@ fn flushed(node: &Node) -> usize {
 /// The epoch and the end of the last entry, by which voters compare logs.
 fn end(log: &[Entry<Value>]) -> Option<(Epoch, Offset)> {
     log.last().map(|entry| (entry.epoch, entry.end))
-}
-
-/// The length of the common prefix of two logs.
-fn common(one: &[Entry<Value>], other: &[Entry<Value>]) -> usize {
-    one.iter().zip(other).take_while(|(a, b)| a == b).count()
 }

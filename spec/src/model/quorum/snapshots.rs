@@ -3,12 +3,10 @@
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-use super::action::Action;
-use super::draft::Draft;
-use super::next::Next;
-use super::node::{Node, summary};
+use super::actions::{Action, Successors};
+use super::effects::Draft;
+use super::state::{Node, World, index, summary};
 use super::value::Value;
-use super::world::{World, index};
 use crate::quorum::properties::{self, Property};
 use crate::quorum::{
     Answer, ElectionState, Event, FetchAnswer, LogSummary, Request, Role, State, requests,
@@ -34,20 +32,20 @@ impl Snapshots {
 
 impl Node {
     /// The largest offset at which the node may have taken a snapshot.
-    fn may_hold(&self) -> Offset {
+    fn max_snapshot_end(&self) -> Offset {
         let committed = self.state.high_watermark.unwrap_or_default();
         committed.max(self.known).min(Offset(self.log.len() as i64))
     }
 
     /// Stores the offset up to which the node may have a snapshot, before its state becomes `after` with a lower high watermark.
-    pub(super) fn remember(&mut self, after: &State) {
-        let most = self.known.max(self.state.high_watermark.unwrap_or_default());
-        let still = after.high_watermark.unwrap_or_default();
-        self.known = if most > still { most } else { Offset::ZERO };
+    pub(super) fn update_snapshot_limit(&mut self, after: &State) {
+        let max = self.known.max(self.state.high_watermark.unwrap_or_default());
+        let high_watermark = after.high_watermark.unwrap_or_default();
+        self.known = if max > high_watermark { max } else { Offset::ZERO };
     }
 
     /// Removes the latest snapshot and the log start offset from the state.
-    fn leave_open(&mut self) {
+    fn clear_snapshots(&mut self) {
         let flushed = self.state.log.flushed;
         self.state.log = summary(&self.log, SnapshotId::NONE, SnapshotId::NONE, flushed);
     }
@@ -60,7 +58,7 @@ impl World {
     pub fn without_snapshots(mut self) -> Self {
         for node in &mut self.nodes {
             let node = Rc::make_mut(node);
-            node.leave_open();
+            node.clear_snapshots();
             node.known = Offset::ZERO;
             if let Role::Follower { download, .. } = &mut node.state.role {
                 *download = None;
@@ -79,12 +77,8 @@ impl Draft {
         Rc::make_mut(&mut self.world.nodes[node])
     }
 
-    fn leave_open(&mut self, node: usize) {
-        self.node(node).leave_open();
-    }
-
     /// Takes a snapshot that ends at `end`. It may have been taken earlier, when the node still knew that these entries are committed.
-    fn take(&mut self, node: usize, end: Offset) {
+    fn take_snapshot(&mut self, node: usize, end: Offset) {
         let Node { state, log, .. } = self.node(node);
         if let Some(snapshot) = snapshot_id(state, end) {
             step::<Value>(state, Event::SnapshotTaken { snapshot });
@@ -95,8 +89,8 @@ impl Draft {
     }
 
     /// The outcome without a crash.
-    fn whole(self, node: usize, event: &Event<Value>) -> Self {
-        self.outcomes(node, event).pop().map_or(self, |(whole, _)| whole)
+    fn step_without_crash(self, node: usize, event: &Event<Value>) -> Self {
+        self.outcomes(node, event).pop().map_or(self, |(complete, _)| complete)
     }
 
     /// The outcomes of a power loss at `node`: the number of entries that the log keeps and, with deferred snapshots, the end of the
@@ -109,52 +103,54 @@ impl Draft {
     ) -> Vec<(Self, u8, Offset)> {
         let actor = &self.world.nodes[node];
         let deferred = self.world.snapshots == Snapshots::Deferred;
-        let open = deferred && actor.state.log.latest.is_none();
-        let most = if open { actor.may_hold() } else { Offset::ZERO };
-        let mut ways: Vec<(Self, u8, Offset)> = Vec::new();
-        for end in (0..=most.0).map(Offset) {
-            let mut held = self.clone();
+        let is_undecided = deferred && actor.state.log.latest.is_none();
+        let max = if is_undecided { actor.max_snapshot_end() } else { Offset::ZERO };
+        let mut outcomes: Vec<(Self, u8, Offset)> = Vec::new();
+        for end in (0..=max.0).map(Offset) {
+            let mut with_snapshot = self.clone();
             if end > Offset::ZERO {
-                held.take(node, end);
+                with_snapshot.take_snapshot(node, end);
             }
             for keeps in keeps.clone() {
-                let mut back = held.clone();
-                back.crash(node, election, keeps);
+                let mut restarted = with_snapshot.clone();
+                restarted.crash(node, election, keeps);
                 if deferred {
-                    back.leave_open(node);
+                    restarted.node(node).clear_snapshots();
                     // The entries in the snapshot are restored, whether or not the log kept them.
-                    if ways.iter().any(|(it, ..)| it.world.nodes[node] == back.world.nodes[node]) {
+                    let after = &restarted.world.nodes[node];
+                    if outcomes.iter().any(|(it, ..)| it.world.nodes[node] == *after) {
                         continue;
                     }
                 }
-                ways.push((back, keeps as u8, end));
+                outcomes.push((restarted, keeps as u8, end));
             }
         }
-        ways
+        outcomes
     }
 }
 
-impl Next<'_> {
+impl Successors<'_> {
     /// Adds the snapshots of any committed part of the log, and the deletion of entries that a snapshot contains.
     pub(super) fn snapshots(&mut self, node: usize) {
         match self.world.snapshots {
             Snapshots::None => {}
-            Snapshots::Stored => self.stored(node),
+            Snapshots::Stored => self.stored_snapshots(node),
             Snapshots::Deferred => {
-                self.judge(node);
+                self.check_snapshots(node);
                 self.clean(node);
             }
         }
     }
 
-    fn stored(&mut self, node: usize) {
+    /// Adds the actions of a node whose snapshots are part of the state.
+    fn stored_snapshots(&mut self, node: usize) {
         let Node { state, log, .. } = &*self.world.nodes[node];
         let id = state.config.local.id;
         for end in 1..=log.len() {
             let Some(snapshot) = snapshot_id(state, Offset(end as i64)) else { continue };
             let event = Event::SnapshotTaken { snapshot };
             let first = self.found.len();
-            self.act(node, &event, |_| Action::Snapshot(id, snapshot.end));
+            self.push_event(node, &event, |_| Action::Snapshot(id, snapshot.end));
             let committed = &self.world.committed;
             if !properties::snapshot_equals_prefix(snapshot, &log[..end], committed) {
                 for successor in &mut self.found[first..] {
@@ -166,26 +162,27 @@ impl Next<'_> {
         for end in 1..state.log.latest.end.0 {
             let snapshot = SnapshotId { end: Offset(end), epoch: log[end as usize - 1].epoch };
             let event = Event::SnapshotTaken { snapshot };
-            self.act(node, &event, |_| Action::Snapshot(id, snapshot.end));
+            self.push_event(node, &event, |_| Action::Snapshot(id, snapshot.end));
         }
         // The core does not know which snapshots exist before the latest one.
         for end in state.log.latest.end.0.max(1)..=log.len() as i64 {
             let to = SnapshotId { end: Offset(end), epoch: log[end as usize - 1].epoch };
             let event = Event::Clean { to };
-            self.act(node, &event, |cut| Action::Clean(id, to.end, cut));
+            self.push_event(node, &event, |crash| Action::Clean(id, to.end, crash));
         }
     }
 
     /// Checks every snapshot that the node may take now. With deferred snapshots, taking one does not change the state.
-    fn judge(&mut self, node: usize) {
+    fn check_snapshots(&mut self, node: usize) {
         let Node { state, log, .. } = &*self.world.nodes[node];
         let id = state.config.local.id;
         for end in 1..=log.len() {
             let Some(snapshot) = snapshot_id(state, Offset(end as i64)) else { continue };
             if !properties::snapshot_equals_prefix(snapshot, &log[..end], &self.world.committed) {
-                let mut draft = Draft::of(self.world);
-                draft.violations |= Property::SnapshotEqualsPrefix.bit();
-                self.keep(draft, Action::Snapshot(id, snapshot.end));
+                self.push_violation(
+                    Property::SnapshotEqualsPrefix,
+                    Action::Snapshot(id, snapshot.end),
+                );
             }
         }
     }
@@ -195,24 +192,22 @@ impl Next<'_> {
     fn clean(&mut self, node: usize) {
         let Node { state, log, .. } = &*self.world.nodes[node];
         let id = state.config.local.id;
-        let mut without = state.clone();
+        let mut without_snapshot = state.clone();
         for end in (1..=log.len() as i64).map(Offset) {
             let to = SnapshotId { end, epoch: log[end.0 as usize - 1].epoch };
             let event = Event::Clean { to };
-            step::<Value>(&mut without, event.clone());
-            let LogSummary { start, latest, .. } = without.log;
+            step::<Value>(&mut without_snapshot, event.clone());
+            let LogSummary { start, latest, .. } = without_snapshot.log;
             if start.end > latest.end {
-                let mut draft = Draft::of(self.world);
-                draft.violations |= Property::SnapshotCoversLogStart.bit();
-                self.keep(draft, Action::Clean(id, end, None));
+                self.push_violation(Property::SnapshotCoversLogStart, Action::Clean(id, end, None));
             }
             let flushes = state.is_leader() && state.log.flushed < end;
-            if flushes && end <= self.world.nodes[node].may_hold() {
-                let mut held = Draft::of(self.world);
-                held.take(node, end);
-                let mut cleaned = held.whole(node, &event);
-                cleaned.leave_open(node);
-                self.keep(cleaned, Action::Clean(id, end, None));
+            if flushes && end <= self.world.nodes[node].max_snapshot_end() {
+                let mut with_snapshot = Draft::new(self.world);
+                with_snapshot.take_snapshot(node, end);
+                let mut cleaned = with_snapshot.step_without_crash(node, &event);
+                cleaned.node(node).clear_snapshots();
+                self.push(cleaned, Action::Clean(id, end, None));
             }
         }
     }
@@ -231,7 +226,7 @@ impl Next<'_> {
         }
         let fetch = requests(&self.world.nodes[from].state).into_iter().find(|(id, _)| *id == to);
         let Some((_, fetch)) = fetch else { return };
-        for end in 1..=leader.may_hold().0 {
+        for end in 1..=leader.max_snapshot_end().0 {
             // A follower that needs a snapshot with an early log start also needs it with a later one. As entries before the log start
             // count as flushed, the latest start that does not change the flushed offset represents the earlier ones.
             let flushed = leader.state.log.flushed.0.min(end);
@@ -245,17 +240,17 @@ impl Next<'_> {
     /// The leader's response if its log starts at `start` and its latest snapshot ends at `end`, provided that it refers to this
     /// snapshot.
     fn offer(&self, leader: usize, fetch: &Request, start: i64, end: i64) -> Option<Draft> {
-        let mut draft = Draft::of(self.world);
+        let mut draft = Draft::new(self.world);
         if start > 0 {
-            draft.take(leader, Offset(start));
+            draft.take_snapshot(leader, Offset(start));
             let to = draft.world.nodes[leader].state.log.latest;
-            draft = draft.whole(leader, &Event::Clean { to });
+            draft = draft.step_without_crash(leader, &Event::Clean { to });
         }
         if end > start {
-            draft.take(leader, Offset(end));
+            draft.take_snapshot(leader, Offset(end));
         }
-        let draft = draft.whole(leader, &Event::Requested { request: fetch.clone() });
-        let answer = draft.answer.as_ref().map(|response| &response.answer);
+        let draft = draft.step_without_crash(leader, &Event::Requested { request: fetch.clone() });
+        let answer = draft.response.as_ref().map(|response| &response.answer);
         matches!(answer, Some(Answer::Fetch(FetchAnswer { snapshot: Some(_), .. })))
             .then_some(draft)
     }
@@ -266,27 +261,28 @@ impl Next<'_> {
         let Some(to) = self.world.nodes[from].state.election.leader else { return };
         loop {
             let Some((_, _, response)) =
-                self.answers(&mut draft, index(to), None).into_iter().next()
+                self.responses(&mut draft, index(to), None).into_iter().next()
             else {
                 return;
             };
             let event = Event::Answered { from: to, request, response };
             let mut outcomes = draft.outcomes(from, &event);
-            let first_request = |(whole, _): &(Draft, _)| {
-                let pending = requests(&whole.world.nodes[from].state);
+            let first_request = |(complete, _): &(Draft, _)| {
+                let pending = requests(&complete.world.nodes[from].state);
                 pending.into_iter().map(|(_, request)| request).next()
             };
             if let Some(chunk @ Request::FetchSnapshot(_)) = outcomes.last().and_then(first_request)
             {
-                let Some((whole, _)) = outcomes.pop() else { return };
-                draft = whole.whole(index(to), &Event::Requested { request: chunk.clone() });
+                let Some((complete, _)) = outcomes.pop() else { return };
+                draft = complete
+                    .step_without_crash(index(to), &Event::Requested { request: chunk.clone() });
                 request = chunk;
                 continue;
             }
-            for (mut draft, cut) in outcomes.into_iter().filter(|(it, _)| it.installed) {
-                draft.leave_open(from);
-                draft.leave_open(index(to));
-                self.keep(draft, Action::Load(id, to, end, cut));
+            for (mut draft, crash) in outcomes.into_iter().filter(|(it, _)| it.installed) {
+                draft.node(from).clear_snapshots();
+                draft.node(index(to)).clear_snapshots();
+                self.push(draft, Action::Load(id, to, end, crash));
             }
             return;
         }

@@ -1,11 +1,10 @@
 //! Symmetry reduction: worlds that differ only in the names of nodes or values are equal.
 
 use super::directory::generation;
-use super::node::Node;
-use super::pack::{Packed, pack, role_number};
-use super::value::named_by;
-use super::world::World;
-use crate::model::symmetry::permute_ties;
+use super::packing::{Packed, pack, role_number};
+use super::state::{Node, World};
+use super::value::decode_voters;
+use crate::model::symmetry::{Signature, permute_ties};
 use crate::quorum::properties::Violations;
 use crate::quorum::{Download, Role, State};
 use crate::types::NodeId;
@@ -16,15 +15,24 @@ impl Packed {
         let signatures: Vec<u64> = world.nodes.iter().map(|node| signature(node)).collect();
         let mut order: Vec<u8> = (0..world.nodes.len() as u8).collect();
         order.sort_by_key(|node| signatures[usize::from(*node)]);
-        let mut smallest = None;
-        permute_ties(&mut order, &signatures, 0, &mut |order| {
-            let packed = pack(world, order, violations);
-            if smallest.as_ref().is_none_or(|known| packed < *known) {
-                smallest = Some(packed);
-            }
-        });
-        smallest.expect("nodes have an order")
+        smallest(&mut order, &signatures, |order| pack(world, order, violations))
     }
+}
+
+/// The smallest encoding of all orders that keep the signatures ascending.
+pub(super) fn smallest<T: Ord>(
+    order: &mut [u8],
+    signatures: &[u64],
+    mut encode: impl FnMut(&[u8]) -> T,
+) -> T {
+    let mut smallest = None;
+    permute_ties(order, signatures, 0, &mut |order| {
+        let encoded = encode(order);
+        if smallest.as_ref().is_none_or(|known| encoded < *known) {
+            smallest = Some(encoded);
+        }
+    });
+    smallest.expect("there is at least one order")
 }
 
 /// Computes a hash of a node's state that does not depend on names. Symmetric nodes have equal signatures; other nodes with equal
@@ -32,8 +40,8 @@ impl Packed {
 pub(super) fn signature(node: &Node) -> u64 {
     let Node { state, log, promised, known } = node;
     let State { config, election, role, log: summary, high_watermark, .. } = state;
-    let mut mix = 0xcbf2_9ce4_8422_2325_u64;
-    let mut add = |value: u64| mix = (mix ^ value).wrapping_mul(0x0100_0000_01b3).rotate_left(23);
+    let mut hash = Signature::new();
+    let mut add = |value: u64| hash.add(value);
     let reference_kind =
         |id: Option<NodeId>| id.map_or(0, |id| if id == config.local.id { 1 } else { 2 });
     add(role_number(role));
@@ -62,11 +70,11 @@ pub(super) fn signature(node: &Node) -> u64 {
         | election.voted.map_or(0, |key| u64::from(generation(key))));
     for entry in log {
         add((entry.epoch.0 as u64) << 2 | reference_kind(entry.leader));
-        if let Some(voters) = named_by(entry.value) {
+        if let Some(voters) = decode_voters(entry.value) {
             add((voters.len() as u64) << 1 | u64::from(voters.contains(config.local)));
         }
     }
-    mix
+    hash.get()
 }
 
 #[cfg(test)]
@@ -74,8 +82,9 @@ mod tests {
     use std::collections::HashSet;
     use std::rc::Rc;
 
+    use super::super::tests::{changing, explored};
     use super::super::value::{VOTERS, Value};
-    use super::super::{Bounds, Changes, QuorumModel};
+    use super::super::{Bounds, QuorumModel};
     use super::*;
     use crate::quorum::properties::Entry;
 
@@ -108,29 +117,24 @@ mod tests {
 
     /// The number of worlds that the state represents with this number of values: its nodes in every order, and every choice of names
     /// for the values in logs.
-    fn orbit(state: &Packed, most: u8) -> u64 {
+    fn orbit(state: &Packed, max_values: u8) -> u64 {
         let used = values(&state.world()).len() as u64;
-        orders(state).len() as u64 * (0..used).map(|taken| u64::from(most) - taken).product::<u64>()
+        orders(state).len() as u64
+            * (0..used).map(|taken| u64::from(max_values) - taken).product::<u64>()
     }
 
     /// The sum of all states' orbit sizes.
-    fn by_orbits(model: &QuorumModel) -> u64 {
-        let mut seen = HashSet::from([model.initial()]);
-        let mut next = vec![model.initial()];
-        while let Some(state) = next.pop() {
-            let following = model.transitions(&state).into_iter().map(|it| it.next);
-            next.extend(following.filter(|state| seen.insert(state.clone())));
-        }
-        seen.iter().map(|state| orbit(state, model.bounds().values)).sum()
+    fn count_by_orbits(model: &QuorumModel) -> u64 {
+        explored(model).iter().map(|state| orbit(state, model.bounds().values)).sum()
     }
 
     /// The results of a proposal for each value that is in no log. With symmetry, it is always the smallest one.
-    fn with_each_value(before: &World, after: World, most: u8) -> Vec<World> {
+    fn with_each_value(before: &World, after: World, max_values: u8) -> Vec<World> {
         let known = values(before);
         let Some(new) = values(&after).into_iter().find(|value| !known.contains(value)) else {
             return vec![after];
         };
-        let unused = (1..=Value::from(most)).filter(|value| !known.contains(value));
+        let unused = (1..=Value::from(max_values)).filter(|value| !known.contains(value));
         let renamed = |value| {
             let mut world = after.clone();
             let logs = world.nodes.iter_mut().flat_map(|node| &mut Rc::make_mut(node).log);
@@ -145,7 +149,7 @@ mod tests {
     }
 
     /// The number of worlds that can be reached from these without renaming.
-    fn named(model: &QuorumModel, starts: Vec<World>) -> u64 {
+    fn count_without_symmetry(model: &QuorumModel, starts: Vec<World>) -> u64 {
         let order: Vec<u8> = (0..model.bounds().nodes).collect();
         let key = |world: &World, violations| (pack(world, &order, violations), values(world));
         let mut seen: HashSet<_> = starts.iter().map(|world| key(world, 0)).collect();
@@ -163,11 +167,6 @@ mod tests {
         seen.len() as u64
     }
 
-    fn changing(nodes: u8, first: u8, (adds, removes, wipes): (u8, u8, u8)) -> Bounds {
-        let changes = Changes { adds, removes, wipes, upgrade: false, recovers: false };
-        Bounds { voters: Some((first, changes)), ..Bounds::of((nodes, 1, 0), Some(0)) }
-    }
-
     #[test]
     fn orbits_add_up_to_all_worlds() {
         for bounds in [
@@ -176,22 +175,25 @@ mod tests {
             Bounds::of((2, 1, 1), None),
             Bounds::of((2, 1, 3), Some(1)),
             Bounds::of((3, 1, 1), Some(0)),
-            changing(2, 2, (0, 1, 1)),
-            changing(3, 2, (1, 0, 0)),
+            Bounds { crashes: Some(0), ..changing(2, 2, (0, 1, 1)) },
+            Bounds { crashes: Some(0), ..changing(3, 2, (1, 0, 0)) },
         ] {
             let model = QuorumModel::new(bounds).unwrap();
             // If only some nodes vote initially, each choice of them is an initial state.
             let starts = orders(&model.initial());
-            let all = named(&model, starts.iter().map(Packed::world).collect());
-            assert_eq!(by_orbits(&model), all, "{bounds:?}");
+            let all = count_without_symmetry(&model, starts.iter().map(Packed::world).collect());
+            assert_eq!(count_by_orbits(&model), all, "{bounds:?}");
             println!("{bounds:?}: {all} worlds");
         }
     }
 
     /// With only one of several initial states, not all named worlds of the orbits are reachable.
     #[test]
-    fn a_world_that_is_left_out_shows() {
-        let model = QuorumModel::new(changing(3, 2, (1, 0, 0))).unwrap();
-        assert!(named(&model, vec![model.initial_world()]) < by_orbits(&model));
+    fn orbits_detect_missing_worlds() {
+        let bounds = Bounds { crashes: Some(0), ..changing(3, 2, (1, 0, 0)) };
+        let model = QuorumModel::new(bounds).unwrap();
+        assert!(
+            count_without_symmetry(&model, vec![model.initial_world()]) < count_by_orbits(&model)
+        );
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 
-use super::value::OPENS;
+use super::value::LEADER_CHANGE;
 use super::*;
 use crate::model::proof::tests::all_rules_were_evaluated;
 use crate::model::{Explorable, proof};
@@ -13,21 +13,12 @@ use crate::quorum::{Answer, FetchAnswer, Request, Role};
 use crate::types::{NodeId, ReplicaKey};
 
 fn bounds(nodes: u8, epochs: u8, values: u8, crashes: Option<u8>, resign: bool) -> Bounds {
-    Bounds {
-        nodes,
-        epochs,
-        values,
-        crashes,
-        resign,
-        snapshots: Snapshots::None,
-        voters: None,
-        assumes_pre_votes: false,
-    }
+    Bounds { resign, ..Bounds::of((nodes, epochs, values), crashes) }
 }
 
 /// Bounds with `nodes` nodes, of which the first ones vote, and with limits on added and removed voters and lost disks.
-fn changing(nodes: u8, first: u8, (adds, removes, wipes): (u8, u8, u8)) -> Bounds {
-    let voters = Some((first, Changes { adds, removes, wipes, upgrade: false, recovers: false }));
+pub(super) fn changing(nodes: u8, first: u8, (adds, removes, wipes): (u8, u8, u8)) -> Bounds {
+    let voters = Some((first, Changes { adds, removes, wipes, ..Changes::default() }));
     Bounds { voters, ..bounds(nodes, 1, 0, None, true) }
 }
 
@@ -36,7 +27,7 @@ fn reachable(bounds: Bounds) -> HashSet<Packed> {
     explored(&QuorumModel::new(bounds).unwrap())
 }
 
-fn explored(model: &QuorumModel) -> HashSet<Packed> {
+pub(super) fn explored(model: &QuorumModel) -> HashSet<Packed> {
     let mut seen = HashSet::from([model.initial()]);
     let mut next = VecDeque::from([model.initial()]);
     while let Some(state) = next.pop_front() {
@@ -50,14 +41,14 @@ fn explored(model: &QuorumModel) -> HashSet<Packed> {
 }
 
 /// Whether no state and no step violates a property.
-fn clean(states: &HashSet<Packed>) -> bool {
+fn is_safe(states: &HashSet<Packed>) -> bool {
     states.iter().all(|state| state.violations | state.world().violations() == 0)
 }
 
 /// The cache returns the same results as stepping every world.
 #[test]
 #[ignore = "searches long: bash .ci/run --all models"]
-fn what_is_remembered_is_what_happens() {
+fn cached_steps_equal_computed_steps() {
     let deferred = Bounds { snapshots: Snapshots::Deferred, ..bounds(3, 1, 1, Some(1), true) };
     let assumed = Bounds { assumes_pre_votes: true, ..bounds(4, 1, 0, None, true) };
     let mutated = [Mutant::CountsUnflushed, Mutant::VoteIgnoresLog, Mutant::FetchesUnflushed];
@@ -76,19 +67,14 @@ fn what_is_remembered_is_what_happens() {
             if number > 20_000 {
                 break;
             }
-            let mut plainly = model.transitions(state).into_iter();
+            let mut uncached = model.transitions(state).into_iter();
             bytes.clear();
             state.encode(&mut bytes);
             model.each_successor(&bytes, |seen, next| {
-                let plain = plainly.next().expect("as many");
-                assert_eq!(
-                    (plain.next, plain.seen),
-                    (Packed::decode(next), seen),
-                    "{}",
-                    plain.action
-                );
+                let Transition { action, next: expected, witnesses } = uncached.next().unwrap();
+                assert_eq!((expected, witnesses), (Packed::decode(next), seen), "{action}");
             });
-            assert_eq!(plainly.next(), None);
+            assert_eq!(uncached.next(), None);
             let violations = state.world().violations();
             assert_eq!(model.broken(state), state.violations | violations);
             broken |= violations;
@@ -112,12 +98,12 @@ fn counts_are_known() {
             count,
             "{nodes} nodes, {epochs} epochs, {values} values, {crashes:?} crashes"
         );
-        assert!(clean(&states));
+        assert!(is_safe(&states));
     }
 }
 
-fn over(network: Network, bounds: Bounds) -> QuorumModel {
-    QuorumModel::new(bounds).unwrap().over(network).unwrap()
+fn model_with(network: Network, bounds: Bounds) -> QuorumModel {
+    QuorumModel::new(bounds).unwrap().with_network(network).unwrap()
 }
 
 fn node_states(states: &HashSet<Packed>) -> HashSet<Packed> {
@@ -131,8 +117,8 @@ fn networks_that_hold_each_message_reach_the_same_node_states() {
         (Network::LateSlots, bounds(2, 2, 0, Some(1), false)),
         (Network::Set, bounds(2, 2, 0, Some(0), false)),
     ] {
-        let states = explored(&over(network, bounds));
-        assert!(clean(&states));
+        let states = explored(&model_with(network, bounds));
+        assert!(is_safe(&states));
         assert!(node_states(&states) == node_states(&reachable(bounds)), "{network:?} {bounds:?}");
     }
 }
@@ -144,29 +130,29 @@ fn with_snapshots(bounds: Bounds, snapshots: Snapshots, mutants: Mutants) -> Has
 }
 
 #[test]
-fn snapshots_left_open_reach_the_same_node_states() {
+fn deferred_snapshots_reach_the_same_node_states() {
     for bounds in
         [bounds(2, 2, 0, None, true), bounds(3, 1, 0, None, true), changing(2, 1, (1, 0, 0))]
     {
-        let open = with_snapshots(bounds, Snapshots::Deferred, Mutants::NONE);
-        assert!(open == with_snapshots(bounds, Snapshots::Stored, Mutants::NONE), "{bounds:?}");
-        assert!(open.len() > reachable(bounds).len(), "{bounds:?}");
+        let deferred = with_snapshots(bounds, Snapshots::Deferred, Mutants::NONE);
+        assert!(deferred == with_snapshots(bounds, Snapshots::Stored, Mutants::NONE), "{bounds:?}");
+        assert!(deferred.len() > reachable(bounds).len(), "{bounds:?}");
     }
 }
 
 /// Deferred snapshots reach the same states as stored ones only because no other step depends on snapshots. If a vote depended on the
 /// log start offset, states would be missing.
 #[test]
-fn a_vote_that_reads_where_the_log_begins_shows_in_stored_snapshots() {
+fn stored_snapshots_detect_a_vote_that_reads_the_log_start() {
     let bounds = bounds(2, 2, 1, None, true);
     let mutants = Mutants::of(&[Mutant::EmptyLogHasNoEpoch]);
-    let open = with_snapshots(bounds, Snapshots::Deferred, mutants);
-    assert!(open == with_snapshots(bounds, Snapshots::Deferred, Mutants::NONE));
-    assert!(!with_snapshots(bounds, Snapshots::Stored, mutants).is_subset(&open));
+    let deferred = with_snapshots(bounds, Snapshots::Deferred, mutants);
+    assert!(deferred == with_snapshots(bounds, Snapshots::Deferred, Mutants::NONE));
+    assert!(!with_snapshots(bounds, Snapshots::Stored, mutants).is_subset(&deferred));
 }
 
 #[test]
-fn snapshots_are_left_open_only_where_nothing_is_under_way() {
+fn deferred_snapshots_require_whole_rpcs() {
     let bounds = Bounds { snapshots: Snapshots::Deferred, ..bounds(2, 1, 0, None, true) };
     assert_eq!(bounds.check(Network::Rpc), Ok(()));
     assert_eq!(bounds.check(Network::Slots), Err(BoundsError::DeferredSnapshots));
@@ -177,7 +163,7 @@ fn snapshots_are_left_open_only_where_nothing_is_under_way() {
 #[test]
 #[ignore = "searches long: bash .ci/run --all models"]
 fn assumed_pre_votes_leave_no_world_out() {
-    let forgetting = |state: &Packed| {
+    let without_pre_votes = |state: &Packed| {
         let mut world = state.world();
         for node in &mut world.nodes {
             let node = Rc::make_mut(node);
@@ -190,22 +176,22 @@ fn assumed_pre_votes_leave_no_world_out() {
         Packed::canonical(&world, 0)
     };
     for bounds in [bounds(3, 2, 0, Some(1), true), bounds(2, 2, 1, None, true)] {
-        let asked: HashSet<Packed> = reachable(bounds).iter().map(forgetting).collect();
+        let requested: HashSet<Packed> = reachable(bounds).iter().map(without_pre_votes).collect();
         let assumed = reachable(Bounds { assumes_pre_votes: true, ..bounds });
-        assert!(clean(&assumed));
-        assert!(asked.is_subset(&assumed), "{bounds:?}");
-        println!("{bounds:?}: {} asked, {} assumed", asked.len(), assumed.len());
+        assert!(is_safe(&assumed));
+        assert!(requested.is_subset(&assumed), "{bounds:?}");
+        println!("{bounds:?}: {} requested, {} assumed", requested.len(), assumed.len());
     }
 }
 
 /// Whole RPCs can represent delayed ones only because a fetch never withdraws information from an earlier one. Otherwise a network with
 /// delayed messages would reach more states.
 #[test]
-fn an_end_that_goes_back_shows_in_a_set() {
+fn a_set_of_messages_detects_a_decreasing_end_offset() {
     let bounds = bounds(3, 1, 0, None, false);
     let overwritten = Mutants::of(&[Mutant::EndsOverwritten]);
     let reached = |network, mutants| {
-        let model = over(network, bounds).with_mutants(mutants);
+        let model = model_with(network, bounds).with_mutants(mutants);
         let model = Property::ALL.into_iter().fold(model, QuorumModel::without);
         node_states(&explored(&model)).len()
     };
@@ -215,22 +201,22 @@ fn an_end_that_goes_back_shows_in_a_set() {
 }
 
 #[test]
-fn a_state_stands_for_its_world() {
+fn packing_is_reversible() {
     let static_voters = bounds(3, 2, 0, Some(0), true);
     let (first, changes) = changing(2, 2, (1, 0, 1)).voters.expect("voters");
     let voters = Some((first, Changes { recovers: true, ..changes }));
     let recovering = Bounds { voters, ..bounds(2, 2, 0, None, true) };
-    let open = Bounds { snapshots: Snapshots::Deferred, ..bounds(3, 1, 1, None, true) };
+    let deferred = Bounds { snapshots: Snapshots::Deferred, ..bounds(3, 1, 1, None, true) };
     let stored = Bounds { snapshots: Snapshots::Stored, ..bounds(2, 2, 0, None, true) };
     let removing = changing(3, 3, (0, 1, 0));
     let all = changing(2, 2, (1, 1, 1));
-    for bounds in [static_voters, open, stored, removing, all, recovering] {
+    for bounds in [static_voters, deferred, stored, removing, all, recovering] {
         for state in reachable(bounds) {
             assert_eq!(Packed::canonical(&state.world(), 0), state);
         }
     }
     for network in [Network::LateSlots, Network::Set] {
-        for state in explored(&over(network, bounds(2, 2, 1, Some(0), true))) {
+        for state in explored(&model_with(network, bounds(2, 2, 1, Some(0), true))) {
             assert_eq!(Packed::canonical(&state.world(), 0), state);
         }
     }
@@ -240,15 +226,11 @@ fn a_state_stands_for_its_world() {
 #[test]
 fn renamed_worlds_are_one_state() {
     let orders = [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]];
-    for state in reachable(bounds(3, 2, 0, Some(0), true)).into_iter().step_by(7) {
+    let atomic = reachable(bounds(3, 2, 0, Some(0), true));
+    let literal = explored(&model_with(Network::Slots, bounds(3, 1, 0, Some(0), false)));
+    for state in atomic.iter().step_by(7).chain(literal.iter().step_by(31)) {
         for names in orders {
-            assert_eq!(Packed::canonical(&renamed(&state.world(), names), 0), state);
-        }
-    }
-    let literal = over(Network::Slots, bounds(3, 1, 0, Some(0), false));
-    for state in explored(&literal).into_iter().step_by(31) {
-        for names in orders {
-            assert_eq!(Packed::canonical(&renamed(&state.world(), names), 0), state);
+            assert_eq!(Packed::canonical(&renamed(&state.world(), names), 0), *state);
         }
     }
 }
@@ -299,9 +281,9 @@ fn renamed(world: &World, names: [i32; 3]) -> World {
         if let Some(answer) = answer {
             answer.leader = answer.leader.map(name);
             if let Answer::Fetch(FetchAnswer { records: Some(records), .. }) = &mut answer.answer {
-                for batch in records.iter_mut().filter(|batch| batch.payload >= OPENS) {
-                    let leader = name(NodeId(i32::from(batch.payload - OPENS)));
-                    batch.payload = OPENS + leader.0 as u16;
+                for batch in records.iter_mut().filter(|batch| batch.payload >= LEADER_CHANGE) {
+                    let leader = name(NodeId(i32::from(batch.payload - LEADER_CHANGE)));
+                    batch.payload = LEADER_CHANGE + leader.0 as u16;
                 }
             }
         }
@@ -336,9 +318,9 @@ fn bounds_that_do_not_fit_are_refused() {
 
 /// The single-node quorum is a valid model too.
 #[test]
-fn the_only_voter_is_clean() {
+fn a_single_voter_is_safe() {
     let states = reachable(bounds(1, 4, 3, None, true));
-    assert!(states.len() > 100 && clean(&states));
+    assert!(states.len() > 100 && is_safe(&states));
 }
 
 /// Counterexamples describe the effects of each step.
@@ -353,12 +335,12 @@ fn every_step_changes_a_field() {
         (Bounds { snapshots: Snapshots::Deferred, ..stored }, Network::Rpc),
         (changing(2, 1, (1, 1, 1)), Network::Rpc),
     ] {
-        let model = QuorumModel::new(bounds).unwrap().over(network).unwrap();
+        let model = model_with(network, bounds);
         for state in explored(&model) {
             let world = state.world();
-            let lanes = story::lanes(&world);
+            let lanes = display::lanes(&world);
             for step in model.following(&world) {
-                let after = story::lanes(&step.world);
+                let after = display::lanes(&step.world);
                 assert_ne!(lanes, after, "{} at {world}", step.action);
             }
         }
@@ -403,104 +385,34 @@ fn bugs_break_rules_of_the_proof() {
         }
         None
     };
+    let single_vote = ("vote", "the voter has not voted for another candidate");
+    let elected = ("become leader", "a majority voted for it");
+    let up_to_date = ("vote", "the candidate's log is up to date");
+    let candidate_flushed = ("vote", "the candidate's log is flushed");
+    let appends_last = ("append", "the offset is after the leader's last");
+    let same_record = ("acknowledge", "it has a record of the leader");
+    let acknowledged = ("commit", "a majority has acknowledged it");
+    let follower_flushed = ("acknowledge", "it has flushed its log up to there");
+    let epoch_committed = ("change the voters", "a record of the leader's epoch is committed");
+    let change_committed = ("change the voters", "the last change is committed");
     let mut found = Vec::new();
-    for (mutant, bounds, step, rule) in [
-        (
-            Mutant::GrantsTwice,
-            bounds(3, 1, 0, Some(0), false),
-            "vote",
-            "the voter has not voted for another candidate",
-        ),
-        (
-            Mutant::RestartForgetsVote,
-            bounds(3, 1, 0, Some(1), false),
-            "vote",
-            "the voter has not voted for another candidate",
-        ),
-        (
-            Mutant::PreVotesCountAsVotes,
-            bounds(3, 1, 0, Some(0), false),
-            "become leader",
-            "a majority voted for it",
-        ),
-        (
-            Mutant::AnswersBeforeWriting,
-            bounds(3, 1, 0, Some(1), false),
-            "become leader",
-            "a majority voted for it",
-        ),
-        (
-            Mutant::VoteIgnoresLog,
-            bounds(3, 2, 0, Some(0), false),
-            "vote",
-            "the candidate's log is up to date",
-        ),
-        (
-            Mutant::VoteClaimsUnflushed,
-            bounds(3, 2, 0, Some(0), true),
-            "vote",
-            "the candidate's log is flushed",
-        ),
-        (
-            Mutant::RestartResumesLeading,
-            bounds(3, 1, 0, Some(1), false),
-            "append",
-            "the offset is after the leader's last",
-        ),
-        (
-            Mutant::FlushDropsTail,
-            bounds(2, 1, 1, Some(0), false),
-            "append",
-            "the offset is after the leader's last",
-        ),
-        (
-            Mutant::NoDivergence,
-            bounds(3, 2, 0, Some(0), false),
-            "acknowledge",
-            "it has a record of the leader",
-        ),
-        (
-            Mutant::CountsUnflushed,
-            bounds(3, 1, 0, Some(0), false),
-            "commit",
-            "a majority has acknowledged it",
-        ),
-        (
-            Mutant::FetchesUnflushed,
-            bounds(3, 1, 0, Some(0), false),
-            "acknowledge",
-            "it has flushed its log up to there",
-        ),
-        (
-            Mutant::IgnoresDirectory,
-            changing(2, 2, (0, 0, 1)),
-            "become leader",
-            "a majority voted for it",
-        ),
-        (
-            Mutant::ChangesBeforeCommit,
-            changing(2, 1, (1, 0, 0)),
-            "change the voters",
-            "a record of the leader's epoch is committed",
-        ),
-        (
-            Mutant::ChangesTwice,
-            changing(3, 1, (2, 0, 0)),
-            "change the voters",
-            "the last change is committed",
-        ),
-        (
-            Mutant::OneIsMajority,
-            bounds(3, 1, 0, Some(0), false),
-            "commit",
-            "a majority has acknowledged it",
-        ),
-        (
-            Mutant::CommitsOldEpochs,
-            bounds(2, 2, 0, Some(0), true),
-            "commit",
-            "a majority has acknowledged it",
-        ),
+    for (mutant, bounds, (step, rule)) in [
+        (Mutant::GrantsTwice, bounds(3, 1, 0, Some(0), false), single_vote),
+        (Mutant::RestartForgetsVote, bounds(3, 1, 0, Some(1), false), single_vote),
+        (Mutant::PreVotesCountAsVotes, bounds(3, 1, 0, Some(0), false), elected),
+        (Mutant::AnswersBeforeWriting, bounds(3, 1, 0, Some(1), false), elected),
+        (Mutant::VoteIgnoresLog, bounds(3, 2, 0, Some(0), false), up_to_date),
+        (Mutant::VoteClaimsUnflushed, bounds(3, 2, 0, Some(0), true), candidate_flushed),
+        (Mutant::RestartResumesLeading, bounds(3, 1, 0, Some(1), false), appends_last),
+        (Mutant::FlushDropsTail, bounds(2, 1, 1, Some(0), false), appends_last),
+        (Mutant::NoDivergence, bounds(3, 2, 0, Some(0), false), same_record),
+        (Mutant::CountsUnflushed, bounds(3, 1, 0, Some(0), false), acknowledged),
+        (Mutant::FetchesUnflushed, bounds(3, 1, 0, Some(0), false), follower_flushed),
+        (Mutant::IgnoresDirectory, changing(2, 2, (0, 0, 1)), elected),
+        (Mutant::ChangesBeforeCommit, changing(2, 1, (1, 0, 0)), epoch_committed),
+        (Mutant::ChangesTwice, changing(3, 1, (2, 0, 0)), change_committed),
+        (Mutant::OneIsMajority, bounds(3, 1, 0, Some(0), false), acknowledged),
+        (Mutant::CommitsOldEpochs, bounds(2, 2, 0, Some(0), true), acknowledged),
     ] {
         let broken = proof::BrokenRule { step, rule }.to_string();
         let by = first_rule(mutant, bounds);

@@ -16,15 +16,21 @@
 //! Epochs and logs are unbounded: they are renumbered where only their order matters.
 //!
 //! `papers/quorum.md` describes the properties and the limits of the model.
+//!
+//! `state.rs` has the state, `actions.rs` the actions and successors, and `properties.rs` the properties.
 
-mod code;
-mod live;
-mod settle;
-mod story;
-mod world;
+mod actions;
+mod bytes;
+mod display;
+mod model;
+mod normalize;
+mod properties;
+mod state;
 
-pub use live::{LiveBounds, LiveModel, LiveVoters, LivenessProperty};
-pub use world::{LiveAction, LiveWorld};
+pub use actions::LiveAction;
+pub use model::{LiveBounds, LiveModel, LiveVoters};
+pub use properties::LivenessProperty;
+pub use state::LiveWorld;
 
 #[cfg(test)]
 mod tests;

@@ -1,11 +1,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use super::*;
-use crate::model::explorable::Explorable;
-use crate::model::liveness::Live;
+use crate::model::{Explorable, Live};
 use crate::quorum::Role;
 use crate::types::{Epoch, Offset};
-use world::{Item, summary};
+use state::{Entry, NodeSet, summary};
 
 fn model(nodes: u8, faults: u8, values: u8) -> LiveModel {
     LiveModel::new(LiveBounds { nodes, faults, values, voters: None }).unwrap()
@@ -17,16 +16,14 @@ fn with_voters(faults: u8, values: u8, (first, adds, removes): (u8, u8, u8)) -> 
 }
 
 /// The first worlds of a breadth-first search, up to a maximum number.
-fn worlds(model: &LiveModel, most: usize) -> Vec<LiveWorld> {
+fn worlds(model: &LiveModel, max: usize) -> Vec<LiveWorld> {
     let mut queue: VecDeque<_> = stateright::Model::init_states(model).into();
     let (mut seen, mut all) = (BTreeSet::new(), Vec::new());
     while let Some(world) = queue.pop_front() {
-        let mut found = Vec::new();
-        model.successors(&world, &mut found);
-        for (_, next) in found {
+        for (_, next) in world.successors() {
             let mut bytes = Vec::new();
             model.encode(&next, &mut bytes);
-            if seen.len() < most && seen.insert(bytes) {
+            if seen.len() < max && seen.insert(bytes) {
                 queue.push_back(next);
             }
         }
@@ -36,7 +33,7 @@ fn worlds(model: &LiveModel, most: usize) -> Vec<LiveWorld> {
 }
 
 #[test]
-fn worlds_are_their_bytes() {
+fn encoding_is_reversible() {
     for model in [model(3, 1, 1), with_voters(1, 1, (2, 1, 1))] {
         let mut seen = BTreeSet::new();
         for world in worlds(&model, 20_000) {
@@ -44,8 +41,8 @@ fn worlds_are_their_bytes() {
             model.encode(&world, &mut bytes);
             assert_eq!(model.decode(&bytes), world);
             let mut again = world.clone();
-            again.settle();
-            assert_eq!(again, world, "what is settled stays as it is");
+            again.normalize();
+            assert_eq!(again, world, "normalization is idempotent");
             seen.insert(bytes);
         }
         assert!(seen.len() > 15_000, "{}", seen.len());
@@ -53,15 +50,15 @@ fn worlds_are_their_bytes() {
 }
 
 #[test]
-fn voters_that_are_wanted_come_to_vote() {
-    for (changes, wanted) in [((2, 1, 0), 0b111), ((3, 0, 1), 0b110), ((2, 1, 1), 0b110)] {
+fn final_worlds_have_the_desired_voters() {
+    for (changes, desired) in [((2, 1, 0), 0b111), ((3, 0, 1), 0b110), ((2, 1, 1), 0b110)] {
         let worlds = worlds(&with_voters(0, 0, changes), 100_000);
         let quiet: Vec<_> = worlds.iter().filter(|world| world.successors().is_empty()).collect();
         assert!(!quiet.is_empty());
         for world in quiet {
-            assert_eq!(world.committed.0, wanted, "{world:?}");
+            assert_eq!(world.committed.0, desired, "{world:?}");
             for member in &world.members {
-                assert_eq!(world::Nodes::of(member.state.voters()).0, wanted, "{world:?}");
+                assert_eq!(NodeSet::of(member.state.voters()).0, desired, "{world:?}");
             }
         }
     }
@@ -79,13 +76,13 @@ fn earlier(world: &LiveWorld) -> Option<LiveWorld> {
         state.election.epoch = Epoch(state.election.epoch.0 + 3);
         // A node without the entry may become the leader. The other nodes then truncate one entry or two: this makes no difference, but
         // the worlds are not equal.
-        let Item { epoch, value, voters } = *member.log.first()?;
+        let Entry { epoch, value, voters } = *member.log.first()?;
         if member.log[0] != first || value || state.log.flushed == Offset::ZERO {
             return None;
         }
-        member.log.insert(0, Item { epoch, value, voters });
-        for item in &mut member.log {
-            item.epoch = Epoch(item.epoch.0 + 3);
+        member.log.insert(0, Entry { epoch, value, voters });
+        for entry in &mut member.log {
+            entry.epoch = Epoch(entry.epoch.0 + 3);
         }
         let later = |offset: &mut Offset| *offset = offset.plus(1);
         if let Role::Leader { epoch_start, progress, .. } = &mut state.role {
@@ -105,19 +102,19 @@ fn earlier(world: &LiveWorld) -> Option<LiveWorld> {
 }
 
 #[test]
-fn what_is_left_out_makes_no_difference() {
+fn normalization_preserves_successors() {
     let mut compared = 0;
     for world in worlds(&model(2, 2, 1), 30_000) {
         let Some(other) = earlier(&world) else { continue };
-        let mut settled = other.clone();
-        settled.settle();
-        assert_eq!(settled, world);
+        let mut normalized = other.clone();
+        normalized.normalize();
+        assert_eq!(normalized, world);
         // Whether timers fire depends on whether other steps change the state, which is determined on canonical worlds.
         let next = |world: &LiveWorld| {
             let mut next = world.successors();
             next.retain(|(action, next)| {
                 let is_timer = matches!(action, LiveAction::Timer(..) | LiveAction::Early(..));
-                !is_timer && *next != settled
+                !is_timer && *next != normalized
             });
             for (action, _) in &mut next {
                 // With an additional entry, a crash keeps one entry more.
@@ -134,26 +131,28 @@ fn what_is_left_out_makes_no_difference() {
 }
 
 #[test]
-fn what_heals_is_fair_and_no_fault_is() {
+fn all_actions_but_faults_and_optional_ones_are_fair() {
     let model = with_voters(1, 1, (2, 1, 0));
     let groups = model.fair();
     assert_eq!(groups.len(), 18);
     for world in worlds(&model, 3_000) {
-        let mut found = Vec::new();
-        model.successors(&world, &mut found);
-        for (action, next) in found {
-            let heals = model.fairness_of(&action);
-            let perturbs = matches!(
+        for (action, next) in world.successors() {
+            let fair_groups = model.fairness_of(&action);
+            let is_optional = matches!(
                 action,
                 LiveAction::Mend(..) | LiveAction::Unreachable(..) | LiveAction::Propose(_)
             );
-            assert_eq!(heals.count_ones() == 0, perturbs || next.faults < world.faults, "{action}");
+            assert_eq!(
+                fair_groups.count_ones() == 0,
+                is_optional || next.faults < world.faults,
+                "{action}"
+            );
         }
     }
 }
 
 #[test]
-fn a_timer_that_is_set_again_and_again_does_not_fire() {
+fn a_timer_that_is_reset_periodically_does_not_fire() {
     // Of three linked nodes one is the leader, and the others follow it: no step changes the state.
     let model = model(3, 0, 0);
     let quiet = worlds(&model, 10_000).into_iter().filter(|world| world.successors().is_empty());

@@ -10,13 +10,13 @@ use super::server::{self, Server, end_of, epoch_at, value_at};
 use super::state::State;
 
 /// The encoding of states: messages are written as their number, and servers without the bits that the bounds leave unused.
-pub(super) struct Code {
+pub(super) struct Codec {
     bounds: Bounds,
     server: Squeezed,
     messages: Numbered,
 }
 
-impl Code {
+impl Codec {
     pub(super) fn new(bounds: Bounds) -> Self {
         Self { bounds, server: Squeezed::new(bounds), messages: Numbered::new(bounds) }
     }
@@ -30,7 +30,7 @@ impl Code {
         for server in &state.servers[..usize::from(servers)] {
             to.put(self.server.squeeze(server.0), self.server.width);
         }
-        assert!(state.messages.len() >> LENGTH == 0, "a state has room for 65,535 messages");
+        assert!(state.messages.len() >> LENGTH == 0, "a state has at most 65,535 messages");
         to.put(state.messages.len() as u64, LENGTH);
         for message in &state.messages {
             // The number of copies in unary: a one for each, and a zero.
@@ -75,11 +75,11 @@ fn is_possible(bounds: Bounds, kind: Kind, message: Message) -> bool {
         (get(message::EPOCH), bounds.last_epoch(), u64::from(bounds.values));
     let (detail, detail_epoch) = (get(DETAIL), get(DETAIL_EPOCH));
     // No server is elected in epoch 1, and servers append entries and send messages only after an election.
-    let ends = |offset: u64, epoch: u64| match offset {
+    let is_log_end = |offset: u64, epoch: u64| match offset {
         0 => epoch == 0,
         _ => offset <= values && (2..=last_epoch).contains(&epoch),
     };
-    let plain = match kind {
+    let has_valid_extras = match kind {
         Kind::VoteRequest
         | Kind::VoteResponse
         | Kind::BeginQuorumRequest
@@ -87,22 +87,22 @@ fn is_possible(bounds: Bounds, kind: Kind, message: Message) -> bool {
         | Kind::FetchRequest => detail_epoch == 0 && get(HIGH) == 0,
         Kind::Fetched | Kind::Diverging | Kind::Refused => get(HIGH) <= values,
     };
-    let asked = match kind {
+    let log_end = match kind {
         Kind::VoteResponse | Kind::BeginQuorumRequest | Kind::BeginQuorumResponse => (0, 0),
         _ => (get(OFFSET), get(LAST)),
     };
-    let told = match kind {
+    let has_valid_detail = match kind {
         Kind::VoteRequest | Kind::BeginQuorumRequest | Kind::FetchRequest => detail == 0,
         Kind::VoteResponse => [0, GRANTED, FENCED].contains(&detail),
         Kind::BeginQuorumResponse => [0, FENCED].contains(&detail),
-        Kind::Fetched | Kind::Diverging => ends(detail, detail_epoch),
+        Kind::Fetched | Kind::Diverging => is_log_end(detail, detail_epoch),
         Kind::Refused => detail > 0 && detail_epoch <= last_epoch,
     };
     (2..=last_epoch).contains(&epoch)
-        && plain
-        && told
-        && asked == (get(OFFSET), get(LAST))
-        && ends(get(OFFSET), get(LAST))
+        && has_valid_extras
+        && has_valid_detail
+        && log_end == (get(OFFSET), get(LAST))
+        && is_log_end(get(OFFSET), get(LAST))
 }
 
 /// All possible messages, which are only few of all words. The number of a message combines those of its content and its names.
@@ -131,8 +131,8 @@ impl Numbered {
         };
         let all: Vec<_> = (0..=servers).flat_map(led).collect();
         let mut names = vec![NONE; 1 << NAMES.width()];
-        for (number, who) in (0..).zip(&all) {
-            names[who.get(NAMES) as usize] = number;
+        for (number, message) in (0..).zip(&all) {
+            names[message.get(NAMES) as usize] = number;
         }
         let (mut contents, mut messages) = (vec![NONE; 1 << CONTENT.width()], Vec::new());
         for (word, number) in (0..).zip(&mut contents) {
@@ -141,7 +141,8 @@ impl Numbered {
             if is_possible(bounds, kind, content) {
                 *number = messages.len() as u32;
                 let possible = if kind.names_leader() { &all[..] } else { &all[..pairs.len()] };
-                messages.extend(possible.iter().map(|who| content.with(NAMES, who.get(NAMES))));
+                messages
+                    .extend(possible.iter().map(|message| content.with(NAMES, message.get(NAMES))));
             }
         }
         let width = bits(messages.len().saturating_sub(1) as u64);
@@ -151,7 +152,7 @@ impl Numbered {
     fn number(&self, message: Message) -> u64 {
         let content = self.contents[message.get(CONTENT) as usize];
         let names = self.names[message.get(NAMES) as usize];
-        assert!(content != NONE && names != NONE, "no message can be this: {message}");
+        assert!(content != NONE && names != NONE, "impossible message: {message}");
         let number = u64::from(content + names);
         debug_assert_eq!(self.messages[number as usize], message.content());
         number
@@ -177,7 +178,7 @@ impl Squeezed {
         let mut used = server::ROLE.mask()
             | server::EPOCH.used(epoch)
             | server::HIGH.used(values)
-            | [server::VOTED, server::LEADER, server::ASKED]
+            | [server::VOTED, server::LEADER, server::FETCH_TARGET]
                 .iter()
                 .fold(0, |used, field| used | field.used(servers));
         let fetch = message::LAST.used(epoch) | OFFSET.used(values) | message::EPOCH.used(epoch);

@@ -4,14 +4,12 @@
 
 use hashbrown::HashMap;
 
-use super::node::Node;
-use super::pack::{
-    Bits, ENTRY, EPOCH, ID, OFFSET, ROLE, Renaming, WORDS, put_node, read_log, read_node,
+use super::{
+    Bits, ENTRY, EPOCH, ID, IDENTITY, OFFSET, ROLE, Renaming, SAME_VALUES, WORDS, put_node,
+    read_log, read_node,
 };
-use super::snapshots::Snapshots;
-use super::symmetry::signature;
-use super::value::Value;
-use super::witness::role;
+use crate::model::quorum::symmetry::signature;
+use crate::model::quorum::{Node, Snapshots, Value, witnesses};
 use crate::quorum::mutant::{self, Mutants};
 use crate::quorum::properties::Entry;
 use crate::quorum::requests;
@@ -27,11 +25,11 @@ pub(super) struct Piece {
 
 const COMMITTED: u8 = u8::MAX;
 /// The approximate size of a node with its log and its sets in bytes.
-const WHAT: usize = 1 << 10;
+const NODE_BYTES: usize = 1 << 10;
 
 /// A piece with the properties that every step needs.
 #[derive(Debug)]
-pub(super) struct Fact {
+pub(super) struct PieceInfo {
     piece: Piece,
     /// The positions of the nodes that it can send requests to, a bit each; this may be a superset.
     pub(super) receivers: u8,
@@ -44,7 +42,7 @@ pub(super) struct Fact {
 }
 
 #[derive(Debug)]
-enum What {
+enum Decoded {
     Node(Box<Node>),
     Committed(Vec<Entry<Value>>),
 }
@@ -58,9 +56,9 @@ pub(super) struct Pieces {
     count: usize,
     mutants: Mutants,
     snapshots: Snapshots,
-    facts: Vec<Fact>,
-    /// The decoded piece for each of the facts.
-    whats: Vec<What>,
+    infos: Vec<PieceInfo>,
+    /// The decoded piece for each entry of `infos`.
+    decoded: Vec<Decoded>,
     known: HashMap<Piece, u32>,
     /// The renamed pieces, by piece, positions of nodes, and names of values.
     renamed: HashMap<(u32, Places, u32), u32>,
@@ -73,8 +71,8 @@ impl Pieces {
             count: count.into(),
             mutants,
             snapshots,
-            facts: Vec::new(),
-            whats: Vec::new(),
+            infos: Vec::new(),
+            decoded: Vec::new(),
             known: HashMap::new(),
             renamed: HashMap::new(),
         }
@@ -82,35 +80,36 @@ impl Pieces {
 
     /// The approximate size in bytes.
     pub(super) fn bytes(&self) -> usize {
-        let facts = self.facts.capacity() * size_of::<Fact>();
-        let whats = self.whats.capacity() * size_of::<What>() + self.whats.len() * WHAT;
-        facts + whats + self.known.allocation_size() + self.renamed.allocation_size()
+        let infos = self.infos.capacity() * size_of::<PieceInfo>();
+        let decoded =
+            self.decoded.capacity() * size_of::<Decoded>() + self.decoded.len() * NODE_BYTES;
+        infos + decoded + self.known.allocation_size() + self.renamed.allocation_size()
     }
 
-    pub(super) fn fact(&self, id: u32) -> &Fact {
-        &self.facts[id as usize]
+    pub(super) fn info(&self, id: u32) -> &PieceInfo {
+        &self.infos[id as usize]
     }
 
     /// The node with this number.
     pub(super) fn as_node(&self, id: u32) -> &Node {
-        match &self.whats[id as usize] {
-            What::Node(node) => node,
-            What::Committed(_) => unreachable!("the piece of a node"),
+        match &self.decoded[id as usize] {
+            Decoded::Node(node) => node,
+            Decoded::Committed(_) => unreachable!("the piece is not a node"),
         }
     }
 
     /// The committed entries with this number.
     pub(super) fn as_committed(&self, id: u32) -> &[Entry<Value>] {
-        match &self.whats[id as usize] {
-            What::Committed(entries) => entries,
-            What::Node(_) => unreachable!("the piece of what is committed"),
+        match &self.decoded[id as usize] {
+            Decoded::Committed(entries) => entries,
+            Decoded::Node(_) => unreachable!("the piece is not the committed entries"),
         }
     }
 
     /// The number of a node at this position.
     pub(super) fn node(&mut self, node: &Node, place: usize) -> u32 {
         let mut to = Bits::default();
-        let mut names = Renaming { nodes: &IDENTITY, values: SAME, named: 0 };
+        let mut names = Renaming { nodes: &IDENTITY, values: SAME_VALUES, named: 0 };
         put_node(&mut to, &mut names, &IDENTITY[..self.count], node, &[], None);
         self.intern(piece(place as u8, to))
     }
@@ -118,27 +117,27 @@ impl Pieces {
     /// The number of these committed entries.
     pub(super) fn committed(&mut self, entries: &[Entry<Value>]) -> u32 {
         let mut to = Bits::default();
-        let mut names = Renaming { nodes: &IDENTITY, values: SAME, named: 0 };
+        let mut names = Renaming { nodes: &IDENTITY, values: SAME_VALUES, named: 0 };
         names.entries(&mut to, entries, None);
         self.intern(piece(COMMITTED, to))
     }
 
     /// Reads the committed entries from an encoded state.
-    pub(super) fn cut_committed(&mut self, from: &mut Bits<WORDS>) -> u32 {
-        self.cut(from, COMMITTED, |from| {
+    pub(super) fn read_committed(&mut self, from: &mut Bits<WORDS>) -> u32 {
+        self.read(from, COMMITTED, |from| {
             let len = from.get(OFFSET) as u32;
             from.skip(len * ENTRY);
         })
     }
 
     /// Reads the node at `place` from an encoded state.
-    pub(super) fn cut_node(&mut self, from: &mut Bits<WORDS>, place: usize) -> u32 {
+    pub(super) fn read_node_at(&mut self, from: &mut Bits<WORDS>, place: usize) -> u32 {
         let count = self.count as u32;
-        self.cut(from, place as u8, |from| skip_node(from, count))
+        self.read(from, place as u8, |from| skip_node(from, count))
     }
 
     /// Returns the number of the piece that `skip` passes over.
-    fn cut(
+    fn read(
         &mut self,
         from: &mut Bits<WORDS>,
         place: u8,
@@ -154,32 +153,32 @@ impl Pieces {
         if let Some(known) = self.known.get(&piece) {
             return *known;
         }
-        let what = What::of(piece, self.count);
-        let id = self.facts.len() as u32;
-        self.facts.push(self.learn(piece, &what));
-        self.whats.push(what);
+        let decoded = Decoded::of(piece, self.count);
+        let id = self.infos.len() as u32;
+        self.infos.push(self.compute_info(piece, &decoded));
+        self.decoded.push(decoded);
         self.known.insert(piece, id);
         id
     }
 
-    fn learn(&self, piece: Piece, what: &What) -> Fact {
+    fn compute_info(&self, piece: Piece, decoded: &Decoded) -> PieceInfo {
         let values = |log: &[Entry<Value>]| {
             let mut names = Names::default();
             for entry in log.iter().filter(|entry| entry.leader.is_none()) {
-                names.take(u32::from(entry.value));
+                names.add(u32::from(entry.value));
             }
             names.in_order()
         };
-        match what {
-            What::Committed(entries) => {
-                Fact { piece, receivers: 0, values: values(entries), signature: 0, roles: 0 }
+        match decoded {
+            Decoded::Committed(entries) => {
+                PieceInfo { piece, receivers: 0, values: values(entries), signature: 0, roles: 0 }
             }
-            What::Node(node) => Fact {
+            Decoded::Node(node) => PieceInfo {
                 piece,
                 receivers: self.receivers(node),
                 values: values(&node.log),
                 signature: signature(node),
-                roles: role(node),
+                roles: witnesses::of_role(node),
             },
         }
     }
@@ -197,7 +196,7 @@ impl Pieces {
     /// The number of a piece after renaming.
     pub(super) fn rename(&mut self, id: u32, places: Places, names: u32) -> u32 {
         // Most steps preserve all names.
-        if places == self.as_they_are() && names == SAME_NAMES {
+        if places == self.identity() && names == SAME_NAMES {
             return id;
         }
         if let Some(known) = self.renamed.get(&(id, places, names)) {
@@ -214,14 +213,14 @@ impl Pieces {
             order[usize::from(by_place[node])] = node as u8;
         }
         let mut to = Bits::default();
-        let place = match &self.whats[id as usize] {
-            What::Committed(entries) => {
+        let place = match &self.decoded[id as usize] {
+            Decoded::Committed(entries) => {
                 renaming.entries(&mut to, entries, None);
                 COMMITTED
             }
-            What::Node(node) => {
+            Decoded::Node(node) => {
                 put_node(&mut to, &mut renaming, &order[..self.count], node, &[], None);
-                by_place[usize::from(self.facts[id as usize].piece.place)]
+                by_place[usize::from(self.infos[id as usize].piece.place)]
             }
         };
         let new = self.intern(piece(place, to));
@@ -230,12 +229,12 @@ impl Pieces {
     }
 
     /// The identity permutation of nodes.
-    pub(super) fn as_they_are(&self) -> Places {
+    pub(super) fn identity(&self) -> Places {
         0x0654_3210 & ((1 << (4 * self.count)) - 1)
     }
 }
 
-impl What {
+impl Decoded {
     fn of(piece: Piece, count: usize) -> Self {
         let mut from = Bits::of(piece.bits);
         if piece.place == COMMITTED {
@@ -264,9 +263,6 @@ fn skip_node(from: &mut Bits<WORDS>, count: u32) {
     }
 }
 
-const IDENTITY: [u8; 7] = [0, 1, 2, 3, 4, 5, 6];
-pub(super) const SAME: [Value; 16] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15];
-
 fn piece(place: u8, bits: Bits<3>) -> Piece {
     Piece { place, len: bits.at() as u8, bits: bits.words() }
 }
@@ -284,7 +280,7 @@ pub(super) struct Names {
 
 impl Names {
     /// Names the values of a piece, which are in order of appearance, four bits each.
-    pub(super) fn take(&mut self, mut values: u32) {
+    pub(super) fn add(&mut self, mut values: u32) {
         while values != 0 {
             let value = values & 15;
             values >>= 4;
@@ -315,31 +311,16 @@ impl Names {
     }
 }
 
-/// A sequence of encoded pieces.
-#[derive(Default)]
-pub(super) struct Joined {
-    pub(super) words: [u64; WORDS],
-    at: u32,
-}
-
-impl Joined {
-    pub(super) fn put(&mut self, bits: u64, width: u32) {
-        let (word, shift) = ((self.at / 64) as usize, self.at % 64);
-        self.words[word] |= bits << shift;
-        if shift + width > 64 {
-            self.words[word + 1] |= bits >> (64 - shift);
-        }
-        self.at += width;
-    }
-
-    pub(super) fn join(&mut self, fact: &Fact) {
-        let Piece { len, bits, .. } = fact.piece;
+impl PieceInfo {
+    /// Appends the encoding of the piece to `to`.
+    pub(super) fn put(&self, to: &mut Bits<WORDS>) {
+        let Piece { len, bits, .. } = self.piece;
         let mut left = u32::from(len);
         for word in bits {
             if left == 0 {
                 break;
             }
-            self.put(word, left.min(64));
+            to.put(word, left.min(64));
             left -= left.min(64);
         }
     }

@@ -12,15 +12,11 @@ use std::sync::{Mutex, PoisonError};
 
 use hashbrown::HashMap;
 
-use super::bounds::Bounds;
-use super::checked::QuorumModel;
-use super::network::Network;
-use super::pack::{ANY, Bits, CRASHES, ID, NETWORK, OFFSET, Packed, SNAPSHOTS, WORDS, encode_bits};
-use super::pieces::{Joined, Names, Pieces, Places, SAME_NAMES};
-use super::value::Value;
-use super::witness::happened;
-use super::world::{Successor, World};
-use crate::model::symmetry::permute_ties;
+use super::pieces::{Names, Pieces, Places, SAME_NAMES};
+use super::{Bits, CRASHES, ID, NETWORK, OFFSET, Packed, SNAPSHOTS, UNLIMITED, WORDS, encode_bits};
+use crate::model::quorum::actions::Successors;
+use crate::model::quorum::symmetry::smallest;
+use crate::model::quorum::{Bounds, Network, QuorumModel, Successor, Value, World, witnesses};
 use crate::quorum::properties::{self, NodeView, Violations};
 use crate::quorum::{VoterSet, mutant};
 use crate::types::NodeId;
@@ -48,7 +44,7 @@ struct Outcome {
     committed: u32,
     violations: Violations,
     /// The witnesses of the step, except for those of nodes' roles.
-    seen: u64,
+    witnesses: u64,
     proposed: u8,
     crashed: u8,
 }
@@ -80,7 +76,7 @@ struct Parts {
 
 /// The caches of all threads of a search.
 #[derive(Debug)]
-pub(super) struct Memos {
+pub(crate) struct Memos {
     /// The caches that no thread is using.
     idle: Mutex<Vec<Memo>>,
     /// Maximum size of each cache in bytes. A larger one is discarded.
@@ -88,19 +84,19 @@ pub(super) struct Memos {
 }
 
 /// Minimum size limit of each thread's cache in bytes.
-const LEAST: usize = 64 << 20;
+const MIN_BYTES: usize = 64 << 20;
 /// The factor by which a hash table's memory exceeds its previous size while it grows.
-const GROWS: usize = 3;
+const GROWTH_FACTOR: usize = 3;
 
 impl Default for Memos {
     fn default() -> Self {
-        Self { idle: Mutex::default(), max_bytes: LEAST.into() }
+        Self { idle: Mutex::default(), max_bytes: MIN_BYTES.into() }
     }
 }
 
 impl Memos {
     /// Runs `work` with a cache that no other thread uses meanwhile.
-    pub(super) fn with<T>(&self, model: &QuorumModel, work: impl FnOnce(&mut Memo) -> T) -> T {
+    pub(crate) fn with<T>(&self, model: &QuorumModel, work: impl FnOnce(&mut Memo) -> T) -> T {
         let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         let max_bytes = self.max_bytes.load(Ordering::Relaxed);
         let taken = idle().pop().filter(|memo| memo.bytes() <= max_bytes);
@@ -111,16 +107,16 @@ impl Memos {
     }
 
     /// Sets the size limit of all caches together in bytes.
-    pub(super) fn remember_at_most(&self, bytes: usize) {
+    pub(crate) fn set_limit(&self, bytes: usize) {
         let threads = self.idle.lock().unwrap_or_else(PoisonError::into_inner).len();
-        let each = bytes / threads.max(1) / GROWS;
-        self.max_bytes.store(each.max(LEAST), Ordering::Relaxed);
+        let each = bytes / threads.max(1) / GROWTH_FACTOR;
+        self.max_bytes.store(each.max(MIN_BYTES), Ordering::Relaxed);
     }
 }
 
 /// The cache of one thread.
 #[derive(Debug)]
-pub(super) struct Memo {
+pub(crate) struct Memo {
     bounds: Bounds,
     pieces: Pieces,
     /// The set of all nodes.
@@ -151,7 +147,7 @@ struct NeededStep {
 
 impl Memo {
     /// Creates an empty cache.
-    pub(super) fn of(model: &QuorumModel) -> Self {
+    fn of(model: &QuorumModel) -> Self {
         let Bounds { nodes, snapshots, .. } = model.bounds();
         Self {
             bounds: model.bounds(),
@@ -164,13 +160,13 @@ impl Memo {
     }
 
     /// The approximate size in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    fn bytes(&self) -> usize {
         let outcomes = self.outcomes.capacity() * size_of::<Outcome>();
         outcomes + self.steps.allocation_size() + self.pieces.bytes()
     }
 
     /// Calls `visit` with the witnesses and the encoded state of each successor of `state`.
-    pub(super) fn successors(
+    pub(crate) fn successors(
         &mut self,
         model: &QuorumModel,
         state: &Packed,
@@ -193,8 +189,8 @@ impl Memo {
         for (number, outcome) in &found {
             let NeededStep { frame, key, .. } = &needed[*number];
             bytes.clear();
-            let seen = self.after(&parts, frame, key, outcome, &mut bytes);
-            visit(seen, &bytes);
+            let witnesses = self.after(&parts, frame, key, outcome, &mut bytes);
+            visit(witnesses, &bytes);
         }
         self.scratch = Scratch { needed, found, bytes };
     }
@@ -202,9 +198,9 @@ impl Memo {
     /// Lists all steps: for each node those without another node, and those with each node that it can send requests to.
     fn list_steps(&mut self, parts: &Parts, needed: &mut Vec<NeededStep>) {
         let value = self.proposable(parts);
-        let crashes = if parts.crashes == ANY { 2 } else { parts.crashes.min(2) as u8 };
+        let crashes = if parts.crashes == UNLIMITED { 2 } else { parts.crashes.min(2) as u8 };
         for node in 0..self.count() {
-            let receivers = self.pieces.fact(parts.nodes[node].id).receivers;
+            let receivers = self.pieces.info(parts.nodes[node].id).receivers;
             let others =
                 (0..self.count()).filter(|other| *other != node && receivers >> other & 1 == 1);
             for other in std::iter::once(None).chain(others.map(Some)) {
@@ -216,7 +212,7 @@ impl Memo {
     }
 
     /// The properties that a state violates.
-    pub(super) fn violations(&mut self, state: &Packed) -> Violations {
+    pub(crate) fn violations(&mut self, state: &Packed) -> Violations {
         let Parts { committed, nodes, .. } = self.parts(state);
         let ids = nodes[..self.count()].iter();
         let views: Vec<NodeView<'_, Value>> =
@@ -248,9 +244,12 @@ impl Memo {
         }
         let world = self.world(parts, frame, key);
         let from = self.outcomes.len() as u32;
-        let other = frame.other.map(|_| 1);
-        for successor in mutant::within(model.mutants(), || world.concerning(self.bounds, 0, other))
-        {
+        let mut successors = Successors::new(&world, self.bounds);
+        mutant::within(model.mutants(), || match frame.other {
+            None => successors.add_node(0),
+            Some(_) => successors.add_pair(0, 1),
+        });
+        for successor in successors.found {
             let outcome = self.outcome(model, &world, key, &successor);
             self.outcomes.push(outcome);
         }
@@ -270,7 +269,7 @@ impl Memo {
             nodes: nodes.into_iter().flatten().collect(),
             committed: self.pieces.as_committed(key.committed).to_vec(),
             used: parts.used as u8,
-            crashes_left: (parts.crashes != ANY).then_some(parts.crashes as u8),
+            crashes_left: (parts.crashes != UNLIMITED).then_some(parts.crashes as u8),
             changes: None,
             network: Network::Rpc,
             snapshots: self.bounds.snapshots,
@@ -305,7 +304,7 @@ impl Memo {
             proposed: after.used - world.used,
             crashed: left(world) - left(after),
             violations: successor.violations & model.enabled(),
-            seen: happened(successor),
+            witnesses: witnesses::of_step(successor),
         }
     }
 
@@ -332,11 +331,11 @@ impl Memo {
             used: parts.used + u64::from(outcome.proposed),
             crashes: parts.crashes - u64::from(outcome.crashed),
         };
-        let roles = nodes[..self.count()].iter().map(|node| self.pieces.fact(node.id).roles);
-        let seen = roles.fold(outcome.seen, |seen, roles| seen | roles);
+        let roles = nodes[..self.count()].iter().map(|node| self.pieces.info(node.id).roles);
+        let witnesses = roles.fold(outcome.witnesses, |all, roles| all | roles);
         let bits = self.canonical(&parts, frame);
         encode_bits(&bits, outcome.violations, to);
-        seen
+        witnesses
     }
 
     /// The smallest encoding of all equivalent states, as in [`Packed::canonical`].
@@ -346,17 +345,10 @@ impl Memo {
         let mut order = [0, 1, 2, 3, 4, 5, 6];
         let order = &mut order[..count];
         for (signature, node) in signatures.iter_mut().zip(&parts.nodes[..count]) {
-            *signature = self.pieces.fact(node.id).signature;
+            *signature = self.pieces.info(node.id).signature;
         }
         order.sort_unstable_by_key(|place| signatures[usize::from(*place)]);
-        let mut smallest = None;
-        permute_ties(order, &signatures, 0, &mut |order| {
-            let bits = self.renamed(parts, frame, order);
-            if smallest.is_none_or(|known| bits < known) {
-                smallest = Some(bits);
-            }
-        });
-        smallest.expect("nodes have an order")
+        smallest(order, &signatures, |order| self.renamed(parts, frame, order))
     }
 
     /// The encoding with the nodes in this order, and values numbered by first occurrence.
@@ -364,15 +356,15 @@ impl Memo {
         // The new positions of nodes, by their names in the state and in the frame.
         let (mut places, mut framed) = (0, 0);
         let mut names = Names::default();
-        names.take(self.pieces.fact(parts.committed.id).values);
+        names.add(self.pieces.info(parts.committed.id).values);
         for (place, node) in order.iter().enumerate() {
             let node = usize::from(*node);
             places |= (place as Places) << (4 * node);
             framed |= (place as Places) << (4 * frame.place(node));
-            names.take(self.pieces.fact(parts.nodes[node].id).values);
+            names.add(self.pieces.info(parts.nodes[node].id).values);
         }
         let names = names.map();
-        let mut to = Joined::default();
+        let mut to = Bits::default();
         to.put(order.len() as u64, ID);
         to.put(Network::Rpc as u64, NETWORK);
         to.put(self.bounds.snapshots as u64, SNAPSHOTS);
@@ -381,13 +373,13 @@ impl Memo {
         to.put(0, 1);
         let mut join = |Framed { id, is_framed }: Framed| {
             let id = self.pieces.rename(id, if is_framed { framed } else { places }, names);
-            to.join(self.pieces.fact(id));
+            self.pieces.info(id).put(&mut to);
         };
         join(parts.committed);
         for node in order {
             join(parts.nodes[usize::from(*node)]);
         }
-        to.words
+        to.words()
     }
 
     /// The smallest value that is in no log, or 0 if no more values may be proposed.
@@ -396,9 +388,9 @@ impl Memo {
             return 0;
         }
         let mut names = Names::default();
-        names.take(self.pieces.fact(parts.committed.id).values);
+        names.add(self.pieces.info(parts.committed.id).values);
         for node in &parts.nodes[..self.count()] {
-            names.take(self.pieces.fact(node.id).values);
+            names.add(self.pieces.info(node.id).values);
         }
         (1..8).find(|value| names.of(*value) == 0).unwrap_or(0) as u8
     }
@@ -410,10 +402,10 @@ impl Memo {
         let (crashes, used) = (from.get(CRASHES), from.get(OFFSET));
         from.skip(1);
         let framed = |id| Framed { id, is_framed: false };
-        let committed = framed(self.pieces.cut_committed(&mut from));
+        let committed = framed(self.pieces.read_committed(&mut from));
         let mut nodes = [Framed::default(); 7];
         for (place, node) in nodes[..self.count()].iter_mut().enumerate() {
-            *node = framed(self.pieces.cut_node(&mut from, place));
+            *node = framed(self.pieces.read_node_at(&mut from, place));
         }
         Parts { crashes, used, committed, nodes }
     }
@@ -447,40 +439,29 @@ impl Frame {
 mod tests {
     use std::collections::HashSet;
 
-    use super::super::snapshots::Snapshots;
     use super::*;
 
     #[test]
-    fn what_takes_more_room_than_there_is_is_forgotten_and_makes_no_difference() {
-        let model = QuorumModel::new(Bounds {
-            nodes: 2,
-            epochs: 2,
-            values: 1,
-            crashes: Some(1),
-            resign: true,
-            snapshots: Snapshots::None,
-            voters: None,
-            assumes_pre_votes: false,
-        });
-        let model = model.unwrap();
+    fn discarding_the_cache_changes_no_result() {
+        let model = QuorumModel::new(Bounds::of((2, 2, 1), Some(1))).unwrap();
         let (large, none) = (Memos::default(), Memos { max_bytes: 0.into(), ..Memos::default() });
         let successors = |memos: &Memos, state: &Packed| {
             let mut found = Vec::new();
-            let visit = |seen: u64, bytes: &[u8]| found.push((seen, bytes.to_vec()));
+            let visit = |witnesses: u64, bytes: &[u8]| found.push((witnesses, bytes.to_vec()));
             memos.with(&model, |memo| memo.successors(&model, state, visit));
             found
         };
-        let remembered = |memos: &Memos| memos.idle.lock().unwrap()[0].steps.len();
+        let cached_steps = |memos: &Memos| memos.idle.lock().unwrap()[0].steps.len();
         let (mut seen, mut waiting) = (HashSet::new(), vec![model.initial()]);
         while let Some(state) = waiting.pop() {
             let found = successors(&large, &state);
             assert_eq!(found, successors(&none, &state));
             // One step for each node alone, and one with the other node.
-            assert!(remembered(&none) <= 4);
+            assert!(cached_steps(&none) <= 4);
             let states = found.into_iter().map(|(_, bytes)| Packed::decode(&bytes));
             waiting.extend(states.filter(|state| seen.insert(state.clone())));
         }
         assert_eq!(seen.len(), 5_043);
-        assert!(remembered(&large) > 500);
+        assert!(cached_steps(&large) > 500);
     }
 }

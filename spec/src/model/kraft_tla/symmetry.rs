@@ -56,7 +56,7 @@ impl Renamings {
     /// Replaces a state by the representative of all states that differ from it only in names. Servers are sorted by signature; servers
     /// with equal signatures are ordered so that the state is smallest.
     ///
-    /// Signatures use messages only if the servers' own states do not tell them apart.
+    /// Signatures use messages only if the servers' own states do not distinguish them.
     pub(super) fn canonical(&self, state: &mut State) {
         let mut ranks = self.ranks(&self.signatures(state));
         for refine in [Self::by_messages, Self::by_others] {
@@ -130,7 +130,7 @@ impl Renamings {
         for (name, server) in (1..).zip(&state.servers[..self.servers]) {
             let (voted, leader) = (server.get(VOTED), server.get(LEADER));
             let reference_kind = |other: u64| u64::from(other != 0) + u64::from(other == name);
-            signatures[name as usize] += (server.0 & STATED) << 41
+            signatures[name as usize] += (server.0 & NAMELESS) << 41
                 | reference_kind(leader) << 39
                 | reference_kind(voted) << 37
                 | u64::from(server.get(VOTES).count_ones()) << 34
@@ -148,7 +148,7 @@ impl Renamings {
         signatures
     }
 
-    /// Tells servers of equal rank apart by the messages that they sent and received.
+    /// Distinguishes servers of equal rank by the messages that they sent and received.
     fn by_messages(&self, state: &State, known: &Ranks) -> [u64; SERVER_SLOTS] {
         let mut signatures = [0_u64; 8];
         let mut add = |name: u64, what: u64| {
@@ -164,7 +164,7 @@ impl Renamings {
         self.refined(known, signatures)
     }
 
-    /// Tells servers of equal rank apart by the ranks of the servers that they refer to.
+    /// Distinguishes servers of equal rank by the ranks of the servers that they refer to.
     fn by_others(&self, state: &State, known: &Ranks) -> [u64; SERVER_SLOTS] {
         let mut signatures = [0_u64; SERVER_SLOTS];
         let mut add = |place: usize, other: usize, what: u64| {
@@ -197,7 +197,7 @@ impl Renamings {
 }
 
 /// The fields of a server that contain no names, except for its pending fetch.
-const STATED: u64 = ROLE.mask() | EPOCH.mask() | HIGH.mask() | LOG.mask();
+const NAMELESS: u64 = ROLE.mask() | EPOCH.mask() | HIGH.mask() | LOG.mask();
 
 // Odd multipliers, one for each relation.
 const RECEIVED: u64 = 0xd6e8_feb8_6659_fd93;

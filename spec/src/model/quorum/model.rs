@@ -1,21 +1,22 @@
-//! Implements [`stateright::Model`] for the quorum.
+//! Implements [`stateright::Model`] and the interfaces of the checker for the quorum.
 
 use std::cell::RefCell;
 use std::fmt;
 use std::sync::Arc;
 
-use super::action::Action;
+use super::actions::{Action, Successor};
 use super::bounds::{Bounds, BoundsError};
-use super::memo::Memos;
+use super::display;
 use super::network::Network;
-use super::pack::Packed;
-use super::proved::UNPROVED;
+use super::packing::{Memos, Packed, pack_unrenamed};
+use super::proved::{self, UNPROVED};
 use super::snapshots::Snapshots;
-use super::witness::{Witness, roles, witnessed};
-use super::world::{Successor, World};
-use crate::model::explorable::{Explorable, Path, each_by_value};
+use super::state::World;
+use super::witnesses::{self, Witness};
+use crate::model::explorable::each_by_value;
 use crate::model::proof::{self, Explanation};
-use crate::model::walk::{describe_violation, explanations, follow};
+use crate::model::walk::{describe_violation, distinct, explanations, follow};
+use crate::model::{self, Explorable, Move, Path, PathStep, Walk};
 use crate::quorum::mutant::{self, Mutants};
 use crate::quorum::properties::{Property, Violations};
 
@@ -38,7 +39,7 @@ pub struct Transition {
     /// The resulting state.
     pub next: Packed,
     /// The witnesses of the step and of the resulting state, a bit for each.
-    pub(super) seen: u64,
+    pub(super) witnesses: u64,
 }
 
 impl fmt::Debug for Transition {
@@ -55,41 +56,41 @@ impl QuorumModel {
         let enabled = Violations::MAX & if bounds.assumes_pre_votes { !assumed } else { !0 };
         let mutants = Mutants::NONE;
         let model = Self { bounds, network: Network::Rpc, mutants, enabled, memos: None };
-        Ok(model.remembering_nothing())
+        Ok(model.with_empty_caches())
     }
 
     /// The same model with this kind of network.
-    pub fn over(self, network: Network) -> Result<Self, BoundsError> {
+    pub fn with_network(self, network: Network) -> Result<Self, BoundsError> {
         self.bounds.check(network)?;
         let enabled = self.enabled & if network == Network::Rpc { !0 } else { !UNPROVED };
-        Ok(Self { network, enabled, ..self }.remembering_nothing())
+        Ok(Self { network, enabled, ..self }.with_empty_caches())
     }
 
     /// The same model with these mutants enabled. Then a search does not end with the first step that breaks a rule of the proof, but shows
-    /// what comes of it; see [`Self::with_rules`].
+    /// its consequences; see [`Self::with_rules`].
     #[must_use]
     pub fn with_mutants(self, mutants: Mutants) -> Self {
         let enabled = self.enabled & if mutants == Mutants::NONE { !0 } else { !UNPROVED };
-        Self { mutants, enabled, ..self }.remembering_nothing()
+        Self { mutants, enabled, ..self }.with_empty_caches()
     }
 
     /// The same model with the rules of the proof checked, unless messages are part of the state.
     #[must_use]
     pub fn with_rules(self) -> Self {
         let enabled = self.enabled | if self.network == Network::Rpc { UNPROVED } else { 0 };
-        Self { enabled, ..self }.remembering_nothing()
+        Self { enabled, ..self }.with_empty_caches()
     }
 
     /// The same model without checks of this property.
     #[must_use]
     pub fn without(self, property: Property) -> Self {
-        Self { enabled: self.enabled & !property.bit(), ..self }.remembering_nothing()
+        Self { enabled: self.enabled & !property.bit(), ..self }.with_empty_caches()
     }
 
     /// The same model with only this property checked.
     #[must_use]
     pub fn only(self, property: Property) -> Self {
-        Self { enabled: property.bit(), ..self }.remembering_nothing()
+        Self { enabled: property.bit(), ..self }.with_empty_caches()
     }
 
     /// The same model with only the rules of the proof checked.
@@ -100,11 +101,11 @@ impl QuorumModel {
 
     /// The same model with empty caches. There is no cache if voters can change, or if messages or snapshots are part of the state,
     /// because an action may then involve more than two nodes.
-    fn remembering_nothing(self) -> Self {
+    fn with_empty_caches(self) -> Self {
         let Bounds { voters, snapshots, .. } = self.bounds;
-        let pairs =
+        let is_pairwise =
             self.network == Network::Rpc && voters.is_none() && snapshots != Snapshots::Stored;
-        Self { memos: pairs.then(Arc::default), ..self }
+        Self { memos: is_pairwise.then(Arc::default), ..self }
     }
 
     /// The checked properties that a state, or the step that led to it, violates.
@@ -166,20 +167,19 @@ impl QuorumModel {
         if state.violations != 0 {
             return Vec::new();
         }
-        self.following(&state.world())
-            .iter()
-            .map(|successor| {
-                let next = Packed::canonical(&successor.world, successor.violations);
-                Transition { action: successor.action, next, seen: witnessed(successor) }
-            })
-            .collect()
+        let transition = |successor: &Successor| Transition {
+            action: successor.action,
+            next: Packed::canonical(&successor.world, successor.violations),
+            witnesses: witnesses::of_step(successor) | witnesses::of_world(&successor.world),
+        };
+        self.following(&state.world()).iter().map(transition).collect()
     }
 }
 
 /// Checks the property with this bit in [`Violations`].
 fn holds<const PROPERTY: usize>(model: &QuorumModel, state: &Packed) -> bool {
     thread_local! {
-        /// The last checked state, the set of checked properties, and the violations. `stateright` checks properties one at a time.
+        /// The last checked state, the enabled properties, and the violations. `stateright` checks properties one at a time.
         static LAST: RefCell<Option<(Packed, Violations, Violations)>> = const { RefCell::new(None) };
     }
     let broken = LAST.with_borrow_mut(|last| match last {
@@ -191,6 +191,11 @@ fn holds<const PROPERTY: usize>(model: &QuorumModel, state: &Packed) -> bool {
         }
     });
     broken & 1 << PROPERTY == 0
+}
+
+/// `stateright` takes function pointers without state, so that each property needs a function of its own.
+macro_rules! each_property {
+    ($($property:literal)+) => { [$(holds::<$property>),+] };
 }
 
 impl stateright::Model for QuorumModel {
@@ -218,27 +223,8 @@ impl stateright::Model for QuorumModel {
     }
 
     fn properties(&self) -> Vec<stateright::Property<Self>> {
-        let all: [fn(&Self, &Packed) -> bool; Property::ALL.len()] = [
-            holds::<0>,
-            holds::<1>,
-            holds::<2>,
-            holds::<3>,
-            holds::<4>,
-            holds::<5>,
-            holds::<6>,
-            holds::<7>,
-            holds::<8>,
-            holds::<9>,
-            holds::<10>,
-            holds::<11>,
-            holds::<12>,
-            holds::<13>,
-            holds::<14>,
-            holds::<15>,
-            holds::<16>,
-            holds::<17>,
-            holds::<18>,
-        ];
+        let all: [fn(&Self, &Packed) -> bool; Property::ALL.len()] =
+            each_property!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18);
         let named = Property::ALL.into_iter().map(Property::name).zip(all);
         let is_proved: fn(&Self, &Packed) -> bool = holds::<{ Property::ALL.len() }>;
         let follows = (self.enabled & UNPROVED != 0).then_some((proof::NAME, is_proved));
@@ -272,7 +258,7 @@ impl Explorable for QuorumModel {
 
     fn remember_at_most(&self, bytes: usize) {
         if let Some(memos) = &self.memos {
-            memos.remember_at_most(bytes);
+            memos.set_limit(bytes);
         }
     }
 
@@ -280,16 +266,16 @@ impl Explorable for QuorumModel {
         Some(self.broken(state).into())
     }
 
-    fn witnesses(&self) -> Vec<crate::model::Witness> {
-        let landmark = |witness: Witness| crate::model::Witness {
+    fn witnesses(&self) -> Vec<model::Witness> {
+        let entry = |witness: Witness| model::Witness {
             name: witness.name(),
             required: witness.required(self.bounds, self.network),
         };
-        Witness::ALL.map(landmark).to_vec()
+        Witness::ALL.map(entry).to_vec()
     }
 
     fn covered(&self, transition: Option<&Transition>, _: &Packed) -> u64 {
-        transition.map_or_else(|| roles(&self.initial_world()), |transition| transition.seen)
+        transition.map_or_else(|| witnesses::of_world(&self.initial_world()), |it| it.witnesses)
     }
 
     fn meaning(&self, property: &str) -> &'static str {
@@ -310,5 +296,62 @@ impl Explorable for QuorumModel {
 
     fn describe_path(&self, path: &[Packed]) -> Path {
         follow(self, path).1
+    }
+}
+
+impl Walk for QuorumModel {
+    type World = World;
+    type Event = Action;
+
+    fn lanes(&self) -> Vec<String> {
+        let world = self.initial_world();
+        let nodes = world.nodes.iter().map(|node| format!("node {}", node.id()));
+        let in_flight = (world.network != Network::Rpc).then(|| "under way".to_owned());
+        nodes.chain(["committed".to_owned()]).chain(in_flight).collect()
+    }
+
+    fn start_world(&self) -> World {
+        self.initial_world()
+    }
+
+    fn moves(&self, world: &World) -> Vec<Move<Self>> {
+        let step = |Successor { action, world, violations, .. }| Move {
+            event: action,
+            faults: action.faults(),
+            state: Packed::canonical(&world, violations),
+            world,
+        };
+        distinct(self, self.following(world).into_iter().map(step))
+    }
+
+    fn describe_step(&self, event: Option<&Action>, world: &World) -> PathStep {
+        let action = event.map_or_else(|| "start".to_owned(), Action::to_string);
+        let message = event.and_then(|event| display::message_lanes(*event));
+        PathStep { action, message, lanes: display::lanes(world) }
+    }
+
+    fn named(&self, world: &World, state: &Packed) -> Packed {
+        pack_unrenamed(world, state.violations)
+    }
+
+    fn world(&self, state: &Packed) -> World {
+        state.world()
+    }
+
+    fn describe_violating_step(
+        &self,
+        property: &str,
+        before: &World,
+        event: &Action,
+        after: &World,
+    ) -> Option<String> {
+        match Property::named(property) {
+            Some(property) => Some(display::describe_violation(property, before, *event, after)),
+            None => Some(self.explain(before, event, after)?.broken?.to_string()),
+        }
+    }
+
+    fn explain(&self, before: &World, event: &Action, after: &World) -> Option<Explanation> {
+        proved::covers(before).then(|| proved::explain(before, *event, after))
     }
 }

@@ -1,9 +1,10 @@
-//! Worlds as bytes.
+//! The encoding of worlds.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::world::{Fate, Item, LiveWorld, Member, Nodes, config, id, index, summary};
+use super::state::{Entry, LiveWorld, Member, NodeSet, ValueStatus, config, summary};
 use crate::model::quorum::directory::{generation, replica};
+use crate::model::quorum::state::{id, index};
 use crate::quorum::{Contact, ElectionState, Progress, Role, State};
 use crate::types::{Epoch, NodeId, Offset};
 
@@ -11,39 +12,39 @@ use crate::types::{Epoch, NodeId, Offset};
 const NONE: u8 = u8::MAX;
 
 const CONTACTS: [Contact; 4] = [Contact::None, Contact::Fetched, Contact::Lost, Contact::Silent];
-const FATES: [Fate; 3] = [Fate::None, Fate::Open, Fate::Known];
+const STATUSES: [ValueStatus; 3] = [ValueStatus::None, ValueStatus::Pending, ValueStatus::Decided];
 
 fn set(nodes: &BTreeSet<NodeId>) -> u8 {
-    nodes.iter().fold(0, |bits, node| bits | 1 << index(*node))
+    NodeSet::of_indices(nodes.iter().copied().map(index)).0
 }
 
 fn offset(offset: Offset) -> u8 {
     u8::try_from(offset.0).ok().filter(|it| *it != NONE).expect("logs are short")
 }
 
-fn place<T: PartialEq>(all: &[T], one: &T) -> u8 {
-    all.iter().position(|it| it == one).expect("it is one of them") as u8
+fn position<T: PartialEq>(all: &[T], one: &T) -> u8 {
+    all.iter().position(|it| it == one).expect("all values are listed") as u8
 }
 
 pub(super) fn encode(world: &LiveWorld, to: &mut Vec<u8>) {
-    let LiveWorld { members, links, faults, values, fate, fired, wanted, committed } = world;
-    let fate = place(&FATES, fate);
-    to.extend([members.len() as u8, *links, *faults, *values, fate, *fired]);
-    to.extend([wanted.0, committed.0]);
+    let LiveWorld { members, links, faults, values, status, fired, desired, committed } = world;
+    let status = position(&STATUSES, status);
+    to.extend([members.len() as u8, *links, *faults, *values, status, *fired]);
+    to.extend([desired.0, committed.0]);
     for Member { state, log } in members {
         let State { election, role, high_watermark, .. } = state;
-        let who = |node: Option<NodeId>| node.map_or(0, |node| node.0 as u8);
+        let node_id = |node: Option<NodeId>| node.map_or(0, |node| node.0 as u8);
         let epoch = |epoch: Epoch| u8::try_from(epoch.0).expect("epochs are renumbered");
-        let voted = who(election.voted.map(|voted| voted.id));
-        to.extend([epoch(election.epoch), who(election.leader), voted]);
+        let voted = node_id(election.voted.map(|voted| voted.id));
+        to.extend([epoch(election.epoch), node_id(election.leader), voted]);
         to.push(log.len() as u8);
-        for Item { epoch: of, value, voters } in log {
+        for Entry { epoch: of, value, voters } in log {
             to.extend([epoch(*of) << 1 | u8::from(*value), voters.0]);
         }
         to.extend([offset(state.log.flushed), high_watermark.map_or(NONE, offset)]);
         match role {
             Role::Unattached => to.push(0),
-            Role::Follower { contact, .. } => to.extend([1, place(&CONTACTS, contact)]),
+            Role::Follower { contact, .. } => to.extend([1, position(&CONTACTS, contact)]),
             Role::Prospective { granted, refused } => to.extend([2, set(granted), set(refused)]),
             Role::Candidate { granted, refused } => to.extend([3, set(granted), set(refused)]),
             Role::Leader { epoch_start, progress, .. } => {
@@ -56,11 +57,11 @@ pub(super) fn encode(world: &LiveWorld, to: &mut Vec<u8>) {
     }
 }
 
-struct Bytes<'a>(std::slice::Iter<'a, u8>);
+struct Reader<'a>(std::slice::Iter<'a, u8>);
 
-impl Bytes<'_> {
+impl Reader<'_> {
     fn next(&mut self) -> u8 {
-        *self.0.next().expect("as it was encoded")
+        *self.0.next().expect("a state has all its bytes")
     }
 
     fn offset(&mut self) -> Offset {
@@ -72,34 +73,33 @@ impl Bytes<'_> {
     }
 
     fn set(&mut self) -> BTreeSet<NodeId> {
-        let bits = self.next();
-        (0..8).filter(|node| bits & 1 << node != 0).map(id).collect()
+        NodeSet(self.next()).iter().map(id).collect()
     }
 }
 
 pub(super) fn decode(bytes: &[u8]) -> LiveWorld {
-    let mut bytes = Bytes(bytes.iter());
+    let mut bytes = Reader(bytes.iter());
     let nodes = bytes.next();
     let (links, faults, values) = (bytes.next(), bytes.next(), bytes.next());
-    let (fate, fired) = (FATES[usize::from(bytes.next())], bytes.next());
-    let (wanted, committed) = (Nodes(bytes.next()), Nodes(bytes.next()));
-    let members = (0..nodes).map(|node| member(nodes, node, wanted, &mut bytes)).collect();
-    LiveWorld { members, links, faults, values, fate, fired, wanted, committed }
+    let (status, fired) = (STATUSES[usize::from(bytes.next())], bytes.next());
+    let (desired, committed) = (NodeSet(bytes.next()), NodeSet(bytes.next()));
+    let members = (0..nodes).map(|node| member(nodes, node, desired, &mut bytes)).collect();
+    LiveWorld { members, links, faults, values, status, fired, desired, committed }
 }
 
-fn member(nodes: u8, node: u8, wanted: Nodes, bytes: &mut Bytes<'_>) -> Member {
-    let config = config(nodes, node, wanted);
+fn member(nodes: u8, node: u8, desired: NodeSet, bytes: &mut Reader<'_>) -> Member {
+    let config = config(nodes, node, desired);
     let directory = |node: usize| replica(node as u8, generation(config.local));
     let epoch = Epoch(i32::from(bytes.next()));
     let leader = bytes.node();
     let voted = bytes.node().map(|voted| directory(index(voted)));
     let length = bytes.next();
-    let mut item = || {
+    let mut entry = || {
         let byte = bytes.next();
-        let voters = Nodes(bytes.next());
-        Item { epoch: Epoch(i32::from(byte >> 1)), value: byte & 1 == 1, voters }
+        let voters = NodeSet(bytes.next());
+        Entry { epoch: Epoch(i32::from(byte >> 1)), value: byte & 1 == 1, voters }
     };
-    let log: Vec<Item> = (0..length).map(|_| item()).collect();
+    let log: Vec<Entry> = (0..length).map(|_| entry()).collect();
     let flushed = bytes.offset();
     let high_watermark = Some(bytes.offset()).filter(|offset| offset.0 != i64::from(NONE));
     let role = match bytes.next() {

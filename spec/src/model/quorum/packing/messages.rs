@@ -1,41 +1,14 @@
-//! Messages in flight, and their encoding.
+//! The encoding of messages in flight.
 
-use super::directory::{generation, replica};
-use super::pack::{Bits, Renaming};
-use super::value::{OPENS, VOTERS, Value, named_by, naming};
+use super::{Bits, Renaming};
+use crate::model::quorum::directory::{generation, replica};
+use crate::model::quorum::state::{Message, ResponseWithEntries};
+use crate::model::quorum::value::{LEADER_CHANGE, VOTERS, Value, decode_voters, encode_voters};
 use crate::quorum::{
     Answer, Batch, BeginQuorumEpoch, Chunk, Diverging, EndQuorumEpoch, Error, Fetch, FetchAnswer,
     FetchSnapshot, Request, Response, SnapshotAnswer, Vote, VoteAnswer,
 };
 use crate::types::{Epoch, NodeId, Offset, SnapshotId};
-
-/// A response with its entries.
-pub type Brought = Response<Vec<Batch<Value>>>;
-
-/// A request in flight, or the response to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Message {
-    /// The requesting node.
-    pub from: NodeId,
-    /// The receiver of the request.
-    pub to: NodeId,
-    /// The request.
-    pub request: Request,
-    /// The response; `None` while the request is in flight.
-    pub answer: Option<Brought>,
-}
-
-/// The name of the request in Kafka.
-pub(super) fn kind(request: &Request) -> &'static str {
-    match request {
-        Request::Vote(Vote { pre_vote: true, .. }) => "PreVote",
-        Request::Vote(_) => "Vote",
-        Request::BeginQuorumEpoch(_) => "BeginQuorumEpoch",
-        Request::EndQuorumEpoch(_) => "EndQuorumEpoch",
-        Request::Fetch(_) => "Fetch",
-        Request::FetchSnapshot(_) => "FetchSnapshot",
-    }
-}
 
 const ERRORS: [Error; 8] = [
     Error::None,
@@ -50,10 +23,10 @@ const ERRORS: [Error; 8] = [
 
 /// Maximum size of the entries in the longest message, a response to a fetch, in bits.
 pub(super) const MAX_BITS: u32 = 128 - 58;
-/// The size of an entry in bits. With dynamic voters, an entry has one more bit,
+/// The size of an entry in bits. With dynamic voters, an entry has one more bit.
 pub(super) const ENTRY_BITS: u32 = NUMBER + 1 + CONTENT;
-/// and a voters record has this size.
-pub(super) const NAMING: u32 = NUMBER + 1 + 2 * NAMED;
+/// The size of a voters record in bits.
+pub(super) const VOTERS_RECORD_BITS: u32 = NUMBER + 1 + 2 * MAX_VOTERS;
 /// Maximum number of entries in a response with static voters.
 pub(super) const MAX_ENTRIES: u32 = MAX_BITS / ENTRY_BITS;
 
@@ -65,7 +38,7 @@ const ERROR: u32 = 3;
 const CONTENT: u32 = 3;
 const GENERATION: u32 = 2;
 /// Maximum number of nodes in a voters record of a message.
-pub(super) const NAMED: u32 = 3;
+pub(super) const MAX_VOTERS: u32 = 3;
 
 fn put_snapshot(to: &mut Bits<2>, snapshot: SnapshotId) {
     to.put(snapshot.end.0 as u64, NUMBER);
@@ -90,28 +63,14 @@ fn generations(request: &Request) -> (u8, u8) {
 }
 
 fn put_voters(to: &mut Bits<2>, names: &Renaming<'_>, value: Value) {
-    to.put(names.voters(NAMED as usize, value), 2 * NAMED);
+    to.put(names.voters(MAX_VOTERS as usize, value), 2 * MAX_VOTERS);
 }
 
 fn voters(bits: &mut Bits<2>) -> Value {
-    VOTERS | bits.get(2 * NAMED) as Value
-}
-
-fn end(end: Option<Offset>) -> u64 {
-    end.map_or(0, |end| end.0 as u64)
+    VOTERS | bits.get(2 * MAX_VOTERS) as Value
 }
 
 impl Message {
-    /// The values in the message.
-    pub(super) fn values(&self) -> impl Iterator<Item = Value> {
-        let records = match &self.answer {
-            Some(Response { answer: Answer::Fetch(fetch), .. }) => fetch.records.as_deref(),
-            _ => None,
-        };
-        let payloads = records.unwrap_or_default().iter().map(|batch| batch.payload);
-        payloads.filter(|payload| *payload < OPENS)
-    }
-
     pub(super) fn pack(&self, names: &mut Renaming<'_>) -> u128 {
         let mut to = Bits::<2>::default();
         to.put(names.node(Some(self.from)), ID);
@@ -151,58 +110,8 @@ impl Message {
             }
         }
         to.put(u64::from(self.answer.is_some()), 1);
-        if let Some(Response { epoch, leader, error, answer }) = &self.answer {
-            to.put(epoch.0 as u64, NUMBER);
-            to.put(names.node(*leader), ID);
-            let error = ERRORS.iter().position(|known| known == error);
-            to.put(error.expect("all errors are listed") as u64, ERROR);
-            match answer {
-                Answer::Vote(VoteAnswer { granted }) => to.put(u64::from(*granted), 1),
-                Answer::BeginQuorumEpoch | Answer::EndQuorumEpoch => {}
-                Answer::FetchSnapshot(SnapshotAnswer { voters, chunk, .. }) => {
-                    to.put(u64::from(voters.is_some()), 1);
-                    if let Some(voters) = voters {
-                        put_voters(&mut to, names, naming(voters));
-                    }
-                    to.put(u64::from(chunk.is_some()), 1);
-                    if let Some(chunk) = chunk {
-                        to.put(chunk.size as u64, NUMBER);
-                        to.put(chunk.bytes as u64, NUMBER);
-                    }
-                }
-                Answer::Fetch(FetchAnswer { high_watermark, diverging, snapshot, records }) => {
-                    to.put(end(*high_watermark), NUMBER);
-                    to.put(u64::from(diverging.is_some()), 1);
-                    if let Some(diverging) = diverging {
-                        to.put(diverging.epoch.0 as u64, NUMBER);
-                        to.put(diverging.end.0 as u64, NUMBER);
-                    }
-                    to.put(u64::from(snapshot.is_some()), 1);
-                    if let Some(snapshot) = snapshot {
-                        put_snapshot(&mut to, *snapshot);
-                    }
-                    let records = records.as_deref().unwrap_or_default();
-                    to.put(records.len() as u64, NUMBER);
-                    for batch in records {
-                        to.put(batch.epoch.0 as u64, NUMBER);
-                        if sender > 0 {
-                            to.put(u64::from(batch.voters.is_some()), 1);
-                        }
-                        if batch.voters.is_some() {
-                            put_voters(&mut to, names, batch.payload);
-                            continue;
-                        }
-                        let opens = batch.payload >= OPENS;
-                        to.put(u64::from(opens), 1);
-                        let content = if opens {
-                            names.node(Some(NodeId(i32::from(batch.payload - OPENS))))
-                        } else {
-                            names.value(batch.payload)
-                        };
-                        to.put(content, CONTENT);
-                    }
-                }
-            }
+        if let Some(response) = &self.answer {
+            put_response(&mut to, names, response, sender > 0);
         }
         let [low, high] = to.words();
         u128::from(high) << 64 | u128::from(low)
@@ -216,13 +125,13 @@ impl Message {
         let some = |offset: Offset| (offset > Offset::ZERO).then_some(offset);
         let (from, to) = (id(&mut bits), id(&mut bits));
         let (sender, receiver) = (bits.get(GENERATION) as u8, bits.get(GENERATION) as u8);
-        let asker = replica(from.0 as u8 - 1, sender);
+        let requester = replica(from.0 as u8 - 1, sender);
         let voter = replica(to.0 as u8 - 1, receiver);
         let request = match bits.get(KIND) {
             0 => Request::Vote(Vote {
                 pre_vote: bits.get(1) == 1,
                 epoch: epoch(&mut bits),
-                candidate: asker,
+                candidate: requester,
                 voter,
                 last_epoch: epoch(&mut bits),
                 last_end: offset(&mut bits),
@@ -239,13 +148,13 @@ impl Message {
             }),
             4 => Request::FetchSnapshot(FetchSnapshot {
                 epoch: epoch(&mut bits),
-                replica: asker,
+                replica: requester,
                 snapshot: snapshot(&mut bits),
                 position: bits.get(NUMBER) as i64,
             }),
             _ => Request::Fetch(Fetch {
                 epoch: epoch(&mut bits),
-                replica: asker,
+                replica: requester,
                 offset: offset(&mut bits),
                 last_fetched_epoch: epoch(&mut bits),
                 high_watermark: offset(&mut bits),
@@ -264,7 +173,9 @@ impl Message {
                     Answer::FetchSnapshot(SnapshotAnswer {
                         snapshot: *snapshot,
                         position: *position,
-                        voters: (bits.get(1) == 1).then(|| named_by(voters(&mut bits))).flatten(),
+                        voters: (bits.get(1) == 1)
+                            .then(|| decode_voters(voters(&mut bits)))
+                            .flatten(),
                         chunk: (bits.get(1) == 1).then(|| Chunk {
                             size: bits.get(NUMBER) as i64,
                             bytes: bits.get(NUMBER) as i64,
@@ -284,18 +195,79 @@ impl Message {
     }
 }
 
+/// Writes a response. `dynamic`: whether its entries may be voters records.
+fn put_response(
+    to: &mut Bits<2>,
+    names: &mut Renaming<'_>,
+    response: &ResponseWithEntries,
+    dynamic: bool,
+) {
+    let Response { epoch, leader, error, answer } = response;
+    to.put(epoch.0 as u64, NUMBER);
+    to.put(names.node(*leader), ID);
+    let error = ERRORS.iter().position(|known| known == error);
+    to.put(error.expect("all errors are listed") as u64, ERROR);
+    match answer {
+        Answer::Vote(VoteAnswer { granted }) => to.put(u64::from(*granted), 1),
+        Answer::BeginQuorumEpoch | Answer::EndQuorumEpoch => {}
+        Answer::FetchSnapshot(SnapshotAnswer { voters, chunk, .. }) => {
+            to.put(u64::from(voters.is_some()), 1);
+            if let Some(voters) = voters {
+                put_voters(to, names, encode_voters(voters));
+            }
+            to.put(u64::from(chunk.is_some()), 1);
+            if let Some(chunk) = chunk {
+                to.put(chunk.size as u64, NUMBER);
+                to.put(chunk.bytes as u64, NUMBER);
+            }
+        }
+        Answer::Fetch(FetchAnswer { high_watermark, diverging, snapshot, records }) => {
+            to.put(high_watermark.map_or(0, |end| end.0 as u64), NUMBER);
+            to.put(u64::from(diverging.is_some()), 1);
+            if let Some(diverging) = diverging {
+                to.put(diverging.epoch.0 as u64, NUMBER);
+                to.put(diverging.end.0 as u64, NUMBER);
+            }
+            to.put(u64::from(snapshot.is_some()), 1);
+            if let Some(snapshot) = snapshot {
+                put_snapshot(to, *snapshot);
+            }
+            let records = records.as_deref().unwrap_or_default();
+            to.put(records.len() as u64, NUMBER);
+            for batch in records {
+                to.put(batch.epoch.0 as u64, NUMBER);
+                if dynamic {
+                    to.put(u64::from(batch.voters.is_some()), 1);
+                }
+                if batch.voters.is_some() {
+                    put_voters(to, names, batch.payload);
+                    continue;
+                }
+                let is_leader_change = batch.payload >= LEADER_CHANGE;
+                to.put(u64::from(is_leader_change), 1);
+                let content = if is_leader_change {
+                    names.node(Some(NodeId(i32::from(batch.payload - LEADER_CHANGE))))
+                } else {
+                    names.value(batch.payload)
+                };
+                to.put(content, CONTENT);
+            }
+        }
+    }
+}
+
 fn records(bits: &mut Bits<2>, fetch: &Fetch) -> Option<Vec<Batch<Value>>> {
     let (from, dynamic) = (fetch.offset, generation(fetch.replica) > 0);
     let count = bits.get(NUMBER) as i64;
     let batch = |place| {
         let epoch = Epoch(bits.get(NUMBER) as i32);
-        let names = dynamic && bits.get(1) == 1;
-        let payload = if names {
+        let has_voters = dynamic && bits.get(1) == 1;
+        let payload = if has_voters {
             voters(bits)
         } else {
-            bits.get(1) as Value * OPENS + bits.get(CONTENT) as Value
+            bits.get(1) as Value * LEADER_CHANGE + bits.get(CONTENT) as Value
         };
-        let voters = named_by(payload);
+        let voters = decode_voters(payload);
         Batch { base_offset: from.plus(place), records: 1, epoch, payload, voters }
     };
     (count > 0).then(|| (0..count).map(batch).collect())

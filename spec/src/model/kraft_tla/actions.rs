@@ -1,14 +1,13 @@
 //! Actions and their results, without symmetry reduction.
 
-use std::fmt;
-
 use super::bounds::Bounds;
 use super::message::{
     self, DETAIL, DETAIL_EPOCH, FENCED, FENCED_LEADER_EPOCH, GRANTED, Kind, LAST, Message,
     NOT_LEADER, OFFSET, UNKNOWN_LEADER_EPOCH,
 };
 use super::server::{
-    ASKED, ENDS, EPOCH, FETCH, HIGH, LEADER, ROLE, Role, Server, Stance, VOTED, VOTES, end_of,
+    ENDS, EPOCH, Election, FETCH, FETCH_TARGET, HIGH, LEADER, ROLE, Role, Server, VOTED, VOTES,
+    end_of,
 };
 use super::state::{Progress, State};
 
@@ -16,7 +15,7 @@ use super::state::{Progress, State};
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Action {
     /// The kind of the action.
-    pub what: What,
+    pub what: ActionKind,
     /// The acting server; servers count from 1.
     pub server: u8,
     /// The value that a client proposes; 0 for other actions.
@@ -25,79 +24,32 @@ pub struct Action {
     pub message: Option<Message>,
 }
 
-/// The kind of an action.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[allow(missing_docs, reason = "the names say it")]
-pub enum What {
-    Restart,
-    RequestVote,
-    HandleVoteRequest,
-    HandleVoteResponse,
-    BecomeLeader,
-    ClientRequest,
-    RefuseFetch,
-    AnswerDiverging,
-    AcceptFetch,
-    HandleBeginQuorum,
-    SendFetch,
-    HandleFetched,
-    HandleDiverging,
-    HandleRefused,
+named_enum! {
+    /// The kind of an action. Its name is that of its witness.
+    #[derive(Hash)]
+    #[allow(missing_docs, reason = "each has a description")]
+    pub enum ActionKind {
+        Restart = "action: restart",
+        RequestVote = "action: request votes",
+        HandleVoteRequest = "action: handle a request for a vote",
+        HandleVoteResponse = "action: handle the answer to it",
+        BecomeLeader = "action: become leader",
+        ClientRequest = "action: take a client's value",
+        RefuseFetch = "action: refuse a fetch",
+        AnswerDiverging = "action: answer a fetch that diverges",
+        AcceptFetch = "action: accept a fetch",
+        HandleBeginQuorum = "action: handle a leader's announcement",
+        SendFetch = "action: fetch",
+        HandleFetched = "action: handle what was fetched",
+        HandleDiverging = "action: handle divergence",
+        HandleRefused = "action: handle a fetch's refusal or a new epoch",
+    }
 }
 
-impl What {
-    /// All kinds.
-    pub const ALL: [Self; 14] = [
-        Self::Restart,
-        Self::RequestVote,
-        Self::HandleVoteRequest,
-        Self::HandleVoteResponse,
-        Self::BecomeLeader,
-        Self::ClientRequest,
-        Self::RefuseFetch,
-        Self::AnswerDiverging,
-        Self::AcceptFetch,
-        Self::HandleBeginQuorum,
-        Self::SendFetch,
-        Self::HandleFetched,
-        Self::HandleDiverging,
-        Self::HandleRefused,
-    ];
-
+impl ActionKind {
     /// The number of faults: restarts, and timeouts that start an election.
     pub(super) fn faults(self) -> u8 {
         u8::from(matches!(self, Self::Restart | Self::RequestVote))
-    }
-
-    /// The name of the landmark.
-    pub(super) fn landmark(self) -> &'static str {
-        match self {
-            Self::Restart => "action: restart",
-            Self::RequestVote => "action: request votes",
-            Self::HandleVoteRequest => "action: handle a request for a vote",
-            Self::HandleVoteResponse => "action: handle the answer to it",
-            Self::BecomeLeader => "action: become leader",
-            Self::ClientRequest => "action: take a client's value",
-            Self::RefuseFetch => "action: refuse a fetch",
-            Self::AnswerDiverging => "action: answer a fetch that diverges",
-            Self::AcceptFetch => "action: accept a fetch",
-            Self::HandleBeginQuorum => "action: handle a leader's announcement",
-            Self::SendFetch => "action: fetch",
-            Self::HandleFetched => "action: handle what was fetched",
-            Self::HandleDiverging => "action: handle divergence",
-            Self::HandleRefused => "action: handle a fetch's refusal or a new epoch",
-        }
-    }
-}
-
-impl fmt::Debug for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { what, server, value, message } = self;
-        match message {
-            Some(message) => write!(f, "{what:?}: {message}"),
-            None if *value > 0 => write!(f, "{what:?} v{value} at {server}"),
-            None => write!(f, "{what:?} at {server}"),
-        }
     }
 }
 
@@ -109,12 +61,12 @@ pub(super) fn candidates(
 ) {
     for server in 1..=servers {
         let mut own = |what, value| visit(Action { what, server, value, message: None });
-        own(What::Restart, 0);
-        own(What::RequestVote, 0);
-        own(What::BecomeLeader, 0);
-        own(What::SendFetch, 0);
+        own(ActionKind::Restart, 0);
+        own(ActionKind::RequestVote, 0);
+        own(ActionKind::BecomeLeader, 0);
+        own(ActionKind::SendFetch, 0);
         for value in 1..=values {
-            own(What::ClientRequest, value);
+            own(ActionKind::ClientRequest, value);
         }
     }
     for message in state.messages.iter().filter(|message| message.count() > 0) {
@@ -123,7 +75,7 @@ pub(super) fn candidates(
                 Action { what, server: message.to(), value: 0, message: Some(message.content()) };
             visit(action);
             // A fetch from the start of a log is valid for two reasons, and TLC counts the result of each.
-            if what == What::AcceptFetch && is_start(*message) {
+            if what == ActionKind::AcceptFetch && is_start(*message) {
                 visit(action);
             }
         }
@@ -131,35 +83,35 @@ pub(super) fn candidates(
 }
 
 /// The action with which the receiver handles a message now, if any.
-fn handler(state: &State, message: Message) -> Option<What> {
+fn handler(state: &State, message: Message) -> Option<ActionKind> {
     let server = state.server(message.to());
     match message.kind() {
-        Kind::VoteRequest => Some(What::HandleVoteRequest),
+        Kind::VoteRequest => Some(ActionKind::HandleVoteRequest),
         Kind::VoteResponse => {
             let handled = after_response(server, message).is_some();
-            (handled || server.role() == Role::Candidate).then_some(What::HandleVoteResponse)
+            (handled || server.role() == Role::Candidate).then_some(ActionKind::HandleVoteResponse)
         }
-        Kind::BeginQuorumRequest => Some(What::HandleBeginQuorum),
+        Kind::BeginQuorumRequest => Some(ActionKind::HandleBeginQuorum),
         Kind::BeginQuorumResponse => None,
         Kind::FetchRequest => {
             Some(if server.role() != Role::Leader || server.epoch() != message.epoch() {
-                What::RefuseFetch
+                ActionKind::RefuseFetch
             } else if is_valid(server, message) {
-                What::AcceptFetch
+                ActionKind::AcceptFetch
             } else {
-                What::AnswerDiverging
+                ActionKind::AnswerDiverging
             })
         }
         Kind::Fetched | Kind::Diverging | Kind::Refused => {
             let awaited = server.get(FETCH) == message.get(message::FETCH)
-                && server.get(ASKED) == u64::from(message.from());
+                && server.get(FETCH_TARGET) == u64::from(message.from());
             if !awaited {
                 return None;
             }
             match (after_response(server, message), message.kind()) {
-                (Some(_), _) => Some(What::HandleRefused),
-                (None, Kind::Diverging) => Some(What::HandleDiverging),
-                (None, _) => Some(What::HandleFetched),
+                (Some(_), _) => Some(ActionKind::HandleRefused),
+                (None, Kind::Diverging) => Some(ActionKind::HandleDiverging),
+                (None, _) => Some(ActionKind::HandleFetched),
             }
         }
     }
@@ -168,31 +120,30 @@ fn handler(state: &State, message: Message) -> Option<What> {
 /// The result of an action; `None` if it is not possible.
 pub(super) fn apply(bounds: Bounds, state: &State, action: Action) -> Option<State> {
     let is_possible =
-        |message| state.is_under_way(message) && handler(state, message) == Some(action.what);
+        |message| state.is_in_flight(message) && handler(state, message) == Some(action.what);
     let mut next = State::default();
-    let happens =
-        action.message.is_none_or(is_possible) && follow(bounds, state, action, &mut next);
+    let happens = action.message.is_none_or(is_possible) && step(bounds, state, action, &mut next);
     happens.then_some(next)
 }
 
 /// Computes the result of one of the [`candidates`], whose message is known to be handled in this way. Writes it to `next`; returns
 /// false if the action is not possible, and then `next` is unspecified.
-pub(super) fn follow(bounds: Bounds, state: &State, action: Action, next: &mut State) -> bool {
+pub(super) fn step(bounds: Bounds, state: &State, action: Action, next: &mut State) -> bool {
     let Action { what, server: id, value, message } = action;
     if let Some(message) = message {
         return handle(bounds, state, what, message, next);
     }
     let server = state.server(id);
     match what {
-        What::Restart => restart(bounds, state, id, next),
-        What::RequestVote => request_vote(bounds, state, id, next),
-        What::BecomeLeader => become_leader(bounds, state, id, next),
-        What::SendFetch => send_fetch(state, id, next),
-        What::ClientRequest => {
+        ActionKind::Restart => restart(bounds, state, id, next),
+        ActionKind::RequestVote => request_vote(bounds, state, id, next),
+        ActionKind::BecomeLeader => become_leader(bounds, state, id, next),
+        ActionKind::SendFetch => send_fetch(state, id, next),
+        ActionKind::ClientRequest => {
             let possible =
                 server.role() == Role::Leader && state.progress(value) == Progress::Unsent;
             if possible {
-                next.become_like(state);
+                next.copy_from(state);
                 next.set(id, server.append(server.get(EPOCH), u64::from(value)));
                 next.set_progress(value, Progress::Proposed);
             }
@@ -207,9 +158,9 @@ fn restart(bounds: Bounds, state: &State, id: u8, next: &mut State) -> bool {
     if state.restarts == bounds.restarts {
         return false;
     }
-    let server = state.server(id).waits_for_nothing().with(ROLE, Role::Follower as u64);
+    let server = state.server(id).without_pending_fetch().with(ROLE, Role::Follower as u64);
     let server = server.with(LEADER, 0).with(VOTES, 0).with(ENDS, 0).with(HIGH, 0);
-    next.become_like(state);
+    next.copy_from(state);
     next.set(id, server);
     next.restarts += 1;
     true
@@ -217,12 +168,12 @@ fn restart(bounds: Bounds, state: &State, id: u8, next: &mut State) -> bool {
 
 fn request_vote(bounds: Bounds, state: &State, id: u8, next: &mut State) -> bool {
     let server = state.server(id);
-    let may = matches!(server.role(), Role::Follower | Role::Candidate | Role::Unattached);
-    if state.elections == bounds.elections || !may {
+    let may_campaign = matches!(server.role(), Role::Follower | Role::Candidate | Role::Unattached);
+    if state.elections == bounds.elections || !may_campaign {
         return false;
     }
     let epoch = server.get(EPOCH) + 1;
-    next.become_like(state);
+    next.copy_from(state);
     for other in others(bounds, id) {
         let request = Message::new(Kind::VoteRequest, id, other)
             .with(message::EPOCH, epoch)
@@ -232,8 +183,8 @@ fn request_vote(bounds: Bounds, state: &State, id: u8, next: &mut State) -> bool
             return false;
         }
     }
-    let candidate = Stance { role: Role::Candidate, epoch: epoch as u8, leader: 0 };
-    let server = server.takes(candidate).waits_for_nothing();
+    let candidate = Election { role: Role::Candidate, epoch: epoch as u8, leader: 0 };
+    let server = server.with_election(candidate).without_pending_fetch();
     next.set(id, server.with(VOTED, u64::from(id)).with(VOTES, 1 << (id - 1)));
     next.elections += 1;
     true
@@ -244,15 +195,15 @@ fn become_leader(bounds: Bounds, state: &State, id: u8, next: &mut State) -> boo
     if server.role() != Role::Candidate || !is_majority(bounds, server.get(VOTES).count_ones()) {
         return false;
     }
-    next.become_like(state);
+    next.copy_from(state);
     for other in others(bounds, id) {
         let request = Message::new(Kind::BeginQuorumRequest, id, other);
         if !next.send(request.with(message::EPOCH, server.get(EPOCH)), true) {
             return false;
         }
     }
-    let leader = Stance { role: Role::Leader, epoch: server.epoch(), leader: id };
-    next.set(id, server.takes(leader).with(ENDS, 0));
+    let leader = Election { role: Role::Leader, epoch: server.epoch(), leader: id };
+    next.set(id, server.with_election(leader).with(ENDS, 0));
     true
 }
 
@@ -263,7 +214,7 @@ fn send_fetch(state: &State, id: u8, next: &mut State) -> bool {
         || leader == 0
         || leader == id
         || server.get(FETCH) > 0
-        || server.get(ASKED) > 0
+        || server.get(FETCH_TARGET) > 0
     {
         return false;
     }
@@ -271,41 +222,55 @@ fn send_fetch(state: &State, id: u8, next: &mut State) -> bool {
         .with(message::EPOCH, server.get(EPOCH))
         .with(OFFSET, server.end() as u64)
         .with(LAST, u64::from(server.last_epoch()));
-    next.become_like(state);
-    next.set(id, server.with(FETCH, request.get(message::FETCH)).with(ASKED, u64::from(leader)));
+    next.copy_from(state);
+    next.set(
+        id,
+        server.with(FETCH, request.get(message::FETCH)).with(FETCH_TARGET, u64::from(leader)),
+    );
     next.send(request, false);
     true
 }
 
-fn handle(bounds: Bounds, state: &State, what: What, message: Message, next: &mut State) -> bool {
+fn handle(
+    bounds: Bounds,
+    state: &State,
+    what: ActionKind,
+    message: Message,
+    next: &mut State,
+) -> bool {
     let id = message.to();
     let server = state.server(id);
     match what {
-        What::HandleVoteRequest => {
+        ActionKind::HandleVoteRequest => {
             let (server, response) = vote(server, message);
             reply(state, message, server, response, next)
         }
-        What::HandleVoteResponse => {
+        ActionKind::HandleVoteResponse => {
             let granted = message.get(DETAIL) == GRANTED;
             let vote = u64::from(granted) << (message.from() - 1);
             let server = match after_response(server, message) {
-                Some(stance) => server.takes(stance),
+                Some(election) => server.with_election(election),
                 None => server.with(VOTES, server.get(VOTES) | vote),
             };
-            discard(state, message, server, next);
-            true
+            consume(state, message, server, next)
         }
-        What::HandleBeginQuorum => {
+        ActionKind::HandleBeginQuorum => {
             let response = Message::new(Kind::BeginQuorumResponse, id, message.from());
             if message.epoch() < server.epoch() {
                 let fenced = response.with(DETAIL, FENCED).with(message::EPOCH, server.get(EPOCH));
                 return reply(state, message, server, fenced, next);
             }
-            let stance = after_news(server, id, message.from(), message.epoch());
+            let election = after_epoch(server, id, message.from(), message.epoch());
             let response = response.with(message::EPOCH, u64::from(message.epoch()));
-            reply(state, message, server.takes(stance).waits_for_nothing(), response, next)
+            reply(
+                state,
+                message,
+                server.with_election(election).without_pending_fetch(),
+                response,
+                next,
+            )
         }
-        What::RefuseFetch => {
+        ActionKind::RefuseFetch => {
             let error = if server.role() != Role::Leader {
                 NOT_LEADER
             } else if message.epoch() < server.epoch() {
@@ -313,32 +278,31 @@ fn handle(bounds: Bounds, state: &State, what: What, message: Message, next: &mu
             } else {
                 UNKNOWN_LEADER_EPOCH
             };
-            let response = answer(Kind::Refused, message)
+            let response = fetch_response(Kind::Refused, message)
                 .with(DETAIL, error)
                 .with(DETAIL_EPOCH, server.get(EPOCH))
                 .with(message::LEADER, server.get(LEADER))
                 .with(message::HIGH, server.get(HIGH));
             reply(state, message, server, response, next)
         }
-        What::AnswerDiverging => {
+        ActionKind::AnswerDiverging => {
             let (offset, epoch) = server.end_of_epoch(message.get(LAST));
-            let response = answer(Kind::Diverging, message)
+            let response = fetch_response(Kind::Diverging, message)
                 .with(DETAIL, offset as u64)
                 .with(DETAIL_EPOCH, epoch)
                 .with(message::HIGH, server.get(HIGH));
             reply(state, message, server, response, next)
         }
-        What::AcceptFetch => accept_fetch(bounds, state, message, next),
-        What::HandleFetched => {
-            let server = server.waits_for_nothing().with(HIGH, message.get(message::HIGH));
+        ActionKind::AcceptFetch => accept_fetch(bounds, state, message, next),
+        ActionKind::HandleFetched => {
+            let server = server.without_pending_fetch().with(HIGH, message.get(message::HIGH));
             let server = match message.get(DETAIL) {
                 0 => server,
                 value => server.append(message.get(DETAIL_EPOCH), value),
             };
-            discard(state, message, server, next);
-            true
+            consume(state, message, server, next)
         }
-        What::HandleDiverging => {
+        ActionKind::HandleDiverging => {
             let limit = (message.get(DETAIL_EPOCH), message.get(DETAIL));
             let at = |offset: &usize| {
                 server
@@ -346,13 +310,11 @@ fn handle(bounds: Bounds, state: &State, what: What, message: Message, next: &mu
                     .is_some_and(|(epoch, _)| (u64::from(epoch), *offset as u64) <= limit)
             };
             let common = (1..=server.end()).rev().find(at).unwrap_or(0);
-            discard(state, message, server.truncate(common).waits_for_nothing(), next);
-            true
+            consume(state, message, server.truncate(common).without_pending_fetch(), next)
         }
-        What::HandleRefused => {
-            let Some(stance) = after_response(server, message) else { return false };
-            discard(state, message, server.takes(stance).waits_for_nothing(), next);
-            true
+        ActionKind::HandleRefused => {
+            let Some(election) = after_response(server, message) else { return false };
+            consume(state, message, server.with_election(election).without_pending_fetch(), next)
         }
         _ => false,
     }
@@ -365,30 +327,30 @@ fn vote(server: Server, request: Message) -> (Server, Message) {
         let response = response.with(message::EPOCH, server.get(EPOCH));
         return (server, response.with(message::LEADER, server.get(LEADER)).with(DETAIL, FENCED));
     }
-    let mut stance = server.stance();
+    let mut election = server.election();
     if request.epoch() > server.epoch() {
-        stance = Stance { role: Role::Unattached, epoch: request.epoch(), leader: 0 };
+        election = Election { role: Role::Unattached, epoch: request.epoch(), leader: 0 };
     }
     let candidate = u64::from(request.from());
     let log = (u64::from(server.last_epoch()), server.end() as u64);
-    let free = match stance.role {
+    let can_vote = match election.role {
         Role::Unattached => true,
         Role::Voted => server.get(VOTED) == candidate,
         _ => false,
     };
-    let granted = free && (request.get(LAST), request.get(OFFSET)) >= log;
+    let granted = can_vote && (request.get(LAST), request.get(OFFSET)) >= log;
     let mut next = server;
     if granted {
-        stance = Stance { role: Role::Voted, leader: 0, ..stance };
+        election = Election { role: Role::Voted, leader: 0, ..election };
         next = next.with(VOTED, candidate);
     }
-    next = next.takes(stance);
-    if stance.role != server.role() {
-        next = next.waits_for_nothing();
+    next = next.with_election(election);
+    if election.role != server.role() {
+        next = next.without_pending_fetch();
     }
     let response = response
         .with(message::EPOCH, u64::from(request.epoch()))
-        .with(message::LEADER, u64::from(stance.leader))
+        .with(message::LEADER, u64::from(election.leader))
         .with(DETAIL, if granted { GRANTED } else { 0 });
     (next, response)
 }
@@ -396,28 +358,28 @@ fn vote(server: Server, request: Message) -> (Server, Message) {
 /// The leader stores the follower's log end offset, commits entries that a majority has, and responds with the next entry.
 fn accept_fetch(bounds: Bounds, state: &State, request: Message, next: &mut State) -> bool {
     let (id, end) = (request.to(), request.get(OFFSET));
-    let known = state.server(id).with(end_of(usize::from(request.from()) - 1), end);
+    let leader = state.server(id).with(end_of(usize::from(request.from()) - 1), end);
     let has = |place: usize, offset: usize| {
-        place + 1 == usize::from(id) || known.get(end_of(place)) >= offset as u64
+        place + 1 == usize::from(id) || leader.get(end_of(place)) >= offset as u64
     };
-    let committed = (1..=known.end()).rev().find(|offset| {
+    let committed = (1..=leader.end()).rev().find(|offset| {
         let count = (0..usize::from(bounds.servers)).filter(|place| has(*place, *offset)).count();
         is_majority(bounds, count as u32)
     });
     let own =
-        |offset: &usize| known.entry(*offset).is_some_and(|(epoch, _)| epoch == known.epoch());
-    let before = known.high_watermark();
+        |offset: &usize| leader.entry(*offset).is_some_and(|(epoch, _)| epoch == leader.epoch());
+    let before = leader.high_watermark();
     let high = committed.filter(own).unwrap_or(before);
     let offset = end as usize + 1;
-    let (entry_epoch, value) = known.entry(offset).unwrap_or((0, 0));
-    let response = answer(Kind::Fetched, request)
+    let (entry_epoch, value) = leader.entry(offset).unwrap_or((0, 0));
+    let response = fetch_response(Kind::Fetched, request)
         .with(DETAIL_EPOCH, u64::from(entry_epoch))
         .with(DETAIL, u64::from(value))
         .with(message::HIGH, high.min(offset) as u64);
-    if !reply(state, request, known.with(HIGH, high as u64), response, next) {
+    if !reply(state, request, leader.with(HIGH, high as u64), response, next) {
         return false;
     }
-    for (_, value) in (before + 1..=high).filter_map(|offset| known.entry(offset)) {
+    for (_, value) in (before + 1..=high).filter_map(|offset| leader.entry(offset)) {
         if next.progress(value) == Progress::Proposed {
             next.set_progress(value, Progress::Acknowledged);
         }
@@ -436,7 +398,7 @@ fn is_start(fetch: Message) -> bool {
 }
 
 /// Creates the response to a fetch, which contains the whole request.
-fn answer(kind: Kind, fetch: Message) -> Message {
+fn fetch_response(kind: Kind, fetch: Message) -> Message {
     Message::new(kind, fetch.to(), fetch.from()).with(message::FETCH, fetch.get(message::FETCH))
 }
 
@@ -453,55 +415,56 @@ fn reply(
     if once && state.was_sent(response) {
         return false;
     }
-    discard(state, request, server, next);
+    consume(state, request, server, next);
     next.send(response, once);
     true
 }
 
-/// Removes a message after its receiver has changed to `receiver`.
-fn discard(state: &State, message: Message, receiver: Server, next: &mut State) {
-    next.become_like(state);
+/// Removes a message after its receiver has changed to `receiver`. This is always possible.
+fn consume(state: &State, message: Message, receiver: Server, next: &mut State) -> bool {
+    next.copy_from(state);
     next.deliver(message);
     next.set(message.to(), receiver);
+    true
 }
 
-/// The new election state of a server after a response with news about the epoch or the leader; `None` if there are none.
-fn after_response(server: Server, response: Message) -> Option<Stance> {
-    let (epoch, leader) = (response.answering_epoch(), response.leader());
-    let stance = server.stance();
-    if epoch < stance.epoch {
-        Some(stance)
-    } else if epoch > stance.epoch || response.is_error() {
-        Some(after_news(server, response.to(), leader, epoch))
-    } else if leader != 0 && stance.leader == 0 {
-        Some(Stance { role: Role::Follower, leader, ..stance })
+/// The new election state of a server after a response with a new epoch or leader; `None` if it has neither.
+fn after_response(server: Server, response: Message) -> Option<Election> {
+    let (epoch, leader) = (response.responder_epoch(), response.leader());
+    let election = server.election();
+    if epoch < election.epoch {
+        Some(election)
+    } else if epoch > election.epoch || response.is_error() {
+        Some(after_epoch(server, response.to(), leader, epoch))
+    } else if leader != 0 && election.leader == 0 {
+        Some(Election { role: Role::Follower, leader, ..election })
     } else {
         None
     }
 }
 
 /// The new election state of server `id` after it learns an epoch that is not older than its own, and the leader of this epoch.
-fn after_news(server: Server, id: u8, leader: u8, epoch: u8) -> Stance {
-    let stance = server.stance();
+fn after_epoch(server: Server, id: u8, leader: u8, epoch: u8) -> Election {
+    let election = server.election();
     let consistent = if leader == id {
-        stance.role == Role::Leader
+        election.role == Role::Leader
     } else {
-        epoch != stance.epoch || leader == 0 || stance.leader == 0 || stance.leader == leader
+        epoch != election.epoch || leader == 0 || election.leader == 0 || election.leader == leader
     };
-    let illegal = Stance { role: Role::Illegal, epoch: 0, leader: 0 };
+    let illegal = Election { role: Role::Illegal, epoch: 0, leader: 0 };
     if !consistent {
         illegal
-    } else if epoch > stance.epoch && leader == 0 {
-        Stance { role: Role::Unattached, epoch, leader: 0 }
-    } else if epoch > stance.epoch || (leader != 0 && stance.leader == 0) {
-        let leads = matches!(stance.role, Role::Follower | Role::Leader);
-        if epoch == stance.epoch && leads {
+    } else if epoch > election.epoch && leader == 0 {
+        Election { role: Role::Unattached, epoch, leader: 0 }
+    } else if epoch > election.epoch || (leader != 0 && election.leader == 0) {
+        let leads = matches!(election.role, Role::Follower | Role::Leader);
+        if epoch == election.epoch && leads {
             illegal
         } else {
-            Stance { role: Role::Follower, epoch, leader }
+            Election { role: Role::Follower, epoch, leader }
         }
     } else {
-        stance
+        election
     }
 }
 

@@ -1,50 +1,64 @@
-//! A compact encoding of worlds that is equal for all worlds that differ only in names.
+//! The compact form in which a search stores worlds, and the cache of steps on this form. Nothing here affects the behaviour of the
+//! model.
+//!
+//! This file and [`messages`] define the encoding, which checkpoints contain. [`memo`] caches steps between [`pieces`] of it.
+
+mod bits;
+mod memo;
+mod messages;
+mod pieces;
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::rc::Rc;
 
+use bits::Bits;
+pub(super) use memo::Memos;
+use messages::{ENTRY_BITS, MAX_BITS, MAX_ENTRIES, MAX_VOTERS, VOTERS_RECORD_BITS};
+
 use super::bounds::{Bounds, BoundsError, Changes, MAX_NODES};
 use super::directory::{configuration, generation, replica};
-use super::message::{ENTRY_BITS, MAX_BITS, MAX_ENTRIES, Message, NAMED, NAMING};
 use super::network::Network;
-use super::node::{Node, summary};
 use super::snapshots::Snapshots;
+use super::state::{Message, Node, World, summary};
+use super::symmetry::smallest;
 use super::value::{VOTERS, Value};
-use super::world::World;
-use crate::model::symmetry::permute_ties;
 use crate::quorum::properties::{Entry, Violations};
 use crate::quorum::{Contact, Download, ElectionState, LogSummary, Progress, Role, State};
 use crate::types::{Epoch, NodeId, Offset, SnapshotId};
 
-pub(super) const WORDS: usize = 10;
+const WORDS: usize = 10;
 
 /// A canonical world. Two packed worlds are equal exactly if renaming nodes and values turns one into the other.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Packed {
-    pub(super) bits: [u64; WORDS],
+    bits: [u64; WORDS],
     /// The messages in flight, in ascending order.
-    pub(super) messages: Box<[u128]>,
+    messages: Box<[u128]>,
     /// The properties that the step into this world violated. A world with violations is not explored further.
     pub violations: Violations,
 }
 
 // Widths of fields in bits.
-pub(super) const ROLE: u32 = 3;
-pub(super) const ID: u32 = 3;
-pub(super) const NETWORK: u32 = 3;
-pub(super) const SNAPSHOTS: u32 = 2;
-pub(super) const EPOCH: u32 = 4;
-pub(super) const OFFSET: u32 = 4;
-pub(super) const CRASHES: u32 = 4;
+const ROLE: u32 = 3;
+const ID: u32 = 3;
+const NETWORK: u32 = 3;
+const SNAPSHOTS: u32 = 2;
+const EPOCH: u32 = 4;
+const OFFSET: u32 = 4;
+const CRASHES: u32 = 4;
 const VALUE: u32 = 3;
 /// The number of a node's directory: nodes that lose their disk get a new one.
 const GENERATION: u32 = 2;
 /// The remaining number of voter changes of one kind.
 const COUNT: u32 = 2;
-pub(super) const ENTRY: u32 = EPOCH + 1 + VALUE;
+const ENTRY: u32 = EPOCH + 1 + VALUE;
 /// The value that stands for an unlimited number of crashes.
-pub(super) const ANY: u64 = 15;
+const UNLIMITED: u64 = 15;
+
+// Renamings that change no node, and no value.
+const IDENTITY: [u8; 7] = [0, 1, 2, 3, 4, 5, 6];
+const SAME_VALUES: [Value; 16] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15];
 
 impl Bounds {
     /// Returns an error if a packed world cannot represent worlds within these bounds.
@@ -54,36 +68,44 @@ impl Bounds {
             return Err(BoundsError::Nodes(nodes));
         }
         let n = u32::from(nodes);
-        let held = if snapshots == Snapshots::None { 0 } else { 4 * OFFSET + 2 };
-        let node = ROLE + EPOCH + 2 * ID + 3 * OFFSET + OFFSET * (n - 1) + 1 + held;
+        let snapshot_bits = if snapshots == Snapshots::None { 0 } else { 4 * OFFSET + 2 };
+        let node = ROLE + EPOCH + 2 * ID + 3 * OFFSET + OFFSET * (n - 1) + 1 + snapshot_bits;
         // With dynamic voters, a node has two directory numbers (its own and that of the candidate it voted for), and logs contain
         // records that name voters.
         let records = voters.map_or(0, |(_, Changes { adds, removes, recovers, .. })| {
             u32::from(adds) + u32::from(removes) + u32::from(recovers) + 1
         });
-        let (node, entry, named) = match voters {
+        let (node, entry, record_bits) = match voters {
             None => (node, ENTRY, 0),
             Some(_) => {
                 (node + 2 * GENERATION + 1, ENTRY + 1, records * (EPOCH + 1 + 2 * n) * (n + 1))
             }
         };
-        let fixed =
-            ID + NETWORK + SNAPSHOTS + CRASHES + OFFSET + OFFSET + 3 + 3 * COUNT + n * node + named;
-        let room =
+        let fixed = ID
+            + NETWORK
+            + SNAPSHOTS
+            + CRASHES
+            + OFFSET
+            + OFFSET
+            + 3
+            + 3 * COUNT
+            + n * node
+            + record_bits;
+        let capacity =
             ((WORDS as u32 * 64).saturating_sub(fixed) / (entry * (n + 1))).min(15 - records);
-        let carried = match voters {
-            _ if network == Network::Rpc => room,
+        let per_message = match voters {
+            _ if network == Network::Rpc => capacity,
             None => MAX_ENTRIES,
-            Some(_) if n > NAMED => return Err(BoundsError::NamedVoters(nodes)),
-            Some(_) => MAX_BITS.saturating_sub(records * NAMING) / (ENTRY_BITS + 1),
+            Some(_) if n > MAX_VOTERS => return Err(BoundsError::NamedVoters(nodes)),
+            Some(_) => MAX_BITS.saturating_sub(records * VOTERS_RECORD_BITS) / (ENTRY_BITS + 1),
         };
-        let room = room.min(carried);
+        let capacity = capacity.min(per_message);
         if voters.is_some_and(|(first, _)| !(1..=nodes).contains(&first)) {
             return Err(BoundsError::FirstVoters(nodes));
         }
         // A log holds at most one leader change record per epoch, and each value once.
-        if u32::from(epochs) + u32::from(values) > room || values > 7 || epochs > 14 {
-            return Err(BoundsError::Logs { nodes, epochs, values, room });
+        if u32::from(epochs) + u32::from(values) > capacity || values > 7 || epochs > 14 {
+            return Err(BoundsError::Logs { nodes, epochs, values, room: capacity });
         }
         if snapshots == Snapshots::Deferred && network != Network::Rpc {
             return Err(BoundsError::DeferredSnapshots);
@@ -92,93 +114,27 @@ impl Bounds {
             return Err(BoundsError::AssumedPreVotes);
         }
         match crashes {
-            Some(count) if u64::from(count) >= ANY => Err(BoundsError::Crashes(count)),
+            Some(count) if u64::from(count) >= UNLIMITED => Err(BoundsError::Crashes(count)),
             _ => Ok(()),
         }
     }
 }
 
-/// A sequence of bit fields that is written or read in order.
-pub(super) struct Bits<const N: usize> {
-    words: [u64; N],
-    at: u32,
-}
-
-impl<const N: usize> Default for Bits<N> {
-    fn default() -> Self {
-        Self::of([0; N])
-    }
-}
-
-impl<const N: usize> Bits<N> {
-    /// Creates a reader at the first field.
-    pub(super) fn of(words: [u64; N]) -> Self {
-        Self { words, at: 0 }
-    }
-
-    pub(super) fn words(self) -> [u64; N] {
-        self.words
-    }
-
-    /// The current position in bits.
-    pub(super) fn at(&self) -> u32 {
-        self.at
-    }
-
-    pub(super) fn skip(&mut self, width: u32) {
-        self.at += width;
-    }
-
-    /// The bits from `start` to the current position, at most three words.
-    pub(super) fn between(&self, start: u32) -> [u64; 3] {
-        let (first, shift) = ((start / 64) as usize, start % 64);
-        let word = |index: usize| self.words.get(index).copied().unwrap_or(0);
-        std::array::from_fn(|index| {
-            let from = index as u32 * 64;
-            let left = (self.at - start).saturating_sub(from).min(64);
-            let low = word(first + index) >> shift;
-            let high = if shift == 0 { 0 } else { word(first + index + 1) << (64 - shift) };
-            let all = low | high;
-            if left == 64 { all } else { all & ((1 << left) - 1) }
-        })
-    }
-
-    pub(super) fn put(&mut self, value: u64, width: u32) {
-        debug_assert!(value < 1 << width, "{value} does not fit in {width} bits");
-        let (word, shift) = ((self.at / 64) as usize, self.at % 64);
-        self.words[word] |= value << shift;
-        if shift + width > 64 {
-            self.words[word + 1] |= value >> (64 - shift);
-        }
-        self.at += width;
-    }
-
-    pub(super) fn get(&mut self, width: u32) -> u64 {
-        let (word, shift) = ((self.at / 64) as usize, self.at % 64);
-        let mut value = self.words[word] >> shift;
-        if shift + width > 64 {
-            value |= self.words[word + 1] << (64 - shift);
-        }
-        self.at += width;
-        value & ((1 << width) - 1)
-    }
-}
-
 /// New names: `nodes[old]` is the position of a node, `values[old]` the name of a value once it has one.
 #[derive(Clone)]
-pub(super) struct Renaming<'a> {
-    pub(super) nodes: &'a [u8],
-    pub(super) values: [Value; 16],
-    pub(super) named: Value,
+struct Renaming<'a> {
+    nodes: &'a [u8],
+    values: [Value; 16],
+    named: Value,
 }
 
 impl Renaming<'_> {
     /// The position of a node, from 1; 0 is none.
-    pub(super) fn node(&self, id: Option<NodeId>) -> u64 {
+    fn node(&self, id: Option<NodeId>) -> u64 {
         id.map_or(0, |id| u64::from(self.nodes[id.0 as usize - 1]) + 1)
     }
 
-    pub(super) fn value(&mut self, value: Value) -> u64 {
+    fn value(&mut self, value: Value) -> u64 {
         let name = &mut self.values[usize::from(value)];
         if *name == 0 {
             self.named += 1;
@@ -188,13 +144,13 @@ impl Renaming<'_> {
     }
 
     /// The voters that a record names, by the positions of nodes.
-    pub(super) fn voters(&self, nodes: usize, value: Value) -> u64 {
+    fn voters(&self, nodes: usize, value: Value) -> u64 {
         (0..nodes).fold(0, |bits, node| {
             bits | u64::from(value >> (2 * node) & 3) << (2 * self.nodes[node])
         })
     }
 
-    pub(super) fn entries<const N: usize>(
+    fn entries<const N: usize>(
         &mut self,
         to: &mut Bits<N>,
         log: &[Entry<Value>],
@@ -204,9 +160,9 @@ impl Renaming<'_> {
         for entry in log {
             to.put(entry.epoch.0 as u64, EPOCH);
             if let Some(nodes) = nodes {
-                let names = entry.value & VOTERS != 0;
-                to.put(u64::from(names), 1);
-                if names {
+                let has_voters = entry.value & VOTERS != 0;
+                to.put(u64::from(has_voters), 1);
+                if has_voters {
                     to.put(self.voters(nodes, entry.value), 2 * nodes as u32);
                     continue;
                 }
@@ -286,14 +242,14 @@ impl Packed {
         let node =
             |index| Rc::new(read_node(&mut from, (count, index, fixed), &committed, dynamic));
         let nodes = (0..count).map(node).collect();
-        let crashes_left = (crashes != ANY).then_some(crashes as u8);
+        let crashes_left = (crashes != UNLIMITED).then_some(crashes as u8);
         let messages = self.messages.iter().map(|bits| Rc::new(Message::unpack(*bits))).collect();
         World { nodes, committed, used, crashes_left, changes, network, snapshots, messages }
     }
 }
 
 /// Appends the encoding of a world without messages in flight to `to`, as [`Packed::encode`] does.
-pub(super) fn encode_bits(bits: &[u64; WORDS], violations: Violations, to: &mut Vec<u8>) {
+fn encode_bits(bits: &[u64; WORDS], violations: Violations, to: &mut Vec<u8>) {
     let last = bits.iter().rposition(|word| *word != 0);
     let len = last.map_or(0, |last| 8 * last + 8 - bits[last].leading_zeros() as usize / 8);
     let start = to.len();
@@ -324,13 +280,13 @@ pub(super) fn pack(world: &World, order: &[u8], violations: Violations) -> Packe
     pack_as(world, order, [0; 16], violations)
 }
 
+/// Packs a world in which nodes and values keep their names.
+pub(super) fn pack_unrenamed(world: &World, violations: Violations) -> Packed {
+    pack_as(world, &IDENTITY[..world.nodes.len()], SAME_VALUES, violations)
+}
+
 /// Packs a world with its nodes in this order. Values without a name are named in order of appearance.
-pub(super) fn pack_as(
-    world: &World,
-    order: &[u8],
-    values: [Value; 16],
-    violations: Violations,
-) -> Packed {
+fn pack_as(world: &World, order: &[u8], values: [Value; 16], violations: Violations) -> Packed {
     let mut places = [0; 8];
     for (place, node) in order.iter().enumerate() {
         places[usize::from(*node)] = place as u8;
@@ -340,7 +296,7 @@ pub(super) fn pack_as(
     to.put(world.nodes.len() as u64, ID);
     to.put(world.network as u64, NETWORK);
     to.put(world.snapshots as u64, SNAPSHOTS);
-    to.put(world.crashes_left.map_or(ANY, u64::from), CRASHES);
+    to.put(world.crashes_left.map_or(UNLIMITED, u64::from), CRASHES);
     to.put(u64::from(world.used), OFFSET);
     to.put(u64::from(world.changes.is_some()), 1);
     if let Some(Changes { adds, removes, wipes, upgrade, recovers }) = world.changes {
@@ -361,7 +317,7 @@ pub(super) fn pack_as(
 }
 
 /// Writes one node under its new names, in a world whose nodes are in this order.
-pub(super) fn put_node<const N: usize>(
+fn put_node<const N: usize>(
     to: &mut Bits<N>,
     names: &mut Renaming<'_>,
     order: &[u8],
@@ -383,7 +339,7 @@ pub(super) fn put_node<const N: usize>(
         to.put(u64::from(!state.config.outside.is_empty()), 1);
     }
     put_snapshots(to, state, *known);
-    names.entries(to, &log[held(state.log.start, committed)..], dynamic);
+    names.entries(to, &log[entries_in_snapshot(state.log.start, committed)..], dynamic);
     let id = |place: &u8| NodeId(i32::from(*place) + 1);
     match &state.role {
         Role::Prospective { granted, .. } | Role::Candidate { granted, .. } => {
@@ -403,7 +359,7 @@ pub(super) fn put_node<const N: usize>(
 }
 
 /// The number of entries that are omitted because a snapshot contains them. All of them are committed, unless a mutant is active.
-fn held(start: SnapshotId, committed: &[Entry<Value>]) -> usize {
+fn entries_in_snapshot(start: SnapshotId, committed: &[Entry<Value>]) -> usize {
     committed.len().min(start.end.0 as usize)
 }
 
@@ -414,10 +370,10 @@ fn put_snapshots<const N: usize>(to: &mut Bits<N>, state: &State, known: Offset)
         Role::Follower { download, .. } => download,
         _ => None,
     };
-    let is_any =
+    let has_snapshot =
         !latest.is_none() || download.is_some() || !start.is_none() || known > Offset::ZERO;
-    to.put(u64::from(is_any), 1);
-    if is_any {
+    to.put(u64::from(has_snapshot), 1);
+    if has_snapshot {
         to.put(start.end.0 as u64, OFFSET);
         to.put(latest.end.0 as u64, OFFSET);
         to.put(known.0 as u64, OFFSET);
@@ -456,8 +412,7 @@ fn pack_messages(world: &World, names: &Renaming<'_>) -> Vec<u128> {
     unnamed.retain(|value| names.values[usize::from(*value)] == 0);
     unnamed.sort_unstable();
     unnamed.dedup();
-    let mut smallest = None;
-    permute_ties(&mut unnamed, &[0; 16], 0, &mut |order| {
+    smallest(&mut unnamed, &[0; 16], |order| {
         let mut names = names.clone();
         for value in order {
             names.value(Value::from(*value));
@@ -465,11 +420,8 @@ fn pack_messages(world: &World, names: &Renaming<'_>) -> Vec<u128> {
         let packed = world.messages.iter().map(|message| message.pack(&mut names));
         let mut packed: Vec<u128> = packed.collect();
         packed.sort_unstable();
-        if smallest.as_ref().is_none_or(|known| packed < *known) {
-            smallest = Some(packed);
-        }
-    });
-    smallest.expect("values have an order")
+        packed
+    })
 }
 
 fn read_id<const N: usize>(from: &mut Bits<N>) -> Option<NodeId> {
@@ -477,7 +429,7 @@ fn read_id<const N: usize>(from: &mut Bits<N>) -> Option<NodeId> {
     (place > 0).then_some(NodeId(place))
 }
 
-pub(super) fn read_log<const N: usize>(
+fn read_log<const N: usize>(
     from: &mut Bits<N>,
     start: i64,
     dynamic: Option<usize>,
@@ -491,15 +443,20 @@ pub(super) fn read_log<const N: usize>(
                 let value = VOTERS | from.get(2 * nodes as u32) as Value;
                 return Entry { end: Offset(end), epoch, value, leader: None };
             }
-            let opens = from.get(1) == 1;
+            let is_leader_change = from.get(1) == 1;
             let value = from.get(VALUE) as Value;
-            let leader = opens.then_some(NodeId(i32::from(value)));
-            Entry { end: Offset(end), epoch, value: if opens { 0 } else { value }, leader }
+            let leader = is_leader_change.then_some(NodeId(i32::from(value)));
+            Entry {
+                end: Offset(end),
+                epoch,
+                value: if is_leader_change { 0 } else { value },
+                leader,
+            }
         })
         .collect()
 }
 
-pub(super) fn read_node<const N: usize>(
+fn read_node<const N: usize>(
     from: &mut Bits<N>,
     (count, index, fixed): (u8, u8, bool),
     committed: &[Entry<Value>],
@@ -511,14 +468,14 @@ pub(super) fn read_node<const N: usize>(
     let voted = read_id(from);
     let flushed = Offset(from.get(OFFSET) as i64);
     let high_watermark = Offset(from.get(OFFSET) as i64);
-    let (own, whose, recovered) = match dynamic {
+    let (own, voted_generation, recovered) = match dynamic {
         None => (0, 0, false),
         Some(_) => (from.get(GENERATION) as u8, from.get(GENERATION) as u8, from.get(1) == 1),
     };
     let config = configuration(count, index, own, fixed, recovered);
-    let voted = voted.map(|id| replica(id.0 as u8 - 1, whose));
+    let voted = voted.map(|id| replica(id.0 as u8 - 1, voted_generation));
     let (start, latest, known, download) = read_snapshots(from, committed);
-    let mut log = committed[..held(start, committed)].to_vec();
+    let mut log = committed[..entries_in_snapshot(start, committed)].to_vec();
     log.extend(read_log(from, log.len() as i64, dynamic));
     let ids = || (1..=i32::from(count)).map(NodeId);
     let summary = summary(&log, start, latest, flushed);
@@ -541,9 +498,9 @@ pub(super) fn read_node<const N: usize>(
                 .map(|id| {
                     let end = Offset(from.get(OFFSET) as i64);
                     // With voters from the static configuration, no node loses its disk.
-                    let named = voters.key(id);
+                    let voter = voters.key(id);
                     let own = replica(id.0 as u8 - 1, own);
-                    let directory = if voters.is_fixed() { own } else { named }.directory;
+                    let directory = if voters.is_fixed() { own } else { voter }.directory;
                     (id, Progress { directory, end })
                 })
                 .filter(|(_, known)| known.end > Offset::ZERO)

@@ -1,47 +1,34 @@
 //! Removes details that cannot affect later steps, so that the number of worlds is finite.
 
-use super::world::{Fate, LiveWorld, Member, Nodes, summary};
+use super::state::{LiveWorld, Member, NodeSet, ValueStatus, summary};
+use crate::model::quorum::state::clear_unused;
 use crate::quorum::Role;
 use crate::types::{Epoch, Offset};
 
 /// Maximum distance between epochs. Larger distances are equivalent, because a node advances to the highest epoch through messages from
 /// others.
-const FARTHEST: i32 = 4;
+const MAX_EPOCH_DISTANCE: i32 = 4;
 
 impl LiveWorld {
     /// Brings the world into its canonical form.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn normalize(&mut self) {
         for Member { state, .. } in &mut self.members {
-            match &mut state.role {
-                Role::Leader { heard, acknowledged, progress, .. } => {
-                    // Recent contacts are determined when a timer depends on them, and the leader repeats its announcements
-                    // periodically.
-                    heard.clear();
-                    acknowledged.clear();
-                    progress.retain(|_, known| known.end > Offset::ZERO);
-                }
-                // The order of successors affects only their delays.
-                Role::Resigned { successors, .. } => successors.clear(),
-                _ => {}
-            }
-            if state.election.leader.is_some() {
-                // No rule reads the vote once there is a leader, and a restarted node follows the leader.
-                state.election.voted = None;
-            }
+            clear_unused(state);
         }
-        self.settle_value();
-        self.drop_columns();
+        self.normalize_value();
+        self.remove_equivalent_offsets();
         self.renumber_epochs();
     }
 
-    fn settle_value(&mut self) {
-        let held = self.members.iter().any(|member| member.log.iter().any(|item| item.value));
-        if self.fate == Fate::Open && !held {
-            self.fate = Fate::Known;
+    fn normalize_value(&mut self) {
+        let is_in_log =
+            self.members.iter().any(|member| member.log.iter().any(|entry| entry.value));
+        if self.status == ValueStatus::Pending && !is_in_log {
+            self.status = ValueStatus::Decided;
         }
-        if self.fate == Fate::Known {
-            for item in self.members.iter_mut().flat_map(|member| &mut member.log) {
-                item.value = false;
+        if self.status == ValueStatus::Decided {
+            for entry in self.members.iter_mut().flat_map(|member| &mut member.log) {
+                entry.value = false;
             }
         }
     }
@@ -49,19 +36,19 @@ impl LiveWorld {
     /// Removes offsets that are equivalent to the next one: all logs that extend that far have the same flushed entries at both, and no
     /// offset in a node's state lies between them. A node with a shorter log may become the leader later; then both entries are
     /// truncated.
-    fn drop_columns(&mut self) {
+    fn remove_equivalent_offsets(&mut self) {
         let longest = self.members.iter().map(|member| member.log.len()).max().unwrap_or(0);
         let mut kept = Vec::with_capacity(longest);
         let mut agree = true;
-        for column in 0..longest {
-            let items = |at: usize| self.members.iter().filter_map(move |m| m.log.get(at));
+        for offset in 0..longest {
+            let entries = |at: usize| self.members.iter().filter_map(move |m| m.log.get(at));
             let same = |at: usize| {
-                let mut all = items(at);
+                let mut all = entries(at);
                 let first = all.next();
-                all.all(|item| Some(item) == first)
+                all.all(|entry| Some(entry) == first)
             };
-            agree = agree && same(column);
-            let between = Offset(column as i64 + 1);
+            agree = agree && same(offset);
+            let between = Offset(offset as i64 + 1);
             let matters = |member: &Member| {
                 let state = &member.state;
                 let known = match &state.role {
@@ -71,14 +58,14 @@ impl LiveWorld {
                     }
                     _ => false,
                 };
-                let ends = member.log.len() == column + 1
-                    || member.log.len() > column + 1 && state.log.flushed <= between;
+                let ends = member.log.len() == offset + 1
+                    || member.log.len() > offset + 1 && state.log.flushed <= between;
                 known || ends || state.high_watermark == Some(between)
             };
             let drops = agree
-                && column + 1 < longest
-                && same(column + 1)
-                && !items(column).any(|item| item.value || item.voters != Nodes::NONE)
+                && offset + 1 < longest
+                && same(offset + 1)
+                && !entries(offset).any(|entry| entry.value || entry.voters != NodeSet::NONE)
                 && !self.members.iter().any(matters);
             kept.push(!drops);
         }
@@ -115,8 +102,9 @@ impl LiveWorld {
         let (mut before, mut last) = (0, 0);
         let mut numbers = Vec::with_capacity(used.len());
         for epoch in used {
-            let apart = epoch - before;
-            last += if epoch <= lowest { apart.min(1) } else { apart.min(FARTHEST) };
+            let distance = epoch - before;
+            last +=
+                if epoch <= lowest { distance.min(1) } else { distance.min(MAX_EPOCH_DISTANCE) };
             before = epoch;
             numbers.push((epoch, last));
         }
@@ -125,12 +113,12 @@ impl LiveWorld {
         }
         let renamed = |epoch: &mut Epoch| {
             let place = numbers.binary_search_by_key(&epoch.0, |(epoch, _)| *epoch);
-            *epoch = Epoch(numbers[place.expect("all were asked")].1);
+            *epoch = Epoch(numbers[place.expect("each epoch has a number")].1);
         };
         for Member { state, log } in &mut self.members {
             renamed(&mut state.election.epoch);
-            for item in log.iter_mut() {
-                renamed(&mut item.epoch);
+            for entry in log.iter_mut() {
+                renamed(&mut entry.epoch);
             }
             state.log = summary(log, state.log.flushed);
         }
@@ -139,7 +127,7 @@ impl LiveWorld {
 
 impl Member {
     fn epochs(&self) -> impl Iterator<Item = i32> + '_ {
-        let in_log = self.log.iter().map(|item| item.epoch.0);
+        let in_log = self.log.iter().map(|entry| entry.epoch.0);
         [self.state.election.epoch.0].into_iter().chain(in_log)
     }
 }
