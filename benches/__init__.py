@@ -1,0 +1,8 @@
+"""Programs that measure. Unlike the tests, they use the binaries of the profile `dist` by default."""
+
+import os
+from pathlib import Path
+
+DIST = Path(__file__).resolve().parents[1] / "target" / "dist"
+os.environ.setdefault("KRAFTIG", str(DIST / "kraftig"))
+os.environ.setdefault("KRAFTIG_CHECK", str(DIST / "kraftig-check"))

@@ -1,278 +1,184 @@
-#!/usr/bin/env python3
-"""kill -9 at random times under load: no acknowledged data is lost, and the trace matches the model.
-
-    crash.py [--server kraftig|stock] [--rounds 6] [--seed N]
+"""kill -9 at random times under load: no acknowledged data is lost, and the node refines the model.
 
 Clients write records (acks=all) and create topics on a node with log.flush.interval.messages=1. The node is killed under load or during its start, and
 restarted; each time every acknowledged topic and record must exist exactly once, at its offset. At the end the node is stopped cleanly. Then
-`kraftig-check replay` must accept the trace of all runs together with the final directory, and reject either of them with a planted change. The seed, which
-is printed, determines the times of the kills. (Kafka has no trace, so only the first half applies.)
-
-Environment: KRAFTIG_CHECK (default target/release/kraftig-check), and KRAFTIG as in node.py.
+`kraftig-check replay` must accept the trace of all runs together with the final directory, and reject either of them with a planted change. Kafka writes no
+trace, so only the first half applies to it.
 """
+
+import itertools
 import json
-import os
 import random
 import shutil
 import threading
 import time
-from pathlib import Path
+from concurrent.futures import ThreadPoolExecutor
 
-from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+import pytest
+from confluent_kafka import Producer
+from confluent_kafka.admin import NewTopic
+
+from tests.faults.consumers import read_partition
 from tests.harness.assertions import eq, one_line
-from tests.harness.node import Checks, Node, arguments
-from tests.harness.programs import ROOT, run
-from tests.harness.waiting import LIMIT_S
+from tests.harness.cleanup import temp_dir
+from tests.harness.node import Node
+from tests.harness.programs import KRAFTIG_CHECK, run
+from tests.harness.topic_creations import admin
+from tests.harness.waiting import LIMIT_S, until
 
-a = arguments(__doc__, rounds={"type": int, "default": 6}, seed={"type": int, "default": random.randrange(1 << 32)})
-check = Checks()
-rng = random.Random(a.seed)
-KRAFTIG_CHECK = Path(os.environ.get("KRAFTIG_CHECK", ROOT / "target" / "release" / "kraftig-check")).absolute()
-PARTITIONS = 3
-TOPIC = "load"
-print(f"seed {a.seed}", flush=True)
-
-node = Node(a.server, a.dir / "node", log_flush_interval_messages=1, broker_heartbeat_interval_ms=500, broker_session_timeout_ms=3000)
-acknowledged = {}  # (partition, offset) -> value
-sent = set()
-topics = set()  # topics whose creation was acknowledged
-trace = a.dir / "trace.jsonl"  # one trace for all lives: each start appends to it
+TOPIC, PARTITIONS = "load", 3
+MAX_PENDING = 50
+SEGMENT = "00000000000000000000.log"
 
 
-def started(wait=True):
-    traced = [] if a.server == "kafka" else ["--trace", trace]
-    return node.start(*traced) if wait else node.spawn(*traced)
+class CrashingNode:
+    """A node, and the data that it has acknowledged."""
 
+    def __init__(self, kind, base):
+        self.node = Node(kind, base / "node", log_flush_interval_messages=1, broker_heartbeat_interval_ms=500, broker_session_timeout_ms=3000)
+        self.trace = base / "trace.jsonl"  # each start appends to it
+        self.flags = ["--trace", self.trace] if kind == "kraftig" else []
+        self.sent, self.topics = set(), set()
+        self.acknowledged = {}  # (partition, offset) -> value
+        self.numbers = itertools.count()
 
-def first_start():
-    node.format()
-    started()
-    admin = AdminClient({"bootstrap.servers": node.bootstrap})  # must live as long as its futures
-    admin.create_topics([NewTopic(TOPIC, PARTITIONS, 1)])[TOPIC].result(LIMIT_S)
-    end = time.monotonic() + LIMIT_S
-    while not led():
-        assert time.monotonic() < end, f"{TOPIC} was not made within {LIMIT_S} s"
+    def first_start(self):
+        self.node.format()
+        client = admin(self.node.start(*self.flags))
+        client.create_topics([NewTopic(TOPIC, PARTITIONS, 1)])[TOPIC].result(LIMIT_S)
+        partitions = lambda: client.list_topics(TOPIC, timeout=LIMIT_S).topics[TOPIC].partitions.values()
+        until("all partitions have a leader", lambda: [p.leader for p in partitions()] == [1] * PARTITIONS)
 
-
-def led():
-    t = AdminClient({"bootstrap.servers": node.bootstrap, "log_level": 0}).list_topics(TOPIC, timeout=LIMIT_S).topics[TOPIC]
-    return len(t.partitions) == PARTITIONS and all(p.leader == 1 for p in t.partitions.values())
-
-
-class Load:
-    """Produces records and creates topics as fast as they are acknowledged, until the node is killed."""
-
-    def __init__(self, life):
-        self.life = life
-        self.over = threading.Event()
-        self.flowing = threading.Semaphore(0)
-        self.threads = [threading.Thread(target=f) for f in (self.records, self.topics)]
-        for t in self.threads:
-            t.start()
-
-    def records(self):
-        p = Producer({"bootstrap.servers": node.bootstrap, "acks": "all", "enable.idempotence": True, "linger.ms": 1, "batch.num.messages": 10, "log_level": 0})
-
-        def delivered(error, message):
+    def produce(self, killed):
+        def on_delivery(error, record):
             if error is None:
-                acknowledged[message.partition(), message.offset()] = message.value()
-                self.flowing.release()
-        n = 0
-        while not self.over.is_set():
-            if len(p) < 50:
-                value = f"{self.life}-{n}".encode()
-                sent.add(value)
-                p.produce(TOPIC, value, partition=n % PARTITIONS, on_delivery=delivered)
-                n += 1
-            p.poll(0 if len(p) < 50 else 0.01)
-        p.purge()
-        p.flush(10)
+                self.acknowledged[record.partition(), record.offset()] = record.value()
+        config = {"acks": "all", "enable.idempotence": True, "linger.ms": 1, "batch.num.messages": 10, "log_level": 0}
+        producer = Producer({"bootstrap.servers": self.node.bootstrap, **config})
+        while not killed.is_set():
+            if len(producer) < MAX_PENDING:
+                value = b"%d" % len(self.sent)
+                self.sent.add(value)
+                producer.produce(TOPIC, value, partition=len(self.sent) % PARTITIONS, on_delivery=on_delivery)
+            producer.poll(0 if len(producer) < MAX_PENDING else 0.01)
+        producer.purge()
+        producer.flush(10)
 
-    def topics(self):
-        admin = AdminClient({"bootstrap.servers": node.bootstrap, "log_level": 0})
-        n = 0
-        while not self.over.is_set():
-            name = f"made-{self.life}-{n}"
-            future = admin.create_topics([NewTopic(name, 1, 1)], request_timeout=3)[name]
-            n += 1
-            while not future.done() and not self.over.wait(0.005):
+    def create_topics(self, killed):
+        client = admin(self.node)
+        while not killed.is_set():
+            name = f"created-{next(self.numbers)}"
+            future = client.create_topics([NewTopic(name, 1, 1)], request_timeout=3)[name]
+            while not future.done() and not killed.wait(0.005):
                 pass
-            if future.done():
-                try:
-                    future.result()
-                    topics.add(name)
-                except KafkaException:
-                    self.over.wait(0.05)  # the node is fenced, starting or down: unacknowledged requests are not repeated
+            if future.done() and not future.exception():
+                self.topics.add(name)
+            else:
+                killed.wait(0.05)  # the node is fenced, starting or down
 
-    def wait_until_flowing(self):
-        for _ in range(10):
-            assert self.flowing.acquire(timeout=LIMIT_S), f"no record was acknowledged for {LIMIT_S} s: {one_line(node.output())}"
+    def crash_and_restart(self):
+        """Kills the node at a random time under load, and possibly during its next starts."""
+        before, killed = len(self.acknowledged), threading.Event()
+        with ThreadPoolExecutor() as threads:
+            clients = [threads.submit(client, killed) for client in (self.produce, self.create_topics)]
+            try:
+                until("records are acknowledged", lambda: len(self.acknowledged) >= before + 10)
+                time.sleep(random.uniform(0, 1))
+                assert self.node.alive(), f"the node stopped unexpectedly: {one_line(self.node.output())}"
+                self.node.kill()
+            finally:
+                killed.set()
+        for client in clients:
+            client.result()
+        for _ in range(random.choice((0, 0, 1, 2))):
+            self.node.spawn(*self.flags)
+            time.sleep(random.uniform(0, 3 if self.node.kind == "kafka" else 0.2))
+            self.node.kill()
+        self.node.start(*self.flags)
+        self.has_acknowledged_data()
 
-    def end(self):
-        self.over.set()
-        for t in self.threads:
-            t.join()
-
-
-def one_life(life):
-    """Runs the load, kills the node at a random time and possibly during the next start, restarts it, and checks the acknowledged data."""
-    load = Load(life)
-    try:
-        load.wait_until_flowing()
-        time.sleep(rng.uniform(0, 1.0))
-        assert node.alive(), f"the node stopped unexpectedly: {one_line(node.output())}"
-        node.kill()
-    finally:
-        load.end()
-    for _ in range(rng.choice((0, 0, 1, 2))):
-        started(wait=False)
-        time.sleep(rng.uniform(0, 0.2 if a.server != "kafka" else 3))
-        node.kill()
-    started()
-    return promised()
-
-
-def watermarks(consumer, partition):
-    """Returns the offsets once the partition has a leader again: a killed node must register first."""
-    end = time.monotonic() + LIMIT_S
-    while True:
-        try:
-            return consumer.get_watermark_offsets(partition, timeout=LIMIT_S)
-        except KafkaException:
-            if time.monotonic() > end:
-                raise
-            time.sleep(0.05)
+    def has_acknowledged_data(self):
+        topics = set(admin(self.node).list_topics(timeout=LIMIT_S).topics)
+        eq(sorted(self.topics - topics)[:5], [], "acknowledged topics that are missing")
+        found = {(p, offset): value for p in range(PARTITIONS) for offset, value in enumerate(read_partition(self.node.bootstrap, TOPIC, p))}
+        wrong = [(at, value, found.get(at)) for at, value in self.acknowledged.items() if found.get(at) != value]
+        eq(wrong[:3], [], f"{len(wrong)} of {len(self.acknowledged)} acknowledged records that are missing or changed (where, what, found)")
+        eq(len(set(found.values())), len(found), "distinct records")
+        assert set(found.values()) <= self.sent, "records that were never sent"
 
 
-def promised():
-    """Every acknowledged topic and record exists, without duplicates and without records that were never sent."""
-    there = set(AdminClient({"bootstrap.servers": node.bootstrap, "log_level": 0}).list_topics(timeout=LIMIT_S).topics)
-    eq(sorted(topics - there)[:5], [], "acknowledged topics that are missing")
-    found = {}
-    for partition in range(PARTITIONS):
-        c = Consumer({"bootstrap.servers": node.bootstrap, "group.id": "crash", "enable.auto.commit": False, "check.crcs": True, "log_level": 0})
-        tp = TopicPartition(TOPIC, partition, 0)
-        low, high = watermarks(c, tp)
-        eq(low, 0, "low watermark")
-        c.assign([tp])
-        for offset in range(high):
-            m = c.poll(LIMIT_S)
-            assert m is not None and m.error() is None, f"partition {partition}: no record at {offset} of {high}: {m and m.error()}"
-            eq(m.offset(), offset, f"offset in partition {partition}")
-            found[partition, offset] = m.value()
-        c.close()
-    wrong = [(at, value, found.get(at)) for at, value in acknowledged.items() if found.get(at) != value]
-    eq(wrong[:3], [], f"{len(wrong)} of {len(acknowledged)} acknowledged records that are missing or changed (where, what, found)")
-    eq(len(set(found.values())), len(found), "distinct records")
-    assert set(found.values()) <= sent, "records that were never sent"
-    print(f"    {len(acknowledged)} acknowledged records, {len(topics)} topics", flush=True)
+def replay(*args, status=0):
+    """Replays a trace with the model. The status is 1 for a violation."""
+    result = run(KRAFTIG_CHECK, "replay", *args, ok=False, limit=300)
+    eq(result.returncode, status, f"status of kraftig-check replay ({one_line(result.stdout + result.stderr)})")
 
 
-# ---------- the trace
-def replay(*args):
-    r = run(KRAFTIG_CHECK, "replay", *args, ok=False, limit=300)
-    return r.returncode, one_line(r.stdout + r.stderr)
+def replay_text(text, status=0):
+    file = temp_dir() / "trace.jsonl"
+    file.write_text(text)
+    replay(file, status=status)
 
 
-def accepted(*args):
-    status, said = replay(*args)
-    eq(status, 0, f"status of kraftig-check replay ({said})")
-    print("    " + said, flush=True)
-
-
-def refused(*args):
-    """The replay must report a violation."""
-    status, said = replay(*args)
-    eq(status, 1, f"status of kraftig-check replay ({said})")
-    print("    " + said[-200:], flush=True)
-
-
-def torn():
-    """Removes an incomplete last line, as a crash may leave it."""
-    file = a.dir / "torn.jsonl"
-    file.write_text(trace.read_text().rstrip("\n")[:-5])
-    accepted(file)
-
-
-def changed(kind, change):
-    """Returns the trace with a change in the middle record of a kind (an event, an effect, a start), or without that record if no change is given.
-    The last records before a kill are not used, as they may be missing anyway."""
-    lines = trace.read_text().splitlines()
-    rows = [json.loads(x) for x in lines]
+def changed_trace_is_refused(trace, kind, change):
+    """Changes the middle record of a kind, or removes it if `change` is None. The last records before a kill are not used, as they may be missing anyway."""
+    rows = [json.loads(line) for line in trace.read_text().splitlines()]
     starts = [i for i, row in enumerate(rows) if row["record"] == "start"] + [len(rows)]
-    lives_on = lambda i: min(start for start in starts if start > i) - i > 10
-    spots = [i for i, row in enumerate(rows) if kind == (row["record"], row.get(row["record"])) and lives_on(i)]
-    assert spots, f"no {kind} in the trace"
-    at = spots[len(spots) // 2]
+    candidates = [i for i, row in enumerate(rows) if kind == (row["record"], row.get(row["record"])) and min(start for start in starts if start > i) - i > 10]
+    assert candidates, f"no {kind} in the trace"
+    at = candidates[len(candidates) // 2]
     if change:
         change(rows[at])
-        lines[at] = json.dumps(rows[at])
     else:
-        del lines[at]
-    file = a.dir / "changed.jsonl"
-    file.write_text("".join(x + "\n" for x in lines))
-    refused(file)
+        del rows[at]
+    replay_text("".join(json.dumps(row, separators=(",", ":")) + "\n" for row in rows), status=1)
 
 
-def add(row, key):
+def changed_directory_is_refused(trace, directory, name, change):
+    """Replays the trace with a copy of the metadata directory, in which one file is changed."""
+    copy = shutil.copytree(directory, temp_dir() / "changed")
+    file = copy / name
+    file.write_bytes(change(file.read_bytes()))
+    replay(trace, "--dir", copy, status=1)
+
+
+def increment(row, key):
     row[key] += 1
+    return row
 
 
-CHANGES = {
-    "an epoch": (("effect", "append"), lambda row: add(row["batches"][0], "epoch")),
-    "an offset": (("effect", "append"), lambda row: add(row["batches"][0], "baseOffset")),
-    "a high watermark": (("effect", "advanceHighWatermark"), lambda row: add(row, "to")),
+def flip_bit(data):
+    middle = len(data) // 2
+    return data[:middle] + bytes([data[middle] ^ 1]) + data[middle + 1:]
+
+
+TRACE_CHANGES = {
+    "an epoch": (("effect", "append"), lambda row: increment(row["batches"][0], "epoch")),
+    "an offset": (("effect", "append"), lambda row: increment(row["batches"][0], "baseOffset")),
+    "a high watermark": (("effect", "advanceHighWatermark"), lambda row: increment(row, "to")),
     "a missing flush": (("effect", "flush"), None),
     "a missing completion of a flush": (("event", "flushed"), None),
     "a missing write of the election state": (("effect", "writeElectionState"), None),
     "a missing start": (("start", None), None),
 }
+DIRECTORY_CHANGES = {
+    "a later epoch in quorum-state": ("quorum-state", lambda data: json.dumps(increment(json.loads(data), "leaderEpoch")).encode()),
+    "a log without its last byte": (SEGMENT, lambda data: data[:-1]),
+    "a flipped bit in the log": (SEGMENT, flip_bit),
+}
 
 
-def other_directory(change):
-    """Replays the trace with a directory that does not belong to it."""
-    copy = a.dir / "changed"
-    shutil.rmtree(copy, ignore_errors=True)
-    shutil.copytree(node.metadata_log.parent, copy)
-    change(copy)
-    refused(trace, "--dir", copy)
-
-
-def later_epoch(metadata):
-    file = metadata / "quorum-state"
-    state = json.loads(file.read_text())
-    add(state, "leaderEpoch")
-    file.write_text(json.dumps(state))
-
-
-def shorter_log(metadata):
-    with open(metadata / node.metadata_log.name, "r+b") as f:
-        f.truncate(f.seek(0, 2) - 1)
-
-
-def flipped_bit(metadata):
-    with open(metadata / node.metadata_log.name, "r+b") as f:
-        middle = f.seek(0, 2) // 2
-        f.seek(middle)
-        byte = f.read(1)[0]
-        f.seek(middle)
-        f.write(bytes([byte ^ 1]))
-
-
-DIRECTORIES = {"a later epoch in quorum-state": later_epoch, "a log without its last byte": shorter_log, "a flipped bit in the log": flipped_bit}
-
-
-if check("first start", first_start):
-    for life in range(a.rounds):
-        if not check(f"kill {life + 1}", one_life, life):
-            break
-    else:
-        if check("clean stop", node.stop) and a.server != "kafka":
-            check("the trace replays", accepted, trace, "--dir", node.metadata_log.parent)
-            check("a torn last line is legal", torn)
-            for name, (kind, change) in CHANGES.items():
-                check(f"refused: {name}", changed, kind, change)
-            for name, change in DIRECTORIES.items():
-                check(f"refused: {name}", other_directory, change)
-check.finish()
+@pytest.mark.parametrize("kills", [2, pytest.param(6, marks=pytest.mark.slow)])
+def test_a_crashing_node_keeps_its_data_and_refines_the_model(server, tmp_path, step, kills):
+    crashing = CrashingNode(server, tmp_path)
+    trace, directory = crashing.trace, crashing.node.metadata_log.parent
+    assert step("first start", crashing.first_start)
+    for i in range(kills):
+        assert step(f"kill {i + 1}", crashing.crash_and_restart)
+    assert step("clean stop", crashing.node.stop)
+    if server == "kraftig":
+        step("the trace refines the model", replay, trace, "--dir", directory)
+        step("a torn last line is legal", replay_text, trace.read_text().rstrip("\n")[:-5])
+        for name, change in TRACE_CHANGES.items():
+            step(f"refused: {name}", changed_trace_is_refused, trace, *change)
+        for name, file_change in DIRECTORY_CHANGES.items():
+            step(f"refused: {name}", changed_directory_is_refused, trace, directory, *file_change)

@@ -1,67 +1,58 @@
-#!/usr/bin/env python3
 """Full disks: of the leader, of all nodes, without any free space, and of a single node.
 
-    full_disk.py [--break ballast|promise]
-
-The cluster has three nodes, each a broker and a controller whose metadata log is on a separate file system (a tmpfs, so the script must run as root),
+The cluster has three nodes, each a broker and a controller whose metadata log is on a separate file system (a tmpfs, so the tests must run as root),
 and a client that creates topics continuously. A ballast file fills a disk. Then another node must become leader, creations must still be acknowledged,
 and the full node must continue to run and respond, but fetch no metadata; when the ballast is removed, it must catch up automatically, and be able to
 lead again. With all disks full there is no leader, but reads still work. A node whose partitions are also on the full disk must reject produced records
 with KAFKA_STORAGE_ERROR and continue to run. No acknowledged topic may be lost.
-
-With --break only the first check runs, with a disk that is not filled, or with a topic that is recorded as acknowledged but was never created. It must
-fail, with exit status 1.
-
-Needs confluent-kafka. Prints "ok NAME" or "FAILED NAME why" for each check, and the totals in the last line.
 """
-import socket
-import struct
+
 import time
 
-from tests.harness.cluster import Cluster
-from confluent_kafka import Consumer, Producer, TopicPartition
-from tests.harness.topic_creations import Creations, admin, create
-from tests.harness.assertions import eq, has, one_line
-from tests.harness.node import Checks, arguments
-from tests.harness.waiting import LIMIT_S, until
-from tests.harness.raw_client import Client
+import pytest
+from confluent_kafka import Producer, TopicPartition
 
-a = arguments(__doc__, **{"break": {"choices": ["ballast", "promise"], "help": "it must be seen, and the status 1"}})
-spoiled = getattr(a, "break")
-check = Checks()
+from tests.faults.consumers import consumer
+from tests.harness.assertions import eq, has, one_line
+from tests.harness.cleanup import defer
+from tests.harness.cluster import Cluster
+from tests.harness.connection import send
+from tests.harness.raw_client import Client
+from tests.harness.topic_creations import Creations, admin, create
+from tests.harness.waiting import LIMIT_S, until
+
+NOT_LEADER_OR_FOLLOWER = 6
 MIB = 1 << 20
 NEVER_S = 20  # waiting time for an event that must not occur, as a fault was planted
 
 
-def started(name, kinds="kkk", *on_disk):
+def start_cluster(base, kinds, *on_disk):
     """Starts a cluster. Each node has its own disk, for all data or only for the metadata."""
-    cluster = Cluster(a.dir / name, combined=kinds)
+    cluster = Cluster(base, combined=kinds)
     for node in cluster.nodes.values():
         node.on_disk(*on_disk)
     cluster.start()
     return cluster
 
 
-def created(cluster):
-    """Topics that are created continuously."""
+def start_creations(cluster):
     creations = Creations(*cluster.nodes.values(), stubborn=True)
+    defer(creations.stop)
     creations.more(10)
     return creations
 
 
-def answers(node):
+def responds(node):
     """Checks that the node responds to clients and other nodes: ApiVersions, DescribeQuorum, Metadata."""
     assert node.alive(), f"node {node.node_id} ended: {one_line(node.output())}"
     for port in (node.port, node.controller_port):
-        with socket.create_connection(("127.0.0.1", port), LIMIT_S) as s:
-            s.sendall(struct.pack(">ihhih", 10, 18, 0, 1, -1))
-            length, _, error = struct.unpack(">iih", s.recv(10, socket.MSG_WAITALL))
-            assert length > 6 and error == 0, f"ApiVersions of node {node.node_id}: {error}"
+        eq(send(port, "ApiVersions", 0)["ErrorCode"], 0, f"ApiVersions of node {node.node_id}")
     # Sent to its own controller, which responds with an error if it is not the leader.
-    try:
-        Client(node.controller_port).quorum()
-    except LookupError as error:
-        has(str(error), "error 6")
+    with Client(node.controller_port) as client:
+        try:
+            client.quorum()
+        except LookupError as error:
+            has(str(error), f"error {NOT_LEADER_OR_FOLLOWER}")
     until(f"Metadata of node {node.node_id} names a broker", node.names_a_broker)
 
 
@@ -70,28 +61,35 @@ def is_full(node):
     has([line for line in node.output().splitlines() if " is full: " in line][-1], "ERROR", str(node.disk.path / "metadata"), "bytes are free")
 
 
-def catches_up(cluster, node, creations):
+def catches_up(cluster, node, creations, limit_s=LIMIT_S):
     until(f"node {node.node_id} logs that it has disk space", lambda: "has space again" in node.output())
     acknowledged = set(creations.acknowledged)
 
     def has_all():
         found = cluster.quorum()
         return found and found.ends.get(node.node_id, -1) >= found.high_watermark and acknowledged <= set(node.topics())
-    until(f"node {node.node_id} has what the others have", has_all, NEVER_S if spoiled == "promise" else LIMIT_S)
+    until(f"node {node.node_id} has what the others have", has_all, limit_s)
 
 
-def leader_full(leave):
-    cluster = started(f"leader-{leave}", "kkk", "metadata")
-    creations = created(cluster)
+def next_leader_after(cluster, node, limit_s=LIMIT_S):
+    return until("one of the others leads", lambda: (found := cluster.quorum()) and found.leader != node.node_id and cluster[found.leader], limit_s)
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    return start_cluster(tmp_path, "kkk", "metadata")
+
+
+@pytest.mark.parametrize("leave", [8 * MIB, 0], ids=["nearly full", "full to the last byte"])
+def test_the_leaders_disk_is_full(cluster, leave):
+    creations = start_creations(cluster)
     full, _ = cluster.leader()
     others = [node for node in cluster.nodes.values() if node is not full]
-    if spoiled != "ballast":
-        full.disk.fill(leave)
-    another = lambda: (found := cluster.quorum()) and found.leader != full.node_id and cluster[found.leader]
-    next_leader = until("one of the others leads", another, NEVER_S if spoiled == "ballast" else LIMIT_S)
+    full.disk.fill(leave)
+    next_leader = next_leader_after(cluster, full)
     is_full(full)
     creations.more(50)
-    answers(full)
+    responds(full)
     # A node that cannot write does not fetch either.
     _, epoch, high_watermark, ends = cluster.until("led")
     assert ends[full.node_id] < high_watermark, (ends, high_watermark)
@@ -101,11 +99,9 @@ def leader_full(leave):
     cluster.leader(third.node_id, after=epoch)
     next_leader.start()
     creations.more(10)
-    answers(full)
+    responds(full)
 
     full.disk.free()
-    if spoiled == "promise":
-        creations.acknowledged.append("never-created")
     catches_up(cluster, full, creations)
     # If the other nodes cannot lead, it becomes leader with their votes; it commits once one of them has disk space.
     for node in others:
@@ -121,6 +117,28 @@ def leader_full(leave):
     cluster.stop()
 
 
+@pytest.mark.slow
+def test_detects_a_leader_that_does_not_resign(cluster):
+    """The disk is not filled."""
+    start_creations(cluster)
+    with pytest.raises(AssertionError, match="one of the others leads"):
+        next_leader_after(cluster, cluster.leader()[0], NEVER_S)
+
+
+@pytest.mark.slow
+def test_detects_a_lost_topic(cluster):
+    """A topic that was never created is recorded as acknowledged."""
+    creations = start_creations(cluster)
+    full, _ = cluster.leader()
+    full.disk.fill(8 * MIB)
+    is_full(full)
+    full.disk.free()
+    catches_up(cluster, full, creations)
+    creations.acknowledged.append("never-created")
+    with pytest.raises(AssertionError, match="has what the others have"):
+        catches_up(cluster, full, creations, NEVER_S)
+
+
 def has_no_leader(cluster, seconds):
     """Whether there is no leader for this time. Checks that all nodes respond."""
     end = time.monotonic() + seconds
@@ -128,15 +146,14 @@ def has_no_leader(cluster, seconds):
         if cluster.quorum() is not None:
             return False
         for node in cluster.nodes.values():
-            answers(node)
+            responds(node)
         time.sleep(0.1)
     return True
 
 
-def all_full():
-    cluster = started("all", "kkk", "metadata")
+def test_all_disks_are_full(cluster):
     nodes = cluster.nodes.values()
-    creations = created(cluster)
+    creations = start_creations(cluster)
     for node in nodes:
         node.disk.fill(0)
     for node in nodes:
@@ -154,36 +171,36 @@ def all_full():
     cluster.stop()
 
 
-def alone():
+def test_a_single_node_with_its_partitions_on_the_full_disk(tmp_path):
     """A single node with all data on one disk, which is filled with produced records."""
-    cluster = started("alone", "k")
+    cluster = start_cluster(tmp_path, "k")
     node = cluster[1]
     disk, client = node.disk, admin(node)
     create(client, "t")
     producer = Producer({"bootstrap.servers": node.bootstrap, "retries": 0, "log_level": 0, "linger.ms": 0})
-    told = []
+    deliveries = []
 
     def produce():
-        producer.produce("t", bytes(200_000), on_delivery=lambda error, message: told.append((error, message)))
+        producer.produce("t", bytes(200_000), on_delivery=lambda error, message: deliveries.append((error, message)))
         producer.flush()
-        return told[-1]
+        return deliveries[-1]
     disk.fill(12 * MIB)
     until("the node resigns", lambda: cluster.quorum() is None)
-    end = until("a record is refused", lambda: (found := produce())[0] and found)[0]
-    eq(end.name(), "KAFKA_STORAGE_ERROR", "the error of a record without disk space")
+    refusal = until("a record is refused", lambda: (found := produce())[0] and found)[0]
+    eq(refusal.name(), "KAFKA_STORAGE_ERROR", "the error of a record without disk space")
     eq(produce()[0].name(), "KAFKA_STORAGE_ERROR", "the error of the next one")
-    answers(node)
-    kept = [m.offset() for error, m in told if not error]
-    eq(read(node, len(kept)), kept, "what can be consumed while the disk is full")
+    responds(node)
+    acknowledged = [m.offset() for error, m in deliveries if not error]
+    eq(read(node, len(acknowledged)), acknowledged, "what can be consumed while the disk is full")
     disk.free()
     cluster.leader()
     create(client, "u")
     error, message = produce()
-    eq((error, message.offset()), (None, len(kept)), "the next record")
+    eq((error, message.offset()), (None, len(acknowledged)), "the next record")
     node.kill()
     node.start()
-    eq(read(node, len(kept) + 1), [*kept, len(kept)], "what can be consumed after a kill")
-    starts_full(node, len(kept) + 1)
+    eq(read(node, len(acknowledged) + 1), [*acknowledged, len(acknowledged)], "what can be consumed after a kill")
+    starts_full(node, len(acknowledged) + 1)
     cluster.stop()
 
 
@@ -205,16 +222,6 @@ def starts_full(node, count):
 
 
 def read(node, count):
-    consumer = Consumer({"bootstrap.servers": node.bootstrap, "group.id": "g", "enable.auto.commit": False, "log_level": 0})
-    consumer.assign([TopicPartition("t", 0, 0)])
-    messages = consumer.consume(count, LIMIT_S)
-    consumer.close()
-    return [m.offset() for m in messages]
-
-
-check("the leader's disk is nearly full", leader_full, 8 * MIB)
-if not spoiled:
-    check("the leader's disk is full to the last byte", leader_full, 0)
-    check("all disks are full", all_full)
-    check("a node alone with its partitions on the full disk", alone)
-check.finish()
+    with consumer(node.bootstrap) as reader:
+        reader.assign([TopicPartition("t", 0, 0)])
+        return [record.offset() for record in reader.consume(count, LIMIT_S)]

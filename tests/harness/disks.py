@@ -1,8 +1,9 @@
 """Disks that can be filled. Each is a tmpfs, so the script needs the permission to mount."""
-import atexit
 import errno
 import os
 import subprocess
+
+from tests.harness.cleanup import defer
 
 SIZE_MIB = 64  # size of each disk; a node stops leading below 16 MiB of free space, and continues at 32 MiB
 BALLAST = "ballast"
@@ -19,7 +20,7 @@ class Disk:
         mounted = subprocess.run(command, capture_output=True, text=True, check=False)
         if mounted.returncode:
             raise OSError(f"a tmpfs cannot be mounted: {mounted.stderr.strip()}")
-        atexit.register(subprocess.run, ["umount", "-l", path], check=False)
+        defer(lambda: subprocess.run(["umount", "-l", path], check=False))
 
     def free_bytes(self):
         found = os.statvfs(self.path)

@@ -19,7 +19,7 @@ import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Copies records in transactions and prints its operations, like exactly_once_member.py: BOOTSTRAP NAME TRANSACTIONAL_ID classic|consumer. */
+/** Copies records in transactions and prints its operations, like tests/faults/histories/copier.py: BOOTSTRAP NAME TRANSACTIONAL_ID classic|consumer. */
 class Transform {
     static final int PARTITIONS = 3;
 

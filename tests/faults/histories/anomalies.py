@@ -1,6 +1,6 @@
 """Checks a history of client operations, the logs of the replicas, and the nodes' log messages. This module accesses no clock, file or node.
 
-A history is a list of operations, as `histories_clients` records them; `at` is the time when an operation ended, `begun` when it started. Partitions
+A history is a list of operations, as clients.py records them; `at` is the time when an operation ended, `begun` when it started. Partitions
 contain only the records of the producers, each value once, so their offsets have no gaps.
 
     send       client, partition, value
@@ -10,7 +10,7 @@ contain only the records of the producers, each value once, so their offsets hav
     commit     assignment, client, partition, offset, begun, outcome
     committed  partition, offset, begun: the group's committed offset after a fault is over
     reset      client, why: a consumer lost its position, or a producer cannot continue
-    mended     all current faults are over
+    repaired   all current faults are over
     end        partition, offset: of the last record
     batch      partition, offset, count, producer, epoch, sequence: of the first record, as the log has it in the end
     settings   configuration that the guarantee requires
@@ -33,7 +33,7 @@ SEQUENCE = "a sequence number twice or left out"
 ORDER = "a producer's records out of order"
 SKIPPED = "a consumer skips records"
 BACK = "a consumer position decreases"
-ZERO = "offset 0 out of nowhere"
+ZERO = "an unexpected offset 0"
 COMMIT = "a committed offset decreases"
 RESET = "a client lost its position"
 READER = "a reader is stuck"
@@ -54,7 +54,7 @@ def by_kind(history: list[dict]) -> dict[str, list[dict]]:
     return by
 
 
-def judge(history: list[dict], rules: Iterable[Callable[[dict], Found]] = ()) -> dict[str, list[str]]:
+def find_anomalies(history: list[dict], rules: Iterable[Callable[[dict], Found]] = ()) -> dict[str, list[str]]:
     """Returns the anomalies according to all rules of this module, or to other rules, with all examples."""
     by, found = by_kind(history), defaultdict(list)
     for rule in rules or RULES:
@@ -96,21 +96,21 @@ def places(by: dict) -> Found:
     """Each offset has one record for all producers and consumers, and each record has one offset."""
     again = sent_again(by)
     seen = [((op["partition"], offset), value, op["client"]) for op, offset, value in polled(by)]
-    told = [((op["partition"], op["offset"]), op["value"], op["client"]) for op in by["sent"] if op["outcome"] == "acknowledged" and op["offset"] is not None]
+    acknowledged = [((op["partition"], op["offset"]), op["value"], op["client"]) for op in by["sent"] if op["outcome"] == "acknowledged" and op["offset"] is not None]
     at, of = {}, {}
-    for place, value, client in seen + told:
+    for place, value, client in seen + acknowledged:
         first = at.setdefault(place, (value, client))
         if first[0] != value:
             yield TWO_AT_ONE, f"{place}: {first[0]} for {first[1]}, {value} for {client}"
         where = of.setdefault(value, (place, client))
         if where[0] != place and value not in again:
             yield TWICE, f"{value}: at {where[0]} for {where[1]}, at {place} for {client}"
-    for place, value, client in told:
+    for place, value, client in acknowledged:
         if place[1] == 0 and of[value][0] != place:
             yield ZERO, f"{value} was acknowledged to {client} at {place}, but it is at {of[value][0]}"
 
 
-def fates(by: dict) -> Found:
+def durability(by: dict) -> Found:
     """Records that were acknowledged, or read by any consumer, exist in the end; failed records never did."""
     sent = {op["value"] for op in by["send"]}
     outcomes = {op["value"]: op for op in by["sent"]}
@@ -179,7 +179,7 @@ def commits(by: dict) -> Found:
         if op["outcome"] == "acknowledged":
             acknowledged[op["partition"]].append((op["at"], op["offset"]))
     highest = {p: Highest(known) for p, known in acknowledged.items()}
-    most = {p: Highest(known) for p, known in tried.items()}
+    highest_tried = {p: Highest(known) for p, known in tried.items()}
     committing = {op["assignment"] for op in by["commit"] if op["outcome"] == "acknowledged"}
     for op in by["commit"] + by["committed"]:
         before = highest[op["partition"]].before(op["begun"]) if op["partition"] in highest else 0
@@ -194,16 +194,16 @@ def commits(by: dict) -> Found:
             where = f"{op['client']} begins at offset {first} of partition {p}"
             if first < least:
                 yield COMMIT, f"{where}, after {least} was committed"
-            if first > (limit := most[p].before(op["at"])):
-                yield SKIPPED, f"{where}, and at most {limit} was committed"
+            if first > (limit := highest_tried[p].before(op["at"])):
+                yield SKIPPED, f"{where}, and at highest_tried {limit} was committed"
 
 
 def liveness(by: dict) -> Found:
     """After the last fault all clients continue, both existing and new ones."""
-    since = max((op["at"] for op in by["mended"]), default=0)
+    since = max((op["at"] for op in by["repaired"]), default=0)
     begun = {op["value"]: op["at"] for op in by["send"]}
-    going_on = {op["client"] for op in by["sent"] if op["outcome"] == "acknowledged" and begun.get(op["value"], 0) > since}
-    for client in sorted({op["client"] for op in by["send"]} - going_on):
+    continuing = {op["client"] for op in by["sent"] if op["outcome"] == "acknowledged" and begun.get(op["value"], 0) > since}
+    for client in sorted({op["client"] for op in by["send"]} - continuing):
         yield PRODUCER, f"no record that {client} sent after the last fault was acknowledged"
     reached = defaultdict(int)
     for op, offset, _ in polled(by):
@@ -225,26 +225,32 @@ def settings(by: dict) -> Found:
                 yield SETTINGS, f"{key} is {found.get(key)}, not {wanted}"
 
 
-RULES = (places, sequences, fates, order, positions, commits, liveness, settings)
+RULES = (places, sequences, durability, order, positions, commits, liveness, settings)
 
 
-def judge_replicas(replicas: dict[int, dict[int, bytes]]) -> dict[str, list[str]]:
+def compare_replicas(replicas: dict[int, dict[int, bytes]]) -> dict[str, list[str]]:
     """Compares the batches of a partition below the high watermark on all nodes, by offset: they must be identical."""
     (one, first), *others = replicas.items()
     differ = [f"nodes {one} and {other} at offset {at}" for other, log in others for at in sorted(first.keys() | log.keys()) if first.get(at) != log.get(at)]
     return {REPLICAS: differ} if differ else {}
 
 
-def judge_log(node: int, text: str, harmless: str) -> dict[str, list[str]]:
-    """Checks the log messages of a node."""
+def logged_errors(node: int, text: str, harmless: str) -> dict[str, list[str]]:
     lines = [line for line in re.findall(r"^.*(?: ERROR |panicked).*$", text, re.M) if not re.search(harmless, line)]
     return {ERROR: [f"node {node}: {line}" for line in lines]} if lines else {}
 
 
-def expect_nothing(found: dict[str, list[str]]) -> None:
-    """Fails if the judge has reported anomalies."""
+def assert_none(found: dict[str, list[str]]) -> None:
     assert not found, "; ".join(f"{name}: {len(examples)} times, as {one_line(examples[0], 600)}" for name, examples in found.items())
 
 
-def must_find(name: str, found: dict[str, list[str]], planted: str) -> None:
+def assert_found(name: str, found: dict[str, list[str]], planted: str) -> None:
     assert name in found, f"{planted}: expected {name!r}, found {[*found]}"
+
+
+def assert_plants_are_found(history: list[dict], plants: dict[Callable[[list[dict]], None], str], rules: Iterable[Callable[[dict], Found]] = ()) -> None:
+    """Each plant changes a copy of a valid history, in which the rules must then find its anomaly."""
+    for plant, name in plants.items():
+        changed = [*history]
+        plant(changed)
+        assert_found(name, find_anomalies(changed, rules), plant.__name__)

@@ -1,6 +1,6 @@
 """Clients that record their operations: producers, readers of all partitions, and members of a group that commits offsets.
 
-The operations are described in `histories_judge`; each is one line of JSON."""
+The operations are described in anomalies.py; each is one line of JSON."""
 import itertools
 import json
 import random
@@ -14,6 +14,7 @@ from typing import Any
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from tests.harness.cleanup import defer
 from tests.harness.waiting import LIMIT_S
 
 TOPIC, GROUP = "numbers", "members"
@@ -35,6 +36,7 @@ class History:
         self.file = file.open("w", buffering=1 << 16)
         self.lock = threading.Lock()
         self.started = time.monotonic()
+        defer(self.file.flush)
 
     def now(self) -> float:
         return round(time.monotonic() - self.started, 6)
@@ -44,10 +46,6 @@ class History:
             entry = {"op": op, "at": self.now(), **what}
             self.operations.append(entry)
             self.file.write(json.dumps(entry) + "\n")
-
-    def flush(self) -> None:
-        with self.lock:
-            self.file.flush()
 
     def count(self, op: str, **wanted: Any) -> int:
         with self.lock:
@@ -64,32 +62,33 @@ class Client:
         self.history, self.name = history, name
         self.failure: Exception | None = None
         self.config = {"bootstrap.servers": servers, "client.id": name, "log_level": 0, "reconnect.backoff.ms": 50, "reconnect.backoff.max.ms": 500,
-                       "topic.metadata.refresh.interval.ms": 2000, "error_cb": self.told, "statistics.interval.ms": 1000, "stats_cb": self.counted, **config}
-        self.none_since: float | None = None  # since when the library has known no broker
-        self.lives = 0
-        self.over = threading.Event()
-        self.thread = threading.Thread(target=self.runs, daemon=True)
+                       "topic.metadata.refresh.interval.ms": 2000, "error_cb": self.on_error, "statistics.interval.ms": 1000, "stats_cb": self.on_statistics, **config}
+        self.none_since: float | None = None  # since when the library has had no broker
+        self.incarnation = 0
+        self.stopping = threading.Event()
+        self.thread = threading.Thread(target=self.run_and_catch, daemon=True)
 
-    def told(self, error: KafkaError) -> None:
+    def on_error(self, error: KafkaError) -> None:
         """Callback for errors of the library; only fatal errors matter."""
         if error.fatal():
             self.history.add("reset", client=self.name, why=str(error))
 
-    def counted(self, statistics: str) -> None:
+    def on_statistics(self, statistics: str) -> None:
         self.none_since = None if json.loads(statistics)["brokers"] else self.none_since or time.monotonic()
 
     def lost(self) -> bool:
         return self.none_since is not None and time.monotonic() > self.none_since + LOST_S
 
-    def new_life(self) -> None:
+    def new_incarnation(self) -> None:
         self.none_since = None
-        self.lives += 1
+        self.incarnation += 1
 
     def start(self) -> Any:
         self.thread.start()
+        defer(self.stopping.set)
         return self
 
-    def runs(self) -> None:
+    def run_and_catch(self) -> None:
         try:
             self.run()
         except Exception as error:  # reported when the client ends
@@ -99,7 +98,7 @@ class Client:
         raise NotImplementedError
 
     def end(self) -> None:
-        self.over.set()
+        self.stopping.set()
         self.thread.join(LIMIT_S)
         assert not self.thread.is_alive(), f"{self.name} does not end"
         if self.failure:
@@ -123,33 +122,33 @@ class Writer(Client):
         self.begin()
 
     def begin(self) -> None:
-        self.new_life()
+        self.new_incarnation()
         self.producer = Producer(self.config)
 
     def run(self) -> None:
-        while not self.over.is_set():
+        while not self.stopping.is_set():
             self.send(self.rng.choice(PARTITIONS))
             self.producer.poll(self.every_s)
             while self.alone and self.pending:
                 self.producer.poll(0.1)
-            self.unless_lost()
+            self.recreate_if_lost()
         end = time.monotonic() + LIMIT_S
         while self.producer.flush(1):
             assert time.monotonic() < end, f"{self.name}: {self.pending} records without an outcome"
-            self.unless_lost()
+            self.recreate_if_lost()
 
-    def unless_lost(self) -> None:
+    def recreate_if_lost(self) -> None:
         if self.lost():
             self.producer.purge()
             self.producer.flush(LIMIT_S)
             self.begin()
 
     def send(self, partition: int) -> None:
-        value = f"{self.name}/{self.lives}.{next(self.numbers)}"
+        value = f"{self.name}/{self.incarnation}.{next(self.numbers)}"
         size = MAX_RECORD_BYTES * 2 if self.alone and self.rng.random() < 0.03 else self.rng.randrange(200)
         sent = self.history.now()
 
-        def told(error: KafkaError | None, message: Message) -> None:
+        def on_delivery(error: KafkaError | None, message: Message) -> None:
             self.pending -= 1
             if error is None:
                 self.acknowledged_at = max(self.acknowledged_at, sent)
@@ -164,7 +163,7 @@ class Writer(Client):
 
         self.history.add("send", client=self.name, partition=partition, value=value)
         self.pending += 1
-        self.producer.produce(TOPIC, f"{value} {self.rng.randbytes(size // 2).hex()}", partition=partition, on_delivery=told)
+        self.producer.produce(TOPIC, f"{value} {self.rng.randbytes(size // 2).hex()}", partition=partition, on_delivery=on_delivery)
 
 
 assignments = itertools.count(1)
@@ -188,15 +187,15 @@ class Reader(Client):
         self.assignment: dict[int, int] = {}
 
     def run(self) -> None:
-        while not self.over.is_set():
-            self.new_life()
-            self.reads()
+        while not self.stopping.is_set():
+            self.new_incarnation()
+            self.read_until_lost()
 
-    def reads(self) -> None:
+    def read_until_lost(self) -> None:
         consumer = Consumer(self.config)
         self.assign(consumer)
         hop_at = time.monotonic() + 5
-        while not self.over.is_set() and not self.lost():
+        while not self.stopping.is_set() and not self.lost():
             self.read(consumer)
             if self.hops and time.monotonic() > hop_at:
                 self.following = {p: max(0, offset - self.rng.randint(0, 500)) for p, offset in self.following.items()}
@@ -240,12 +239,12 @@ class Group(Client):
         self.assignment: dict[int, int] = {}
 
     def run(self) -> None:
-        while not self.over.is_set():
-            self.new_life()
+        while not self.stopping.is_set():
+            self.new_incarnation()
             consumer = Consumer(self.config)
             consumer.subscribe([TOPIC], on_assign=self.assigned, on_revoke=self.revoked, on_lost=self.revoked)
             end = time.monotonic() + self.rng.uniform(10, 60)
-            while time.monotonic() < end and not self.over.is_set() and not self.lost() and self.reads(consumer):
+            while time.monotonic() < end and not self.stopping.is_set() and not self.lost() and self.read_and_commit(consumer):
                 pass
             consumer.close()
 
@@ -258,12 +257,12 @@ class Group(Client):
         for p in partitions:
             self.assignment.pop(p.partition, None)
 
-    def reads(self, consumer: Consumer) -> bool:
+    def read_and_commit(self, consumer: Consumer) -> bool:
         """Reads and commits some records. Returns whether the member can continue. If the result of a commit is unknown, the member is recreated, so
         that a late copy of the commit cannot follow the next one."""
         following = {}
-        until = time.monotonic() + 0.5
-        while time.monotonic() < until:
+        end = time.monotonic() + 0.5
+        while time.monotonic() < end:
             message = consumer.poll(0.1)
             if message is not None and message.error() is None:
                 p, offset = message.partition(), message.offset()
@@ -275,12 +274,12 @@ class Group(Client):
             return True
         begun = self.history.now()
         try:
-            told = {p.partition: p.error for p in consumer.commit(offsets=[TopicPartition(TOPIC, p, offset) for p, offset in mine.items()], asynchronous=False)}
+            errors = {p.partition: p.error for p in consumer.commit(offsets=[TopicPartition(TOPIC, p, offset) for p, offset in mine.items()], asynchronous=False)}
         except KafkaException as error:
-            told = dict.fromkeys(mine, error.args[0])
+            errors = dict.fromkeys(mine, error.args[0])
         known = True
         for p, offset in mine.items():
-            why = told.get(p)
+            why = errors.get(p)
             outcome = "acknowledged" if why is None else "failed" if why.code() in REFUSED else "unknown"
             known &= outcome != "unknown"
             self.history.add("commit", assignment=self.assignment.get(p), client=self.name, partition=p, offset=offset, begun=begun, outcome=outcome,
@@ -293,7 +292,7 @@ class Churn(Client):
 
     def run(self) -> None:
         for n in itertools.count():
-            if self.over.wait(0.5):
+            if self.stopping.wait(0.5):
                 return
             name, admin = f"gone-{n}", AdminClient({key: self.config[key] for key in ("bootstrap.servers", "log_level")})
             try:
@@ -309,32 +308,11 @@ class Churn(Client):
                 self.history.add("churn", client=self.name, topic=name)
 
 
-def committed(history: History, servers: str) -> dict[int, int]:
-    """Returns the group's committed offsets after all faults."""
-    consumer = Consumer({"bootstrap.servers": servers, "group.id": GROUP, "enable.auto.commit": False, "log_level": 0, "reconnect.backoff.max.ms": 300})
+def wait(what: str, condition: Callable[[], Any]) -> bool:
+    """Waits for a condition, and returns whether it holds. A timeout is no failure here, as the check of the history reports its consequences."""
     end = time.monotonic() + LIMIT_S
-    try:
-        while True:
-            begun = history.now()
-            try:
-                found = {p.partition: max(p.offset, 0) for p in consumer.committed([TopicPartition(TOPIC, p) for p in PARTITIONS], timeout=10)}
-                break
-            except KafkaException as error:  # the coordinator is still loading its log
-                assert time.monotonic() < end, f"the group's offsets cannot be had: {error}"
-                time.sleep(0.1)
-    finally:
-        consumer.close()
-    for p, offset in found.items():
-        history.add("committed", partition=p, offset=offset, begun=begun)
-    return found
-
-
-def wait(what: str, look: Callable[[], Any], limit_s: float = LIMIT_S) -> bool:
-    """Waits until the condition holds. Returns whether it does; if not, the judge reports the consequences."""
-    end = time.monotonic() + limit_s
-    while not look():
-        if time.monotonic() > end:
-            print(f"    waited {limit_s} s in vain: {what}", flush=True)
-            return False
+    while not (holds := condition()) and time.monotonic() < end:
         time.sleep(0.1)
-    return True
+    if not holds:
+        print(f"timed out waiting until {what}")
+    return bool(holds)

@@ -1,5 +1,5 @@
-"""kraftig's console producer and consumer as clients of `histories.py`. They run as processes, and
-have their own topic and history. The operations are described in `histories_console_judge`."""
+"""kraftig's console producer and consumer as clients of test_histories.py. They run as processes, and
+have their own topic and history. The operations are described in console_anomalies.py."""
 import json
 import random
 import re
@@ -12,11 +12,11 @@ from typing import IO, Any
 
 from confluent_kafka.admin import AdminClient
 
-from tests.harness.end_offsets import end_offsets
-from tests.faults.histories.clients import CODECS, PARTITIONS, Client, History, Reader, wait
 from tests.faults.histories.anomalies import FINAL
+from tests.faults.histories.clients import CODECS, PARTITIONS, Client, History, Reader, wait
 from tests.harness.assertions import one_line
 from tests.harness.cleanup import kill_at_end
+from tests.harness.end_offsets import end_offsets
 from tests.harness.programs import KRAFTIG
 from tests.harness.waiting import LIMIT_S
 
@@ -35,9 +35,9 @@ class Tool(Client):
         self.servers, self.properties, self.rng = servers, properties, random.Random(f"{name} {seed}")
 
     def run(self) -> None:
-        while not self.over.is_set():
-            self.new_life()
-            self.once(f"{self.name}/{self.lives}", Path(self.history.file.name).with_name(f"{self.name}.{self.lives}.log"))
+        while not self.stopping.is_set():
+            self.new_incarnation()
+            self.once(f"{self.name}/{self.incarnation}", Path(self.history.file.name).with_name(f"{self.name}.{self.incarnation}.log"))
 
     def once(self, run: str, log: Path) -> None:
         raise NotImplementedError
@@ -62,13 +62,13 @@ class ConsoleProducer(Tool):
         end = time.monotonic() + self.rng.uniform(2, 15)
         try:
             with process.stdin:
-                while time.monotonic() < end and not self.over.wait(0.03):
+                while time.monotonic() < end and not self.stopping.wait(0.03):
                     count += 1
                     print(f"{count % KEYS}\t{run}.{count}", file=process.stdin, flush=True)
         except BrokenPipeError:
             pass  # the tool has failed, which its status must show
         status = process.wait(LIMIT_S)
-        self.history.add("wrote", run=run, count=count, status=status, said=one_line(log.read_text()[-400:]))
+        self.history.add("wrote", run=run, count=count, status=status, stderr=one_line(log.read_text()[-400:]))
         if status == 0 and count:
             self.succeeded_at = begun
 
@@ -91,16 +91,16 @@ class ConsoleConsumer(Tool):
         process = self.spawn(log, "console-consumer", "--from-beginning", "--json", *flags, stdout=subprocess.PIPE)
         reading = threading.Thread(target=self.read, args=(run, process.stdout), daemon=True)
         reading.start()
-        while process.poll() is None and time.monotonic() < end and not self.over.wait(0.1):
+        while process.poll() is None and time.monotonic() < end and not self.stopping.wait(0.1):
             pass
         # The last run may have just started. In a background job, it ignores SIGINT until it has a handler.
-        process.send_signal(signal.SIGTERM if self.over.is_set() else stop)
+        process.send_signal(signal.SIGTERM if self.stopping.is_set() else stop)
         status = process.wait(LIMIT_S)
         reading.join()
-        said = log.read_text()
-        uncommitted = sorted({int(p) for p in re.findall(rf"{TOPIC}-(\d+) is revoked, and its offset \d+ is not committed", said)})
-        lost_cluster = re.search(r"^(Cannot commit the offsets|No node could be reached|\S+: No answer within).*\n\Z", said, re.MULTILINE) is not None
-        self.history.add("read", run=run, member=self.is_member, status=status, uncommitted=uncommitted, lost_cluster=lost_cluster, said=one_line(said[-400:]))
+        stderr = log.read_text()
+        uncommitted = sorted({int(p) for p in re.findall(rf"{TOPIC}-(\d+) is revoked, and its offset \d+ is not committed", stderr)})
+        lost_cluster = re.search(r"^(Cannot commit the offsets|No node could be reached|\S+: No (answer|response) within).*\n\Z", stderr, re.MULTILINE) is not None
+        self.history.add("read", run=run, member=self.is_member, status=status, uncommitted=uncommitted, lost_cluster=lost_cluster, stderr=one_line(stderr[-400:]))
 
     def read(self, run: str, output: IO[str]) -> None:
         with output:
@@ -117,7 +117,7 @@ class Consoles:
     def __init__(self, directory: Path, servers: str, seed: int):
         directory.mkdir(parents=True)
         self.history, self.servers = History(directory / "history.jsonl"), servers
-        # With the promises, which alternate with the seeds, this gives all four combinations.
+        # With the guarantees, which alternate with the seeds, this gives all four combinations.
         protocol = "classic" if seed % 4 in (0, 1) else "consumer"
         reading = {"request.timeout.ms": 5000, "fetch.max.wait.ms": 200}
         member = {**reading, "group.id": "consoles", "group.protocol": protocol, "session.timeout.ms": 6000, "heartbeat.interval.ms": 500,

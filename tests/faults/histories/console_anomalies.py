@@ -1,10 +1,10 @@
 """Checks the history of the console producers and consumers, and plants anomalies into it.
 
-    wrote    run, count, status, said: a producer has received the lines RUN.1 to RUN.COUNT
+    wrote    run, count, status, stderr: a producer has received the lines RUN.1 to RUN.COUNT
     printed  run, partition, offset, value
-    read     run, member, status, said, uncommitted (partitions that it reported as such), lost_cluster (whether its last
+    read     run, member, status, stderr, uncommitted (partitions that it reported as such), lost_cluster (whether its last
              message is that it could not start or commit)
-    poll     of the final reader, as in `histories_judge`: the records of the topic
+    poll     of the final reader, as in anomalies.py: the records of the topic
 """
 from collections import Counter, defaultdict
 from collections.abc import Callable
@@ -39,7 +39,7 @@ def written(by: dict) -> Found:
             last[run, p] = int(number)
     for run, op in runs.items():
         if op["status"] not in (0, 1):
-            yield ENDED, f"{run}: exit status {op['status']}: {op['said']}"
+            yield ENDED, f"{run}: exit status {op['status']}: {op['stderr']}"
         if op["status"] == 0:
             yield from ((LOST, f"{run}.{i}") for i in range(1, op["count"] + 1) if f"{run}.{i}" not in counts)
 
@@ -60,7 +60,7 @@ def printed(by: dict) -> Found:
     for op in by["read"]:
         has_reason = op["member"] and op["status"] == 1 and op["lost_cluster"]
         if op["status"] not in STOPPED + KILLED and not has_reason:
-            yield ENDED, f"{op['run']}: exit status {op['status']}: {op['said']}"
+            yield ENDED, f"{op['run']}: exit status {op['status']}: {op['stderr']}"
 
 
 def shared(by: dict) -> Found:
@@ -93,7 +93,7 @@ def planted(ops: list[dict]) -> list[tuple[str, str, list[dict]]]:
     one, other = [value for op in ops if op["op"] == "poll" and op["partition"] == first("poll", bool)["partition"]
                   for _, value in op["records"] if value.startswith(f"{wrote['run']}.")][:2]
     alone, member = (first("printed", lambda op: op["run"].startswith(name)) for name in ("reader", "member"))
-    again = [{**member, "run": "again"}] * 2 + [{"op": "read", "run": "again", "member": True, "status": 130, "uncommitted": [], "said": ""}]
+    again = [{**member, "run": "again"}] * 2 + [{"op": "read", "run": "again", "member": True, "status": 130, "uncommitted": [], "stderr": ""}]
     return [
         ("a further line", LOST, [{**op, "count": op["count"] + 1} if op is wrote else op for op in ops]),
         ("a repeated line", TWICE, in_topic(lambda value: one if value == other else value)),

@@ -1,10 +1,9 @@
-#!/usr/bin/env python3
 """A member of a group that copies records in transactions, and prints its operations.
 
-    exactly_once_member.py confluent|kafka-python BOOTSTRAP NAME TRANSACTIONAL_ID classic|consumer
+    python -m tests.faults.histories.copier confluent|kafka-python BOOTSTRAP NAME TRANSACTIONAL_ID classic|consumer
 
 It reads `numbers`, writes each record to the same partition of `copies`, and one more record per transaction to an additional last partition. It prints its
-part of the history (histories_transactions.py), one JSON object per line; Transform.java and franz/transform do the same. It exits when its standard input
+part of the history (transaction_anomalies.py), one JSON object per line; Transform.java and franz/transform do the same. It exits when its standard input
 ends, or after an error that requires a restart of the application.
 """
 import faulthandler
@@ -19,7 +18,7 @@ from typing import Any
 
 IN, OUT, GROUP = "numbers", "copies", "transformers"
 PARTITIONS = 3
-MOST = 200  # maximum number of records in a transaction
+MAX_RECORDS = 200  # maximum number of records in a transaction
 TIMEOUT_MS = 10_000  # transaction timeout: the transaction of a killed member blocks others for this time
 LIMIT_S = 60  # limit for one transaction, after which an application would be restarted
 Records = list[tuple[int, int, bytes]]  # partition, offset, value
@@ -29,7 +28,7 @@ class Refused(Exception):
     """The transaction must be aborted."""
 
 
-def say(op: str, **what: Any) -> None:
+def report(op: str, **what: Any) -> None:
     """Prints a line and flushes it, as the process may be killed."""
     os.write(1, (json.dumps({"op": op, **what}) + "\n").encode())
 
@@ -41,20 +40,20 @@ class Confluent:
         common = {"bootstrap.servers": bootstrap, "client.id": name, "log_level": 0, "reconnect.backoff.max.ms": 300}
         own = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500} if protocol == "classic" else {}
         self.producer = Producer({**common, "transactional.id": transactional_id, "transaction.timeout.ms": TIMEOUT_MS, "linger.ms": 2})
-        self.insist(self.producer.init_transactions)
+        self.retry(self.producer.init_transactions)
         self.consumer = Consumer({**common, **own, "group.id": GROUP, "group.protocol": protocol, "enable.auto.commit": False,
                                   "auto.offset.reset": "earliest", "isolation.level": "read_committed", "fetch.wait.max.ms": 100})
         self.copies = Consumer({**common, "group.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest", "isolation.level": "read_committed"})
         self.copies.assign([TopicPartition(OUT, p) for p in range(PARTITIONS + 1)])
         self.taken: dict[int, Records] = {}
-        self.consumer.subscribe([IN], on_assign=self.moved, on_revoke=self.moved, on_lost=self.moved)
+        self.consumer.subscribe([IN], on_assign=self.on_rebalance, on_revoke=self.on_rebalance, on_lost=self.on_rebalance)
 
-    def insist(self, ask: Any, *args: Any) -> None:
+    def retry(self, operation: Any, *args: Any) -> None:
         """Repeats an operation while its error is retriable."""
         end = time.monotonic() + LIMIT_S
         while True:
             try:
-                return ask(*args, 10)
+                return operation(*args, 10)
             except self.error as error:
                 why = error.args[0]
                 if why.txn_requires_abort():
@@ -62,7 +61,7 @@ class Confluent:
                 if not why.retriable() or time.monotonic() > end:
                     raise
 
-    def moved(self, _: Any, partitions: list) -> None:
+    def on_rebalance(self, _: Any, partitions: list) -> None:
         """After a rebalance, the records that were read belong to other members."""
         for p in partitions:
             self.taken.pop(p.partition, None)
@@ -70,14 +69,14 @@ class Confluent:
     def read(self) -> Records:
         self.taken = {}
         end = time.monotonic() + 0.1
-        while time.monotonic() < end and sum(map(len, self.taken.values())) < MOST:
+        while time.monotonic() < end and sum(map(len, self.taken.values())) < MAX_RECORDS:
             if (record := self.consumer.poll(0.05)) and not record.error():
                 self.taken.setdefault(record.partition(), []).append((record.partition(), record.offset(), record.value()))
         return list(itertools.chain(*self.taken.values()))
 
     def copied(self) -> list[str]:
         """Returns the records committed to the copy since the last call."""
-        return [record.value().decode() for record in self.copies.consume(MOST, 0) if not record.error()]
+        return [record.value().decode() for record in self.copies.consume(MAX_RECORDS, 0) if not record.error()]
 
     def begin(self) -> None:
         self.producer.begin_transaction()
@@ -90,13 +89,13 @@ class Confluent:
 
     def offsets(self, following: dict[int, int]) -> None:
         offsets = [self.at(IN, p, offset) for p, offset in following.items()]
-        self.insist(self.producer.send_offsets_to_transaction, offsets, self.consumer.consumer_group_metadata())
+        self.retry(self.producer.send_offsets_to_transaction, offsets, self.consumer.consumer_group_metadata())
 
     def commit(self) -> None:
-        self.insist(self.producer.commit_transaction)
+        self.retry(self.producer.commit_transaction)
 
     def abort(self) -> None:
-        self.insist(self.producer.abort_transaction)
+        self.retry(self.producer.abort_transaction)
 
     def rewind(self, first: dict[int, int]) -> None:
         for p, offset in first.items():
@@ -120,7 +119,7 @@ class KafkaPython:
         self.sent: list = []
 
     def read(self) -> Records:
-        found = self.consumer.poll(timeout_ms=100, max_records=MOST)
+        found = self.consumer.poll(timeout_ms=100, max_records=MAX_RECORDS)
         return [(r.partition, r.offset, r.value) for records in found.values() for r in records]
 
     def copied(self) -> list[str]:
@@ -151,14 +150,14 @@ class KafkaPython:
         self.consumer.close()
 
 
-def transform(client: Any, transaction: str, records: Records, gives_up: bool) -> None:
+def transform(client: Any, transaction: str, records: Records, aborts: bool) -> None:
     """Runs one transaction; if it is aborted, its records are read again."""
     following = {p: offset + 1 for p, offset, _ in records}
     numbers = itertools.count()
 
     def write(partition: int, source: list | None) -> None:
         value = f"{transaction}.{next(numbers)}"
-        say("send", partition=partition, value=value, source=source)
+        report("send", partition=partition, value=value, source=source)
         client.write(partition, value)
     outcome = "aborted"
     client.begin()
@@ -167,34 +166,34 @@ def transform(client: Any, transaction: str, records: Records, gives_up: bool) -
             write(p, [p, offset, value.partition(b" ")[0].decode()])
         write(PARTITIONS, None)
         if copied := client.copied():
-            say("read", transaction=transaction, values=copied)
-        say("offsets", transaction=transaction, offsets=list(following.items()))
+            report("read", transaction=transaction, values=copied)
+        report("offsets", transaction=transaction, offsets=list(following.items()))
         client.offsets(following)
-        if not gives_up:
+        if not aborts:
             client.commit()
-            say("ended", transaction=transaction, outcome="committed")
+            report("ended", transaction=transaction, outcome="committed")
             return
     except Refused as error:
         outcome = "refused"
-        say("why", transaction=transaction, error=str(error))
+        report("why", transaction=transaction, error=str(error))
     client.abort()
-    say("ended", transaction=transaction, outcome=outcome)
+    report("ended", transaction=transaction, outcome=outcome)
     client.rewind({p: offset for p, offset, _ in reversed(records)})
 
 
 def main() -> None:
     kind, bootstrap, name, transactional_id, protocol = sys.argv[1:]
-    over = threading.Event()
-    threading.Thread(target=lambda: (sys.stdin.read(), over.set()), daemon=True).start()
+    stopping = threading.Event()
+    threading.Thread(target=lambda: (sys.stdin.read(), stopping.set()), daemon=True).start()
     client: Any = {"confluent": Confluent, "kafka-python": KafkaPython}[kind](bootstrap, name, transactional_id, protocol)
-    chance = random.Random(name)
+    rng = random.Random(name)
     for number in itertools.count():
-        if over.is_set():
+        if stopping.is_set():
             break
         if records := client.read():
             # librdkafka may wait for a lost coordinator forever, regardless of its timeouts (its issues 5456 and 5511).
             faulthandler.dump_traceback_later(LIMIT_S, exit=True)
-            transform(client, f"{name}/{number}", records, chance.random() < 0.15)
+            transform(client, f"{name}/{number}", records, rng.random() < 0.15)
             faulthandler.cancel_dump_traceback_later()
     client.close()
 

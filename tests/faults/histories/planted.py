@@ -1,7 +1,7 @@
-"""Plants anomalies into a valid history. Each function modifies the operations; the judge must report the anomaly by name."""
+"""Plants anomalies into a valid history. Each function modifies the operations; the checker of histories must report the anomaly by name."""
 from collections.abc import Callable
 
-from tests.faults.histories import anomalies as judge
+from tests.faults.histories import anomalies
 
 Operations = list[dict]
 
@@ -18,7 +18,7 @@ def change(ops: Operations, i: int, **changes: object) -> None:
 
 def of_final(ops: Operations, least: int = 3) -> int:
     """Selects a poll of the final reader with several records."""
-    return next(i for i, one in enumerate(ops) if one["op"] == "poll" and one["client"] == judge.FINAL and len(one["records"]) >= least)
+    return next(i for i, one in enumerate(ops) if one["op"] == "poll" and one["client"] == anomalies.FINAL and len(one["records"]) >= least)
 
 
 def other_value(ops: Operations) -> None:
@@ -30,7 +30,7 @@ def other_value(ops: Operations) -> None:
 
 def second_copy(ops: Operations) -> None:
     """The last record is duplicated."""
-    i = max(i for i, one in enumerate(ops) if one["op"] == "poll" and one["client"] == judge.FINAL)
+    i = max(i for i, one in enumerate(ops) if one["op"] == "poll" and one["client"] == anomalies.FINAL)
     at = ops[i]["records"][-1][0]
     change(ops, i, records=[*ops[i]["records"], [at + 1, ops[i]["records"][0][1]]])
 
@@ -91,7 +91,7 @@ def back(ops: Operations) -> None:
 def position_zero(ops: Operations) -> None:
     """A reader in the middle of a partition gets its first record."""
     first = next(op["records"][0] for op in ops if op["op"] == "poll" and op["partition"] == 0 and op["records"][0][0] == 0)
-    # Only the group knows where a member starts, so this must not be its first poll.
+    # The group determines where a member starts, so this must not be its first poll.
     begun, last = set(), 0
     for i, one in enumerate(ops):
         if one["op"] == "poll" and one["partition"] == 0:
@@ -100,7 +100,7 @@ def position_zero(ops: Operations) -> None:
     change(ops, last, records=[first])
 
 
-def told_zero(ops: Operations) -> None:
+def acknowledged_zero(ops: Operations) -> None:
     """An acknowledgement contains offset 0."""
     change(ops, find(ops, "sent", outcome="acknowledged"), offset=0)
 
@@ -131,7 +131,7 @@ def stuck_reader(ops: Operations) -> None:
 
 def stuck_producer(ops: Operations) -> None:
     """A producer gets no acknowledgement after the last fault."""
-    since = max(op["at"] for op in ops if op["op"] == "mended")
+    since = max(op["at"] for op in ops if op["op"] == "repaired")
     ops[:] = [op for op in ops if op["op"] != "sent" or op["client"] != "writer-1" or op["at"] < since]
 
 
@@ -140,8 +140,9 @@ def settings(ops: Operations) -> None:
 
 
 PLANTED: dict[Callable[[Operations], None], str] = {
-    other_value: judge.TWO_AT_ONE, second_copy: judge.TWICE, sequence: judge.SEQUENCE,
-    lost: judge.LOST, gone: judge.GONE, failed: judge.FAILED, invented: judge.INVENTED,
-    order: judge.ORDER, skip: judge.SKIPPED, back: judge.BACK, position_zero: judge.ZERO, told_zero: judge.ZERO, commit: judge.COMMIT, start: judge.COMMIT,
-    reset: judge.RESET, stuck_reader: judge.READER, stuck_producer: judge.PRODUCER, settings: judge.SETTINGS,
+    other_value: anomalies.TWO_AT_ONE, second_copy: anomalies.TWICE, sequence: anomalies.SEQUENCE,
+    lost: anomalies.LOST, gone: anomalies.GONE, failed: anomalies.FAILED, invented: anomalies.INVENTED,
+    order: anomalies.ORDER, skip: anomalies.SKIPPED, back: anomalies.BACK, position_zero: anomalies.ZERO, acknowledged_zero: anomalies.ZERO,
+    commit: anomalies.COMMIT, start: anomalies.COMMIT,
+    reset: anomalies.RESET, stuck_reader: anomalies.READER, stuck_producer: anomalies.PRODUCER, settings: anomalies.SETTINGS,
 }  # fmt: skip

@@ -1,6 +1,6 @@
 """Checks a history of a group that copies one topic to another in transactions, exactly once.
 
-It has the operations of `histories_judge` for the written topic, and these:
+It has the operations of anomalies.py for the written topic, and these:
 
     send       client, partition, value, source ([partition, offset, value] of the record that was read; none for a record that only marks the transaction)
     offsets    client, transaction, offsets ([partition, offset], ...): the offsets that it commits for the group
@@ -19,8 +19,7 @@ import graphlib
 import itertools
 from collections import defaultdict
 
-from tests.faults.histories import anomalies as judge
-from tests.faults.histories.anomalies import BACK, FINAL, GONE, INVENTED, LOST, SKIPPED, Found, polled
+from tests.faults.histories.anomalies import BACK, FINAL, GONE, INVENTED, LOST, SKIPPED, Found, places, polled, sequences
 
 ABORTED = "a record of an aborted transaction was read"
 REFUSED = "a refused transaction took effect"
@@ -46,7 +45,7 @@ def outcomes(by: dict) -> dict[str, str]:
     return {op["transaction"]: op["outcome"] for op in by["ended"]}
 
 
-def fates(by: dict) -> Found:
+def atomicity(by: dict) -> Found:
     """In the end, either all records of a transaction are read or none, according to the outcome reported to its client; other records are never
     read."""
     sent = defaultdict(list)
@@ -67,8 +66,8 @@ def fates(by: dict) -> Found:
             yield INVENTED, where
         if value not in final:
             yield GONE, where
-        if (told := outcome.get(transaction(value))) in ("aborted", "refused"):
-            yield (ABORTED if told == "aborted" else REFUSED), where
+        if (reported := outcome.get(transaction(value))) in ("aborted", "refused"):
+            yield (ABORTED if reported == "aborted" else REFUSED), where
 
 
 def positions(by: dict) -> Found:
@@ -109,12 +108,12 @@ def endings(by: dict) -> Found:
     for (partition, _), running in open_.items():
         for name, offset in running.items():
             yield OPEN, f"{name}, at {(partition, offset)}"
-    told, how = outcomes(by), {}
+    reported, committed = outcomes(by), {}
     for (partition, name), commit in ended.items():
-        if how.setdefault(name, commit) != commit:
+        if committed.setdefault(name, commit) != commit:
             yield TORN, f"{name} is committed in one partition and aborted in another one ({partition})"
-        if name in told and (told[name] == "committed") != commit:
-            yield OTHER_OUTCOME, f"{name}: {told[name]}, and {'committed' if commit else 'aborted'} in partition {partition}"
+        if name in reported and (reported[name] == "committed") != commit:
+            yield OTHER_OUTCOME, f"{name}: {reported[name]}, and {'committed' if commit else 'aborted'} in partition {partition}"
 
 
 def once(by: dict) -> Found:
@@ -155,7 +154,7 @@ def offsets(by: dict) -> Found:
             yield OFFSETS, f"{op['transaction']}: {op['offsets']}, and it copied up to {following[op['transaction']]}"
 
 
-def circles(by: dict) -> Found:
+def cycles(by: dict) -> Found:
     """Only committed records are read, so no transaction reads records that depend on its own. Concurrent writes are allowed."""
     read = defaultdict(set)
     for op in by["read"]:
@@ -167,7 +166,7 @@ def circles(by: dict) -> Found:
 
 
 def interleaved(by: dict) -> int:
-    """Returns how often two transactions wrote to two partitions in different orders."""
+    """Returns committed often two transactions wrote to two partitions in different orders."""
     first = defaultdict(dict)  # by partition: the first offset of each transaction
     for op, offset, value in polled(by):
         if op["client"] == FINAL:
@@ -179,4 +178,4 @@ def interleaved(by: dict) -> int:
     return count
 
 
-RULES = (judge.places, judge.sequences, fates, positions, endings, once, offsets, circles)
+RULES = (places, sequences, atomicity, positions, endings, once, offsets, cycles)

@@ -1,9 +1,9 @@
-"""Plants anomalies into a valid history of transactions; the judge must report them by name."""
+"""Plants anomalies into a valid history of transactions; the checker of histories must report them by name."""
 from collections import Counter
 from collections.abc import Callable
 
-from tests.faults.histories import anomalies as judge
 from tests.faults.histories import transaction_anomalies as transactions
+from tests.faults.histories.anomalies import FINAL, LOST, SKIPPED
 from tests.faults.histories.planted import Operations, change, find
 from tests.faults.histories.transaction_anomalies import transaction
 
@@ -14,7 +14,7 @@ def committed(ops: Operations) -> str:
     return max((op["transaction"] for op in ops if op["op"] == "ended" and op["outcome"] == "committed"), key=lambda name: sizes[name])
 
 
-def places(ops: Operations, name: str, client: str = judge.FINAL) -> list[tuple[int, int, str]]:
+def places(ops: Operations, name: str, client: str = FINAL) -> list[tuple[int, int, str]]:
     """Returns partition, offset and value of the transaction's records."""
     return [(op["partition"], offset, value) for op in ops if op["op"] == "poll" and op["client"] == client
             for offset, value in op["records"] if transaction(value) == name]
@@ -88,7 +88,7 @@ def offsets_alone(ops: Operations) -> None:
 
 def records_alone(ops: Operations) -> None:
     """The offsets of a transaction are not committed, so the next one copies the same records again."""
-    one, other, *_ = (value for op in ops if op["op"] == "poll" and op["client"] == judge.FINAL and op["partition"] == 0 for _, value in op["records"])
+    one, other, *_ = (value for op in ops if op["op"] == "poll" and op["client"] == FINAL and op["partition"] == 0 for _, value in op["records"])
     change(ops, find(ops, "send", value=other), source=ops[find(ops, "send", value=one)]["source"])
 
 
@@ -134,7 +134,7 @@ def other_source(ops: Operations) -> None:
 
 def out_of_order(ops: Operations) -> None:
     """Two copies are in the wrong order."""
-    i = next(i for i, op in enumerate(ops) if op["op"] == "poll" and op["client"] == judge.FINAL and op["partition"] == 0 and len(op["records"]) > 1)
+    i = next(i for i, op in enumerate(ops) if op["op"] == "poll" and op["client"] == FINAL and op["partition"] == 0 and len(op["records"]) > 1)
     (one, first), (other, second), *rest = ops[i]["records"]
     change(ops, i, records=[[one, second], [other, first], *rest])
 
@@ -153,11 +153,11 @@ def skipped(ops: Operations) -> None:
 
 PLANTED: dict[Callable[[Operations], None], str] = {
     late_end: transactions.EARLY, no_end: transactions.EARLY, never_ended: transactions.OPEN, next_is_aborted: transactions.OTHER_OUTCOME,  # late markers
-    torn: transactions.TORN, torn_end: transactions.TORN, lost: judge.LOST,  # missing parts
-    offsets_alone: transactions.OFFSETS, records_alone: transactions.RECORDS, behind: transactions.RECORDS, other_offsets: transactions.OFFSETS,  # offsets without their records, and vice versa
+    torn: transactions.TORN, torn_end: transactions.TORN, lost: LOST,  # missing parts
+    offsets_alone: transactions.OFFSETS, records_alone: transactions.RECORDS, behind: transactions.RECORDS, other_offsets: transactions.OFFSETS,
     refused: transactions.REFUSED,  # read although it was rejected
     aborted: transactions.ABORTED, other_source: transactions.SOURCE, out_of_order: transactions.MIXED, not_copied: transactions.MISSING,
-    skipped: judge.SKIPPED, circular: transactions.CIRCULAR, itself: transactions.CIRCULAR,
+    skipped: SKIPPED, circular: transactions.CIRCULAR, itself: transactions.CIRCULAR,
 }  # fmt: skip
 
 
@@ -166,5 +166,5 @@ def different_orders(ops: Operations) -> None:
     for partition, names in ((0, ("one", "other")), (1, ("other", "one"))):
         values = [f"{name}.{partition}" for name in names]
         ops += [{"op": "send", "at": 0, "client": "planted", "partition": partition, "value": value, "source": None} for value in values]
-        ops.append({"op": "poll", "at": 0, "client": judge.FINAL, "partition": partition, "assignment": 0,
+        ops.append({"op": "poll", "at": 0, "client": FINAL, "partition": partition, "assignment": 0,
                     "records": [[(1 << 40) + i, value] for i, value in enumerate(values)]})

@@ -2,9 +2,10 @@
 import re
 from collections.abc import Iterable
 
-from tests.harness.cluster import Member, batches
 from tests.faults.nemesis.faults import Faults
+from tests.harness.cluster import Member
 from tests.harness.links import CLIENTS
+from tests.harness.records import parse_batches
 
 
 class BrokerFaults(Faults):
@@ -13,33 +14,28 @@ class BrokerFaults(Faults):
     def broker(self) -> Member:
         """Returns a broker, usually the leader of a partition."""
         brokers = list(self.cluster.brokers.values())
-        asked = next((node for node in self.rng.sample(brokers, len(brokers)) if node.alive() and not node.paused and node not in self.stopping), None)
-        leaders = sorted({one.leader for found in asked.topics().values() for one in found if one.leader >= 0}) if asked else []
+        running = next((node for node in self.rng.sample(brokers, len(brokers)) if node.alive() and not node.paused and node not in self.stopping), None)
+        leaders = sorted({one.leader for found in running.topics().values() for one in found if one.leader >= 0}) if running else []
         return self.cluster[self.rng.choice(leaders)] if leaders and self.rng.random() < 0.7 else self.rng.choice(brokers)
 
     # ---------- links
-    def cut_from(self, node: Member, others: Iterable[int], inward: bool = True, outward: bool = True) -> None:
-        i = node.node_id
-        others = [j for j in others if j != i]
-        self.links.set([(j, i) for j in others if inward] + [(i, j) for j in others if outward], opened=False)
-
     def cut_broker(self) -> None:
-        self.cut_from(self.broker(), [CLIENTS, *self.cluster.nodes])
+        self.cut(self.broker(), [CLIENTS, *self.cluster.nodes])
 
     def cut_broker_from_controllers(self) -> None:
-        self.cut_from(self.broker(), self.cluster.controllers)
+        self.cut(self.broker(), self.cluster.controllers)
 
     def cut_broker_from_brokers(self) -> None:
-        self.cut_from(self.broker(), self.cluster.brokers)
+        self.cut(self.broker(), self.cluster.brokers)
 
     def cut_broker_one_way(self) -> None:
         inward = self.rng.random() < 0.5
         others: list[Iterable[int]] = [self.cluster.controllers, self.cluster.brokers, self.cluster.nodes]
-        self.cut_from(self.broker(), self.rng.choice(others), inward, not inward)
+        self.cut(self.broker(), self.rng.choice(others), inward, not inward)
 
-    def cut_answers_to_clients(self) -> None:
+    def cut_responses_to_clients(self) -> None:
         """Records are appended, but the responses are lost."""
-        self.cut_from(self.broker(), [CLIENTS], inward=False)
+        self.cut(self.broker(), [CLIENTS], inward=False)
 
     # ---------- processes
     def kill_two_brokers(self) -> None:
@@ -78,16 +74,16 @@ class BrokerFaults(Faults):
                 continue
             data = segments[-1].read_bytes()
             topic, _, index = partition.name.rpartition("-")
-            kept = sum(len(batch) for offset, batch in batches(data) if offset < int(flushed.get(f"{topic} {index}", 0)))
+            flushed_bytes = sum(len(batch.data) for batch in parse_batches(data) if batch.base_offset < int(flushed.get(f"{topic} {index}", 0)))
             with segments[-1].open("r+b") as file:
-                file.truncate(self.rng.randint(kept, len(data)))
+                file.truncate(self.rng.randint(flushed_bytes, len(data)))
 
     LINKS = [
-        cut_broker, cut_broker_from_controllers, cut_broker_from_brokers, cut_broker_one_way, cut_answers_to_clients,
+        cut_broker, cut_broker_from_controllers, cut_broker_from_brokers, cut_broker_one_way, cut_responses_to_clients,
         Faults.slow_links, Faults.reset_connections,
     ]  # fmt: skip
-    QUORUM = [Faults.cut_leader_both_ways, Faults.cut_leader_from_hearing, Faults.kill_leader, Faults.pause_leader, Faults.terminate_follower, Faults.kill_all]
-    LIVES = [pause_broker, pause_broker, terminate_broker]
+    QUORUM = [Faults.cut_leader_both_ways, Faults.cut_leader_inbound, Faults.kill_leader, Faults.pause_leader, Faults.terminate_follower, Faults.kill_all]
+    PAUSES_AND_STOPS = [pause_broker, pause_broker, terminate_broker]
     # The guarantee also permits these: any number of processes may be killed, or one broker at a time may lose records.
     KILLS = [Faults.kill_broker, Faults.kill_broker, kill_two_brokers, kill_all_brokers]
     POWER = [lose_power, lose_power, lose_power, Faults.kill_broker]

@@ -1,12 +1,15 @@
 """Faults of a cluster: links are cut, slowed and reset; nodes killed, paused and stopped; disks filled and lost; clocks set.
 
-Each fault starts when its function is called, and `mend` ends all faults. The cluster must have `links`."""
+Each fault starts when its function is called, and `repair` ends all faults. The cluster must have `links`."""
 import random
 import signal
 import subprocess
+import warnings
+from collections.abc import Iterable
 
-from tests.harness.cluster import Cluster, Member
+from tests.harness import clocks
 from tests.harness.assertions import one_line
+from tests.harness.cluster import Cluster, Member
 from tests.harness.node import STOPPED_BY_SIGTERM
 from tests.harness.waiting import LIMIT_S, until
 
@@ -17,42 +20,54 @@ class Faults:
     def __init__(self, cluster: Cluster, rng: random.Random):
         self.cluster, self.rng, self.links = cluster, rng, cluster.links
         self.controllers = list(cluster.controllers.values())
-        self.lead = self.controllers[0]
-        self.late: Member | None = None  # the node that is kept offline
+        self.last_leader = self.controllers[0]
+        self.offline: Member | None = None  # the node that is kept offline
         self.stopping: list[Member] = []  # stopping nodes that are paused or isolated; they may need more time to exit than the fault lasts
+
+    def add_disks_and_clocks(self, *with_disk: Member) -> None:
+        """Gives some nodes a disk that can be filled, and all nodes a clock that can be set, where the machine permits it."""
+        try:
+            for node in with_disk:
+                node.on_disk()
+        except OSError as error:
+            warnings.warn(f"left out: filling a disk: {error}", stacklevel=1)
+        if clocks.WHY_NOT:
+            warnings.warn(f"left out: setting clocks: {clocks.WHY_NOT}", stacklevel=1)
+        else:
+            for node in self.cluster.nodes.values():
+                node.clock = clocks.Clock(node.base / "clock")
 
     def leader(self) -> Member:
         """Returns the current or the last leader."""
         for node in self.rng.sample(self.controllers, len(self.controllers)):
             if found := node.quorum(0.3):
-                self.lead = self.cluster[found.leader]
-        return self.lead
+                self.last_leader = self.cluster[found.leader]
+        return self.last_leader
 
     def follower(self) -> Member:
         leader = self.leader()
-        return self.rng.choice([node for node in self.controllers if node not in (leader, self.late)])
+        return self.rng.choice([node for node in self.controllers if node not in (leader, self.offline)])
 
     def broker(self) -> Member:
         return self.rng.choice(list(self.cluster.brokers.values()))
 
     # ---------- links
-    def cut(self, node: Member, inward: bool = True, outward: bool = True, brokers: bool = True) -> None:
-        """Disconnects a node from all others, or from the controllers only."""
+    def cut(self, node: Member, others: Iterable[int], inward: bool = True, outward: bool = True) -> None:
         i = node.node_id
-        others = [j for j in (self.cluster.nodes if brokers else self.cluster.controllers) if j != i]
+        others = [j for j in others if j != i]
         self.links.set([(j, i) for j in others if inward] + [(i, j) for j in others if outward], opened=False)
 
     def cut_leader_both_ways(self) -> None:
-        self.cut(self.leader(), brokers=self.rng.random() < 0.5)
+        self.cut(self.leader(), self.cluster.nodes if self.rng.random() < 0.5 else self.cluster.controllers)
 
-    def cut_leader_from_hearing(self) -> None:
-        self.cut(self.leader(), outward=False, brokers=False)
+    def cut_leader_inbound(self) -> None:
+        self.cut(self.leader(), self.cluster.controllers, outward=False)
 
-    def cut_leader_from_speaking(self) -> None:
-        self.cut(self.leader(), inward=False, brokers=False)
+    def cut_leader_outbound(self) -> None:
+        self.cut(self.leader(), self.cluster.controllers, inward=False)
 
     def cut_follower(self) -> None:
-        self.cut(self.follower())
+        self.cut(self.follower(), self.cluster.nodes)
 
     def cut_link_both_ways(self) -> None:
         one, other = self.rng.sample(list(self.cluster.controllers), 2)
@@ -109,8 +124,8 @@ class Faults:
 
     def fill(self, node: Member) -> None:
         node.disk.fill(self.rng.choice([0, 8 << 20]))
-        full = lambda: (said := node.output()).rfind(" is full: ") > said.rfind("has space again")
-        until(f"node {node.node_id} says that its disk is full", lambda: not node.alive() or node.paused or full())
+        full = lambda: (output := node.output()).rfind(" is full: ") > output.rfind("has space again")
+        until(f"node {node.node_id} logs that its disk is full", lambda: not node.alive() or node.paused or full())
 
     def wipe(self, node: Member) -> None:
         node.kill()
@@ -139,14 +154,14 @@ class Faults:
         self.set_clock(*self.cluster.nodes.values())
 
     KINDS = [
-        cut_leader_both_ways, cut_leader_from_hearing, cut_leader_from_speaking, cut_follower, cut_link_both_ways, cut_link_one_way, cut_all,
+        cut_leader_both_ways, cut_leader_inbound, cut_leader_outbound, cut_follower, cut_link_both_ways, cut_link_one_way, cut_all,
         slow_links, reset_connections, kill_leader, kill_follower, kill_all, kill_broker, pause_leader, pause_follower, terminate_leader, terminate_follower,
     ]  # fmt: skip
     CLOCKS = [set_clock_of_leader, set_clock_of_follower, set_clock_of_broker, set_clocks_of_all]
 
-    def mend(self) -> None:
+    def repair(self) -> None:
         """Ends all faults, except for the node that is kept offline. No node may have exited by itself."""
-        nodes = [node for node in self.cluster.nodes.values() if node is not self.late]
+        nodes = [node for node in self.cluster.nodes.values() if node is not self.offline]
         for node in nodes:
             node.resume()
             if node.disk:

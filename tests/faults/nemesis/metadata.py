@@ -8,8 +8,7 @@ from tests.harness.programs import KRAFTIG, run
 TOPIC = re.compile(r'"type":"TOPIC_RECORD","version":\d+,"data":\{"name":"([^"]+)","topicId":"([^"]+)"')
 
 
-def begins(node):
-    """Returns the log start offset."""
+def log_start(node):
     return min((int(file.stem) for file in node.segments()), default=0)
 
 
@@ -40,19 +39,19 @@ class History:
         self.topics += TOPIC.findall("\n".join(line for lines in after for line in lines))
 
 
-def judge(nodes, high, acknowledged, sent):
-    """Checks that no topic is lost, duplicated or unexpected, and that all controllers have the same history. Returns the histories."""
+def check_metadata(nodes, high, acknowledged, sent):
+    """Checks that no topic is lost, duplicated or unexpected, and that all controllers have the same history."""
     histories = [History(node, high) for node in nodes]
     first = histories[0]
     for history in histories:
-        who = f"node {history.node_id}"
+        node = f"node {history.node_id}"
         names = [name for name, _ in history.topics]
         twice = [name for name, times in collections.Counter(names).items() if times > 1]
-        eq(twice[:5], [], f"{who}: {len(twice)} topics that were created twice")
-        eq(len({topic_id for _, topic_id in history.topics}), len(names), f"{who}: distinct topic ids")
+        eq(twice[:5], [], f"{node}: {len(twice)} topics that were created twice")
+        eq(len({topic_id for _, topic_id in history.topics}), len(names), f"{node}: distinct topic ids")
         lost = sorted(set(acknowledged) - set(names))
-        eq(lost[:5], [], f"{who}: {len(lost)} acknowledged topics that are in neither snapshot nor log")
-        eq(sorted(set(names) - set(sent))[:5], [], f"{who}: topics that were never requested")
+        eq(lost[:5], [], f"{node}: {len(lost)} acknowledged topics that are in neither snapshot nor log")
+        eq(sorted(set(names) - set(sent))[:5], [], f"{node}: topics that were never requested")
         others = sorted(set(history.topics) ^ set(first.topics))
         eq(others[:5], [], f"nodes {first.node_id} and {history.node_id}: {len(others)} topics that only one has")
         common = sorted(history.batches.keys() & first.batches.keys())
@@ -64,4 +63,3 @@ def judge(nodes, high, acknowledged, sent):
         for name in history.snapshots.keys() & first.snapshots.keys():
             same = history.snapshots[name].read_bytes() == first.snapshots[name].read_bytes()
             assert same, f"the snapshots {name} of nodes {first.node_id} and {history.node_id} differ"
-    return histories

@@ -7,7 +7,7 @@ from tests.harness.assertions import one_line
 from tests.harness.programs import KRAFTIG, run
 from tests.harness.waiting import LIMIT_S
 
-ASK_S = 15  # limit for one call of the tool
+CALL_S = 15  # limit for one call of the tool
 
 
 class Operator:
@@ -18,7 +18,7 @@ class Operator:
         self.controllers = list(cluster.controllers.values())
         self.voters = {i: node.directory for i, node in cluster.voters.items()}
         self.thread = None
-        self.said = []
+        self.outputs = []
 
     def begin(self, *changes):
         """Executes the changes one after the other, concurrently with other faults."""
@@ -30,8 +30,8 @@ class Operator:
     def change(self):
         """Adds the controller that is not a voter, or if there is none, removes a random voter. The quorum therefore survives the failure of any
         single node."""
-        away = [node for node in self.controllers if node.node_id not in self.voters]
-        self.begin(("add", away[0]) if away else ("remove", self.rng.choice(self.controllers)))
+        observers = [node for node in self.controllers if node.node_id not in self.voters]
+        self.begin(("add", observers[0]) if observers else ("remove", self.rng.choice(self.controllers)))
 
     def replace(self, node):
         """Replaces a voter that lost its disk: removes the old directory id, and adds the new one."""
@@ -43,24 +43,24 @@ class Operator:
             limit = LIMIT_S * len(self.changes)
             self.thread.join(limit)
             names = [(what, node.node_id) for what, node in self.changes]
-            assert not self.thread.is_alive(), f"voters were not changed within {limit} s: {names}, {self.said[-3:]}"
+            assert not self.thread.is_alive(), f"voters were not changed within {limit} s: {names}, {self.outputs[-3:]}"
             self.thread = None
 
     def _until_done(self, what, node):
         """Repeats a command until its result is certain, as a response may be lost or late. If a repeated command is rejected because the change
         exists already, the change is committed: a leader first checks that the last change is committed. The current voters alone do not prove that,
         as an uncommitted change may be reverted."""
-        gone = ["remove-controller", "-i", node.node_id, "-d", self.voters.get(node.node_id, "")]
+        removal = ["remove-controller", "-i", node.node_id, "-d", self.voters.get(node.node_id, "")]
         already = "is already part of the set of voters" if what == "add" else "Cannot remove voter"
-        args = ["--command-config", node.file, "add-controller"] if what == "add" else gone
+        args = ["--command-config", node.file, "add-controller"] if what == "add" else removal
         while True:
             try:
-                r = run(KRAFTIG, "metadata-quorum", "--bootstrap-controller", self.cluster.at(), *args, ok=False, limit=ASK_S)
-                self.said.append(one_line(r.stdout + r.stderr, 200))
+                r = run(KRAFTIG, "metadata-quorum", "--bootstrap-controller", self.cluster.at(), *args, ok=False, limit=CALL_S)
+                self.outputs.append(one_line(r.stdout + r.stderr, 200))
                 if r.returncode == 0 or already in r.stderr:
                     break
             except subprocess.TimeoutExpired:
-                self.said.append(f"no answer within {ASK_S} s")
+                self.outputs.append(f"no response within {CALL_S} s")
             time.sleep(0.2)
         if what == "add":
             self.voters[node.node_id] = node.directory

@@ -1,4 +1,4 @@
-// Copies in transactions with franz-go and says what it does, as exactly_once_member.py.
+// Copies in transactions with franz-go and prints its operations, like tests/faults/histories/copier.py.
 //
 //	transform BOOTSTRAP NAME TRANSACTIONAL_ID PROTOCOL
 //

@@ -4,8 +4,10 @@ import re
 import resource
 import statistics
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
+from benches.measuring import Result, new_node
 from tests.harness.node import Node
 from tests.harness.programs import KAFKA, KRAFTIG, run
 
@@ -36,22 +38,19 @@ def stripped_mb(base: Path) -> float:
     return (base / "stripped").stat().st_size / 1e6
 
 
-def measure(kind: str, base: Path, messages: int) -> list[dict]:
-    """Returns results in the format of bench.py. The rates are those that the tools print."""
-    node = Node("kraftig", base)
-    node.format()
-    node.start()
+def measure(kind: str, base: Path, messages: int) -> Iterator[Result]:
+    """The rates are those that the tools print."""
+    node = new_node("kraftig", base)
     records = messages * RECORDS_PER_MESSAGE
     call(kind, node, "topics", "--create", "--topic", "t", "--partitions", PARTITIONS)
     list_s = statistics.median(call(kind, node, "topics", "--list")[1] for _ in range(CALLS))
     written, _, write_cpu_s = call(kind, node, "producer-perf-test", "--topic", "t", "--num-records", records, "--record-size", RECORD_BYTES, "--throughput", -1)
     read, _, read_cpu_s = call(kind, node, "consumer-perf-test", "--topic", "t", "--num-records", records)
-    node.stop()
     sent, write_rate = re.findall(r"^(\d+) records sent, ([\d.]+) records/sec", written, re.M)[-1]
     header, row = (line.split(", ") for line in read.splitlines()[-2:])
     columns = dict(zip(header, row))
     assert int(sent) == int(columns["data.consumed.in.nMsg"]) == records, (written, read)
-    return [{
+    yield {
         "test": "tools",
         "list_ms": list_s * 1000,
         "produce_per_s": float(write_rate),
@@ -59,4 +58,4 @@ def measure(kind: str, base: Path, messages: int) -> list[dict]:
         "consume_per_s": float(columns["fetch.nMsg.sec"]),
         "consume_cpu_s_per_m": read_cpu_s / records * 1e6,
         "size_mb": stripped_mb(base) if kind == "kraftig" else None,
-    }]
+    }

@@ -4,19 +4,18 @@ One combined node of one kind on loopback, with a second listener for TLS 1.3 an
 """
 
 import asyncio
-import json
 import ssl
-import struct
-import subprocess
-import sys
 import time
+from collections.abc import Iterator
 from pathlib import Path
 
+from benches.compare.load import Load
+from benches.measuring import Result
+from tests.harness.codec import encode_request
 from tests.harness.node import Node
 from tests.harness.ports import free_ports
-from tests.harness.programs import ROOT, run
+from tests.harness.programs import run
 from tests.harness.waiting import LIMIT_S
-from tests.harness.wire import api_versions
 
 CLIENTS = 1000  # that connect at the same moment
 ROUNDS = 5  # a JVM needs some before it is fast
@@ -33,24 +32,22 @@ def certificate(directory: Path) -> Path:
     return both
 
 
-async def connect(port: int, context: ssl.SSLContext) -> None:
-    """Connects and waits for a response to `ApiVersions`."""
+async def connect(port: int, context: ssl.SSLContext, request: bytes) -> None:
+    """Connects and waits for the response to a request."""
     reader, writer = await asyncio.open_connection("127.0.0.1", port, ssl=context)
-    writer.write(api_versions())
-    (size,) = struct.unpack(">i", await reader.readexactly(4))
-    await reader.readexactly(size)
+    writer.write(request)
+    await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
     writer.transport.abort()
 
 
 async def connect_all(port: int, context: ssl.SSLContext) -> float:
     """Returns the milliseconds until all clients have a response."""
-    began = time.monotonic()
-    await asyncio.wait_for(asyncio.gather(*(connect(port, context) for _ in range(CLIENTS))), LIMIT_S)
+    request, began = encode_request("ApiVersions", 0), time.monotonic()
+    await asyncio.wait_for(asyncio.gather(*(connect(port, context, request) for _ in range(CLIENTS))), LIMIT_S)
     return (time.monotonic() - began) * 1000
 
 
-def measure(kind: str, base: Path, messages: int) -> list[dict]:
-    """Returns results in the format of bench.py."""
+def measure(kind: str, base: Path, messages: int) -> Iterator[Result]:
     pem = certificate(base / "tls")
     (port,) = free_ports(1)
     node = Node(kind, base)
@@ -65,13 +62,9 @@ def measure(kind: str, base: Path, messages: int) -> list[dict]:
     )
     node.format()
     node.start()
-    out = base / "bench.json"
-    driver = [sys.executable, ROOT / "refinement" / "clients" / "bench.py", "--bootstrap", f"127.0.0.1:{port}", "--pid", node.process.pid]
-    how = ["--tests", "warmup,produce,consume,produce:1024,consume:1024", "--messages", messages, "--size", 100, "--repeat", 3, "--json", out]
-    security = ["--conf", "security.protocol=SSL", "--conf", f"ssl.ca.location={base / 'tls' / 'node.crt'}"]
-    subprocess.run([*map(str, driver), *map(str, how), *security], stdout=subprocess.DEVNULL, check=True)
-    results = [{**result, "test": "tls_" + result["test"]} for result in json.loads(out.read_text())["results"]]
-    context = ssl.create_default_context(cafile=base / "tls" / "node.crt")
-    times = [asyncio.run(connect_all(port, context)) for _ in range(ROUNDS)]
-    node.stop()
-    return [*results, {"test": "tls_connects", "ms": round(min(times), 1)}]
+    trusted = str(base / "tls" / "node.crt")
+    load = Load(f"127.0.0.1:{port}", [node.process.pid], messages, config={"security.protocol": "SSL", "ssl.ca.location": trusted})
+    yield from load.run(["warmup", "produce", "consume", "produce:1024", "consume:1024"], prefix="tls_")
+    context = ssl.create_default_context(cafile=trusted)
+    for _ in range(ROUNDS):
+        yield {"test": "tls_connects", "ms": asyncio.run(connect_all(port, context))}

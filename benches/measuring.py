@@ -1,0 +1,73 @@
+"""Measures processes: CPU time, memory, the time of a start, and percentiles."""
+
+import re
+import time
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any
+
+from tests.harness.assertions import eq, one_line
+from tests.harness.node import Node
+from tests.harness.raw_client import Client
+from tests.harness.schemas import schemas
+from tests.harness.waiting import LIMIT_S, until
+
+Result = dict[str, Any]  # figures by name, and under "test" the name of the test
+LETTERS = {"kraftig": "k", "kafka": "a"}  # for a Cluster
+NOT_READY = {14, 15, 16}  # error codes: the coordinator is loading, does not exist yet, or has moved
+
+
+def cpu_s(*pids: int) -> float:
+    """Returns the CPU time of processes. Their clocks (CPUCLOCK_SCHED of clock_gettime(2)) count in ns, /proc/PID/stat only in 10 ms."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
+
+
+def allocated_mib(*pids: int) -> float:
+    """Returns the memory that processes allocated themselves. Resident memory also contains pages of the program's file, and the kernel maps more or
+    fewer of them from run to run."""
+    return sum(int(re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[1]) for pid in pids) / 1024
+
+
+def seconds_of(action: Callable[[], object]) -> float:
+    started = time.perf_counter()
+    action()
+    return time.perf_counter() - started
+
+
+def start_s(node: Node, *flags: object, limit_s: float = LIMIT_S) -> float:
+    """Starts a node. Returns the seconds until a Metadata response contains a broker."""
+    schemas()  # loads them before the clock starts
+    started = time.perf_counter()
+    node.spawn(*flags)
+    while not node.names_a_broker():
+        assert node.alive() and time.perf_counter() < started + limit_s, f"{node.kind} does not start: {one_line(node.output())}"
+        time.sleep(0.001)
+    return time.perf_counter() - started
+
+
+def new_node(kind: str, base: Path, **properties: Any) -> Node:
+    """Starts a new node that is broker and controller."""
+    node = Node(kind, base, **properties)
+    node.format()
+    return node.start()
+
+
+def create_topics(node: Node, partitions: dict[str, int]) -> None:
+    """Creates topics with one replica, and waits until the node has them in its metadata."""
+    with Client(node.port) as client:
+        for topic, count in partitions.items():
+            eq(client.create_topic(topic, count)["ErrorCode"], 0, f"the error of creating {topic}")
+        until("the topics exist", lambda: not any(error for error, *_ in client.metadata(*partitions)[1]))
+
+
+def percentile(values: Sequence[float], percent: float) -> float | None:
+    return sorted(values)[round(percent / 100 * (len(values) - 1))] if values else None
+
+
+def latencies(seconds: Sequence[float], prefix: str = "") -> Result:
+    milliseconds = [one * 1000 for one in seconds]
+    return {f"{prefix}{name}_ms": percentile(milliseconds, percent) for name, percent in {"p50": 50, "p90": 90, "p99": 99, "p999": 99.9, "max": 100}.items()}
+
+
+def has_errors(result: Result) -> bool:
+    return bool(result.get("errors")) or result.get("got") != result.get("expected")
