@@ -1,5 +1,7 @@
 """Fixtures and options of all system tests. docs/testing.md explains how to run them."""
 
+import signal
+
 import pytest
 
 from tests.harness import cleanup
@@ -7,10 +9,17 @@ from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG
 from tests.harness.steps import as_subtests
 
+pytest.register_assert_rewrite("tests.security.checks", "tests.security.secure_node")
+
 
 def pytest_addoption(parser):
     parser.addoption("--server", choices=["kraftig", "kafka"], default="kraftig", help="the node under test; kafka shows whether a test itself is right")
     parser.addoption("--seeds", help="the seeds of the tests that inject random faults, such as 7 or 1-20")
+
+
+def pytest_configure():
+    # pytest stops the run at a KeyboardInterrupt. After a SystemExit it would go on with the next test.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
 
 
 def pytest_report_header():

@@ -1,143 +1,111 @@
-"""A connection to a listener, request by request, and the client's part of SASL."""
+"""The client's part of SASL, and the login modules of server.properties."""
 
 import base64
 import hashlib
 import hmac
 import json
 import secrets
-import socket
-import ssl
-import struct
 import subprocess
+import time
 
-from tests.harness.messages import has
-from tests.harness.waiting import LIMIT_S
+from tests.harness.raw_client import Client
 
-
-class Closed(Exception):
-    """The node closed the connection."""
-
-
-class Connection:
-    """A connection to one listener of a node, request by request."""
-
-    def __init__(self, messages, port, tls=None, name="localhost", client_id="test"):
-        self.messages, self.correlation, self.client_id, self.usable = messages, 0, client_id, True
-        self.authenticated: dict = {}  # the last response of the authentication
-        self.socket = socket.create_connection(("127.0.0.1", port), LIMIT_S)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if tls:
-            self.socket = tls.wrap_socket(self.socket, server_hostname=name)
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
-
-    def close(self):
-        self.socket.close()
-
-    def take(self, n):
-        out = b""
-        while len(out) < n:
-            try:
-                part = self.socket.recv(n - len(out))
-            except (ConnectionError, ssl.SSLError) as e:
-                raise Closed(str(e)) from e
-            if not part:
-                raise Closed("by the node")
-            out += part
-        return out
-
-    def frame(self, data):
-        """Sends bytes with their size, and returns those that come back."""
-        self.usable = False  # until there is an answer
-        try:
-            self.socket.sendall(struct.pack(">i", len(data)) + data)
-        except (ConnectionError, ssl.SSLError) as e:
-            raise Closed(str(e)) from e
-        answer = self.take(struct.unpack(">i", self.take(4))[0])
-        self.usable = True
-        return answer
-
-    def request(self, api, v, data):
-        """Encodes a request. TimeoutMs is 10 s unless the caller sets it."""
-        self.correlation += 1
-        timeout = next((f["name"] for f in self.messages.by_name[api + "Request"]["fields"] if f["name"].lower() == "timeoutms" and has(f["versions"], v)), None)
-        data = {**({timeout: 10000} if timeout else {}), **data}
-        key, name = self.messages.key(api), self.client_id.encode()
-        head = struct.pack(">hhih", key, v, self.correlation, len(name)) + name
-        return head + (b"\0" if self.messages.flexible(api + "Request", v) else b"") + self.messages.encode(api + "Request", v, data)
-
-    def send(self, api, v, **data):
-        answer = self.frame(self.request(api, v, data))
-        assert struct.unpack(">i", answer[:4])[0] == self.correlation, "the answer is for another request"
-        skip = 5 if self.messages.flexible(api + "Response", v) and api != "ApiVersions" else 4
-        return self.messages.decode(api + "Response", v, answer[skip:])
-
-    # SASL. `authenticate` returns the last SaslAuthenticate response, or raises Refused with one.
-
-    def handshake(self, mechanism, v=1):
-        return self.send("SaslHandshake", v, Mechanism=mechanism)
-
-    def token(self, data):
-        answer = self.send("SaslAuthenticate", 2, AuthBytes=data)
-        if answer["ErrorCode"]:
-            raise Refused(answer["ErrorCode"], answer["ErrorMessage"])
-        return answer
-
-    def authenticate(self, mechanism, user, password, **more):
-        answer = self.handshake(mechanism)
-        if answer["ErrorCode"]:
-            raise Refused(answer["ErrorCode"], ",".join(sorted(answer["Mechanisms"])))
-        if mechanism == "PLAIN":
-            return self.token(f"{more.get('authzid', '')}\0{user}\0{password}".encode())
-        if mechanism == "OAUTHBEARER":
-            extra = "".join(f"{k}={x}\1" for k, x in more.items())
-            answer = self.token(f"n,,\1auth=Bearer {password}\1{extra}\1".encode())
-            if answer["AuthBytes"]:  # the reason, which is to be acknowledged
-                reason = answer["AuthBytes"].decode()
-                try:
-                    self.token(b"\1")
-                except Refused as e:
-                    raise Refused(e.code, e.text) from None
-                raise Refused(0, reason)
-            return answer
-        return scram(self.token, mechanism, user, password, **more)
+PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
+SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule"
+OAUTH = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"]
+DIGESTS = {"SCRAM-SHA-256": "sha256", "SCRAM-SHA-512": "sha512"}
 
 
-class Refused(Exception):
+def password_of(user):
+    # Only a correct parser of JAAS configurations accepts the special characters.
+    return 'semi;colon "quoted" = \\' if user == "quoted" else f"{user}-secret"
+
+
+def jaas(module, **options):
+    escaped = {key: value.replace("\\", "\\\\").replace('"', '\\"') for key, value in options.items()}
+    return f"{module} required" + "".join(f' {key}="{value}"' for key, value in escaped.items()) + ";"
+
+
+def plain_logins(own, *others):
+    """Returns the PlainLoginModule of a node that logs in as `own`, and accepts this user and the others."""
+    return jaas(PLAIN, username=own, password=password_of(own), **{f"user_{user}": password_of(user) for user in (own, *others)})
+
+
+def base64url(data):
+    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+
+def claims(**changes):
+    """Returns the claims of a token of alice that the validator of signed tokens accepts."""
+    now = int(time.time())
+    return {"sub": "alice", "iss": "https://issuer.test", "aud": ["kafka"], "iat": now - 100, "exp": now + 300, "scope": "a b", **changes}
+
+
+def jwt(claims, key=None, kid="one"):
+    """Returns a token with the claims that are not None. It is unsecured without a key."""
+    claims = {name: value for name, value in claims.items() if value is not None}
+    header = {"alg": "RS256", "kid": kid, "typ": "JWT"} if key else {"alg": "none"}
+    text = ".".join(base64url(json.dumps(part).encode()) for part in (header, claims))
+    signature = subprocess.run(["openssl", "dgst", "-sha256", "-sign", key], input=text.encode(), capture_output=True, check=True).stdout if key else b""
+    return f"{text}.{base64url(signature)}"
+
+
+class Refused(PermissionError):
     """The node refuses the credentials."""
 
-    def __init__(self, code, text):
-        super().__init__(f"error {code}: {text}")
-        self.code, self.text = code, text
+    def __init__(self, code, message):
+        super().__init__(f"error {code}: {message}")
+        self.code, self.message = code, message
 
 
-def scram(step, mechanism, user, password, token=False, nonce=None, authzid=None):
-    algorithm = "sha256" if mechanism.endswith("256") else "sha512"
-    mac = lambda key, text: hmac.new(key, text, algorithm).digest()
-    name = user.replace("=", "=3D").replace(",", "=2C")
-    gs2 = f"n,{'a=' + authzid if authzid else ''},"
-    first = f"n={name},r={nonce or secrets.token_hex(12)}" + (",tokenauth=true" if token else "")
-    answer = step((gs2 + first).encode())["AuthBytes"].decode()
-    part = dict(p.split("=", 1) for p in answer.split(","))
-    salted = hashlib.pbkdf2_hmac(algorithm, password.encode(), base64.b64decode(part["s"]), int(part["i"]))
-    key = mac(salted, b"Client Key")
-    last = f"c={base64.b64encode(gs2.encode()).decode()},r={part['r']}"
-    signed = ",".join([first, answer, last]).encode()
-    proof = bytes(a ^ b for a, b in zip(key, mac(hashlib.new(algorithm, key).digest(), signed)))
-    final = step(f"{last},p={base64.b64encode(proof).decode()}".encode())
-    assert final["AuthBytes"].decode() == "v=" + base64.b64encode(mac(mac(salted, b"Server Key"), signed)).decode(), "the server does not know the password"
-    return final
+class SaslClient(Client):
+    session_ms = None  # the session lifetime of the last authentication
 
+    def api_versions(self):
+        return self.send("ApiVersions", 3, ClientSoftwareName="test", ClientSoftwareVersion="1")
 
-def jwt(claims, key=None, kid="one", algorithm="RS256"):
-    """A token; unsecured without a key."""
-    part = lambda x: base64.urlsafe_b64encode(x if isinstance(x, bytes) else json.dumps(x).encode()).rstrip(b"=").decode()
-    if not key:
-        return part({"alg": "none"}) + "." + part(claims) + "."
-    text = part({"alg": algorithm, "kid": kid, "typ": "JWT"}) + "." + part(claims)
-    signed = subprocess.run(["openssl", "dgst", "-sha256", "-sign", key], input=text.encode(), capture_output=True, check=True).stdout
-    return text + "." + part(signed)
+    def principal(self):
+        """Returns the principal of the connection, which each CreateDelegationToken response contains."""
+        response = self.send("CreateDelegationToken", 3, MaxLifetimeMs=1000)
+        return f"{response['TokenRequesterPrincipalType']}:{response['TokenRequesterPrincipalName']}"
+
+    def handshake(self, mechanism):
+        return self.send("SaslHandshake", 1, Mechanism=mechanism)
+
+    def step(self, message):
+        """Sends one message of the mechanism, and returns that of the server."""
+        response = self.send("SaslAuthenticate", 2, AuthBytes=message.encode())
+        if response["ErrorCode"]:
+            raise Refused(response["ErrorCode"], response["ErrorMessage"])
+        self.session_ms = response["SessionLifetimeMs"]
+        return response["AuthBytes"].decode()
+
+    def login(self, user, mechanism="PLAIN", password=None, **scram_options):
+        """Authenticates the connection and returns it, or raises Refused. The password of OAUTHBEARER is the token."""
+        password = password or password_of(user)
+        response = self.handshake(mechanism)
+        if response["ErrorCode"]:
+            raise Refused(response["ErrorCode"], ",".join(sorted(response["Mechanisms"])))
+        if mechanism == "PLAIN":
+            self.step(f"\0{user}\0{password}")
+        elif mechanism != "OAUTHBEARER":
+            self._scram(DIGESTS[mechanism], user, password, **scram_options)
+        elif reason := self.step(f"n,,\1auth=Bearer {password}\1\1"):
+            self.step("\1")  # the error follows when the client has acknowledged the reason
+            raise Refused(0, reason)
+        return self
+
+    def _scram(self, digest, user, password, is_token=False, authzid=None):
+        """RFC 5802, section 3."""
+        gs2_header = f"n,{'a=' + authzid if authzid else ''},"
+        client_first = f"n={user.replace('=', '=3D').replace(',', '=2C')},r={secrets.token_hex(12)}" + (",tokenauth=true" if is_token else "")
+        server_first = self.step(gs2_header + client_first)
+        attributes = dict(part.split("=", 1) for part in server_first.split(","))
+        salted = hashlib.pbkdf2_hmac(digest, password.encode(), base64.b64decode(attributes["s"]), int(attributes["i"]))
+        client_key, server_key = hmac.digest(salted, b"Client Key", digest), hmac.digest(salted, b"Server Key", digest)
+        without_proof = f"c={base64.b64encode(gs2_header.encode()).decode()},r={attributes['r']}"
+        signed = f"{client_first},{server_first},{without_proof}".encode()
+        proof = bytes(a ^ b for a, b in zip(client_key, hmac.digest(hashlib.new(digest, client_key).digest(), signed, digest)))
+        server_final = self.step(f"{without_proof},p={base64.b64encode(proof).decode()}")
+        assert server_final == "v=" + base64.b64encode(hmac.digest(server_key, signed, digest)).decode(), "the server's signature is wrong"

@@ -1,13 +1,19 @@
-"""The clients of limits.py: one that measures latency, and groups of connections that make load. Each runs in a process of its own."""
+"""A client that measures latency, and groups of connections that make load. Each runs in its own process."""
+
 import errno
+import itertools
 import multiprocessing
-import resource
 import select
 import socket
 import struct
 import time
+from collections import Counter
 
-from tests.harness import wire
+from tests.faults.limits.frames import produce
+from tests.harness.cleanup import defer
+from tests.harness.codec import decode_response, encode_request
+from tests.harness.connection import Connection
+from tests.harness.records import batch
 
 FORK = multiprocessing.get_context("fork")
 PAUSE_S = 0.005  # between two requests of the measuring client
@@ -15,52 +21,52 @@ OPERATION_S = 60  # a bound against hanging
 CONNECTING = 500  # connections that a group opens at a time: fewer than the backlog of the node's listeners
 
 
+def _fork(function, *args):
+    """Runs a function in a new process, with the end of a pipe as its last argument. Returns the process and the other end."""
+    ours, theirs = FORK.Pipe()
+    process = FORK.Process(target=function, args=(*args, theirs), daemon=True)
+    process.start()
+    theirs.close()
+    defer(process.join)
+    defer(process.kill)
+    return process, ours
+
+
 class MeasuringClient:
-    """Produces a record or asks for metadata, one at a time, every few milliseconds; every twentieth time on a new connection."""
+    """Produces a record or requests metadata, one at a time, every few milliseconds; every twentieth time on a new connection."""
 
     def __init__(self, port, topic):
-        self.pipe, theirs = FORK.Pipe()
-        self.process = FORK.Process(target=_measure, args=(port, topic, theirs), daemon=True)
-        self.process.start()
+        _, self.pipe = _fork(_measure, port, topic)
 
-    def mark(self):
-        """What happened since the last mark: (latencies in ms, errors)."""
-        self.pipe.send("mark")
+    def take_results(self):
+        """Returns the latencies in ms and the errors since the last call."""
+        self.pipe.send(None)
         return self.pipe.recv()
-
-    def end(self):
-        self.process.terminate()
-        self.process.join()
 
 
 def _measure(port, topic, pipe):
-    frames = [wire.produce(topic, wire.plain_batch(b"x" * 100)), wire.metadata([topic])]
-    sock, count, latencies, errors = None, 0, [], []
-    while True:
+    # The frames are encoded once, so that the latency is that of the node.
+    requests = [produce(topic, batch(b"x" * 100)), encode_request("Metadata", 4, Topics=[{"Name": topic}], AllowAutoTopicCreation=False)]
+    connection, latencies, errors = None, [], []
+    for count in itertools.count():
         while pipe.poll():
             pipe.recv()
             pipe.send((latencies, errors))
             latencies, errors = [], []
-        began = time.perf_counter()
+        start, response = time.perf_counter(), None
         try:
-            if sock is None or count % 20 == 0:
-                if sock is not None:
-                    sock.close()
-                sock = wire.connect(port, OPERATION_S)
-            sock.sendall(frames[count % 2])
-            answer = wire.receive(sock)
-            if answer is None:
-                raise OSError("the connection was closed")
-            if count % 2 == 0:
-                error = struct.unpack_from(">h", answer, 4 + 4 + 2 + len(topic) + 4 + 4)[0]
-                if error:
-                    raise OSError(f"error {error} to a produce request")
-        except OSError as e:
-            errors.append(str(e))
-            sock = None
+            if connection and count % 20 == 0:
+                connection.close()
+                connection = None
+            connection = connection or Connection(port, limit_s=OPERATION_S)
+            response = connection.exchange(requests[count % 2])
+        except OSError as error:
+            errors.append(str(error))
+            connection = None
             time.sleep(0.05)
-        latencies.append((time.perf_counter() - began) * 1000)
-        count += 1
+        latencies.append((time.perf_counter() - start) * 1000)
+        if response and count % 2 == 0 and (code := decode_response("Produce", 7, response)["Responses"][0]["PartitionResponses"][0]["ErrorCode"]):
+            errors.append(f"error {code} to a produce request")
         time.sleep(PAUSE_S)
 
 
@@ -70,20 +76,20 @@ class Connections:
     hold    send the frame, then nothing more
     slow    send one byte of it a second
     reopen  send it, close the connection, open another one
-    ask     send it, read the answer, send it again
+    repeat  send it, read the response, send it again
     unread  send it again and again, and read nothing
     """
 
     def __init__(self, port, count, frame, mode, seconds):
-        self.pipe, theirs = FORK.Pipe()
-        self.process = FORK.Process(target=_connections, args=(port, count, frame, mode, seconds, theirs), daemon=True)
-        self.process.start()
+        self.process, self.pipe = _fork(_connections, port, count, frame, mode, seconds)
 
-    def result(self):
-        """The number of connections made, of those that the node closed, and of answers."""
-        counted = self.pipe.recv()
-        self.process.join()
-        return counted
+
+def await_load(*groups):
+    """Waits until groups of connections have ended, and prints their totals."""
+    totals = sum((group.pipe.recv() for group in groups), Counter())
+    for group in groups:
+        group.process.join()
+    print(f"{totals['connections']:,} connections, {totals['closed']:,} closed by the node, {totals['responses']:,} responses")
 
 
 class _Peer:
@@ -94,10 +100,8 @@ class _Peer:
 
 
 def _connections(port, count, frame, mode, seconds, pipe):
-    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     poll, peers, connecting = select.epoll(), {}, 0
-    counted = {"connections": 0, "closed": 0, "answers": 0, "open": 0}
+    counted = Counter()
     end = time.monotonic() + seconds
 
     def open_one():
@@ -106,7 +110,7 @@ def _connections(port, count, frame, mode, seconds, pipe):
         s.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))  # leave no thousands of sockets in TIME_WAIT
         if mode == "unread":
             s.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        if s.connect_ex((wire.LOOPBACK, port)) not in (0, errno.EINPROGRESS):
+        if s.connect_ex(("127.0.0.1", port)) not in (0, errno.EINPROGRESS):
             s.close()
             return False
         peers[s.fileno()] = _Peer(s)
@@ -122,7 +126,7 @@ def _connections(port, count, frame, mode, seconds, pipe):
         peer.sock.close()
 
     def send(peer):
-        """Whether there is more to send at once."""
+        """Returns whether there is more to send at once."""
         limit = peer.sent + 1 if mode == "slow" else len(frame)
         peer.sent += peer.sock.send(frame[peer.sent:limit])
         if mode == "unread" and peer.sent == len(frame):
@@ -157,11 +161,11 @@ def _connections(port, count, frame, mode, seconds, pipe):
                     data = peer.sock.recv(1 << 18)
                     if not data:
                         raise ConnectionResetError
-                    if mode == "ask":
+                    if mode == "repeat":
                         peer.buffer += data
                         while len(peer.buffer) >= 4 and len(peer.buffer) >= 4 + (size := struct.unpack_from(">i", peer.buffer)[0]):
                             peer.buffer = peer.buffer[4 + size:]
-                            counted["answers"] += 1
+                            counted["responses"] += 1
                             peer.sent = 0
                             poll.modify(fd, select.EPOLLIN | select.EPOLLOUT)
                 if event & select.EPOLLOUT and peer.sent < len(frame) and not send(peer):
@@ -184,7 +188,4 @@ def _connections(port, count, frame, mode, seconds, pipe):
                     except OSError:
                         counted["closed"] += 1
                         close(peer)
-    counted["open"] = sum(peer.connected for peer in peers.values())
     pipe.send(counted)
-    for peer in list(peers.values()):
-        peer.sock.close()

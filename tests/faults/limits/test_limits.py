@@ -1,315 +1,400 @@
-#!/usr/bin/env python3
 """Bad input and load on a kraftig node, while another client continues to work.
 
-    limits.py [--only PATTERN] [--break HOW] [--breaks] [--keep]
-
-Each case sends malformed, false or very many requests to a node that this script starts on loopback; it connects to nothing else. Meanwhile a
-client produces records and asks for metadata, and its latency is measured. Afterwards the node must still run, lead in the same epoch, and create
-a topic; its memory must have stayed below LIMIT_MIB, and no request of the client may have failed or taken longer than LIMIT_MS. The last lines are
-a table for docs/limits.md.
-
---break makes a case fail, to show that it can: `memory` removes the node's limit of memory, `stall` stops the process for a while, `end` kills it,
-`depose` restarts it, which starts another epoch. --breaks runs each of them and requires that the right case fails.
+Each test sends malformed, false or very many requests to a node that it has started on loopback, and connects to nothing else. `ObservedNode.observe`
+has the conditions that must hold after each. With `-s`, the last lines are the table for docs/limits.md.
 """
-import argparse
-import os
-import re
-import resource
+
+import random
 import signal
-import socket
 import struct
-import subprocess
-import sys
-import threading
 import time
+from contextlib import ExitStack
 
-from tests.harness import wire
-from tests.faults.limits.cases import CASES
-from tests.faults.limits.clients import MeasuringClient
-from tests.harness.assertions import one_line
-from tests.harness.cleanup import temp_dir
-from tests.harness.node import Checks, Node
-from tests.harness.programs import KRAFTIG
-from tests.harness.waiting import LIMIT_S
+import pytest
 
-LIMIT_MS = 5000  # detects a client that is shut out; no measure of speed
-TRIES = 3  # on a busy machine the client may be slow by chance; if the node shuts it out, every try fails
-LIMIT_MIB = 640  # twice the limit for requests and responses, as freed memory is not returned at once, and room for 10,000 connections
-BREAKS = {"memory": "partial_requests", "stall": "old_epochs", "end": "sizes", "depose": "other_log"}
+from tests.faults.limits.clients import Connections, await_load
+from tests.faults.limits.frames import ALL_METADATA, API_VERSIONS, NODE, STRANGER, begin_epoch, consumer_fetch, fetch, gzip_zeros, produce, raw, vote, zstd_zeros
+from tests.faults.limits.observed_node import LIMIT_MS, ObservedNode
+from tests.harness import cleanup
+from tests.harness.codec import decode_response, encode_request, framed, tagged_fields, uvarint
+from tests.harness.connection import send
+from tests.harness.records import batch, batch_of
 
+pytestmark = pytest.mark.slow
 
-class LimitedNode(Node):
-    """A node that may open `descriptors` files, if that is set."""
-
-    descriptors = None
-
-    def command(self, *args):
-        limit = ["prlimit", f"--nofile={self.descriptors}:{self.descriptors}"] if self.descriptors and args[:2] == ("server", "start") else []
-        return limit + super().command(*args)
+OTHER_CLUSTER = "AAAAAAAAAAAAAAAAAAAAAA"
+OTHER_ID = bytes(range(16))
+INT_MAX = 2**31 - 1
+UNSUPPORTED_VERSION, INVALID, FENCED, UNKNOWN_EPOCH, UNKNOWN_TOPIC_ID, INCONSISTENT_CLUSTER_ID, INVALID_VOTER_KEY = 35, 42, 74, 75, 100, 104, 125
+QUORUM_APIS = {1: "Fetch", 52: "Vote", 53: "BeginQuorumEpoch"}
+GZIP, ZSTD = 1, 4
 
 
-class Suite:
-    """A node that this script started, and what the cases found."""
+class Observer:
+    """Runs loads on one node for as long as they pass, and collects the rows of the table."""
 
-    def __init__(self, directory, broken=None):
-        self.directory, self.broken, self.nodes = directory, broken, 0
-        self.node = self.client = self.own_listener = None
-        self.rows, self.wrong, self.notes = {}, [], []
+    def __init__(self, directories):
+        self.directories, self.node, self.node_cleanup, self.rows = directories, None, ExitStack(), []
 
-    # ---------- the node
-    @property
-    def ports(self):
-        """The ports of the node for clients and for controllers. There are none once it has ended."""
-        if not self.node.alive():
-            raise ConnectionError("the node has ended")
-        return self.node.port, self.node.controller_port
-
-    @property
-    def broker(self):
-        return self.ports[0]
-
-    @property
-    def controller(self):
-        return self.ports[1]
-
-    def fresh(self, descriptors=None):
-        self.end()
-        self.nodes += 1
-        properties = {"auto.create.topics.enable": "false", "socket.listen.backlog.size": 4096}
-        if self.broken == "memory":
-            properties["queued.max.request.bytes"] = 1 << 40
-        # The address that false leaders give. A node that believed them would connect to it, so it stays open for as long as the node runs.
-        self.own_listener = socket.create_server((wire.LOOPBACK, 0))
-        self.node = LimitedNode("kraftig", self.directory / f"node-{self.nodes}", **properties)
-        self.node.descriptors = descriptors
-        self.node.format()
-        self.node.start()
-        for name, partitions in (("good", 1), ("big", 1), ("wide", 100)):
-            self.create(name, partitions)
-        self.fill("good", 0)
-        self.leader, self.epoch = wire.leadership(self.controller)
-        self.client = MeasuringClient(self.broker, "good")
-        self.topics = 0
-
-    def end(self):
-        if self.client:
-            self.client.end()
-        if self.node and self.node.alive():
-            self.node.kill()
-        if self.own_listener:
-            self.own_listener.close()
-        self.client = self.node = self.own_listener = None
-
-    def create(self, name, partitions=1):
-        answer = wire.ask(self.broker, wire.create_topic(name, partitions), LIMIT_S)
-        error = struct.unpack_from(">h", answer, 4 + 4 + 4 + 2 + len(name))[0]
-        if error not in (0, 36):
-            raise AssertionError(f"creating topic {name}: error {error}")
-
-    def fill(self, topic, megabytes):
-        """Produces records of 900 kB, or one byte. Repeats them until they are accepted, as a topic may have no leader just after its creation."""
-        frame = wire.produce(topic, wire.plain_batch(bytes(900_000 if megabytes else 1)))
-        end = time.monotonic() + LIMIT_S
-        with wire.connect(self.broker, LIMIT_S) as s:
-            for _ in range(max(megabytes, 1)):
-                while True:
-                    s.sendall(frame)
-                    if struct.unpack_from(">h", wire.receive(s), 4 + 4 + 2 + len(topic) + 4 + 4)[0] == 0:
-                        break
-                    if time.monotonic() > end:
-                        raise AssertionError(f"{topic} accepts no records")
-
-    def memory(self, what="VmRSS"):
-        """In MiB."""
-        status = open(f"/proc/{self.node.process.pid}/status").read()
-        return int(re.search(rf"^{what}:\s+(\d+)", status, re.M)[1]) / 1024
-
-    # ---------- what the cases use
-    def ask(self, port, frame, limit=60):
-        """The answer; None if the node closed the connection, did not answer in time, or has ended."""
-        if not self.node.alive():
-            return None
-        try:
-            return wire.ask(port, frame, limit)
-        except (ConnectionError, TimeoutError):
-            return None
-
-    def want(self, what, got, *wanted):
-        """Checks an answer; several may be right."""
-        if got not in wanted:
-            self.wrong.append(f"{what}: {got}, not {' or '.join(map(str, wanted))}")
-
-    def note(self, text):
-        self.notes.append(text)
-
-    def count(self, groups):
-        counted = [group.result() for group in groups]
-        made, closed, answers = (sum(c[k] for c in counted) for k in ("connections", "closed", "answers"))
-        self.note(f"{made:,} connections, {closed:,} closed by the node" + (f", {answers:,} answers" if answers else ""))
-
-    def served(self, port):
-        answer = wire.ask(port, wire.api_versions())
-        count = struct.unpack_from(">i", answer, 6)[0]
-        return [struct.unpack_from(">hhh", answer, 10 + 6 * i) for i in range(count)]
-
-    # ---------- one case
-    def run(self, name, case, seconds=1, descriptors=None):
-        """Runs a case. Returns the row for the table, the errors of the node, and those of the measuring client."""
-        if self.node is None or not self.node.alive() or self.node.descriptors != descriptors:
-            self.fresh(descriptors)
-        self.wrong, self.notes = [], []
-        self.client.mark()
-        before = self.memory()
-        with open(f"/proc/{self.node.process.pid}/clear_refs", "w") as f:
-            f.write("5")  # resets VmHWM
-        began = time.monotonic()
-        breaking = threading.Thread(target=self.break_it)
-        if BREAKS.get(self.broken) == name:
-            breaking.start()
-        try:
-            case(self)
-        except (OSError, struct.error) as e:
-            self.wrong.append(f"{type(e).__name__}: {one_line(str(e))}")
-        time.sleep(max(0.0, began + seconds - time.monotonic()))
-        if breaking.ident:
-            breaking.join()
-        outcome = self.outcome()
-        latencies, errors = self.client.mark()
-        alive = self.node.alive()
-        peak, after = (self.memory("VmHWM"), self.memory()) if alive else (None, None)
-        if alive and outcome == "serves":
-            try:
-                self.topics += 1
-                self.create(f"after-{self.nodes}-{self.topics}")
-            except (OSError, AssertionError, TypeError) as e:
-                outcome = f"creates no topic: {one_line(str(e), 60)}"
-        latencies.sort()
-        at = lambda share: latencies[min(int(len(latencies) * share), len(latencies) - 1)] if latencies else float("nan")
-        row = {"outcome": outcome, "before": before, "peak": peak, "after": after, "p50": at(0.5), "p99": at(0.99), "max": at(1),
-               "operations": len(latencies), "errors": len(errors), "notes": list(self.notes)}
-        self.rows[name] = row
-        wrong = list(self.wrong)
-        if outcome != "serves":
-            wrong.insert(0, outcome)
-        slow = []
-        if errors:
-            slow.append(f"{len(errors)} of the client's {len(latencies)} requests failed: {one_line(errors[0], 80)}")
-        if not latencies or row["max"] > LIMIT_MS:
-            slow.append(f"the client waited {row['max']:.0f} ms")
-        if peak and peak > LIMIT_MIB:
-            wrong.append(f"{peak:.0f} MiB")
-        if outcome != "serves":
-            self.end()
-        return row, wrong, slow
-
-    def outcome(self):
-        """The word `serves` if the node runs and leads as before, otherwise what has changed."""
-        if not self.node.alive():
-            return f"ended ({self.node.process.returncode})"
-        began = time.monotonic()
-        seen = None
-        while time.monotonic() < began + 60:
-            if not self.node.alive():
-                return f"ended ({self.node.process.returncode})"
-            try:
-                seen = wire.leadership(self.controller)
-                if seen == (self.leader, self.epoch):
-                    return "serves"
-                if seen[0] == self.leader:
-                    return f"deposed; leads again in epoch {seen[1]}"
-            except (OSError, TypeError, struct.error) as e:
-                seen = (type(e).__name__, None)
-            time.sleep(0.1)
-        return f"no longer leads: leader {seen[0]}, epoch {seen[1]}"
-
-    def break_it(self):
-        """Does what --break asks for, while the case runs."""
-        pid = self.node.process.pid
-        if self.broken == "stall":
-            os.kill(pid, signal.SIGSTOP)
-            time.sleep(LIMIT_MS / 1000 + 1)
-            os.kill(pid, signal.SIGCONT)
-        elif self.broken == "end":
-            self.node.kill()
-        elif self.broken == "depose":
-            self.node.kill()
-            self.node.start()
+    def run(self, load, description, seconds, descriptors):
+        if not self.node or self.node.descriptors != descriptors:
+            self.node_cleanup.close()
+            with cleanup.scope() as deferred:
+                self.node = ObservedNode(self.directories.mktemp("node"), descriptors)
+                self.node_cleanup = deferred.pop_all()
+        node, self.node = self.node, None
+        self.rows.append(f"| {description} | {node.observe(load, seconds)} |")
+        self.node = node
 
 
-def mib(value):
-    return "–" if value is None else f"{value:.0f}"
+@pytest.fixture(scope="module")
+def observer(tmp_path_factory):
+    observer = Observer(tmp_path_factory)
+    yield observer
+    observer.node_cleanup.close()
+    print("\n| load | peak memory, MiB | latency of the client: p50 / p99 / max, ms |\n|---|---:|---:|", *observer.rows, sep="\n")
 
 
-def described(row):
-    memory = " → ".join(mib(row[k]) for k in ("before", "peak", "after"))
-    latency = f"p50 {row['p50']:.2f}, p99 {row['p99']:.2f}, max {row['max']:.1f} ms of {row['operations']}, {row['errors']} failed"
-    return "; ".join([row["outcome"], f"memory {memory} MiB", f"client {latency}", *row["notes"]])
+def observed(description, seconds=1, descriptors=None):
+    """Makes a test of a function that sends requests to a node. The latency is measured for at least `seconds`."""
+    def decorate(load):
+        def test(observer):
+            observer.run(load, description, seconds, descriptors)
+        return test
+    return decorate
 
 
-def idle(suite):
-    """The measuring client alone."""
+def result(node, frame, port=None):
+    """Sends a request of the quorum, by default to the controller. Returns "closed", "granted", or the error code."""
+    key, version = struct.unpack_from(">hh", frame, 4)
+    if (data := node.exchange(port or node.controller_port, frame)) is None:
+        return "closed"
+    response = decode_response(QUORUM_APIS[key], version, data)
+    partitions = [partition for topic in response.get("Topics", response.get("Responses")) for partition in topic["Partitions"]]
+    return "granted" if any(partition.get("VoteGranted") for partition in partitions) else response["ErrorCode"] or partitions[0]["ErrorCode"]
 
 
-def table(rows, cases):
-    print("\n| load | node | peak memory, MiB | latency of the client: p50 / p99 / max, ms | failed |\n|---|---|---:|---:|---:|")
-    for name, what in cases:
-        if row := rows.get(name):
-            latency = f"{row['p50']:.2f} / {row['p99']:.1f} / {row['max']:.0f}"
-            print(f"| {what} | {row['outcome']} | {mib(row['peak'])} | {latency} | {row['errors']} of {row['operations']} |")
-    print(flush=True)
+@observed("none", seconds=3)
+def test_idle(node):
+    pass
 
 
-def breaks(check):
-    """Runs each --break in a process of its own, on the case that must fail."""
-    for how, name in BREAKS.items():
-        def fails(how=how, name=name):
-            r = subprocess.run([sys.executable, __file__, "--break", how, "--only", f"^{name}$"], text=True, capture_output=True, timeout=600, check=False)
-            found = re.findall(r"^FAILED (\w+)", r.stdout, re.M)
-            if r.returncode != 1 or found != [name]:
-                raise AssertionError(f"status {r.returncode}, failed: {found}: {one_line(r.stdout + r.stderr)}")
-            print("as provoked:", one_line(next(line for line in r.stdout.splitlines() if line.startswith("FAILED"))[len("FAILED "):], 200))
-        check(f"--break {how} fails {name}", fails)
+# ---------- well-formed quorum requests with false content
+@observed("another cluster's id")
+def test_other_cluster(node):
+    for version in (0, 1):
+        assert result(node, vote(node.epoch + 1, cluster=OTHER_CLUSTER, version=version)) == INCONSISTENT_CLUSTER_ID
+        assert result(node, begin_epoch(node.epoch + 1, cluster=OTHER_CLUSTER, version=version)) == INCONSISTENT_CLUSTER_ID
+    assert result(node, fetch(node.epoch, ClusterId=OTHER_CLUSTER)) == INCONSISTENT_CLUSTER_ID
 
 
-def arguments():
-    """Those of node.py without --server: this script tests kraftig only."""
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--only", default="", metavar="PATTERN", help="run the cases whose names match")
-    parser.add_argument("--break", dest="broken", choices=BREAKS, help="make a case fail")
-    parser.add_argument("--breaks", action="store_true", help="show that each --break makes its case fail")
-    parser.add_argument("--keep", action="store_true", help="leave the temporary directory behind and print its name")
-    a = parser.parse_args()
-    if not KRAFTIG.is_file():
-        sys.exit(f"{KRAFTIG} is not there: build it with `cargo build --release -p kraftig`, or name it in KRAFTIG")
-    return a
+@observed("a log that does not exist")
+def test_other_log(node):
+    assert result(node, vote(node.epoch + 1, topic="t")) == INVALID
+    assert result(node, vote(node.epoch + 1, PartitionIndex=1)) == INVALID
+    assert result(node, vote(node.epoch + 1, PartitionIndex=-1)) == INVALID
+    assert result(node, begin_epoch(node.epoch + 1, PartitionIndex=1)) == INVALID
+    assert result(node, fetch(node.epoch, topic_id=OTHER_ID)) == INVALID
+    assert result(node, fetch(node.epoch, partition=7)) == INVALID
+    assert result(node, encode_request("Vote", 0, Topics=[])) == INVALID
 
 
-def main():
-    a = arguments()
-    check = Checks()
-    if a.breaks:
-        breaks(check)
-        check.finish()
-    directory = temp_dir(a.keep)
-    if a.keep:
-        print(f"keeping {directory}", flush=True)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    cases = [("idle", "none", idle, {"seconds": 3})] + [c for c in CASES if re.search(a.only, c[0])]
-    suite = Suite(directory, a.broken)
-    for name, _, case, options in cases:
-        def judged(name=name, case=case, options=options):
-            for _ in range(TRIES):
-                row, wrong, slow = suite.run(name, case, **options)
-                print(f"   {described(row)}")
-                if wrong or not slow:
-                    break
-            if wrong + slow:
-                raise AssertionError("; ".join(wrong + slow))
-        check(name, judged)
-    suite.end()
-    table(suite.rows, [(name, what) for name, what, *_ in cases])
-    check.finish()
+@observed("a request for another voter")
+def test_other_voter(node):
+    assert result(node, vote(node.epoch, voter=STRANGER)) in (INVALID_VOTER_KEY, INVALID)  # the candidate is wrong, too
+    assert result(node, vote(node.epoch, VoterDirectoryId=OTHER_ID)) in (INVALID_VOTER_KEY, INVALID)
+    assert result(node, begin_epoch(node.epoch, NODE, voter=STRANGER)) == INVALID_VOTER_KEY
 
 
-if __name__ == "__main__":
-    main()
+@observed("fetches of an unknown replica")
+def test_unknown_replica(node):
+    for replica in (STRANGER, -1, INT_MAX, -INT_MAX):
+        assert result(node, fetch(node.epoch, replica)) == 0
+    assert result(node, fetch(node.epoch, offset=1 << 62, last_epoch=node.epoch)) == 0
+
+
+@observed("negative numbers")
+def test_negative_numbers(node):
+    for field in ("LastOffsetEpoch", "LastOffset", "ReplicaId"):
+        assert result(node, vote(node.epoch + 1, **{field: -1})) == INVALID, field
+    assert result(node, vote(-1)) == INVALID
+    assert result(node, vote(-(2**31))) == INVALID
+    assert result(node, begin_epoch(-1)) == FENCED
+    assert result(node, begin_epoch(node.epoch, leader=-1)) == INVALID
+    assert result(node, fetch(-1)) == INVALID
+    for change in ({"offset": -1}, {"last_epoch": -1}, {"last_epoch": node.epoch + 1}, {"MaxWaitMs": -1}):
+        assert result(node, fetch(node.epoch, **change)) == INVALID, change
+    assert result(node, fetch(node.epoch, MinBytes=-1, max_bytes=-1)) == 0
+
+
+@observed("old epochs")
+def test_old_epochs(node):
+    assert result(node, vote(node.epoch)) in (0, INVALID)
+    assert result(node, begin_epoch(node.epoch - 1, NODE)) == FENCED
+    assert result(node, fetch(node.epoch - 1)) == FENCED
+
+
+@observed("fetches of a later epoch")
+def test_fetches_of_a_later_epoch(node):
+    for epoch in (node.epoch + 1, INT_MAX - 1, INT_MAX):
+        assert result(node, fetch(epoch)) == UNKNOWN_EPOCH
+
+
+@observed("quorum requests to the port for clients")
+def test_quorum_requests_to_the_broker(node):
+    for frame in (vote(node.epoch + 1), begin_epoch(node.epoch + 1), begin_epoch(node.epoch)):
+        assert result(node, frame, node.port) == "closed"
+    assert result(node, fetch(node.epoch), node.port) == UNKNOWN_TOPIC_ID
+
+
+@observed("an unknown candidate, next epoch", seconds=2)
+def test_unknown_candidate(node):
+    for version in (0, 1):
+        assert result(node, vote(node.epoch + 1, version)) == INVALID
+
+
+@observed("the node's own id from another directory", seconds=2)
+def test_own_id(node):
+    assert result(node, vote(node.epoch + 1, ReplicaId=NODE, ReplicaDirectoryId=OTHER_ID)) == INVALID
+    assert result(node, vote(node.epoch + 1, ReplicaId=NODE)) == INVALID
+
+
+@observed("a vote for the last epoch but one", seconds=2)
+def test_vote_for_the_last_epoch_but_one(node):
+    assert result(node, vote(INT_MAX - 1)) == INVALID
+
+
+@observed("a vote for the last epoch", seconds=2)
+def test_vote_for_the_last_epoch(node):
+    assert result(node, vote(INT_MAX)) == INVALID
+
+
+@observed("another leader of the same epoch", seconds=2)
+def test_contradicting_leader(node):
+    for version in (0, 1):
+        assert result(node, begin_epoch(node.epoch, version=version)) == INVALID
+
+
+@observed("a leader that is no voter", seconds=2)
+def test_leader_is_no_voter(node):
+    assert result(node, begin_epoch(node.epoch + 1)) == INVALID
+
+
+@observed("a leader that is no voter, with an address", seconds=2)
+def test_leader_with_an_address(node):
+    assert result(node, begin_epoch(node.epoch + 1, address=node.false_address)) == INVALID
+
+
+@observed("the node itself as the leader of a later epoch", seconds=2)
+def test_node_itself_as_leader(node):
+    for epoch in (node.epoch + 1, INT_MAX):
+        assert result(node, begin_epoch(epoch, NODE)) == INVALID
+
+
+@observed("a leader of the last epoch", seconds=2)
+def test_leader_of_the_last_epoch(node):
+    assert result(node, begin_epoch(INT_MAX, address=node.false_address)) == INVALID
+
+
+# ---------- malformed frames
+@observed("invalid sizes")
+def test_invalid_sizes(node):
+    for port in node.ports:
+        for size in (-1, -(2**31), 0, 1, 3, INT_MAX, 104857601):
+            assert node.exchange(port, struct.pack(">i", size) + bytes(max(0, min(size, 64)))) is None
+
+
+@observed("other protocols")
+def test_other_protocols(node):
+    tls_hello = bytes.fromhex("16030100c8010000c40303") + bytes(194)
+    for port in node.ports:
+        for data in (tls_hello, b"GET / HTTP/1.1\r\nHost: kafka\r\n\r\n", b"SSH-2.0-test\r\n", bytes(4096)):
+            assert node.exchange(port, data) is None
+
+
+@observed("unknown APIs and versions")
+def test_unknown_apis(node):
+    for port in node.ports:
+        for key, version in ((-1, 0), (93, 0), (32767, 0), (3, -1), (3, 99), (1, 19), (0, 99), (7, 0), (4, 0)):
+            assert node.exchange(port, raw(key, version, bytes(8))) is None
+        assert decode_response("ApiVersions", 0, node.exchange(port, raw(18, 99, b"", flexible=True)))["ErrorCode"] == UNSUPPORTED_VERSION
+
+
+@observed("bodies of random bytes", seconds=3)
+def test_random_bodies(node):
+    rng, responses = random.Random(1), []
+    for port in node.ports:
+        for api in send(port, "ApiVersions", 0)["ApiKeys"]:
+            for version in range(api["MinVersion"], api["MaxVersion"] + 1):
+                for size in (0, 7, 60, 900):
+                    # Small numbers get further into a body than others.
+                    body = bytes(rng.choice((0, 0, 1, 2, 3, 255, rng.randrange(256))) for _ in range(size))
+                    responses.append(node.exchange(port, raw(api["ApiKey"], version, body, flexible=size == 60), limit_s=5) is not None)
+    print(f"{len(responses):,} frames, {sum(responses)} responses")
+
+
+@observed("counts and lengths beyond the end of the frame")
+def test_counts_beyond_the_end(node):
+    for name, frame in {
+        "topics 2^31-1": raw(3, 4, struct.pack(">i", INT_MAX) + b"\0"),
+        "topics -2": raw(3, 4, struct.pack(">i", -2) + b"\0"),
+        "name 32767": raw(3, 4, struct.pack(">ih", 1, 32767)),
+        "name -7": raw(3, 4, struct.pack(">ih", 1, -7) + b"\0"),
+        "varint without end": raw(18, 3, b"\xff" * 64, flexible=True),
+        "compact 2^31": raw(18, 3, b"\xff\xff\xff\xff\x0f", flexible=True),
+        "2^31 tags": raw(18, 3, b"\x02a\x02b\xff\xff\xff\xff\x0f", flexible=True),
+        "tag of 2^31 bytes": raw(18, 3, b"\x02a\x02b\x01\x01\xff\xff\xff\xff\x0f", flexible=True),
+        "client id 32767": framed(struct.pack(">hhih", 18, 0, 1, 32767)),
+        "client id -9": framed(struct.pack(">hhih", 18, 0, 1, -9)),
+        "records 2^31-1": raw(0, 7, struct.pack(">hhiihciii", -1, -1, 1000, 1, 1, b"t", 1, 0, INT_MAX)),
+    }.items():
+        assert node.exchange(node.port, frame) is None, name
+    nested_tags = b""
+    for _ in range(2000):
+        nested_tags = tagged_fields({0: nested_tags})
+    assert node.exchange(node.port, raw(18, 3, b"\x02a\x02b" + nested_tags, flexible=True)) is not None
+
+
+@observed("connections that send half a size, header or body, and hang up", seconds=3)
+def test_partial_frames(node):
+    frame = produce("good", batch(b"x" * 5000))
+    await_load(*(Connections(port, 50, frame[:cut], "reopen", 2.5) for port in node.ports for cut in (2, 9, 2000)))
+
+
+@observed("connections that hang up at once", seconds=3)
+def test_short_connections(node):
+    await_load(*(Connections(port, 100, b"", "reopen", 2.5) for port in node.ports))
+
+
+# ---------- memory
+@observed("2,000 connections that announce 100 MB and send 100 bytes", seconds=3)
+def test_announced_requests(node):
+    await_load(*(Connections(port, 1000, struct.pack(">i", 100_000_000) + bytes(100), "hold", 2.5) for port in node.ports))
+
+
+def send_partial_requests(node, seconds):
+    await_load(Connections(node.port, 300, struct.pack(">ihh", 100_000_000, 0, 7) + bytes(3_000_000), "hold", seconds))
+
+
+@observed("300 connections that announce 100 MB and send 3 MB", seconds=4)
+def test_partial_requests(node):
+    send_partial_requests(node, 3.5)
+
+
+@observed("40 million names in one request", seconds=4)
+def test_many_elements(node):
+    await_load(Connections(node.port, 2, raw(3, 4, struct.pack(">i", 40_000_000) + bytes(80_000_000) + b"\0"), "repeat", 3.5))
+
+
+@observed("30 million topics in one Produce", seconds=4)
+def test_many_topics(node):
+    count = 30_000_000
+    body = b"\0" + struct.pack(">hi", 1, 1000) + uvarint(count + 1) + b"\x01\x01\0" * count + b"\0"
+    await_load(Connections(node.port, 2, raw(0, 9, body, flexible=True), "repeat", 3.5))
+
+
+@observed("a Produce request that decompresses to 1 GiB", seconds=5)
+def test_decompression(node):
+    groups = []
+    for records in (batch_of(zstd_zeros(1024), attributes=ZSTD), batch_of(gzip_zeros(256), attributes=GZIP)):
+        frame = produce("good", records)
+        if response := node.exchange(node.port, frame):
+            assert decode_response("Produce", 7, response)["Responses"][0]["PartitionResponses"][0]["ErrorCode"] != 0
+        groups.append(Connections(node.port, 4, frame, "repeat", 2))
+    await_load(*groups)
+
+
+@observed("20 MB of records that a client does not read", seconds=4)
+def test_unread_records(node):
+    node.fill("big", 900_000, batches=20)
+    await_load(Connections(node.port, 60, consumer_fetch("big"), "unread", 3.5))
+
+
+@observed("metadata that a client does not read", seconds=4)
+def test_unread_metadata(node):
+    await_load(Connections(node.port, 1000, ALL_METADATA, "unread", 3.5), Connections(node.controller_port, 500, fetch(node.epoch), "unread", 3.5))
+
+
+# ---------- connections
+@observed("500 connections that send one byte a second", seconds=5)
+def test_slow_clients(node):
+    await_load(*(Connections(port, 250, API_VERSIONS, "slow", 4.5) for port in node.ports))
+
+
+@observed("10,000 idle connections of clients", seconds=8)
+def test_idle_clients(node):
+    await_load(Connections(node.port, 10_000, b"", "hold", 7.5))
+
+
+@observed("10,000 idle connections to the controller", seconds=8)
+def test_idle_connections_to_the_controller(node):
+    await_load(Connections(node.controller_port, 10_000, b"", "hold", 7.5))
+
+
+@observed("10,000 connections that send requests", seconds=8)
+def test_busy_clients(node):
+    await_load(Connections(node.port, 10_000, API_VERSIONS, "repeat", 7.5))
+
+
+# ---------- many valid requests
+@observed("ApiVersions from 200 connections", seconds=3)
+def test_many_api_versions(node):
+    await_load(*(Connections(port, 100, API_VERSIONS, "repeat", 2.5) for port in node.ports))
+
+
+@observed("Metadata of all topics from 200 connections", seconds=3)
+def test_many_metadata_requests(node):
+    await_load(Connections(node.port, 200, ALL_METADATA, "repeat", 2.5))
+
+
+@observed("CreateTopics to be validated, from 200 connections", seconds=3)
+def test_many_create_topics(node):
+    frame = encode_request("CreateTopics", 4, Topics=[{"Name": "never", "NumPartitions": 10, "ReplicationFactor": 1}], timeoutMs=30_000, validateOnly=True)
+    await_load(Connections(node.port, 200, frame, "repeat", 2.5))
+
+
+@observed("waiting fetches from 2,000 connections", seconds=3)
+def test_many_waiting_fetches(node):
+    await_load(Connections(node.port, 1000, consumer_fetch("good", 1 << 40, MaxWaitMs=INT_MAX, MinBytes=INT_MAX), "repeat", 2.5),
+               Connections(node.controller_port, 1000, fetch(node.epoch, offset=1 << 40, last_epoch=node.epoch, MaxWaitMs=INT_MAX), "repeat", 2.5))
+
+
+@observed("votes and leaders' messages from 200 connections", seconds=3)
+def test_many_votes(node):
+    await_load(*(Connections(node.controller_port, 100, frame, "repeat", 2.5) for frame in (vote(node.epoch), begin_epoch(node.epoch, NODE))))
+
+
+@observed("the metadata log from its beginning, to 200 connections", seconds=3)
+def test_many_followers(node):
+    await_load(Connections(node.controller_port, 200, fetch(node.epoch), "repeat", 2.5))
+
+
+@observed("5,000 connections to a node with 1,024 descriptors", seconds=6, descriptors=1024)
+def test_few_descriptors(node):
+    await_load(Connections(node.port, 5000, b"", "hold", 5.5))
+
+
+# ---------- planted faults
+def stall(node):
+    node.process.send_signal(signal.SIGSTOP)
+    time.sleep(LIMIT_MS / 1000 + 1)
+    node.process.send_signal(signal.SIGCONT)
+
+
+def restart(node):
+    node.kill()
+    node.start()
+
+
+@pytest.mark.parametrize(("fault", "message"), [(stall, "the client waited"), (ObservedNode.kill, "the node has ended"), (restart, "the node was deposed")])
+def test_detects_a_fault(tmp_path, fault, message):
+    node = ObservedNode(tmp_path)
+    with pytest.raises(AssertionError, match=message):
+        node.observe(fault, 1)
+
+
+def test_detects_unlimited_memory(tmp_path):
+    node = ObservedNode(tmp_path, queued_max_request_bytes=1 << 40)
+    with pytest.raises(AssertionError, match=r"the node has used \d+ MiB"):
+        # Without a limit, the node needs time to read it all.
+        node.observe(lambda node: send_partial_requests(node, 30), 4)

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterator
 
-from tests.security.matrix.key_files import CA, DAYS, HOST, KEY_PASSWORD, P256, PASSWORD, Kit
-from tests.security.matrix.key_peers import Case, Settings
+from tests.security.matrix.files import CA, DAYS, HOST, KEY_PASSWORD, P256, PASSWORD, Kit
+from tests.security.matrix.peers import Case, Settings
 
 BOTH = ["TLSv1.2", "TLSv1.3"]
 RSA = "RSA -pkeyopt rsa_keygen_bits:"

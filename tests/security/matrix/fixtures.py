@@ -5,7 +5,7 @@ import re
 import shutil
 from pathlib import Path
 
-from tests.security.matrix.key_peers import Case, Settings
+from tests.security.matrix.peers import Case, Settings
 
 # The names of the cases, which are chosen to reach each part of the code in a few seconds.
 SELECTED = re.compile(

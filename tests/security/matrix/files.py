@@ -4,7 +4,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from tests.security.matrix.key_peers import Peer, Settings
+from tests.security.matrix.peers import Peer, Settings
 
 PASSWORD = "store-secret"
 KEY_PASSWORD = "key-secret"
@@ -37,15 +37,13 @@ class Kit:
 
     def openssl(self, arguments: str) -> str:
         done = subprocess.run(["openssl", *shlex.split(arguments)], cwd=self.dir, capture_output=True, text=True, check=False)
-        if done.returncode:
-            raise SystemExit(f"openssl {arguments}: {done.stderr}")
+        assert done.returncode == 0, f"openssl {arguments}: {done.stderr}"
         return done.stdout
 
     def keytool(self, store: str, arguments: str, properties: Settings | None = None) -> str:
         words = ["-debug", "-noprompt", "-keystore", self.path(store), "-storepass", PASSWORD, *shlex.split(arguments)]
         verdict, text = self.java.request("keytool", arguments=words, properties=FEW_ITERATIONS | (properties or {}))
-        if verdict != "yes":
-            raise SystemExit(f"keytool {arguments}: {text}")
+        assert verdict == "yes", f"keytool {arguments}: {text}"
         return store
 
     def issue(self, name: str, issuer: str, extensions: str, *, key: str = P256, key_of: str = "", subject: str = "", options: str = "",

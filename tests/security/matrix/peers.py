@@ -6,6 +6,8 @@ import subprocess
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from tests.harness.cleanup import kill_at_end
+
 Settings = dict[str, str]
 
 
@@ -27,23 +29,19 @@ class Case:
 class Peer:
     """A process that responds to each command with `yes`, `no` or `invalid`, and a text."""
 
-    def __init__(self, name: str, command: list[str | Path], log: Path) -> None:
+    def __init__(self, name: str, command: list, log: Path) -> None:
         self.name = name
         self.log = log
         with log.open("w") as errors:
             self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, encoding="utf-8")
+        kill_at_end(self.process)
 
     def request(self, command: str, **arguments: object) -> tuple[str, str]:
         print(json.dumps({"command": command, **arguments}), file=self.process.stdin, flush=True)
         line = self.process.stdout.readline()
-        if not line:
-            raise SystemExit(f"The peer {self.name} has ended: {self.log.read_text()[-2000:]}")
+        assert line, f"the peer {self.name} has ended: {self.log.read_text()[-2000:]}"
         verdict, _, text = line.rstrip("\n").partition(" ")
         return verdict, text
-
-    def close(self) -> None:
-        self.process.kill()
-        self.process.wait()
 
 
 def handshake(server: Peer, client: Peer, case: Case, version: str) -> tuple[bool, str]:
