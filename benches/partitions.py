@@ -100,7 +100,7 @@ def snapshot(node: Node) -> Result:
     file = max(until("there is a snapshot", lambda: set(node.metadata_log.parent.glob("*.checkpoint")) - before, SLOW_S))
     stop_s(node)
     created, renamed = map(float, run("stat", "--printf=%.W %.Z", file).stdout.split())
-    return {"snapshot_mb": file.stat().st_size / 1e6, "snapshot_s": renamed - created}
+    return {"snapshot_bytes": file.stat().st_size, "snapshot_mb": file.stat().st_size / 1e6, "snapshot_s": renamed - created}
 
 
 def combined(kind: str, base: Path, size: int, limit_s: float = SLOW_S) -> Result:
