@@ -119,7 +119,8 @@ def copy_partitions(node, pattern, target):
 
 def internal_logs(node):
     """Returns the content of the logs of groups and transactions."""
-    return {f"{d.name}/{f.name}": f.read_bytes() for name in ("__consumer_offsets-*", "__transaction_state-*") for d in partition_dirs(node, name) for f in d.glob("*.log")}
+    directories = partition_dirs(node, "__consumer_offsets-*") + partition_dirs(node, "__transaction_state-*")
+    return {f"{d.name}/{f.name}": f.read_bytes() for d in directories for f in d.glob("*.log")}
 
 
 def logs(node, pattern):

@@ -89,7 +89,7 @@ class Directories:
         """Returns (name, kind, producers, transactional id, group) for each kind. The coordinator of the groups is the second broker."""
         # A librdkafka producer caches the state of an unavailable group coordinator, and waits for it forever. Therefore none of them continues.
         kinds = [(client, name, kind) for client in self.clients for name, kind in KINDS.items() if client == "java" or name != "open"]
-        found = [(f"{name}-{client}", kind._replace(producer_continues=kind.producer_continues and client == "java"), self.clients[client]) for client, name, kind in kinds]
+        found = [(f"{name}-{client}", kind if client == "java" else kind._replace(producer_continues=False), self.clients[client]) for client, name, kind in kinds]
         return [(name, kind, producers, f"{name}-{self.round}", group_at(1, f"{name}-{self.round}")) for name, kind, producers in found]
 
     def abandoned(self) -> list[tuple[str, Producers, str, str]]:

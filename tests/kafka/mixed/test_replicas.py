@@ -77,8 +77,8 @@ class Scenario:
 
 @pytest.mark.parametrize("brokers", ["aa", "ka"])
 def test_brokers_replicate(step, tmp_path, brokers):
-    properties = {"broker_session_timeout_ms": SESSION_MS, "leader_imbalance_check_interval_seconds": 1, "replica_lag_time_max_ms": 3000}
-    with Cluster(tmp_path, controllers="k", brokers=brokers, **properties) as cluster:
+    with Cluster(tmp_path, controllers="k", brokers=brokers, broker_session_timeout_ms=SESSION_MS, leader_imbalance_check_interval_seconds=1,
+                 replica_lag_time_max_ms=3000) as cluster:
         scenario = Scenario(cluster)
         step("both are in sync", scenario.create)
         step("a follower that was killed leaves", scenario.kill)
