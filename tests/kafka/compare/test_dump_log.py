@@ -52,8 +52,8 @@ def write(cluster: Cluster) -> None:
         produce(node.bootstrap, f"t-{codec}", compression_type=codec)
     produce(node.bootstrap, "appended", enable_idempotence=True)
     produce(node.bootstrap, "big", count=3000, size=1000, batch_size=16384)
+    produce_in_transactions(node.bootstrap, "txn")
     if node.kind == "kafka":
-        produce_in_transactions(node.bootstrap, "txn")
         side = cluster_side("kafka", cluster)
         for config in ("consumer_byte_rate=1048576,producer_byte_rate=20000000,request_percentage=12.5", "SCRAM-SHA-256=[iterations=8192,password=p]"):
             _, err, status = side.run(f"configs --alter --entity-type users --entity-name 'u\"ä' --add-config {config}")

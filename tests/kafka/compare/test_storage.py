@@ -117,19 +117,6 @@ def prints(command: str) -> Case:
     return Case(lambda side: texts(side, side.base, *command.split()), name=command)
 
 
-def kafka_starts(side: Side) -> None:
-    """Kafka runs on a dynamic quorum of one voter that we formatted, and detects that the directory is the voter."""
-    if side.tool is kafka_tools:
-        return
-    node = Node("kafka", side.base / "start")
-    node.configure(controller_quorum_voters=None, controller_quorum_bootstrap_servers=f"127.0.0.1:{node.controller_port}")
-    eq(side.tool("storage", "", ["format", "-t", CLUSTER, "-c", str(node.file), "--standalone"])[2], 0, "status")
-    node.start()
-    status = kafka_tool("metadata-quorum", "--bootstrap-server", node.bootstrap, "describe", "--status").stdout
-    has(status, '"directoryId": "' + node.meta_properties()["directory.id"] + '", "endpoints": ["CONTROLLER://127.0.0.1:' + f'{node.controller_port}"]')
-    node.stop()
-
-
 WRONG_CONTROLLERS = (
     f"1localhost:9093:{D1}",
     f"x@localhost:9093:{D1}",
@@ -171,7 +158,6 @@ TABLES = (
             formats("controllers for a broker", "-I", f"2@localhost:9094:{D2},", roles="broker", size=241),
             formats("IPv6", "-I", f"1@[::1]:9093:{D1}", size=247),
             formats("no host", "-I", f"1@:9093:{D1}", size=241),
-            kafka_starts,
         ],
     ),
     Table(
@@ -221,3 +207,14 @@ def test_same_results(own_tools, tmp_path, table):
 
 def test_detects_another_line(tmp_path):
     with_kafkas_tool(faulty_tools, tmp_path).check_detects(TABLES[-1])
+
+
+def test_kafka_starts_as_the_only_voter(own_tools, tmp_path):
+    """Kafka runs on a dynamic quorum of one voter that we formatted, and detects that the directory is the voter."""
+    node = Node("kafka", tmp_path)
+    node.configure(controller_quorum_voters=None, controller_quorum_bootstrap_servers=f"127.0.0.1:{node.controller_port}")
+    eq(own_tools("storage", "", ["format", "-t", CLUSTER, "-c", str(node.file), "--standalone"])[2], 0, "status")
+    node.start()
+    status = kafka_tool("metadata-quorum", "--bootstrap-server", node.bootstrap, "describe", "--status").stdout
+    has(status, f'"directoryId": "{node.meta_properties()["directory.id"]}", "endpoints": ["CONTROLLER://127.0.0.1:{node.controller_port}"]')
+    node.stop()

@@ -23,7 +23,7 @@ import org.apache.kafka.coordinator.group.generated.*;
  * Prints the responses and records of Kafka's coordinator for random consumers: `ConsumerGroups [CONVERSATIONS [LINES]]`.
  *
  * A line is an event, `=>`, its records and its response, `|`, and the running timers: `Sa` for the session of `a`, `Ra` for its rebalance
- * timeout. `spec/src/group/consumer/tests/world.rs` reads them. Ids are single letters, which a small hash table keeps in order.
+ * timeout. `spec/src/group/consumer/tests/golden.rs` reads them. Ids are single letters, which a small hash table keeps in order.
  *
  * Bugs that later releases have fixed are fixed here as well, or avoided: an empty group has the target assignment of its epoch
  * (KAFKA-20442), and a static member that is away has nothing to revoke (KAFKA-20641). In 1,500 conversations of 100 lines, one line
