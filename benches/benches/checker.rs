@@ -73,8 +73,8 @@ fn parts<M: Explorable>(c: &mut Criterion, name: &str, model: &M) {
     }
     row("successors", successors, &mut || {
         for (_, bytes) in &states {
-            model.each_successor(black_box(bytes), |landmarks, next| {
-                black_box((landmarks, next));
+            model.each_successor(black_box(bytes), |witnesses, next| {
+                black_box((witnesses, next));
             });
         }
     });

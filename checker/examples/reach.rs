@@ -1,4 +1,4 @@
-//! Explores small worlds of a model and prints how many states each has: `checker/coverage` counts which lines of the core that runs.
+//! Explores a model within small bounds and prints how many states each has: `checker/coverage` counts which lines of the core that runs.
 //!
 //!     cargo run --release -p kraftig-checker --example reach -- quorum
 
@@ -7,7 +7,7 @@ use std::collections::HashSet;
 use kraftig_spec::model::Explorable;
 use kraftig_spec::model::broker::{self, BrokerModel};
 use kraftig_spec::model::cluster::{self, ClusterModel};
-use kraftig_spec::model::group::{self, GroupModel, Speaks};
+use kraftig_spec::model::group::{self, GroupModel};
 use kraftig_spec::model::partition::{self, Faults, PartitionModel};
 use kraftig_spec::model::quorum::{self, Changes, QuorumModel, Snapshots};
 use kraftig_spec::model::transaction::{self, Protocol, TransactionModel};
@@ -66,10 +66,10 @@ fn quorum() {
 
 fn group() {
     for (speaks, is_static, partitions, generations) in [
-        (Speaks::Eager, false, 2, 2),
-        (Speaks::Eager, true, 1, 2),
-        (Speaks::Cooperative, false, 2, 2),
-        (Speaks::Consumer, false, 2, 3),
+        (group::Protocol::Eager, false, 2, 2),
+        (group::Protocol::Eager, true, 1, 2),
+        (group::Protocol::Cooperative, false, 2, 2),
+        (group::Protocol::Consumer, false, 2, 3),
     ] {
         let bounds = group::Bounds {
             speaks,

@@ -1,8 +1,144 @@
-//! Preprocesses the command line.
+//! The parts of the command line that several commands share.
 
 use std::ffi::OsString;
 
-use clap::Command;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
+use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
+use kraftig_checker::engine::free_memory;
+use kraftig_spec::model::Named;
+
+use crate::models::{self, Changes, Flags, Instance, Model, names};
+
+/// A model with its flags, and the arguments `A` of a command. Each model is a subcommand.
+pub(crate) struct Selection<A> {
+    pub(crate) model: &'static Model,
+    pub(crate) flags: Box<dyn Flags>,
+    pub(crate) changes: Changes,
+    pub(crate) args: A,
+}
+
+impl<A> Selection<A> {
+    pub(crate) fn instantiate(&self) -> Result<Instance, String> {
+        self.flags.instantiate(&self.changes)
+    }
+}
+
+impl<A: Args> Args for Selection<A> {
+    fn augment_args(command: Command) -> Command {
+        with_models(command, |model, command| {
+            let without = Arg::new("without")
+                .long("without")
+                .value_name("PROPERTY")
+                .action(ArgAction::Append)
+                .value_parser(|name: &str| model.property(name))
+                .hide((model.properties)().is_empty())
+                .help("Treat this property as always true. May be repeated");
+            let command = (model.flags.add_to)(command).arg(mutant_flag(model)).arg(without);
+            Some(A::augment_args(command))
+        })
+    }
+
+    fn augment_args_for_update(command: Command) -> Command {
+        Self::augment_args(command)
+    }
+}
+
+impl<A: Args> FromArgMatches for Selection<A> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let (model, changes, matches) = selected_model(matches);
+        let flags = (model.flags.parse)(matches)?;
+        Ok(Self { model, flags, changes, args: A::from_arg_matches(matches)? })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|parsed| *self = parsed)
+    }
+}
+
+/// Adds a subcommand for each model for which `add_flags` returns one.
+pub(crate) fn with_models(
+    command: Command,
+    add_flags: fn(&'static Model, Command) -> Option<Command>,
+) -> Command {
+    let subcommands = models::ALL.iter().filter_map(|model| {
+        Some(add_flags(model, Command::new(model.name))?.about(model.about).long_about(None))
+    });
+    command.subcommands(subcommands).subcommand_required(true).arg_required_else_help(true)
+}
+
+/// Returns the model that a subcommand of [`with_models`] selects, its `--mutant` and `--without`, and all its arguments.
+pub(crate) fn selected_model(matches: &ArgMatches) -> (&'static Model, Changes, &ArgMatches) {
+    let (name, matches) = matches.subcommand().expect("a subcommand is required");
+    let values = |flag| {
+        let values = matches.try_get_many::<&'static str>(flag).ok().flatten();
+        values.unwrap_or_default().copied().collect()
+    };
+    (
+        models::named(name),
+        Changes { mutants: values("mutant"), without: values("without") },
+        matches,
+    )
+}
+
+pub(crate) fn mutant_flag(model: &'static Model) -> Arg {
+    let list = format!("kraftig-check mutants {} --list", model.name);
+    Arg::new("mutant")
+        .long("mutant")
+        .value_name("NAME")
+        .action(ArgAction::Append)
+        .value_parser(|name: &str| model.mutant(name))
+        .hide(!model.has_known_bugs())
+        .help(format!(
+            "Inject this bug into the server's functions (see `{list}`). May be repeated"
+        ))
+}
+
+/// Returns a parser for the names of the models that a command supports.
+pub(crate) fn model_name(
+    is_supported: fn(&Model) -> bool,
+) -> impl TypedValueParser<Value = &'static Model> {
+    let supported = models::ALL.iter().filter(|model| is_supported(model));
+    let values = supported.map(|model| PossibleValue::new(model.name).help(model.about));
+    PossibleValuesParser::new(values).map(|name| models::named(&name))
+}
+
+/// Parses the name of a variant.
+pub(crate) fn variant<T: Named>(name: &str) -> Result<T, String> {
+    T::named(name).ok_or_else(|| format!("'{name}' is none of {}", names(T::ALL).join(", ")))
+}
+
+/// Returns the default of `--threads`.
+pub(crate) fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}
+
+pub(crate) fn threads(text: &str) -> Result<usize, String> {
+    match text.parse() {
+        Ok(count @ 1..) => Ok(count),
+        _ => Err(format!("'{text}' is not a number from 1 on")),
+    }
+}
+
+/// Returns the default of `--memory`.
+pub(crate) fn default_memory() -> usize {
+    free_memory() / 4 * 3
+}
+
+/// Parses a number of bytes with an optional unit.
+pub(crate) fn size(text: &str) -> Result<usize, String> {
+    let digits = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());
+    let unit = match &text[digits.len()..] {
+        "KiB" => 1 << 10,
+        "MiB" => 1 << 20,
+        "GiB" => 1 << 30,
+        _ => 0,
+    };
+    let bytes = digits.parse::<usize>().ok().and_then(|count| count.checked_mul(unit));
+    match bytes {
+        Some(bytes @ 1..) => Ok(bytes),
+        _ => Err(format!("'{text}' is not a size such as 512MiB or 8GiB")),
+    }
+}
 
 /// Moves the name of a model in front of the flags that precede it: each model has its own flags, so clap must know it first. `live --json
 /// quorum` becomes `live quorum --json`.

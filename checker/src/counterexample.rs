@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use kraftig_spec::model::proof::{self, Explanation};
-use kraftig_spec::model::{Explorable, Story, Told, brief};
+use kraftig_spec::model::{Path, PathStep, brief};
 use serde_json::{Value, json};
 
 use crate::pre_votes::PreVotes;
@@ -15,7 +15,7 @@ pub(crate) struct Counterexample {
     /// The meaning of the violated property and the nodes that violate it, or empty if unknown.
     pub(crate) why: String,
     /// The initial state and each step.
-    pub(crate) story: Story,
+    pub(crate) path: Path,
     /// For an infinite behaviour, the step after which its loop begins: the last step leads back to there. If this is the last step, the
     /// behaviour ends there.
     pub(crate) begins: Option<usize>,
@@ -23,26 +23,24 @@ pub(crate) struct Counterexample {
 
 impl Counterexample {
     /// Creates a counterexample from a path whose last state violates a property.
-    pub(crate) fn path(title: String, why: String, mut story: Story) -> Self {
-        PreVotes::correct(&mut story.steps);
-        Self { title, why, story, begins: None }
+    pub(crate) fn new(title: String, why: String, mut path: Path) -> Self {
+        PreVotes::correct(&mut path.steps);
+        Self { title, why, path, begins: None }
     }
 
-    /// Creates a counterexample from a path of a search that violates `property` in its last state.
-    pub(crate) fn of<M: Explorable>(
-        model: &M,
-        title: String,
-        property: &str,
-        path: &[M::State],
-    ) -> Self {
-        let mut why = explained(model.meaning(property), model.culprits(path, property));
-        why.push_str(&in_proof(property, &model.explanations(path)));
-        Self::path(title, why, model.story(path))
+    /// Creates a counterexample for a liveness property from a path whose loop begins after step `begins`.
+    pub(crate) fn lasso(property: &str, path: Path, begins: usize) -> Self {
+        let then = match path.steps.len() - 1 - begins {
+            0 => "then nothing happens any more".to_owned(),
+            steps => format!("then a loop of {steps}"),
+        };
+        let title = format!("{property} is broken: {begins} steps, {then}");
+        Self { title, why: String::new(), path, begins: Some(begins) }
     }
 
     /// Returns the number of steps.
     pub(crate) fn last(&self) -> usize {
-        self.story.steps.len().saturating_sub(1)
+        self.path.steps.len().saturating_sub(1)
     }
 
     /// Returns the step after which the loop begins, if the loop has any steps.
@@ -52,11 +50,11 @@ impl Counterexample {
 
     /// Formats the counterexample as text.
     pub(crate) fn text(&self) -> String {
-        let Self { title, why, story: Story { lanes, steps }, begins } = self;
-        let part = |steps: &[Told]| Story { lanes: lanes.clone(), steps: steps.to_vec() };
+        let Self { title, why, path: Path { lanes, steps }, begins } = self;
+        let part = |steps: &[PathStep]| Path { lanes: lanes.clone(), steps: steps.to_vec() };
         let Some(begins) = *begins else {
             let title = if why.is_empty() { title.clone() } else { format!("{title}.\n{why}") };
-            return table(&title, &self.story);
+            return table(&title, &self.path);
         };
         let stem = table(title, &part(&steps[..=begins]));
         let Some(begins) = self.round() else {
@@ -68,9 +66,9 @@ impl Counterexample {
     }
 
     /// Returns the steps as JSON.
-    pub(crate) fn machine(&self) -> Value {
-        let Self { title, why, story, begins } = self;
-        let actions: Vec<_> = story.steps.iter().skip(1).map(|told| &told.action).collect();
+    pub(crate) fn json(&self) -> Value {
+        let Self { title, why, path, begins } = self;
+        let actions: Vec<_> = path.steps.iter().skip(1).map(|step| &step.action).collect();
         match begins {
             None => json!({ "title": title, "why": why, "steps": actions }),
             Some(begins) => {
@@ -82,15 +80,15 @@ impl Counterexample {
 }
 
 /// Explains a violated property and names the nodes that violate it.
-pub(crate) fn explained(meaning: &str, culprits: Option<String>) -> String {
-    let culprits = culprits.map(|culprits| format!("Broken by {culprits}."));
-    let sentences = [Some(meaning.to_owned()), culprits];
+pub(crate) fn explained(meaning: &str, violators: Option<String>) -> String {
+    let violators = violators.map(|violators| format!("Broken by {violators}."));
+    let sentences = [Some(meaning.to_owned()), violators];
     let sentences = sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty());
     sentences.collect::<Vec<_>>().join(" ")
 }
 
 /// Names the steps of the proved protocol that the steps of a path consist of, and the rule that one of them breaks.
-fn in_proof(property: &str, explanations: &[Explanation]) -> String {
+pub(crate) fn in_proof(property: &str, explanations: &[Explanation]) -> String {
     let numbered = || explanations.iter().enumerate().map(|(at, it)| (at + 1, it));
     let steps: Vec<_> = numbered()
         .filter(|(_, it)| !it.steps.is_empty())
@@ -109,15 +107,15 @@ fn in_proof(property: &str, explanations: &[Explanation]) -> String {
 }
 
 /// Formats a path as a table: each step, and the columns that it changed.
-pub(crate) fn table(title: &str, story: &Story) -> String {
-    table_from(0, title, story)
+pub(crate) fn table(title: &str, path: &Path) -> String {
+    table_from(0, title, path)
 }
 
 /// The same as [`table`], but numbers the steps from `first`.
-fn table_from(first: usize, title: &str, story: &Story) -> String {
-    let before = [None].into_iter().chain(story.steps.iter().map(Some));
-    let steps = before.zip(&story.steps).map(|(before, told)| row(before, told));
-    let rows: Vec<_> = [heading(&story.lanes)].into_iter().chain(steps).collect();
+fn table_from(first: usize, title: &str, path: &Path) -> String {
+    let before = [None].into_iter().chain(path.steps.iter().map(Some));
+    let steps = before.zip(&path.steps).map(|(before, step)| row(before, step));
+    let rows: Vec<_> = [heading(&path.lanes)].into_iter().chain(steps).collect();
     let colon = if title.ends_with('.') { "" } else { ":" };
     format!("{title}{colon}\n\n{}", render(first, &rows))
 }
@@ -127,7 +125,7 @@ fn heading(lanes: &[String]) -> Vec<String> {
     first.into_iter().chain(lanes.iter().cloned()).collect()
 }
 
-fn row(before: Option<&Told>, after: &Told) -> Vec<String> {
+fn row(before: Option<&PathStep>, after: &PathStep) -> Vec<String> {
     let lane = |lane: usize| {
         let same = before.is_some_and(|before| before.lanes[lane] == after.lanes[lane]);
         if same { String::new() } else { brief(&after.lanes[lane]).replacen(" log", "\nlog", 1) }
@@ -177,35 +175,35 @@ mod tests {
     #[test]
     fn every_path_can_be_walked_again() {
         let model = QuorumModel::new(Bounds::of((3, 2, 1), Some(1))).unwrap();
-        let mut path = vec![model.initial()];
+        let mut states = vec![model.initial()];
         for step in 0..12 {
-            let mut found = model.transitions(&path[step]);
-            path.push(found.swap_remove(step * 7 % found.len()).next);
+            let mut found = model.transitions(&states[step]);
+            states.push(found.swap_remove(step * 7 % found.len()).next);
         }
-        let story = model.story(&path);
+        let path = model.describe_path(&states);
 
-        assert_eq!(story.lanes, ["node 1", "node 2", "node 3", "committed"]);
-        assert_eq!(story.steps.len(), 13);
-        for steps in story.steps.windows(2) {
+        assert_eq!(path.lanes, ["node 1", "node 2", "node 3", "committed"]);
+        assert_eq!(path.steps.len(), 13);
+        for steps in path.steps.windows(2) {
             assert_ne!(steps[0].lanes, steps[1].lanes, "{} changes nothing", steps[1].action);
         }
-        let table = table("twelve steps", &story);
+        let table = table("twelve steps", &path);
         // Every step must be listed with its changes.
         assert!(table.lines().any(|line| line.starts_with("12 ")), "{table}");
         assert!(table.contains("times out") && table.contains("log ["), "{table}");
     }
 
-    fn told(action: &str, epoch: &str) -> Told {
+    fn step(action: &str, epoch: &str) -> PathStep {
         let lanes = vec![vec![("epoch", epoch.to_owned())]];
-        Told { action: action.to_owned(), message: None, lanes }
+        PathStep { action: action.to_owned(), message: None, lanes }
     }
 
     #[test]
-    fn a_loop_is_told_apart_from_its_stem() {
-        let steps = vec![told("start", "0"), told("a", "1"), told("b", "2"), told("c", "1")];
-        let story = Story { lanes: vec!["node 1".to_owned()], steps };
+    fn a_loop_is_separate_from_its_stem() {
+        let steps = vec![step("start", "0"), step("a", "1"), step("b", "2"), step("c", "1")];
+        let path = Path { lanes: vec!["node 1".to_owned()], steps };
         let title = "never".to_owned();
-        let mut it = Counterexample { title, why: String::new(), story, begins: Some(1) };
+        let mut it = Counterexample { title, why: String::new(), path, begins: Some(1) };
         let wanted = "\
 never:
 
@@ -223,19 +221,19 @@ the loop, for ever:
 3    c               e1
 ";
         assert_eq!(it.text(), wanted);
-        assert_eq!(it.machine(), json!({ "title": "never", "stem": ["a"], "loop": ["b", "c"] }));
+        assert_eq!(it.json(), json!({ "title": "never", "stem": ["a"], "loop": ["b", "c"] }));
 
         it.begins = Some(3);
         assert_eq!(it.round(), None);
         assert!(it.text().ends_with(
             "3    c             e1\n\nso it stays for ever: nothing happens any more\n"
         ));
-        assert_eq!(it.machine()["loop"], json!([]));
+        assert_eq!(it.json()["loop"], json!([]));
     }
 
     #[test]
     fn what_did_not_change_is_left_out() {
-        let told = |action: &str, epoch: &str, log: &str| Told {
+        let step = |action: &str, epoch: &str, log: &str| PathStep {
             action: action.to_owned(),
             message: None,
             lanes: vec![
@@ -244,11 +242,11 @@ the loop, for ever:
             ],
         };
         let steps = vec![
-            told("start", "1", "[|]"),
-            told("1 times out; 1 crashes", "2", "[|]"),
-            told("1 appends", "2", "[|2:v1]"),
+            step("start", "1", "[|]"),
+            step("1 times out; 1 crashes", "2", "[|]"),
+            step("1 appends", "2", "[|2:v1]"),
         ];
-        let story = Story { lanes: vec!["node 1".to_owned(), "committed".to_owned()], steps };
+        let path = Path { lanes: vec!["node 1".to_owned(), "committed".to_owned()], steps };
         let wanted = "\
 two steps:
 
@@ -261,6 +259,6 @@ two steps:
 2    1 appends     Leader e2
                    log [|2:v1]
 ";
-        assert_eq!(table("two steps", &story), wanted);
+        assert_eq!(table("two steps", &path), wanted);
     }
 }

@@ -10,13 +10,13 @@ pub(crate) mod walk;
 use std::fmt::{self, Write as _};
 use std::fs::File;
 use std::io::Write as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use kraftig_spec::model::{Story, brief};
+use kraftig_spec::model::{Path, Witness, brief};
 
 use crate::counterexample::Counterexample;
-use crate::live::report::LiveReport;
-use crate::report::{Cost, Report, Subject, grouped, per_second, singular};
+use crate::report::liveness::LiveReport;
+use crate::report::{Cost, Report, Subject, Verdict, grouped, per_second, singular};
 
 const STYLE: &str = include_str!("html/style.css");
 const SCRIPT: &str = include_str!("html/script.js");
@@ -51,7 +51,7 @@ pub(crate) struct Page {
 }
 
 impl Page {
-    pub(crate) fn create(path: &Path) -> Result<Self, String> {
+    pub(crate) fn create(path: &std::path::Path) -> Result<Self, String> {
         let path = path.to_owned();
         match File::create(&path) {
             Ok(file) => Ok(Self { path, file }),
@@ -64,15 +64,15 @@ impl Page {
     }
 }
 
-fn failed(path: &Path, error: &std::io::Error) -> String {
+fn failed(path: &std::path::Path, error: &std::io::Error) -> String {
     format!("--html {}: {error}", path.display())
 }
 
 /// Returns the page for a check.
 pub(crate) fn of_check(report: &Report) -> String {
-    let Report { subject, verdict, sentence, complete, compared, levels, .. } = report;
-    let Report { unique, generated, landmarks, .. } = report;
-    let mut page = begin(subject, verdict, sentence);
+    let Report { subject, verdict, complete, compared, levels, .. } = report;
+    let Report { unique, generated, witnesses, .. } = report;
+    let mut page = begin(subject, verdict);
     let depth = grouped(report.depth as u64);
     // Random walks do not compare states.
     let (counts, rate) = if *unique > 0 {
@@ -97,10 +97,10 @@ pub(crate) fn of_check(report: &Report) -> String {
         let _ = write!(page, "<section>\n<h2>States by level</h2>\n{plot}</section>\n");
     }
     page.push_str("<div class=\"pair\">\n");
-    let rows = report.properties.iter().map(|it| (it.name, it.meaning, &*it.standing, None));
+    let rows = report.properties.iter().map(|it| (it.name, it.meaning, it.status, None));
     page.push_str(&properties("Properties", rows));
-    if !landmarks.is_empty() {
-        page.push_str(&coverage(landmarks, *complete));
+    if !witnesses.is_empty() {
+        page.push_str(&coverage(witnesses, *complete));
     }
     page.push_str("</div>\n");
     page.push_str(&end());
@@ -109,8 +109,8 @@ pub(crate) fn of_check(report: &Report) -> String {
 
 /// Returns the page for liveness properties.
 pub(crate) fn of_live(report: &LiveReport) -> String {
-    let LiveReport { subject, verdict, sentence, complete, states, .. } = report;
-    let mut page = begin(subject, verdict, sentence);
+    let LiveReport { subject, verdict, complete, states, .. } = report;
+    let mut page = begin(subject, verdict);
     let counts = [
         ("states", grouped(*states), seen(*complete)),
         ("edges", grouped(report.edges), "steps that change a state"),
@@ -119,20 +119,20 @@ pub(crate) fn of_live(report: &LiveReport) -> String {
     page.push_str(&figures(&counts, ("states", *states), &report.cost));
     page.push_str(&bounds(subject, "compared whole", *complete));
     page.push_str(&counterexamples(&report.counterexamples));
-    let rows = report.promises.iter().map(|it| (it.name, "", it.standing, Some(it.owed())));
-    page.push_str(&properties("Promises", rows));
+    let rows = report.properties.iter().map(|it| (it.name, "", it.status, Some(it.pending_text())));
+    page.push_str(&properties("Liveness properties", rows));
     page.push_str(&end());
     page
 }
 
 /// Returns the page up to the verdict.
-fn begin(Subject { model, .. }: &Subject, verdict: &str, sentence: &str) -> String {
-    let (class, mark) = match verdict {
+fn begin(Subject { model, .. }: &Subject, verdict: &Verdict) -> String {
+    let (class, mark) = match verdict.name {
         "clean" => ("good", "✓"),
         "violated" => ("bad", "✕"),
         _ => ("doubt", "!"),
     };
-    let (verdict, sentence) = (Escaped(verdict), Escaped(sentence));
+    let (verdict, sentence) = (Escaped(verdict.name), Escaped(&verdict.sentence));
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
@@ -204,8 +204,8 @@ fn properties<'a>(
     rows: impl Iterator<Item = (&'a str, &'a str, &'a str, Option<String>)>,
 ) -> String {
     let mut text = format!("<section class=\"properties\">\n<h2>{title}</h2>\n<table>\n");
-    for (name, meaning, standing, more) in rows {
-        let (class, mark) = match standing {
+    for (name, meaning, status, more) in rows {
+        let (class, mark) = match status {
             "holds" | "kept" => ("good", "✓"),
             "violated" | "broken" => ("bad", "✕"),
             _ => ("doubt", "·"),
@@ -219,7 +219,7 @@ fn properties<'a>(
             text,
             "<tr class=\"{class}\"><th scope=\"row\">{}{meaning}</th><td><span class=\"mark\" aria-hidden=\"true\">{mark}</span> {}</td>{}</tr>",
             Escaped(name),
-            Escaped(standing),
+            Escaped(status),
             more.unwrap_or_default(),
         );
     }
@@ -228,11 +228,11 @@ fn properties<'a>(
 }
 
 /// The bars have a logarithmic scale, so that rare events are visible beside frequent ones.
-fn coverage(landmarks: &[(String, bool, u64)], complete: bool) -> String {
+fn coverage(witnesses: &[(Witness, u64)], complete: bool) -> String {
     let log = |count: u64| (plot::drawn(count) + 1.0).ln();
-    let most = landmarks.iter().map(|(_, _, count)| log(*count)).fold(1.0, f64::max);
+    let most = witnesses.iter().map(|(_, count)| log(*count)).fold(1.0, f64::max);
     let mut text = "<section class=\"coverage\">\n<h2>Coverage</h2>\n<table>\n".to_owned();
-    for (name, required, count) in landmarks {
+    for (Witness { name, required }, count) in witnesses {
         let (class, outcome) = match (count, required) {
             (0, true) if complete => ("bad", "not seen".to_owned()),
             (0, true) => ("none", "not yet".to_owned()),
@@ -251,7 +251,7 @@ fn coverage(landmarks: &[(String, bool, u64)], complete: bool) -> String {
             Escaped(name)
         );
     }
-    text.push_str("</table>\n<p class=\"note\">How often each was come across; bars are logarithmic.</p>\n</section>\n");
+    text.push_str("</table>\n<p class=\"note\">How often each was reached; bars are logarithmic.</p>\n</section>\n");
     text
 }
 
@@ -261,8 +261,8 @@ fn counterexamples(all: &[Counterexample]) -> String {
 
 /// Returns the steps as a diagram, and beside it the details of the step that the slider selects, initially `shown`.
 fn counterexample(number: usize, it: &Counterexample, shown: usize) -> String {
-    let (story, last) = (&it.story, it.last());
-    let wide = if story.lanes.len() > diagram::MAX_LANES { " wide" } else { "" };
+    let (path, last) = (&it.path, it.last());
+    let wide = if path.lanes.len() > diagram::MAX_LANES { " wide" } else { "" };
     let (begins, round) = match it.round() {
         Some(begins) => (
             format!(" data-begins=\"{begins}\""),
@@ -283,7 +283,7 @@ fn counterexample(number: usize, it: &Counterexample, shown: usize) -> String {
         why(&it.why),
         diagram::sequence(it)
     );
-    for step in 0..story.steps.len() {
+    for step in 0..path.steps.len() {
         text.push_str(&difference(it, step));
     }
     text.push_str("</div>\n</div>\n</section>\n");
@@ -311,18 +311,18 @@ fn turn(it: &Counterexample, step: usize) -> Option<String> {
 
 /// Returns all lanes after a step: changed lanes with each field, others on one line.
 fn difference(it: &Counterexample, step: usize) -> String {
-    let story = &it.story;
-    let told = &story.steps[step];
-    let before = step.checked_sub(1).map(|before| &story.steps[before]);
+    let path = &it.path;
+    let current = &path.steps[step];
+    let before = step.checked_sub(1).map(|before| &path.steps[before]);
     let mut text = format!(
-        "<div class=\"told\" data-step=\"{step}\">\n<p class=\"action\"><b>{step}</b> {}</p>\n",
-        Escaped(&told.action)
+        "<div class=\"details\" data-step=\"{step}\">\n<p class=\"action\"><b>{step}</b> {}</p>\n",
+        Escaped(&current.action)
     );
     if let Some(turn) = turn(it, step) {
         let _ = writeln!(text, "<p class=\"turn\">{}</p>", Escaped(&turn));
     }
-    for (lane, name) in story.lanes.iter().enumerate() {
-        let fields = &told.lanes[lane];
+    for (lane, name) in path.lanes.iter().enumerate() {
+        let fields = &current.lanes[lane];
         let before = before.map(|before| &before.lanes[lane]);
         if before == Some(fields) {
             let _ = writeln!(
@@ -337,7 +337,7 @@ fn difference(it: &Counterexample, step: usize) -> String {
         let _ = writeln!(text, "<div class=\"lane{class}\"><h3>{}</h3><table>", Escaped(name));
         for (at, (field, value)) in fields.iter().enumerate() {
             let old = before.and_then(|before| before.get(at)).map(|(_, old)| old.as_str());
-            if ever(story, lane, at) {
+            if ever(path, lane, at) {
                 text.push_str(&row(field, old, value));
             }
         }
@@ -348,8 +348,8 @@ fn difference(it: &Counterexample, step: usize) -> String {
 }
 
 /// Returns whether the field has a value in any step. Other fields are hidden.
-fn ever(story: &Story, lane: usize, field: usize) -> bool {
-    let values = story.steps.iter().filter_map(|told| told.lanes[lane].get(field));
+fn ever(path: &Path, lane: usize, field: usize) -> bool {
+    let values = path.steps.iter().filter_map(|step| step.lanes[lane].get(field));
     values.into_iter().any(|(_, value)| !value.is_empty())
 }
 
@@ -373,10 +373,10 @@ fn row(field: &str, old: Option<&str>, value: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kraftig_spec::model::Told;
+    use kraftig_spec::model::PathStep;
 
-    use crate::live::report::Promised;
-    use crate::report::Judged;
+    use crate::report::PropertyResult;
+    use crate::report::liveness::LivenessResult;
 
     use super::*;
 
@@ -384,51 +384,30 @@ mod tests {
 
     fn counterexample(title: &str) -> Counterexample {
         let lanes = vec![HOSTILE.to_owned(), "committed".to_owned()];
-        let told = |value: &str| Told {
+        let step = |value: &str| PathStep {
             action: format!("{HOSTILE}, answer lost; {HOSTILE} crashes"),
             message: Some((0, 1)),
             lanes: vec![vec![("role", value.to_owned())], vec![("", format!("{HOSTILE}{value}"))]],
         };
-        let steps = vec![told("one"), told(HOSTILE), told("three"), told(HOSTILE)];
-        Counterexample::path(title.to_owned(), HOSTILE.to_owned(), Story { lanes, steps })
+        let steps = vec![step("one"), step(HOSTILE), step("three"), step(HOSTILE)];
+        Counterexample::new(title.to_owned(), HOSTILE.to_owned(), Path { lanes, steps })
     }
 
     fn subject() -> Subject {
-        let text = HOSTILE.to_owned();
-        Subject {
-            name: "quorum",
-            model: text.clone(),
-            network: text.clone(),
-            bounds: text.clone(),
-            bounds_machine: serde_json::Value::Null,
-            mutants: vec![text],
-            left_out: Vec::new(),
-        }
+        let (network, bounds) = (HOSTILE.to_owned(), HOSTILE.to_owned());
+        Subject { model: HOSTILE, network, bounds, mutants: vec![HOSTILE], ..Subject::default() }
     }
 
-    const COST: Cost = Cost { seconds: 0.0, threads: 1, peak_bytes: 0 };
-
     fn check() -> String {
-        let text = HOSTILE.to_owned();
         of_check(&Report {
             subject: subject(),
-            engine: "kraftig",
-            compared: String::new(),
-            seen_bytes: 0,
-            resumed: 0,
-            sample: None,
-            spilled: 0,
-            verdict: text.clone(),
-            sentence: text.clone(),
-            complete: false,
+            verdict: Verdict::new(HOSTILE, HOSTILE, 1),
             unique: 2,
-            generated: 3,
-            depth: 1,
             levels: vec![1, 1],
-            cost: COST,
-            properties: vec![Judged { name: HOSTILE, standing: text.clone(), meaning: HOSTILE }],
-            landmarks: vec![(text, true, 0)],
+            properties: vec![PropertyResult { name: HOSTILE, status: HOSTILE, meaning: HOSTILE }],
+            witnesses: vec![(Witness { name: HOSTILE, required: true }, 0)],
             counterexamples: vec![counterexample(HOSTILE)],
+            ..Report::default()
         })
     }
 
@@ -437,16 +416,10 @@ mod tests {
         let broken = Counterexample { begins: Some(begins), ..counterexample(HOSTILE) };
         of_live(&LiveReport {
             subject: subject(),
-            verdict: "violated",
-            sentence: HOSTILE,
-            complete: true,
-            states: 3,
-            edges: 3,
-            depth: 2,
-            cost: COST,
-            graph_bytes: 0,
-            promises: vec![Promised { name: HOSTILE, standing: "broken", owed: 1 }],
+            verdict: Verdict::new("violated", HOSTILE, 1),
+            properties: vec![LivenessResult { name: HOSTILE, status: "broken", pending: 1 }],
             counterexamples: vec![broken],
+            ..LiveReport::default()
         })
     }
 
@@ -487,8 +460,8 @@ mod tests {
     #[test]
     fn a_loop_is_marked_where_it_begins_and_where_it_closes() {
         let turns = |page: &str| {
-            let told = page.split("<div class=\"told\"").skip(1);
-            told.map(|step| step.contains("<p class=\"turn\">")).collect::<Vec<_>>()
+            let details = page.split("<div class=\"details\"").skip(1);
+            details.map(|step| step.contains("<p class=\"turn\">")).collect::<Vec<_>>()
         };
         let page = live(1);
         assert!(
@@ -496,7 +469,11 @@ mod tests {
             "{page}"
         );
         assert_eq!(turns(&page), [false, true, false, true]);
-        assert_eq!(page.matches("class=\"turn\"").count(), 4, "two told, two drawn");
+        assert_eq!(
+            page.matches("class=\"turn\"").count(),
+            4,
+            "two in the details, two in the diagram"
+        );
         assert_eq!(page.matches("class=\"around\"").count(), 1);
         // The behaviour ends, so there is no loop.
         let page = live(3);

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use kraftig_spec::model::Told;
+use kraftig_spec::model::PathStep;
 
-const NO_ANSWER: &str = ", answer lost";
+const RESPONSE_LOST: &str = ", answer lost";
 const ARRIVES: &str = ": its answer arrives";
 
 /// The voter that granted the last necessary pre-vote, for each candidate. Both are lanes.
@@ -18,7 +18,7 @@ pub(crate) struct PreVotes {
 
 impl PreVotes {
     /// Corrects all steps of a path.
-    pub(crate) fn correct(steps: &mut [Told]) -> Self {
+    pub(crate) fn correct(steps: &mut [PathStep]) -> Self {
         let mut known = Self::default();
         for at in 1..steps.len() {
             let (before, after) = steps.split_at_mut(at);
@@ -28,38 +28,41 @@ impl PreVotes {
     }
 
     /// Corrects a step if only the previous state is known. Then the sender of the last response is unknown.
-    pub(crate) fn alone(before: &Told, told: &mut Told) {
-        Self::default().step(before, told);
-        if let Some((from, to)) = told.message
-            && told.action.contains(ARRIVES)
+    pub(crate) fn alone(before: &PathStep, step: &mut PathStep) {
+        Self::default().step(before, step);
+        if let Some((from, to)) = step.message
+            && step.action.contains(ARRIVES)
             && has_enough(before, to)
         {
-            told.action = told.action.replace(&format!(" -> {}{ARRIVES}", from + 1), ARRIVES);
+            step.action = step.action.replace(&format!(" -> {}{ARRIVES}", from + 1), ARRIVES);
         }
     }
 
     /// Corrects a step that follows `before`.
-    pub(crate) fn step(&mut self, before: &Told, told: &mut Told) {
-        let Some((from, to)) = told.message.filter(|_| told.action.starts_with("PreVote ")) else {
+    pub(crate) fn step(&mut self, before: &PathStep, step: &mut PathStep) {
+        let Some((from, to)) = step.message.filter(|_| step.action.starts_with("PreVote ")) else {
             return;
         };
-        if told.action.contains(NO_ANSWER) && !has_enough(before, from) && has_enough(told, from) {
-            told.action = told.action.replace(NO_ANSWER, ", answer on its way");
+        if step.action.contains(RESPONSE_LOST)
+            && !has_enough(before, from)
+            && has_enough(step, from)
+        {
+            step.action = step.action.replace(RESPONSE_LOST, ", answer on its suffix");
             self.granted.insert(from, to);
-        } else if told.action.contains(ARRIVES)
+        } else if step.action.contains(ARRIVES)
             && has_enough(before, to)
             && let Some(voter) = self.granted.remove(&to)
         {
             // The response is sent from the voter to the candidate.
-            let way = |voter: usize| format!(" -> {}{ARRIVES}", voter + 1);
-            told.action = told.action.replace(&way(from), &way(voter));
-            told.message = Some((voter, to));
+            let suffix = |voter: usize| format!(" -> {}{ARRIVES}", voter + 1);
+            step.action = step.action.replace(&suffix(from), &suffix(voter));
+            step.message = Some((voter, to));
         }
     }
 }
 
-fn has_enough(told: &Told, lane: usize) -> bool {
-    told.lanes[lane].iter().any(|(name, value)| *name == "votes" && value == "enough")
+fn has_enough(step: &PathStep, lane: usize) -> bool {
+    step.lanes[lane].iter().any(|(name, value)| *name == "votes" && value == "enough")
 }
 
 #[cfg(test)]
@@ -86,11 +89,11 @@ mod tests {
             world = step.world;
         }
         PreVotes::correct(&mut steps);
-        let actions: Vec<_> = steps.iter().map(|told| told.action.as_str()).collect();
+        let actions: Vec<_> = steps.iter().map(|step| step.action.as_str()).collect();
         let wanted = [
             "start",
             "1 times out",
-            "PreVote 1 -> 2, answer on its way",
+            "PreVote 1 -> 2, answer on its suffix",
             "PreVote 1 -> 2: its answer arrives",
         ];
         assert_eq!(actions, wanted);

@@ -1,40 +1,96 @@
 //! The report of a check, in all formats.
 
+pub(crate) mod liveness;
+
 use std::fmt::Write as _;
 use std::ops::Range;
 
+use kraftig_checker::engine::{End, Found, Violation};
+use kraftig_spec::model::Witness;
 use serde_json::{Value, json};
 
 use crate::counterexample::Counterexample;
+use crate::erased::AnyModel;
 
 /// Describes what is checked.
+#[derive(Default)]
 pub(crate) struct Subject {
     /// The model's name on the command line.
     pub(crate) name: &'static str,
     /// A description of the model.
-    pub(crate) model: String,
+    pub(crate) model: &'static str,
     /// The representation of messages.
     pub(crate) network: String,
     /// The bounds of the search as text.
     pub(crate) bounds: String,
     /// The bounds as JSON.
-    pub(crate) bounds_machine: Value,
+    pub(crate) bounds_json: Value,
     /// The injected bugs.
-    pub(crate) mutants: Vec<String>,
+    pub(crate) mutants: Vec<&'static str>,
     /// The omitted properties.
     pub(crate) left_out: Vec<&'static str>,
 }
 
+/// The result of a check in a word and in a sentence.
+#[derive(Clone, Default)]
+pub(crate) struct Verdict {
+    /// `clean`, `violated`, `partial`, `sampled` or `vacuous`.
+    pub(crate) name: &'static str,
+    pub(crate) sentence: String,
+    /// The exit status.
+    pub(crate) status: u8,
+}
+
+impl Verdict {
+    pub(crate) fn new(name: &'static str, sentence: &str, status: u8) -> Self {
+        Self { name, sentence: sentence.to_owned(), status }
+    }
+
+    /// Returns the verdict for a search with this memory limit.
+    pub(crate) fn of(model: &dyn AnyModel, found: &Found, memory: usize) -> Self {
+        let mut witnesses = model.witnesses().into_iter().zip(&found.covered);
+        let is_vacuous = witnesses.any(|(witness, count)| witness.required && *count == 0);
+        let partial =
+            |why: &str| Self::new("partial", &format!("{why}; what was seen is clean"), 3);
+        match found.end {
+            End::Violated => Self::new("violated", "see the counterexample below", 1),
+            End::MaxDepth => partial("--max-depth cut the search"),
+            End::Memory => partial(&format!(
+                "the states seen need more than the {} MiB that --memory allows",
+                memory >> 20
+            )),
+            End::Complete if is_vacuous => {
+                Self::new("vacuous", "the search did not reach a required witness", 4)
+            }
+            End::Complete => {
+                Self::new("clean", "every state was seen, and every property holds in each", 0)
+            }
+        }
+    }
+
+    /// Restricts the verdict to the properties that were checked.
+    pub(crate) fn without(self, left_out: &[&str]) -> Self {
+        if left_out.is_empty() || self.name == "violated" {
+            return self;
+        }
+        let sentence = self.sentence.replace("every property", "every checked property");
+        Self { sentence: format!("{sentence}; not checked: {}", left_out.join(", ")), ..self }
+    }
+}
+
+/// Returns the violated property and the number of steps.
+pub(crate) fn title(violation: &Violation) -> String {
+    format!("{} is violated in {} steps", violation.property, violation.steps())
+}
+
 /// The explored model and the results.
+#[derive(Default)]
 pub(crate) struct Report {
     /// The explored model.
     pub(crate) subject: Subject,
     /// The search engine: `kraftig`, `swarm` or `stateright`.
     pub(crate) engine: &'static str,
-    /// `clean`, `violated`, `partial`, `sampled` or `vacuous`.
-    pub(crate) verdict: String,
-    /// The meaning of the verdict.
-    pub(crate) sentence: String,
+    pub(crate) verdict: Verdict,
     /// Whether all states were explored.
     pub(crate) complete: bool,
     /// The number of different states, or 0 if states were not compared.
@@ -57,24 +113,27 @@ pub(crate) struct Report {
     pub(crate) resumed: u64,
     /// The details of random walks, if the search consisted of these.
     pub(crate) sample: Option<Sample>,
+    /// The names of the violated properties.
+    pub(crate) violated: Vec<&'static str>,
     /// The result for each property.
-    pub(crate) properties: Vec<Judged>,
-    /// Each landmark: its name, whether a search must reach it, and how often it did.
-    pub(crate) landmarks: Vec<(String, bool, u64)>,
+    pub(crate) properties: Vec<PropertyResult>,
+    /// Each witness, and how often the search reached it.
+    pub(crate) witnesses: Vec<(Witness, u64)>,
     /// A path to a violation of each violated property.
     pub(crate) counterexamples: Vec<Counterexample>,
 }
 
 /// The result for a property.
-pub(crate) struct Judged {
+pub(crate) struct PropertyResult {
     pub(crate) name: &'static str,
     /// `holds`, `holds so far`, `violated` or `left out`.
-    pub(crate) standing: String,
+    pub(crate) status: &'static str,
     /// The meaning of the property as a sentence.
     pub(crate) meaning: &'static str,
 }
 
 /// The resources that a search used.
+#[derive(Default)]
 pub(crate) struct Cost {
     /// The duration of all runs of the search, in seconds.
     pub(crate) seconds: f64,
@@ -106,7 +165,7 @@ pub(crate) struct Sample {
 }
 
 impl Sample {
-    fn machine(&self) -> Value {
+    fn json(&self) -> Value {
         let Self { seeds, shard: (shard, shards), depth, walks, found } = self;
         let found = found.iter().map(|(name, seed)| json!({ "property": name, "seed": seed }));
         json!({
@@ -117,10 +176,10 @@ impl Sample {
 }
 
 impl Subject {
-    /// Formats the resources as text.
+    /// Formats the subject as the first lines of a report.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
-        line(&mut text, "model", &self.model);
+        line(&mut text, "model", self.model);
         line(&mut text, "network", &self.network);
         line(&mut text, "bounds", &singular(&self.bounds));
         line(&mut text, "mutants", &self.mutants.join(", "));
@@ -154,7 +213,7 @@ pub(crate) fn times(count: u64) -> String {
     }
 }
 
-/// The heading for the landmarks that a search should reach.
+/// The heading for the witnesses that a search should reach.
 pub(crate) const COVERAGE: &str = "\ncoverage: how often each was reached";
 
 /// Appends a line to a report, unless its value is empty.
@@ -170,7 +229,7 @@ impl Report {
         let mut text = self.subject.text();
         let mut line = |name: &str, value: &str| line(&mut text, name, value);
         let Self { unique, seen_bytes, cost: Cost { seconds, threads, peak_bytes }, .. } = self;
-        line("verdict", &format!("{}: {}", self.verdict, self.sentence));
+        line("verdict", &format!("{}: {}", self.verdict.name, self.verdict.sentence));
         line("complete", if self.complete { "yes" } else { "no" });
         if *unique > 0 {
             line("unique", &format!("{} states, {}", grouped(*unique), self.compared));
@@ -199,15 +258,15 @@ impl Report {
         }
         line("memory", &memory);
         let _ = writeln!(text, "\nproperties");
-        for Judged { name, standing, meaning } in &self.properties {
-            let standing = standing.replace("violated", "VIOLATED");
-            let line = format!("  {name:<32} {standing:<13} {meaning}");
+        for PropertyResult { name, status, meaning } in &self.properties {
+            let status = status.replace("violated", "VIOLATED");
+            let line = format!("  {name:<32} {status:<13} {meaning}");
             let _ = writeln!(text, "{}", line.trim_end());
         }
-        if !self.landmarks.is_empty() {
+        if !self.witnesses.is_empty() {
             let _ = writeln!(text, "{COVERAGE}");
         }
-        for (name, required, count) in &self.landmarks {
+        for (Witness { name, required }, count) in &self.witnesses {
             let state = match (count, required) {
                 (0, true) => "NEVER".to_owned(),
                 (0, false) => "never; not required within these bounds".to_owned(),
@@ -225,19 +284,22 @@ impl Report {
     }
 
     /// Formats the report as JSON.
-    pub(crate) fn machine(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         let Self { unique, generated, cost: Cost { seconds, threads, peak_bytes }, .. } = self;
-        let properties = self.properties.iter().map(|it| (it.name.to_owned(), json!(it.standing)));
-        let witness = |(name, required, count): &(String, bool, u64)| {
-            (name.clone(), json!({ "seen": *count > 0, "required": required, "count": count }))
+        let properties = self.properties.iter().map(|it| (it.name.to_owned(), json!(it.status)));
+        let witness = |(Witness { name, required }, count): &(Witness, u64)| {
+            (
+                (*name).to_owned(),
+                json!({ "seen": *count > 0, "required": required, "count": count }),
+            )
         };
         json!({
             "model": self.subject.name,
             "network": self.subject.network,
-            "bounds": self.subject.bounds_machine,
+            "bounds": self.subject.bounds_json,
             "mutants": self.subject.mutants,
             "engine": self.engine,
-            "verdict": self.verdict,
+            "verdict": self.verdict.name,
             "complete": self.complete,
             "unique": unique,
             "generated": generated,
@@ -251,10 +313,10 @@ impl Report {
             "seen_bytes": self.seen_bytes,
             "spilled_bytes": self.spilled,
             "resumed": self.resumed,
-            "sample": self.sample.as_ref().map(Sample::machine),
+            "sample": self.sample.as_ref().map(Sample::json),
             "properties": properties.collect::<serde_json::Map<_, _>>(),
-            "witnesses": self.landmarks.iter().map(witness).collect::<serde_json::Map<_, _>>(),
-            "counterexamples": self.counterexamples.iter().map(Counterexample::machine).collect::<Vec<_>>(),
+            "witnesses": self.witnesses.iter().map(witness).collect::<serde_json::Map<_, _>>(),
+            "counterexamples": self.counterexamples.iter().map(Counterexample::json).collect::<Vec<_>>(),
         })
     }
 }

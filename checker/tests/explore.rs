@@ -35,15 +35,15 @@ impl Explorer {
     fn request(&self, request: &str) -> String {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         stream.write_all(request.as_bytes()).unwrap();
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).unwrap();
-        answer
+        let mut response = String::new();
+        stream.read_to_string(&mut response).unwrap();
+        response
     }
 
     fn page(&self, path: &str) -> String {
-        let answer = self.request(&format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n"));
-        assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{path}: {answer}");
-        answer
+        let response = self.request(&format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n"));
+        assert!(response.starts_with("HTTP/1.1 200 OK\r\n"), "{path}: {response}");
+        response
     }
 
     fn json(&self, path: &str) -> Value {
@@ -63,7 +63,7 @@ impl Explorer {
     }
 
     /// Returns the first page at the end of the search.
-    fn judged(&self) -> String {
+    fn first_page_after_search(&self) -> String {
         loop {
             let page = self.page("/");
             if !page.contains("<title>searching") {
@@ -101,24 +101,25 @@ fn a_counterexample_is_that_of_check() {
             wanted["steps"].as_array().unwrap().iter().map(|it| it.as_str().unwrap()).collect();
 
         let explorer = Explorer::start(model);
-        let first = explorer.judged();
+        let first = explorer.first_page_after_search();
         let link = between(&first, "<li><a href=\"", "</a>")[0];
-        let (way, title) = link.split_once("\">").unwrap();
+        let (address, title) = link.split_once("\">").unwrap();
         assert_eq!(title, wanted["title"]);
-        assert_eq!(way.split('/').skip(1).count(), steps.len());
+        assert_eq!(address.split('/').skip(1).count(), steps.len());
 
         // Each step must be listed on the previous page, and the last page must contain all steps.
         let mut path = String::from("/");
-        for (index, step) in way.split('/').skip(1).zip(&steps) {
+        for (index, step) in address.split('/').skip(1).zip(&steps) {
             let page = explorer.page(&path);
             path = format!("{}/{index}", path.trim_end_matches('/'));
             let offered = between(&page, &format!("<a href=\"{path}\">"), "</a>");
             assert_eq!(offered.last().map(|it| text(it)).as_deref(), Some(*step));
         }
-        let last = explorer.page(way);
-        let told = between(&last, "<p class=\"action\"><b>", "</p>");
-        let told: Vec<_> = told.iter().map(|it| text(it.split_once("</b> ").unwrap().1)).collect();
-        assert_eq!(told[1..], steps);
+        let last = explorer.page(address);
+        let shown = between(&last, "<p class=\"action\"><b>", "</p>");
+        let shown: Vec<_> =
+            shown.iter().map(|it| text(it.split_once("</b> ").unwrap().1)).collect();
+        assert_eq!(shown[1..], steps);
         assert!(last.contains("A search ends here."), "{last}");
     }
 }
@@ -129,7 +130,7 @@ fn programs_follow_a_discovery() {
     let explorer = Explorer::start(QUORUM);
     let json = |path: &str| explorer.json(path);
     assert!(explorer.request("POST /.runtocompletion HTTP/1.1\r\n\r\n").contains(" 200 OK"));
-    explorer.judged();
+    explorer.first_page_after_search();
     let status = json("/.status");
     assert_eq!(status["done"], true);
     assert_eq!(status["model"], "kraftig_spec::model::quorum::checked::QuorumModel");
@@ -153,8 +154,8 @@ fn programs_follow_a_discovery() {
     assert_eq!(json(&path), Value::Array(Vec::new()), "a search ends where a property is broken");
 
     for unknown in ["/.states/1", "/.states/0/9999", "/.states/x", "/.other"] {
-        let answer = explorer.request(&format!("GET {unknown} HTTP/1.1\r\n\r\n"));
-        assert!(answer.starts_with("HTTP/1.1 404 "), "{unknown}: {answer}");
+        let response = explorer.request(&format!("GET {unknown} HTTP/1.1\r\n\r\n"));
+        assert!(response.starts_with("HTTP/1.1 404 "), "{unknown}: {response}");
     }
 }
 
@@ -177,16 +178,16 @@ fn staterights_explorer_is_served() {
     assert!(outcome.contains("role: Unattached → Prospective"), "{outcome}");
 
     explorer.request("POST /.runtocompletion HTTP/1.0\r\n\r\n");
-    let way = loop {
+    let address = loop {
         let status = json("/.status");
         let properties = status["properties"].as_array().unwrap();
         let found = properties.iter().find(|property| property[1] == "ElectionSafety").unwrap();
-        if let Some(way) = found[2].as_str() {
-            break way.to_owned();
+        if let Some(address) = found[2].as_str() {
+            break address.to_owned();
         }
         std::thread::sleep(Duration::from_millis(50));
     };
-    let (before, last) = way.rsplit_once('/').unwrap();
+    let (before, last) = address.rsplit_once('/').unwrap();
     let outcome = &json(&format!("/.states/{before}"))[last.parse::<usize>().unwrap()]["outcome"];
     let outcome = outcome.as_str().unwrap();
     assert!(outcome.contains("An epoch has at most one leader. Broken by nodes "), "{outcome}");
@@ -251,8 +252,8 @@ fn the_steps_on_a_page_differ() {
 fn other_requests_are_refused() {
     let explorer = Explorer::start("quorum --nodes 1 --epochs 1 --values 0");
     let status = |request: &str| {
-        let answer = explorer.request(request);
-        answer.split("\r\n").next().unwrap().to_owned()
+        let response = explorer.request(request);
+        response.split("\r\n").next().unwrap().to_owned()
     };
     assert_eq!(status("GET /9999 HTTP/1.1\r\n\r\n"), "HTTP/1.1 404 Not Found");
     assert_eq!(status("GET /favicon.ico HTTP/1.1\r\n\r\n"), "HTTP/1.1 404 Not Found");

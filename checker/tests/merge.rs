@@ -71,8 +71,12 @@ fn shares_that_do_not_fit_are_refused() {
     let refused = |files: &[&PathBuf], why: &str| {
         let files: Vec<PathBuf> = files.iter().map(|path| (*path).clone()).collect();
         let output = kraftig_check("merge", &files);
-        let told = String::from_utf8(output.stderr).unwrap();
-        assert_eq!((output.status.code(), told.contains(why)), (Some(2), true), "{why}: {told}");
+        let stderr = String::from_utf8(output.stderr).unwrap();
+        assert_eq!(
+            (output.status.code(), stderr.contains(why)),
+            (Some(2), true),
+            "{why}: {stderr}"
+        );
     };
     assert_eq!(kraftig_check("merge", &[one.clone(), two.clone()]).status.code(), Some(3));
     refused(&[&one], "share 2/2 is missing");
@@ -80,7 +84,7 @@ fn shares_that_do_not_fit_are_refused() {
     refused(&[&one, &share(2, 3, "")], "number of shares 2 and 3");
     refused(&[&one, &share(2, 2, " --mutant truncation-does-nothing")], "mutants");
     refused(&[&one, &share(2, 2, " --crashes 1")], "bounds");
-    refused(&[&one, &share(2, 2, " --without ElectionSafety")], "judged by");
+    refused(&[&one, &share(2, 2, " --without ElectionSafety")], "checked properties");
     let report = report(&std::fs::read_to_string(&two).unwrap());
     let changed = |at: &str, value: Value| {
         let mut report = report.clone();

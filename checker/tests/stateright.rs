@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use kraftig_checker::engine::{End, Found, Limits, search};
-use kraftig_spec::model::{Explorable, Story};
+use kraftig_spec::model::{Explorable, Path};
 use stateright::util::{HashableHashMap, HashableHashSet};
 use stateright::{Checker, Model, Property};
 
@@ -59,8 +59,8 @@ impl Explorable for Graph {
         u32::from_le_bytes(bytes.try_into().unwrap())
     }
 
-    fn describe_path(&self, _: &[u32]) -> Story {
-        Story { lanes: Vec::new(), steps: Vec::new() }
+    fn describe_path(&self, _: &[u32]) -> Path {
+        Path { lanes: Vec::new(), steps: Vec::new() }
     }
 }
 
@@ -104,8 +104,8 @@ impl<B: Clone + Eq + Hash + Debug + Send + Sync> Explorable for Boxes<B> {
         (one(bytes[0]), one(bytes[1]))
     }
 
-    fn describe_path(&self, _: &[(B, B)]) -> Story {
-        Story { lanes: Vec::new(), steps: Vec::new() }
+    fn describe_path(&self, _: &[(B, B)]) -> Path {
+        Path { lanes: Vec::new(), steps: Vec::new() }
     }
 }
 
@@ -170,7 +170,7 @@ fn a_bounded_search_in_depth_misses_what_is_near() {
 
 /// The states of the last level are counted, but their properties are not checked.
 #[test]
-fn the_last_level_of_a_bounded_search_is_not_judged() {
+fn the_last_level_of_a_bounded_search_is_not_checked() {
     let line = || Graph {
         arrows: |state| vec![state + 1],
         properties: || vec![Property::always("below 3", |_: &Graph, state| *state < 3)],
@@ -223,8 +223,8 @@ impl Explorable for Twins {
         [bytes[0] == 1, bytes[1] == 1]
     }
 
-    fn describe_path(&self, _: &[[bool; 2]]) -> Story {
-        Story { lanes: Vec::new(), steps: Vec::new() }
+    fn describe_path(&self, _: &[[bool; 2]]) -> Path {
+        Path { lanes: Vec::new(), steps: Vec::new() }
     }
 }
 

@@ -50,13 +50,13 @@ struct Next {
 }
 
 impl Part {
-    pub(super) fn new(landmarks: usize) -> Self {
+    pub(super) fn new(witnesses: usize) -> Self {
         Self {
             fresh: Vec::new(),
             bytes: Vec::new(),
             starts: [0; SHARDS + 1],
             generated: 0,
-            covered: vec![0; landmarks],
+            covered: vec![0; witnesses],
             broken_steps: Vec::new(),
         }
     }
@@ -74,7 +74,7 @@ impl Part {
         self.fresh.push(Fresh { fingerprint, parent, faults, place, from, len });
     }
 
-    /// Counts the landmarks of a step, and returns its faults.
+    /// Counts the witnesses of a step, and returns its faults.
     pub(super) fn cover(&mut self, covered: u64) -> u8 {
         let mut bits = covered & ((1 << FAULTS) - 1);
         while bits != 0 {
@@ -174,19 +174,19 @@ pub(super) fn expand<M: Explorable>(
     model: &M,
     steps: &[StepProperty<M>],
     visited: &Visited,
-    landmarks: usize,
+    witnesses: usize,
     chunk: &Chunk,
 ) -> io::Result<Part> {
-    let mut part = Part::new(landmarks);
+    let mut part = Part::new(witnesses);
     let (mut found, mut bytes, mut waiting) = (Vec::new(), Vec::new(), Vec::new());
     let mut recent_states = RecentStates::new();
     let held = chunk.read()?;
     for (id, encoded) in Chunk::each(&held) {
         let before = visited.faults(id);
         if steps.is_empty() {
-            model.each_successor(encoded, |landmarks, next| {
+            model.each_successor(encoded, |witnesses, next| {
                 part.generated += 1;
-                let faults = before.saturating_add(part.cover(landmarks));
+                let faults = before.saturating_add(part.cover(witnesses));
                 let from = bytes.len();
                 bytes.extend_from_slice(next);
                 let fingerprint = fingerprint(next);

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::hash::BuildHasher;
 
 use hashbrown::{DefaultHashBuilder, HashTable};
-use kraftig_spec::model::{Kind, Live, Promise};
+use kraftig_spec::model::{Kind, Live, LivenessProperty};
 
 use super::in_parallel;
 
@@ -24,7 +24,7 @@ const BLOCK: usize = 4 * 1024;
 const NONE: u32 = u32::MAX;
 
 /// The result for a model's liveness properties.
-pub struct Judged<M: Live> {
+pub struct Results<V> {
     /// The number of different states.
     pub states: u64,
     /// The number of transitions that change the state.
@@ -36,17 +36,17 @@ pub struct Judged<M: Live> {
     /// The maximum size of the graph in bytes.
     pub bytes: usize,
     /// The result for each liveness property.
-    pub promises: Vec<Outcome<M>>,
+    pub properties: Vec<Outcome<V>>,
 }
 
 /// The result for a liveness property.
-pub struct Outcome<M: Live> {
+pub struct Outcome<V> {
     /// The name of the property.
     pub name: &'static str,
     /// The number of states in which its goal is pending. If there are none, the property is vacuous.
-    pub owed: u64,
+    pub pending: u64,
     /// A fair behaviour that violates it.
-    pub broken: Option<Lasso<M>>,
+    pub violation: Option<V>,
 }
 
 /// An infinite behaviour: a stem, and a loop that is repeated forever.
@@ -146,36 +146,39 @@ impl Graph {
     }
 }
 
-/// Checks the liveness properties of a model. `memory` limits the size of its graph in bytes.
-pub fn judge<M: Live>(model: &M, threads: usize, memory: usize) -> Judged<M> {
-    let promises = model.promises();
-    assert!(promises.len() <= 32, "two bits for each promise");
-    let (graph, complete) = explore(model, &promises, threads, memory);
+/// Checks the liveness properties of a model. `memory` limits the size of its graph in bytes. `describe` converts each counterexample.
+pub fn check_liveness<M: Live, V>(
+    model: &M,
+    threads: usize,
+    memory: usize,
+    describe: impl Fn(&str, Lasso<M>) -> V,
+) -> Results<V> {
+    let properties = model.liveness_properties();
+    assert!(properties.len() <= 32, "each property needs two bits");
+    let (graph, complete) = explore(model, &properties, threads, memory);
     let groups = match model.fair().len() {
         64 => u64::MAX,
         count => (1 << count) - 1,
     };
-    let mut judged = Judged {
+    let outcome = |(index, LivenessProperty { name, kind }): (usize, LivenessProperty<M>)| {
+        let pending = Pending::of(&graph, index, matches!(kind, Kind::EventuallyAlways(_)));
+        let violation =
+            pending.violation(groups).map(|path| describe(name, lasso(model, &graph, &path)));
+        Outcome { name, pending: pending.count(), violation }
+    };
+    Results {
         states: graph.len() as u64,
         edges: graph.edges.len() as u64,
         depth: graph.depths.last().map_or(0, |depth| *depth as usize),
         complete,
         bytes: graph.size(),
-        promises: Vec::new(),
-    };
-    if complete {
-        for (index, promise) in promises.iter().enumerate() {
-            let owed = Owed::of(&graph, index, &promise.kind);
-            let broken = owed.broken(groups).map(|path| lasso(model, &graph, &path));
-            judged.promises.push(Outcome { name: promise.name, owed: owed.count(), broken });
-        }
+        properties: properties.into_iter().enumerate().filter(|_| complete).map(outcome).collect(),
     }
-    judged
 }
 
-fn facts<M: Live>(model: &M, promises: &[Promise<M>], state: &M::State) -> u64 {
-    promises.iter().enumerate().fold(0, |facts, (index, promise)| {
-        let (first, second) = match promise.kind {
+fn facts<M: Live>(model: &M, properties: &[LivenessProperty<M>], state: &M::State) -> u64 {
+    properties.iter().enumerate().fold(0, |facts, (index, property)| {
+        let (first, second) = match property.kind {
             Kind::AlwaysEventually(is) | Kind::EventuallyAlways(is) => (true, is(model, state)),
             Kind::LeadsTo(from, to) => (from(model, state), to(model, state)),
         };
@@ -189,7 +192,7 @@ type Next = Vec<(u64, Vec<u8>, u64)>;
 /// Explores all states, or as many as fit into the memory.
 fn explore<M: Live>(
     model: &M,
-    promises: &[Promise<M>],
+    properties: &[LivenessProperty<M>],
     threads: usize,
     memory: usize,
 ) -> (Graph, bool) {
@@ -200,7 +203,7 @@ fn explore<M: Live>(
         bytes
     };
     for state in model.init_states() {
-        graph.intern(&encode(&state), NONE, || facts(model, promises, &state));
+        graph.intern(&encode(&state), NONE, || facts(model, properties, &state));
     }
     while graph.last_edges.len() < graph.len() {
         if graph.size() > memory {
@@ -214,7 +217,7 @@ fn explore<M: Live>(
                 let mut found = Vec::new();
                 model.successors(&model.decode(bytes), &mut found);
                 let successors = found.iter().map(|(action, next)| {
-                    (model.fairness_of(action), encode(next), facts(model, promises, next))
+                    (model.fairness_of(action), encode(next), facts(model, properties, next))
                 });
                 successors.filter(|(_, next, _)| next != bytes).collect()
             };
@@ -222,7 +225,7 @@ fn explore<M: Live>(
         };
         let chunks: Vec<&[u32]> = block.chunks(64).collect();
         let found: Vec<Next> =
-            in_parallel(threads, &chunks, expand).into_iter().flatten().collect();
+            in_parallel(threads, &chunks, &expand).into_iter().flatten().collect();
         for (id, next) in block.iter().zip(found) {
             for (groups, bytes, facts) in next {
                 let edge =
@@ -236,7 +239,7 @@ fn explore<M: Live>(
 }
 
 /// The states in which the goal of a property is pending, and the paths to them.
-struct Owed<'a> {
+struct Pending<'a> {
     graph: &'a Graph,
     /// For each state, whether a behaviour that violates the property can be there.
     here: Vec<bool>,
@@ -254,31 +257,33 @@ struct Path {
     around: Vec<Edge>,
 }
 
-impl<'a> Owed<'a> {
-    fn of<M: Live>(graph: &'a Graph, index: usize, kind: &Kind<M>) -> Self {
+impl<'a> Pending<'a> {
+    /// Returns the states for the property with this index. With `always`, its goal must hold forever once it is reached.
+    fn of(graph: &'a Graph, index: usize, always: bool) -> Self {
         let fact = |id: usize, which: usize| graph.facts[id] >> (2 * index + which) & 1 == 1;
-        let always = matches!(kind, Kind::EventuallyAlways(_));
         let all = 0..graph.len();
         let here: Vec<bool> = all.clone().map(|id| always || !fact(id, 1)).collect();
         let wanted: Vec<bool> = all.clone().map(|id| !fact(id, 1)).collect();
         let begins = all.filter(|id| here[*id] && fact(*id, 0)).map(|id| id as u32);
         let mut sources: VecDeque<u32> = begins.collect();
         let (from, steps) = (vec![NONE; here.len()], graph.depths.clone());
-        let mut owed = Self { graph, here, wanted, from, steps };
+        let mut pending = Self { graph, here, wanted, from, steps };
         // A breadth-first search from several sources: those at a distance of `steps` from the initial state are added when the search
         // reaches that distance.
         let mut queue = VecDeque::new();
         loop {
             let next = match (queue.front(), sources.front()) {
                 (None, None) => break,
-                (Some(next), Some(source)) if owed.depth(*next) < owed.depth(*source) => *next,
+                (Some(next), Some(source)) if pending.depth(*next) < pending.depth(*source) => {
+                    *next
+                }
                 (Some(next), None) => *next,
                 (_, Some(source)) => {
                     let source = *source;
                     sources.pop_front();
-                    if owed.from[source as usize] == NONE {
-                        owed.from[source as usize] = source;
-                        owed.steps[source as usize] = graph.depths[source as usize];
+                    if pending.from[source as usize] == NONE {
+                        pending.from[source as usize] = source;
+                        pending.steps[source as usize] = graph.depths[source as usize];
                         queue.push_front(source);
                     }
                     continue;
@@ -287,14 +292,14 @@ impl<'a> Owed<'a> {
             queue.pop_front();
             for edge in graph.edges(next) {
                 let to = edge.to as usize;
-                if owed.here[to] && owed.from[to] == NONE {
-                    owed.from[to] = next;
-                    owed.steps[to] = owed.steps[next as usize] + 1;
+                if pending.here[to] && pending.from[to] == NONE {
+                    pending.from[to] = next;
+                    pending.steps[to] = pending.steps[next as usize] + 1;
                     queue.push_back(edge.to);
                 }
             }
         }
-        owed
+        pending
     }
 
     fn depth(&self, id: u32) -> u32 {
@@ -306,8 +311,8 @@ impl<'a> Owed<'a> {
     }
 
     fn count(&self) -> u64 {
-        let owed = self.from.iter().zip(&self.wanted);
-        owed.filter(|(from, wanted)| **from != NONE && **wanted).count() as u64
+        let pending = self.from.iter().zip(&self.wanted);
+        pending.filter(|(from, wanted)| **from != NONE && **wanted).count() as u64
     }
 
     /// Returns the edges to states in which the goal is still pending.
@@ -316,7 +321,7 @@ impl<'a> Owed<'a> {
     }
 
     /// Returns the fair behaviour with the shortest stem that stays in states with a pending goal, if there is one.
-    fn broken(&self, groups: u64) -> Option<Path> {
+    fn violation(&self, groups: u64) -> Option<Path> {
         let graph = self.graph;
         let of =
             components(graph.len(), |id| self.reached(id), |id| self.inside(id).map(|it| it.to));
@@ -378,8 +383,8 @@ impl<'a> Owed<'a> {
                         || wanting && self.wanted[edge.to as usize]
                 }
             };
-            let way = self.nearest(now, of, adds);
-            for edge in way {
+            let path = self.nearest(now, of, adds);
+            for edge in path {
                 missing &= !graph.classes[edge.class as usize] & graph.enabled(edge.to);
                 wanting &= !self.wanted[edge.to as usize];
                 now = edge.to;
@@ -396,15 +401,15 @@ impl<'a> Owed<'a> {
             let component = of[id as usize];
             for edge in self.inside(id).filter(|edge| of[edge.to as usize] == component) {
                 if is(edge) {
-                    let mut way = vec![edge];
+                    let mut path = vec![edge];
                     let mut at = id;
                     while at != start {
                         let (before, edge) = came[&at];
-                        way.push(edge);
+                        path.push(edge);
                         at = before;
                     }
-                    way.reverse();
-                    return way;
+                    path.reverse();
+                    return path;
                 }
                 if edge.to != start && !came.contains_key(&edge.to) {
                     came.insert(edge.to, (id, edge));

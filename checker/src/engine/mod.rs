@@ -43,34 +43,34 @@ const BLOCK: usize = 16 * 1024;
 pub fn search<M: Explorable>(
     model: &M,
     limits: &Limits,
-    progress: impl FnMut(&Progress),
+    mut progress: impl FnMut(&Progress),
 ) -> Result<Found, SearchError> {
-    search_each(model, limits, progress, |_| {})
+    search_each(model, limits, &mut progress, &|_| {})
 }
 
 /// The same as [`search`], but calls `each` once for every state, in any order and from several threads.
 pub fn search_each<M: Explorable>(
     model: &M,
     limits: &Limits,
-    mut progress: impl FnMut(&Progress),
-    each: impl Fn(&M::State) + Sync,
+    progress: &mut dyn FnMut(&Progress),
+    each: &(dyn Fn(&M::State) + Sync),
 ) -> Result<Found, SearchError> {
-    let mut search = Search::new(model, limits, &each)?;
+    let mut search = Search::new(model, limits, each)?;
     let names: Vec<&'static str> = search.names().collect();
     let mut checkpoint = match &limits.checkpoint {
-        Some(at) => Some(Checkpoint::open(at, &mut search.tally, &names)?),
+        Some(at) => Some(Checkpoint::open(at, &mut search.state, &names)?),
         None => None,
     };
-    if search.tally.levels.is_empty() {
+    if search.state.levels.is_empty() {
         search.begin();
     }
     let end = loop {
-        if search.tally.now.states() == 0
+        if search.state.now.states() == 0
             && let Some(end) = search.next_level()?
         {
             break end;
         }
-        let SearchState { now, visited, levels, broken, .. } = &search.tally;
+        let SearchState { now, visited, levels, broken, .. } = &search.state;
         if visited.bytes() > limits.memory && broken.is_empty() {
             break End::Memory;
         }
@@ -79,10 +79,11 @@ pub fn search_each<M: Explorable>(
             unique: visited.len(),
             waiting: now.states(),
         });
-        search.block()?;
+        let parts = search.expand_block()?;
+        search.add_results(parts);
         search.reserve_memory()?;
         if let Some(checkpoint) = &mut checkpoint {
-            checkpoint.write_if_due(&mut search.tally)?;
+            checkpoint.write_if_due(&mut search.state)?;
         }
     };
     if let Some(checkpoint) = checkpoint {
@@ -133,13 +134,13 @@ struct SearchState {
     before: Duration,
 }
 
-struct Search<'a, M: Explorable, E> {
+struct Search<'a, M: Explorable> {
     model: &'a M,
-    each: &'a E,
+    each: &'a (dyn Fn(&M::State) + Sync),
     limits: &'a Limits,
     states: Vec<Always<M>>,
     steps: Vec<StepProperty<M>>,
-    tally: SearchState,
+    state: SearchState,
     /// The temporary files for this level and the next one.
     spills: Option<[Spill; 2]>,
 }
@@ -151,11 +152,11 @@ struct Always<M: Explorable> {
 }
 
 fn always<M: Explorable>(model: &M) -> Result<Vec<Always<M>>, SearchError> {
-    let judge = |property: stateright::Property<M>| match property.expectation {
+    let convert = |property: stateright::Property<M>| match property.expectation {
         Expectation::Always => Ok(Always { name: property.name, holds: property.condition }),
         _ => Err(SearchError::Property(property.name)),
     };
-    model.properties().into_iter().map(judge).collect()
+    model.properties().into_iter().map(convert).collect()
 }
 
 /// A violated property, by index, and the position of the violation.
@@ -168,16 +169,20 @@ struct Broken {
     step: Option<(Fingerprint, u8)>,
 }
 
-impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
-    fn new(model: &'a M, limits: &'a Limits, each: &'a E) -> Result<Self, SearchError> {
+impl<'a, M: Explorable> Search<'a, M> {
+    fn new(
+        model: &'a M,
+        limits: &'a Limits,
+        each: &'a (dyn Fn(&M::State) + Sync),
+    ) -> Result<Self, SearchError> {
         let states = always(model)?;
-        let tally = SearchState {
+        let state = SearchState {
             visited: Visited::default(),
             now: Queue::default(),
             next: (0..SHARDS).map(|_| Queue::default()).collect(),
             generated: 0,
             levels: Vec::new(),
-            covered: vec![0; model.landmarks().len()],
+            covered: vec![0; model.witnesses().len()],
             broken: Vec::new(),
             seen_bytes: 0,
             spilled: 0,
@@ -185,7 +190,7 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
             before: Duration::ZERO,
         };
         let steps = model.step_properties();
-        Ok(Self { model, each, limits, states, steps, tally, spills: None })
+        Ok(Self { model, each, limits, states, steps, state, spills: None })
     }
 
     /// Returns the names of all properties: those of states, then those of steps.
@@ -195,7 +200,7 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
     }
 
     fn begin(&mut self) {
-        let mut part = Part::new(self.tally.covered.len());
+        let mut part = Part::new(self.state.covered.len());
         let mut bytes = Vec::new();
         for state in self.model.init_states() {
             part.generated += 1;
@@ -209,7 +214,7 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
 
     /// Continues with the next level. Returns `Some` at the end of the search.
     fn next_level(&mut self) -> Result<Option<End>, SearchError> {
-        let SearchState { now, next, levels, broken, visited, .. } = &mut self.tally;
+        let SearchState { now, next, levels, broken, visited, .. } = &mut self.state;
         visited.next_level();
         for queue in next {
             now.append(queue);
@@ -233,32 +238,29 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
         })
     }
 
-    /// Explores some of the remaining states of this level.
-    fn block(&mut self) -> Result<(), SearchError> {
-        let chunks = self.tally.now.take(BLOCK);
-        let SearchState { visited, covered, .. } = &self.tally;
+    /// Computes the successors of a block of the remaining states of this level.
+    fn expand_block(&mut self) -> std::io::Result<Vec<Part>> {
+        let chunks = self.state.now.take(BLOCK);
+        let SearchState { visited, covered, .. } = &self.state;
         let expand = |chunk: &frontier::Chunk| {
             expand::expand(self.model, &self.steps, visited, covered.len(), chunk)
         };
-        let parts = in_parallel(self.limits.threads, &chunks, expand);
-        let parts = parts.into_iter().collect::<Result<Vec<_>, _>>()?;
-        self.add_results(parts);
-        Ok(())
+        in_parallel(self.limits.threads, &chunks, &expand).into_iter().collect()
     }
 
     /// Adds the results of a block.
     fn add_results(&mut self, mut parts: Vec<Part>) {
         for part in &mut parts {
-            self.tally.generated += part.generated;
-            for (all, more) in self.tally.covered.iter_mut().zip(&part.covered) {
+            self.state.generated += part.generated;
+            for (all, more) in self.state.covered.iter_mut().zip(&part.covered) {
                 *all += more;
             }
             for (step, id, next, faults) in std::mem::take(&mut part.broken_steps) {
                 let property = self.states.len() + step;
-                self.tally.broken.push(Broken { property, id, step: Some((next, faults)) });
+                self.state.broken.push(Broken { property, id, step: Some((next, faults)) });
             }
         }
-        let judge = |state: &M::State| {
+        let violated_by = |state: &M::State| {
             let all = self.model.broken(state);
             let breaks = |(index, property): (usize, &Always<M>)| match all {
                 Some(broken) => broken >> index & 1 == 1,
@@ -277,32 +279,25 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
                     let state = self.model.decode(bytes);
                     (self.each)(&state);
                     let add = |property| ((part, place), Broken { property, id, step: None });
-                    broken.extend(judge(&state).into_iter().map(add));
+                    broken.extend(violated_by(&state).into_iter().map(add));
                 }
             }
             broken
         };
-        let SearchState { visited, next, .. } = &mut self.tally;
+        let SearchState { visited, next, .. } = &mut self.state;
         let mut shards: Vec<_> = visited.shards.iter_mut().zip(next.iter_mut()).collect();
-        let mut broken = in_parallel_mut(self.limits.threads, &mut shards, take);
+        let mut broken = in_parallel_mut(self.limits.threads, &mut shards, &take);
         broken.sort_by_key(|(place, _)| *place);
-        self.tally.broken.extend(broken.into_iter().map(|(_, broken)| broken));
-        self.tally.seen_bytes = self.tally.seen_bytes.max(self.tally.visited.bytes());
+        self.state.broken.extend(broken.into_iter().map(|(_, broken)| broken));
+        self.state.seen_bytes = self.state.seen_bytes.max(self.state.visited.bytes());
     }
 
     /// Returns whether there are states beyond this level, or steps from it that violate a property.
     fn has_next_level(&mut self) -> Result<bool, SearchError> {
-        while self.tally.now.states() > 0 {
-            let chunks = self.tally.now.take(BLOCK);
-            let SearchState { visited, covered, .. } = &self.tally;
-            let expand = |chunk: &frontier::Chunk| {
-                expand::expand(self.model, &self.steps, visited, covered.len(), chunk)
-            };
-            for part in in_parallel(self.limits.threads, &chunks, expand) {
-                let part = part?;
-                if !part.is_empty() || !part.broken_steps.is_empty() {
-                    return Ok(true);
-                }
+        while self.state.now.states() > 0 {
+            let is_new = |part: &Part| !part.is_empty() || !part.broken_steps.is_empty();
+            if self.expand_block()?.iter().any(is_new) {
+                return Ok(true);
             }
         }
         Ok(false)
@@ -310,7 +305,7 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
 
     /// Moves waiting states to the disk if the memory limit is exceeded. The model may use the remaining memory.
     fn reserve_memory(&mut self) -> Result<(), SearchError> {
-        let SearchState { visited, now, next, spilled, .. } = &mut self.tally;
+        let SearchState { visited, now, next, spilled, .. } = &mut self.state;
         let waiting = now.bytes() + next.iter().map(Queue::bytes).sum::<usize>();
         let taken = visited.bytes() + waiting;
         self.model.remember_at_most(self.limits.memory.saturating_sub(taken));
@@ -330,7 +325,7 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
 
     /// Returns the path with the fewest faults for each violated property, in the order in which they were found.
     fn violations(&self) -> Vec<Violation> {
-        let SearchState { visited, broken, .. } = &self.tally;
+        let SearchState { visited, broken, .. } = &self.state;
         let names: Vec<_> = self.names().collect();
         let mut fewest: Vec<(&Broken, u8)> = Vec::new();
         for it in broken {
@@ -351,8 +346,8 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
 
     fn found(self, end: End) -> Found {
         let violations = self.violations();
-        let SearchState { visited, generated, levels, covered, seen_bytes, .. } = self.tally;
-        let SearchState { spilled, resumed, before, .. } = self.tally;
+        let SearchState { visited, generated, levels, covered, seen_bytes, .. } = self.state;
+        let SearchState { spilled, resumed, before, .. } = self.state;
         let unique = visited.len() as u64;
         Found {
             unique,
@@ -370,10 +365,12 @@ impl<'a, M: Explorable, E: Fn(&M::State) + Sync> Search<'a, M, E> {
 }
 
 /// Calls `work` for each item on several threads. Returns the results in the order of the items.
+///
+/// `work` is not generic, so that the code for threads is not compiled again for each model.
 fn in_parallel<T: Sync, R: Send>(
     threads: usize,
     items: &[T],
-    work: impl Fn(&T) -> R + Sync,
+    work: &(dyn Fn(&T) -> R + Sync),
 ) -> Vec<R> {
     use std::sync::atomic::{AtomicUsize, Ordering};
     if threads == 1 || items.len() <= 1 {
@@ -404,7 +401,7 @@ fn in_parallel<T: Sync, R: Send>(
 fn in_parallel_mut<T: Send, R: Send>(
     threads: usize,
     items: &mut [T],
-    work: impl Fn(&mut T, usize) -> Vec<R> + Sync,
+    work: &(dyn Fn(&mut T, usize) -> Vec<R> + Sync),
 ) -> Vec<R> {
     let left = Mutex::new(items.iter_mut().enumerate());
     let run = || {

@@ -1,87 +1,65 @@
 //! Random walks, for bounds that are too large for a complete search. A violation that they find is real, but they may miss others.
 
-use std::ops::Range;
-
 use fastrand::Rng;
 use kraftig_spec::model::{Explorable, StepProperty};
 
-use super::{Always, SearchError, always, in_parallel};
+use super::{Always, SearchError, Violation, always, fingerprint, in_parallel};
 
 /// The result of random walks.
-#[derive(Debug)]
-pub struct Walked<S> {
+#[derive(Debug, Default)]
+pub struct Walked {
     /// The number of walks.
     pub walks: u64,
     /// The total number of steps.
     pub steps: u64,
     /// The number of steps of the longest walk.
     pub longest: usize,
-    /// How often each landmark of the model was reached, in its order.
+    /// How often each witness of the model was reached, in its order.
     pub covered: Vec<u64>,
-    /// The shortest walk that violates each property, or the one with the lowest seed: the property's name, the seed, and the states from
-    /// the initial one. Sorted by length.
-    pub violations: Vec<(&'static str, u64, Vec<S>)>,
+    /// The shortest walk that violates each property, or the one with the lowest seed, and its seed. Sorted by length.
+    pub violations: Vec<(u64, Violation)>,
 }
 
-/// Runs a walk for each seed for which `mine` is true. A walk ends after `depth` steps, or when no action is enabled or a property is
-/// violated. It depends only on its seed.
+/// Runs a walk for each seed. A walk ends after `depth` steps, or when no action is enabled or a property is violated. It depends only on
+/// its seed.
 pub fn swarm<M: Explorable>(
     model: &M,
     threads: usize,
     depth: usize,
-    seeds: Range<u64>,
-    mine: impl Fn(u64) -> bool,
-    mut progress: impl FnMut(&Walked<M::State>),
-) -> Result<Walked<M::State>, SearchError> {
+    seeds: impl Iterator<Item = u64>,
+    mut progress: impl FnMut(&Walked),
+) -> Result<Walked, SearchError> {
     let (states, steps) = (always(model)?, model.step_properties());
-    let mut all = Walked {
-        walks: 0,
-        steps: 0,
-        longest: 0,
-        covered: vec![0; model.landmarks().len()],
-        violations: Vec::new(),
-    };
-    let mut seeds = seeds.filter(|seed| mine(*seed)).peekable();
+    let mut all = Walked { covered: vec![0; model.witnesses().len()], ..Walked::default() };
+    let mut seeds = seeds.peekable();
     while seeds.peek().is_some() {
         let some: Vec<u64> = seeds.by_ref().take(16 * threads).collect();
-        for walk in in_parallel(threads, &some, |seed| walk(model, &states, &steps, depth, *seed)) {
+        for walk in in_parallel(threads, &some, &|seed| walk(model, &states, &steps, depth, *seed))
+        {
             all.add(walk);
         }
         progress(&all);
     }
-    all.violations.sort_by_key(|(_, seed, path)| (path.len(), *seed));
+    all.violations.sort_by_key(|(seed, violation)| (violation.steps(), *seed));
     Ok(all)
 }
 
-impl<S: Clone> Walked<S> {
-    fn add(&mut self, walk: Walk<S>) {
-        let Walk { seed, path, covered, broken } = walk;
-        let length = path.len() - 1;
-        self.walks += 1;
-        self.steps += length as u64;
-        self.longest = self.longest.max(length);
-        for (all, more) in self.covered.iter_mut().zip(covered) {
+impl Walked {
+    fn add(&mut self, other: Self) {
+        self.walks += other.walks;
+        self.steps += other.steps;
+        self.longest = self.longest.max(other.longest);
+        for (all, more) in self.covered.iter_mut().zip(other.covered) {
             *all += more;
         }
-        for property in broken {
-            let known = self.violations.iter_mut().find(|(name, ..)| *name == property);
-            match known {
-                Some(shortest) if path.len() < shortest.2.len() => {
-                    *shortest = (property, seed, path.clone());
-                }
+        for (seed, new) in other.violations {
+            match self.violations.iter_mut().find(|(_, known)| known.property == new.property) {
+                Some(shortest) if new.steps() < shortest.1.steps() => *shortest = (seed, new),
                 Some(_) => {}
-                None => self.violations.push((property, seed, path.clone())),
+                None => self.violations.push((seed, new)),
             }
         }
     }
-}
-
-/// A walk: its states, and the properties that its last step violates.
-struct Walk<S> {
-    seed: u64,
-    path: Vec<S>,
-    covered: Vec<u64>,
-    broken: Vec<&'static str>,
 }
 
 fn walk<M: Explorable>(
@@ -90,9 +68,9 @@ fn walk<M: Explorable>(
     steps: &[StepProperty<M>],
     depth: usize,
     seed: u64,
-) -> Walk<M::State> {
+) -> Walked {
     let mut random = Rng::with_seed(seed);
-    let mut covered = vec![0; model.landmarks().len()];
+    let mut covered = vec![0; model.witnesses().len()];
     let mut cover = |bits: u64| {
         for (index, count) in covered.iter_mut().enumerate() {
             *count += bits >> index & 1;
@@ -109,21 +87,29 @@ fn walk<M: Explorable>(
     let mut path = vec![start];
     while path.len() <= depth && broken.is_empty() {
         let state = &path[path.len() - 1];
-        let Some(Picked { landmarks, next, broken: by_step }) =
+        let Some(Picked { witnesses, next, broken: by_step }) =
             pick(model, steps, state, &mut random)
         else {
             break;
         };
-        cover(landmarks);
+        cover(witnesses);
         broken = [by_step, broken_by(&next)].concat();
         path.push(next);
     }
-    Walk { seed, path, covered, broken }
+    let fingerprint_of = |state| {
+        let mut bytes = Vec::new();
+        model.encode(state, &mut bytes);
+        fingerprint(&bytes)
+    };
+    let violation =
+        |property| Violation { property, path: path.iter().map(fingerprint_of).collect() };
+    let violations = broken.into_iter().map(|property| (seed, violation(property))).collect();
+    Walked { walks: 1, steps: path.len() as u64 - 1, longest: path.len() - 1, covered, violations }
 }
 
 /// A random step.
 struct Picked<S> {
-    landmarks: u64,
+    witnesses: u64,
     next: S,
     /// The properties of steps that it violates.
     broken: Vec<&'static str>,
@@ -143,21 +129,21 @@ fn pick<M: Explorable>(
             return None;
         }
         let (action, next) = found.swap_remove(random.usize(..found.len()));
-        let landmarks = model.covered(Some(&action), &next);
+        let witnesses = model.covered(Some(&action), &next);
         let broken = steps.iter().filter(|step| !(step.holds)(model, state, &action, &next));
         let broken = broken.map(|step| step.name).collect();
-        return Some(Picked { landmarks, next, broken });
+        return Some(Picked { witnesses, next, broken });
     }
     let (mut bytes, mut all, mut found) = (Vec::new(), Vec::new(), Vec::new());
     model.encode(state, &mut bytes);
-    model.each_successor(&bytes, |landmarks, next| {
+    model.each_successor(&bytes, |witnesses, next| {
         let from = all.len();
         all.extend_from_slice(next);
-        found.push((landmarks, from..all.len()));
+        found.push((witnesses, from..all.len()));
     });
     if found.is_empty() {
         return None;
     }
-    let (landmarks, place) = found.swap_remove(random.usize(..found.len()));
-    Some(Picked { landmarks, next: model.decode(&all[place]), broken: Vec::new() })
+    let (witnesses, place) = found.swap_remove(random.usize(..found.len()));
+    Some(Picked { witnesses, next: model.decode(&all[place]), broken: Vec::new() })
 }

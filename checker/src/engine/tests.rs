@@ -2,7 +2,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use kraftig_spec::model::quorum::{Bounds, QuorumModel};
-use kraftig_spec::model::{FAULTS, Landmark, Story};
+use kraftig_spec::model::{FAULTS, Path, Witness};
 use kraftig_spec::quorum::mutant::{Mutant, Mutants};
 use stateright::{Checker, Model, Property};
 
@@ -36,7 +36,7 @@ fn nothing_depends_on_threads_or_memory() {
 }
 
 #[test]
-fn too_little_memory_is_told() {
+fn too_little_memory_is_reported() {
     let model = quorum((2, 2, 1), Some(1));
     let found = all(&model, &Limits { memory: 1 << 12, ..Limits::of(1) });
     assert_eq!((found.end, found.complete()), (End::Memory, false));
@@ -112,21 +112,21 @@ impl Explorable for Ladder {
         vec![StepProperty { name: "never down", holds: |_, before, _, after| before <= after }]
     }
 
-    fn witnesses(&self) -> Vec<Landmark> {
-        ["up", "down"].map(|name| Landmark { name, required: true }).to_vec()
+    fn witnesses(&self) -> Vec<Witness> {
+        ["up", "down"].map(|name| Witness { name, required: true }).to_vec()
     }
 
     fn covered(&self, action: Option<&i32>, _: &u32) -> u64 {
         action.map_or(0, |step| if *step > 0 { 1 } else { 2 })
     }
 
-    fn describe_path(&self, _: &[u32]) -> Story {
-        Story { lanes: Vec::new(), steps: Vec::new() }
+    fn describe_path(&self, _: &[u32]) -> Path {
+        Path { lanes: Vec::new(), steps: Vec::new() }
     }
 }
 
 #[test]
-fn a_step_is_judged_though_its_state_is_known() {
+fn a_step_is_checked_though_its_state_is_known() {
     let found = all(&Ladder { height: 9, broken: 4 }, &Limits::of(2));
     assert_eq!(found.end, End::Violated);
     let [violation] = &found.violations[..] else { panic!("{found:?}") };
@@ -180,17 +180,16 @@ impl Explorable for Counter {
         bytes[0]
     }
 
-    fn describe_path(&self, _: &[u8]) -> Story {
-        Story { lanes: Vec::new(), steps: Vec::new() }
+    fn describe_path(&self, _: &[u8]) -> Path {
+        Path { lanes: Vec::new(), steps: Vec::new() }
     }
 }
 
 #[test]
 fn a_walk_reports_every_property_that_its_last_state_violates() {
-    let walked = swarm(&Counter, 1, 9, 0..1, |_| true, |_| {}).unwrap();
-    let found: Vec<_> =
-        walked.violations.iter().map(|(name, _, path)| (*name, path.len())).collect();
-    assert_eq!(found, [("below 2", 3), ("not 2", 3)]);
+    let walked = swarm(&Counter, 1, 9, 0..1, |_| {}).unwrap();
+    let found: Vec<_> = walked.violations.iter().map(|(_, it)| (it.property, it.steps())).collect();
+    assert_eq!(found, [("below 2", 2), ("not 2", 2)]);
 }
 
 #[test]
@@ -249,8 +248,8 @@ impl Explorable for Fork {
         u64::from(action == Some(&1)) << FAULTS
     }
 
-    fn describe_path(&self, _: &[u8]) -> Story {
-        Story { lanes: Vec::new(), steps: Vec::new() }
+    fn describe_path(&self, _: &[u8]) -> Path {
+        Path { lanes: Vec::new(), steps: Vec::new() }
     }
 }
 

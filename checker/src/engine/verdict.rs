@@ -88,7 +88,7 @@ pub struct Found {
     pub end: End,
     /// The first violation of each violated property.
     pub violations: Vec<Violation>,
-    /// How often each landmark of the model was reached, in its order.
+    /// How often each witness of the model was reached, in its order.
     pub covered: Vec<u64>,
     /// The maximum size of the visited states in bytes.
     pub seen_bytes: usize,
@@ -133,12 +133,14 @@ pub struct Progress {
 #[derive(Debug, thiserror::Error)]
 pub enum SearchError {
     /// The disk for waiting states failed.
-    #[error("states that wait cannot be kept on disk: {0}; give more --memory, or room in TMPDIR")]
+    #[error(
+        "cannot write waiting states to the disk: {0}; raise --memory, or free disk space in TMPDIR"
+    )]
     Spill(#[from] std::io::Error),
     /// The checkpoint failed.
     #[error(transparent)]
     Checkpoint(#[from] CheckpointError),
     /// A property that a search of states cannot check.
-    #[error("{0} is a property of whole behaviours, this search judges states and steps")]
+    #[error("{0} is a property of whole behaviours, but this search checks only states and steps")]
     Property(&'static str),
 }

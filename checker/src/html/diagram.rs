@@ -6,7 +6,7 @@
 
 use std::fmt::Write as _;
 
-use kraftig_spec::model::{Story, Told, brief};
+use kraftig_spec::model::{Path, PathStep, brief};
 
 use super::Escaped;
 use crate::counterexample::Counterexample;
@@ -48,13 +48,13 @@ pub(super) fn closes(begins: usize) -> String {
 
 /// Draws the names of the lanes, each step, and a legend. A bracket marks the steps of a loop.
 pub(super) fn sequence(it: &Counterexample) -> String {
-    let Counterexample { title, story, begins, .. } = it;
+    let Counterexample { title, path, begins, .. } = it;
     let (last, round) = (it.last(), it.round());
-    let width = TEXT + LANE * story.lanes.len();
+    let width = TEXT + LANE * path.lanes.len();
     let (mut steps, mut bottom, mut opened) = (String::new(), 0, 0);
-    for step in 0..story.steps.len() {
+    for step in 0..path.steps.len() {
         let ends = step == last && step > 0 && round.is_none();
-        bottom = draw(&mut steps, story, step, bottom, width, ends);
+        bottom = draw(&mut steps, path, step, bottom, width, ends);
         if round == Some(step) {
             opened = bottom + TURN / 2;
             bottom = turn(&mut steps, &opens(last - step), bottom, width);
@@ -74,8 +74,8 @@ pub(super) fn sequence(it: &Counterexample) -> String {
         (None, Some(_)) => bottom = turn(&mut steps, STAYS, bottom, width),
         (None, None) => {}
     }
-    let (mut heads, mut lives) = (String::new(), String::new());
-    for (lane, name) in story.lanes.iter().enumerate() {
+    let (mut heads, mut lifelines) = (String::new(), String::new());
+    for (lane, name) in path.lanes.iter().enumerate() {
         let x = middle(lane);
         let _ = writeln!(
             heads,
@@ -84,11 +84,11 @@ pub(super) fn sequence(it: &Counterexample) -> String {
             LANE - 10,
             Escaped(&short(name, SHORT))
         );
-        let _ = writeln!(lives, "<path class=\"life\" d=\"M{x} 0V{bottom}\"/>");
+        let _ = writeln!(lifelines, "<path class=\"life\" d=\"M{x} 0V{bottom}\"/>");
     }
     format!(
         "<div>\n<svg class=\"head\" viewBox=\"0 0 {width} 32\" style=\"max-width:{width}px\" aria-hidden=\"true\">\n{heads}</svg>\n\
-         <svg class=\"diagram\" viewBox=\"0 0 {width} {bottom}\" style=\"max-width:{width}px\" role=\"img\" aria-label=\"{}\">\n{lives}{steps}</svg>\n</div>\n\
+         <svg class=\"diagram\" viewBox=\"0 0 {width} {bottom}\" style=\"max-width:{width}px\" role=\"img\" aria-label=\"{}\">\n{lifelines}{steps}</svg>\n</div>\n\
          {LEGEND}",
         Escaped(title)
     )
@@ -110,24 +110,17 @@ fn middle(lane: usize) -> usize {
 }
 
 /// Draws a step below `top`, and returns its lower edge. If it `ends` the path, it is marked as the violation.
-fn draw(
-    svg: &mut String,
-    story: &Story,
-    step: usize,
-    top: usize,
-    width: usize,
-    ends: bool,
-) -> usize {
-    let told = &story.steps[step];
-    let clauses = told.action.split_inclusive(';');
+fn draw(svg: &mut String, path: &Path, step: usize, top: usize, width: usize, ends: bool) -> usize {
+    let current = &path.steps[step];
+    let clauses = current.action.split_inclusive(';');
     let text: Vec<_> = clauses.flat_map(|clause| wrapped(clause, LETTERS)).collect();
-    let (event, tall) = match told.message {
-        Some(ends) => message(&told.action, ends, &crashed(story, told), top),
-        None if step > 0 => alone(story, told, step, top),
+    let (event, tall) = match current.message {
+        Some(ends) => message(&current.action, ends, &crashed(path, current), top),
+        None if step > 0 => alone(path, current, step, top),
         None => (String::new(), 0),
     };
     let marks_at = top + 10 + tall;
-    let marks = changed(story, step, marks_at);
+    let marks = changed(path, step, marks_at);
     let marked = if marks.is_empty() { 0 } else { 24 };
     let height = (16 + LINE * text.len()).max(12 + tall + marked).max(38);
     let last = if ends { " last" } else { "" };
@@ -214,16 +207,16 @@ fn bolt(x: usize, y: usize) -> String {
 }
 
 /// Draws a box in the lane of a node that acts without a message, and returns the height.
-fn alone(story: &Story, told: &Told, step: usize, top: usize) -> (String, usize) {
-    let (first, rest) = told.action.split_once(' ').unwrap_or(("", &told.action));
-    let before = &story.steps[step - 1];
-    let named = lane(story, first);
-    let moved = || (0..story.lanes.len()).find(|lane| before.lanes[*lane] != told.lanes[*lane]);
+fn alone(path: &Path, current: &PathStep, step: usize, top: usize) -> (String, usize) {
+    let (first, rest) = current.action.split_once(' ').unwrap_or(("", &current.action));
+    let before = &path.steps[step - 1];
+    let named = lane(path, first);
+    let moved = || (0..path.lanes.len()).find(|lane| before.lanes[*lane] != current.lanes[*lane]);
     let Some(actor) = named.or_else(moved) else { return (String::new(), 0) };
-    let text = if named.is_some() { rest } else { &told.action };
+    let text = if named.is_some() { rest } else { &current.action };
     let lines = wrapped(text.split(';').next().unwrap_or_default(), SHORT);
     let (x, tall) = (middle(actor), 8 + 14 * lines.len());
-    let crashes = crashed(story, told).contains(&actor);
+    let crashes = crashed(path, current).contains(&actor);
     let class = if crashes { "own crash" } else { "own" };
     let mut svg = format!(
         "<rect class=\"{class}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{tall}\" rx=\"4\"/>",
@@ -242,12 +235,12 @@ fn alone(story: &Story, told: &Told, step: usize, top: usize) -> (String, usize)
 }
 
 /// Draws the new value in each lane that the step changed, or a dot for other changes.
-fn changed(story: &Story, step: usize, top: usize) -> String {
-    let told = &story.steps[step];
+fn changed(path: &Path, step: usize, top: usize) -> String {
+    let current = &path.steps[step];
     let mut svg = String::new();
-    for lane in 0..story.lanes.len() {
-        let fields = &told.lanes[lane];
-        let before = step.checked_sub(1).map(|before| &story.steps[before].lanes[lane]);
+    for lane in 0..path.lanes.len() {
+        let fields = &current.lanes[lane];
+        let before = step.checked_sub(1).map(|before| &path.steps[before].lanes[lane]);
         if before == Some(fields) {
             continue;
         }
@@ -278,17 +271,17 @@ fn changed(story: &Story, step: usize, top: usize) -> String {
 }
 
 /// Returns the lane with this name or suffix.
-fn lane(story: &Story, name: &str) -> Option<usize> {
-    story.lanes.iter().position(|lane| lane == name || lane.rsplit(' ').next() == Some(name))
+fn lane(path: &Path, name: &str) -> Option<usize> {
+    path.lanes.iter().position(|lane| lane == name || lane.rsplit(' ').next() == Some(name))
 }
 
-fn crashed(story: &Story, told: &Told) -> Vec<usize> {
+fn crashed(path: &Path, current: &PathStep) -> Vec<usize> {
     let who = |clause: &str| {
         let mut words = clause.split_whitespace();
         let name = words.next()?;
-        (words.next()? == "crashes").then(|| lane(story, name))?
+        (words.next()? == "crashes").then(|| lane(path, name))?
     };
-    told.action.split([';', ',']).filter_map(who).collect()
+    current.action.split([';', ',']).filter_map(who).collect()
 }
 
 /// Shortens a text. Of a list it retains the end, which contains the new items.
@@ -329,18 +322,18 @@ fn wrapped(text: &str, letters: usize) -> Vec<String> {
 mod tests {
     use super::*;
 
-    fn told(action: &str, message: Option<(usize, usize)>, role: &str) -> Told {
+    fn path_step(action: &str, message: Option<(usize, usize)>, role: &str) -> PathStep {
         let node = |role: &str| vec![("role", role.to_owned()), ("log", "[|]".to_owned())];
         let lanes = vec![node(role), node("Follower"), vec![("", "[1:L1]".to_owned())]];
-        Told { action: action.to_owned(), message, lanes }
+        PathStep { action: action.to_owned(), message, lanes }
     }
 
-    fn drawn(steps: Vec<Told>) -> String {
+    fn drawn(steps: Vec<PathStep>) -> String {
         let lanes = vec!["node 1".to_owned(), "node 2".to_owned(), "committed".to_owned()];
         let svg = sequence(&Counterexample::path(
             "a way".to_owned(),
             String::new(),
-            Story { lanes, steps },
+            Path { lanes, steps },
         ));
         svg.split_once(LEGEND).expect("a legend").0.to_owned()
     }
@@ -348,7 +341,10 @@ mod tests {
     #[test]
     fn arrows_say_what_arrives() {
         let count = |action: &str| {
-            let svg = drawn(vec![told("start", None, ""), told(action, Some((0, 1)), "Leader")]);
+            let svg = drawn(vec![
+                path_step("start", None, ""),
+                path_step(action, Some((0, 1)), "Leader"),
+            ]);
             ["\"way\"", "\"way answer\"", "\"tip\"", "\"cross\"", "\"bolt\""]
                 .map(|class| svg.matches(class).count())
         };
@@ -375,8 +371,10 @@ mod tests {
 
     #[test]
     fn who_acts_alone_has_a_box() {
-        let svg =
-            drawn(vec![told("start", None, ""), told("2 crashes, keeps 0, restarts", None, "")]);
+        let svg = drawn(vec![
+            path_step("start", None, ""),
+            path_step("2 crashes, keeps 0, restarts", None, ""),
+        ]);
         assert!(svg.contains("\"own crash\"") && svg.contains("\"bolt\""), "{svg}");
         assert!(svg.contains(">crashes, keeps<") && svg.contains(">0, restarts<"), "{svg}");
         assert_eq!(svg.matches("class=\"step").count(), 2);

@@ -1,4 +1,4 @@
-use kraftig_spec::model::{Explorable, Story};
+use kraftig_spec::model::{Explorable, Path};
 use stateright::{Checker, Model, Property};
 
 use super::*;
@@ -62,8 +62,8 @@ impl Explorable for Drawn {
         bytes[0]
     }
 
-    fn describe_path(&self, _: &[u8]) -> Story {
-        Story { lanes: Vec::new(), steps: Vec::new() }
+    fn describe_path(&self, _: &[u8]) -> Path {
+        Path { lanes: Vec::new(), steps: Vec::new() }
     }
 }
 
@@ -77,7 +77,7 @@ impl Live for Drawn {
         named.fold(0, |groups, (index, _)| groups | 1 << index)
     }
 
-    fn liveness_properties(&self) -> Vec<Promise<Self>> {
+    fn liveness_properties(&self) -> Vec<LivenessProperty<Self>> {
         let kind = match self.kind {
             Wanted::Again(_) => Kind::AlwaysEventually(good),
             Wanted::Only(_) => Kind::EventuallyAlways(good),
@@ -86,7 +86,7 @@ impl Live for Drawn {
                 good,
             ),
         };
-        vec![Promise { name: "good", kind }]
+        vec![LivenessProperty { name: "good", kind }]
     }
 }
 
@@ -97,9 +97,9 @@ fn broken(
     kind: Wanted,
 ) -> Option<(Vec<u8>, Vec<u8>)> {
     let drawn = Drawn { edges, fair, kind };
-    let mut judged = judge(&drawn, 1, 1 << 20);
-    assert!(judged.complete);
-    let lasso = judged.promises.remove(0).broken?;
+    let mut results = check_liveness(&drawn, 1, 1 << 20, |_, lasso| lasso);
+    assert!(results.complete);
+    let lasso = results.properties.remove(0).violation?;
     let stem = lasso.stem.iter().map(|(_, state)| *state).collect();
     Some((stem, lasso.around.iter().map(|(_, state)| *state).collect()))
 }
@@ -190,10 +190,10 @@ fn a_step_that_changes_nothing_is_none() {
 }
 
 #[test]
-fn what_does_not_fit_is_not_judged() {
+fn a_graph_above_the_memory_limit_is_not_checked() {
     let drawn = Drawn { edges: &[(0, 1, "a")], fair: &[], kind: Wanted::Again(&[1]) };
-    let judged = judge(&drawn, 1, 0);
-    assert!(!judged.complete && judged.promises.is_empty());
+    let results = check_liveness(&drawn, 1, 0, |_, lasso| lasso);
+    assert!(!results.complete && results.properties.is_empty());
 }
 
 /// Computes components by their definition: each state reaches the other.

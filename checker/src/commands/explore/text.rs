@@ -1,0 +1,36 @@
+//! Formats states and steps as text, for the JSON of `explore` and for Stateright's explorer.
+
+use std::fmt::Write as _;
+
+use kraftig_spec::model::{PathStep, brief};
+
+/// Formats a state: a line for each lane that is not empty. Nodes are identified by number.
+pub(super) fn of_state(lanes: &[String], step: &PathStep) -> String {
+    let rows = lanes.iter().zip(&step.lanes).map(|(name, fields)| {
+        let text = brief(fields);
+        let name = name.trim_start_matches("node ");
+        if text.is_empty() { String::new() } else { format!("{name}: {text}") }
+    });
+    rows.filter(|row| !row.is_empty()).collect::<Vec<_>>().join("\n")
+}
+
+/// Formats the changes of a step: the fields of each lane that differ, before and after.
+pub(super) fn of_step(lanes: &[String], before: &PathStep, after: &PathStep) -> String {
+    let mut text = format!("{}\n", after.action);
+    if before.lanes == after.lanes {
+        text.push_str("\n(no visible change)\n");
+    }
+    for (name, (before, after)) in lanes.iter().zip(before.lanes.iter().zip(&after.lanes)) {
+        if before == after {
+            continue;
+        }
+        let _ = writeln!(text, "\n{name}");
+        for ((field, old), (_, new)) in before.iter().zip(after).filter(|(old, new)| old != new) {
+            let shown =
+                |value: &str| if value.is_empty() { "–".to_owned() } else { value.to_owned() };
+            let field = if field.is_empty() { String::new() } else { format!("{field}: ") };
+            let _ = writeln!(text, "  {field}{} → {}", shown(old), shown(new));
+        }
+    }
+    text
+}

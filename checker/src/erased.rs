@@ -1,0 +1,240 @@
+//! Models without their types.
+//!
+//! Only this file and the inner loops of the engine are compiled for each model. A search is a single dynamic call, so it loses no speed.
+
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Debug;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::Arc;
+
+use kraftig_checker::engine::liveness::{Lasso, Results, check_liveness};
+use kraftig_checker::engine::{self, Found, Limits, Progress, Violation, Walked};
+use kraftig_spec::model::{Explorable, Live, Move, Path, PathStep, Walk, Witness, follow};
+use stateright::{Checker, Model};
+
+use crate::counterexample::{Counterexample, explained, in_proof};
+use crate::report::Report;
+
+/// A model within bounds.
+pub(crate) trait AnyModel: Send + Sync {
+    fn type_name(&self) -> &'static str;
+    /// Returns the name and the meaning of each property.
+    fn properties(&self) -> Vec<(&'static str, &'static str)>;
+    fn witnesses(&self) -> Vec<Witness>;
+    fn lanes(&self) -> Vec<String>;
+    /// Calls [`engine::search`].
+    fn search(&self, limits: &Limits, progress: &mut dyn FnMut(&Progress))
+    -> Result<Found, String>;
+    /// Calls [`engine::swarm`].
+    fn swarm(
+        &self,
+        threads: usize,
+        depth: usize,
+        seeds: &mut dyn Iterator<Item = u64>,
+        progress: &mut dyn FnMut(&Walked),
+    ) -> Result<Walked, String>;
+    /// Runs Stateright's search. Returns a report with the counts and the violated properties.
+    fn search_with_stateright(
+        self: Box<Self>,
+        threads: usize,
+        max_depth: Option<usize>,
+    ) -> Result<Report, String>;
+    fn counterexample(&self, title: String, violation: &Violation) -> Counterexample;
+    /// Returns the index in [`Position::next`] of each step to a violation.
+    fn indices(&self, violation: &Violation) -> Vec<usize>;
+    /// Returns the start of a walk.
+    fn start(self: Arc<Self>) -> Position;
+    #[cfg(test)]
+    fn test_walk(&self);
+}
+
+impl<M> AnyModel for M
+where
+    M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static,
+    M::World: Send + Sync,
+    M::Event: Send + Sync,
+{
+    fn type_name(&self) -> &'static str {
+        std::any::type_name::<M>()
+    }
+
+    fn properties(&self) -> Vec<(&'static str, &'static str)> {
+        let of_states = Model::properties(self).into_iter().map(|property| property.name);
+        let of_steps = self.step_properties().into_iter().map(|property| property.name);
+        of_states.chain(of_steps).map(|name| (name, self.meaning(name))).collect()
+    }
+
+    fn witnesses(&self) -> Vec<Witness> {
+        Explorable::witnesses(self)
+    }
+
+    fn lanes(&self) -> Vec<String> {
+        Walk::lanes(self)
+    }
+
+    fn search(
+        &self,
+        limits: &Limits,
+        progress: &mut dyn FnMut(&Progress),
+    ) -> Result<Found, String> {
+        engine::search(self, limits, progress).map_err(|error| error.to_string())
+    }
+
+    fn swarm(
+        &self,
+        threads: usize,
+        depth: usize,
+        seeds: &mut dyn Iterator<Item = u64>,
+        progress: &mut dyn FnMut(&Walked),
+    ) -> Result<Walked, String> {
+        engine::swarm(self, threads, depth, seeds, progress).map_err(|error| error.to_string())
+    }
+
+    fn search_with_stateright(
+        self: Box<Self>,
+        threads: usize,
+        max_depth: Option<usize>,
+    ) -> Result<Report, String> {
+        if !self.step_properties().is_empty() {
+            return Err("--engine stateright cannot check properties of steps".to_owned());
+        }
+        // Stateright's limit counts states, not steps, and 0 is no limit.
+        let limit = max_depth.map_or(0, |depth| depth + 1);
+        let checker = (*self).checker().threads(threads).target_max_depth(limit).spawn_bfs().join();
+        Ok(Report {
+            unique: checker.unique_state_count() as u64,
+            generated: checker.state_count() as u64,
+            depth: checker.max_depth().saturating_sub(1),
+            violated: checker.discoveries().into_keys().collect(),
+            ..Report::default()
+        })
+    }
+
+    fn counterexample(&self, title: String, violation: &Violation) -> Counterexample {
+        let (states, property) = (engine::path(self, violation), violation.property);
+        let why = explained(self.meaning(property), self.describe_violation(&states, property))
+            + &in_proof(property, &self.explanations(&states));
+        Counterexample::new(title, why, self.describe_path(&states))
+    }
+
+    fn indices(&self, violation: &Violation) -> Vec<usize> {
+        follow(self, &engine::path(self, violation)).0
+    }
+
+    fn start(self: Arc<Self>) -> Position {
+        let start = Walk::start(&*self);
+        Position::new(self, None, start.world, &start.state)
+    }
+
+    #[cfg(test)]
+    fn test_walk(&self) {
+        tests::fields_stay(self);
+        tests::steps_differ(self);
+    }
+}
+
+/// A state on a walk, in which nodes keep their names, and the step that led to it.
+#[derive(Clone)]
+pub(crate) struct Position {
+    /// The hash of the canonical state. It is equal for states that differ only in names.
+    pub(crate) fingerprint: u64,
+    /// The properties that the state violates.
+    pub(crate) violated: Vec<&'static str>,
+    step: Arc<dyn AnyStep>,
+}
+
+impl Position {
+    fn new<M>(
+        model: Arc<M>,
+        origin: Option<(Arc<M::World>, M::Event)>,
+        world: M::World,
+        state: &M::State,
+    ) -> Self
+    where
+        M: Walk<State: Hash, World: Send + Sync, Event: Send + Sync> + Send + 'static,
+    {
+        let mut hasher = DefaultHasher::new();
+        state.hash(&mut hasher);
+        let mut violated = Vec::new();
+        if model.broken(state) != Some(0) {
+            let properties = Model::properties(&*model).into_iter();
+            violated
+                .extend(properties.filter(|it| !(it.condition)(&model, state)).map(|it| it.name));
+        }
+        let step = Arc::new(Step { model, origin, world: Arc::new(world) });
+        Self { fingerprint: hasher.finish(), violated, step }
+    }
+
+    /// Returns the result of each possible step. As in a search, there are none after a violation.
+    pub(crate) fn next(&self) -> Vec<Self> {
+        if self.violated.is_empty() { self.step.next() } else { Vec::new() }
+    }
+
+    /// Describes the step and the state.
+    pub(crate) fn describe(&self) -> PathStep {
+        self.step.describe()
+    }
+
+    /// Returns each violated property with an explanation.
+    pub(crate) fn violations(&self) -> Vec<(&'static str, String)> {
+        self.violated.iter().map(|name| (*name, self.step.describe_violation(name))).collect()
+    }
+}
+
+trait AnyStep: Send + Sync {
+    fn next(&self) -> Vec<Position>;
+    fn describe(&self) -> PathStep;
+    fn describe_violation(&self, property: &str) -> String;
+}
+
+struct Step<M: Walk> {
+    model: Arc<M>,
+    /// The previous world and the event, except at the start.
+    origin: Option<(Arc<M::World>, M::Event)>,
+    world: Arc<M::World>,
+}
+
+impl<M> AnyStep for Step<M>
+where
+    M: Walk<State: Hash, World: Send + Sync, Event: Send + Sync> + Send + 'static,
+{
+    fn next(&self) -> Vec<Position> {
+        let position = |Move { event, world, state, .. }: Move<M>| {
+            let origin = (Arc::clone(&self.world), event);
+            Position::new(Arc::clone(&self.model), Some(origin), world, &state)
+        };
+        self.model.moves(&self.world).into_iter().map(position).collect()
+    }
+
+    fn describe(&self) -> PathStep {
+        self.model.describe_step(self.origin.as_ref().map(|(_, event)| event), &self.world)
+    }
+
+    fn describe_violation(&self, property: &str) -> String {
+        let violators = self.origin.as_ref().and_then(|(before, event)| {
+            self.model.describe_violating_step(property, before, event, &self.world)
+        });
+        explained(self.model.meaning(property), violators)
+    }
+}
+
+/// Checks the liveness properties of a model, with a number of threads and a memory limit.
+pub(crate) type LivenessCheck = Box<dyn Fn(usize, usize) -> Results<Counterexample>>;
+
+/// The initial state, and each step with the resulting state.
+type Steps<M> = [(Option<<M as Model>::Action>, <M as Model>::State)];
+
+pub(crate) fn liveness_check<M: Live + 'static>(
+    model: M,
+    describe: fn(&M, &Steps<M>) -> Path,
+) -> LivenessCheck {
+    Box::new(move |threads, memory| {
+        check_liveness(&model, threads, memory, |name, Lasso { mut stem, around }| {
+            let begins = stem.len() - 1;
+            stem.extend(around.into_iter().map(|(action, state)| (Some(action), state)));
+            Counterexample::lasso(name, describe(&model, &stem), begins)
+        })
+    })
+}

@@ -1,0 +1,164 @@
+//! The expected results in the tables of known bugs, `spec/src/*/known_bugs.txt`. `spec/mutable` describes their notation.
+
+#[cfg(test)]
+mod docs;
+
+use clap::Parser as _;
+use kraftig_spec::model::KnownBug;
+
+use crate::Cli;
+use crate::commands::Command;
+use crate::models::{Changes, Flags, LiveFlags, Model};
+
+/// An entry of a table of known bugs.
+pub(crate) struct Bug {
+    pub(crate) name: &'static str,
+    pub(crate) description: &'static str,
+    /// The expected results, a line for each.
+    expected: &'static [&'static str],
+}
+
+impl Bug {
+    pub(crate) fn all<M: KnownBug>() -> Vec<Self> {
+        let bug = |it: &M| Self { name: it.name(), description: it.bug(), expected: it.expected() };
+        M::ALL.iter().map(bug).collect()
+    }
+}
+
+/// The expected results for a model, in the order of the tables.
+#[derive(Default)]
+pub(crate) struct Rows {
+    pub(crate) check: Vec<Row>,
+    pub(crate) live: Vec<LiveRow>,
+}
+
+/// A search with one or two known bugs, and its expected result.
+pub(crate) struct Row {
+    pub(crate) flags: Box<dyn Flags>,
+    pub(crate) changes: Changes,
+    pub(crate) max_depth: Option<usize>,
+    pub(crate) expected: Expected,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum Expected {
+    /// The first violated property, and the number of steps.
+    Found(&'static str, usize),
+    /// The same as [`Self::Found`], but no other property is ever violated.
+    FoundOnlyBy(&'static str, usize),
+    /// The property is violated if it is the only one that is checked, but not with the first of the mutants alone.
+    FoundWithAnother(&'static str, usize),
+    /// No property is violated, for this reason.
+    Survives(&'static str),
+}
+
+/// A bug, the bounds in which to search for it, and all liveness properties that it violates.
+pub(crate) struct LiveRow {
+    pub(crate) mutant: &'static str,
+    pub(crate) flags: Box<dyn LiveFlags>,
+    pub(crate) violates: Vec<&'static str>,
+}
+
+/// An expected result with the names in the table.
+enum Sentence {
+    Found { is_only: bool, property: &'static str, steps: usize },
+    Survives { reason: &'static str },
+    Violates { properties: Vec<&'static str> },
+}
+
+impl Sentence {
+    /// Splits a line such as `found by ElectionSafety in 8 steps with check quorum --epochs 1` into the result and the command.
+    fn parse(line: &'static str) -> Option<(Self, &'static str)> {
+        if let Some(survives) = line.strip_prefix("survives ") {
+            let (command, reason) = survives.split_once(" because ")?;
+            return Some((Self::Survives { reason }, command));
+        }
+        let (result, command) = line.split_once(" with ")?;
+        if let Some(properties) = result.strip_prefix("violates ") {
+            return Some((
+                Self::Violates { properties: properties.split(", ").collect() },
+                command,
+            ));
+        }
+        let found = result.strip_prefix("found ")?;
+        let only = found.strip_prefix("only ");
+        let (property, steps) = only.unwrap_or(found).strip_prefix("by ")?.split_once(" in ")?;
+        let steps = steps.strip_suffix(" steps").or(steps.strip_suffix(" step"))?.parse().ok()?;
+        Some((Self::Found { is_only: only.is_some(), property, steps }, command))
+    }
+}
+
+impl Rows {
+    pub(crate) fn of(model: &Model) -> Result<Self, String> {
+        let mut rows = Self::default();
+        for Bug { name, expected, .. } in (model.known_bugs)() {
+            for line in expected {
+                rows.add(model, name, line).map_err(|why| format!("{name}: '{line}': {why}"))?;
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Adds the row for a line, unless its command is one of another model.
+    fn add(
+        &mut self,
+        model: &Model,
+        mutant: &'static str,
+        line: &'static str,
+    ) -> Result<(), String> {
+        let (sentence, command) = Sentence::parse(line).ok_or("this is not an expected result")?;
+        let words = ["kraftig-check"].into_iter().chain(command.split(' '));
+        let command = Cli::try_parse_from(words).map_err(|error| error.to_string())?.command;
+        let (check, mut expected) = match (command, sentence) {
+            (Command::Live(live), Sentence::Violates { properties }) => {
+                if live.model.name == model.name {
+                    self.live.push(LiveRow { mutant, flags: live.flags, violates: properties });
+                }
+                return Ok(());
+            }
+            (Command::Check(check), Sentence::Survives { reason }) => {
+                (check, Expected::Survives(reason))
+            }
+            (Command::Check(check), Sentence::Found { is_only, property, steps }) => {
+                let found = if is_only { Expected::FoundOnlyBy } else { Expected::Found };
+                let property = check.model.property(property)?;
+                (check, found(property, steps))
+            }
+            _ => return Err("`violates` needs `live`, and other results need `check`".to_owned()),
+        };
+        let mut changes = check.changes;
+        match expected {
+            Expected::Found(property, steps) if !changes.mutants.is_empty() => {
+                expected = Expected::FoundWithAnother(property, steps);
+                // The first one is also searched alone.
+                changes.mutants.push(mutant);
+            }
+            _ => changes.mutants.insert(0, mutant),
+        }
+        if check.model.name == model.name {
+            let max_depth = check.args.max_depth;
+            self.check.push(Row { flags: check.flags, changes, max_depth, expected });
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_mutant_and_every_property_has_its_row() {
+        for model in crate::models::ALL.iter().filter(|model| model.has_known_bugs()) {
+            let Rows { check, live } = Rows::of(model).unwrap();
+            for Bug { name, .. } in (model.known_bugs)() {
+                let is_checked = check.iter().any(|row| row.changes.mutants.contains(&name));
+                assert!(is_checked || live.iter().any(|row| row.mutant == name), "{name}");
+            }
+            for property in model.necessary_properties() {
+                let needs = |row: &Row| matches!(row.expected, Expected::FoundOnlyBy(by, _) if by == property);
+                assert!(check.iter().any(needs), "{property}");
+            }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! The model of the lifecycle of brokers.
+
+use kraftig_spec::model::broker::{Bounds, BrokerLifecycle, LivenessProperty, Switch, Switches};
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use crate::arguments::variant;
+use crate::commands::crosscheck::Forms;
+use crate::report::Subject;
+
+pub(super) const MODEL: Model = Model {
+    name: "broker",
+    about: "Brokers: registration and fencing (KIP-631), controlled shutdown (KIP-841), clean restarts (KIP-966)",
+    title: "broker (registration, fencing and controlled shutdown: KIP-631, KIP-841, KIP-966)",
+    guide: GUIDE,
+    switches: || names(&Switch::ALL),
+    live: Some(Live::of::<LivenessProperty, BrokerFlags>()),
+    crosscheck: Some(|changes, args| FORMS.compare(changes, args.threads)),
+    ..Model::of::<BrokerLifecycle, BrokerFlags>()
+};
+
+#[derive(clap::Args)]
+struct BrokerFlags {
+    /// Number of brokers. Each has a replica of one partition.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    brokers: u8,
+    /// Additional events; `kraftig-check list` shows all.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+    with: Vec<Switch>,
+}
+
+impl BrokerFlags {
+    fn bounds(&self) -> Bounds {
+        Bounds { brokers: self.brokers, with: Switches::of(&self.with) }
+    }
+
+    fn subject(&self) -> Subject {
+        let Bounds { brokers, with } = self.bounds();
+        let with: Vec<_> = with.iter().map(Switch::name).collect();
+        let more =
+            if with.is_empty() { String::new() } else { format!(", with {}", with.join(", ")) };
+        let text = format!("{brokers} brokers, any number of starts, stops and crashes{more}");
+        MODEL.subject("direct", text, json!({ "brokers": brokers, "with": with }))
+    }
+}
+
+impl Flags for BrokerFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        changes.instance::<BrokerLifecycle>(self.bounds(), self.subject())
+    }
+
+    fn to_line(&self) -> String {
+        line(self.bounds())
+    }
+}
+
+impl LiveFlags for BrokerFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
+        changes.live_instance::<BrokerLifecycle>(self.bounds(), self.subject())
+    }
+
+    fn to_line(&self) -> String {
+        line(self.bounds())
+    }
+}
+
+/// Returns the bounds as flags of `check` and `live`.
+fn line(Bounds { brokers, with }: Bounds) -> String {
+    let with = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
+    format!("--brokers {brokers}{with}")
+}
+
+const fn form(brokers: u8, with: &[Switch], full: &[Switch]) -> Bounds {
+    Bounds { brokers, with: Switches::of(with).and(Switches::of(full)) }
+}
+
+const FORMS: Forms<BrokerLifecycle> = Forms {
+    bounds: &[
+        (form(2, &[], &[]), &[form(2, &[], &[Switch::Restarts]), form(2, &[], &[Switch::Replays])]),
+        (form(3, &[], &[]), &[form(3, &[], &[Switch::Replays])]),
+        (form(2, &[Switch::Late], &[]), &[form(2, &[Switch::Late], &[Switch::Restarts])]),
+        (
+            form(2, &[Switch::Unregister], &[]),
+            &[form(2, &[Switch::Unregister], &[Switch::Restarts, Switch::Replays])],
+        ),
+        (
+            form(1, &[Switch::Rival, Switch::Late], &[]),
+            &[form(1, &[Switch::Rival, Switch::Late], &[Switch::Restarts, Switch::Replays])],
+        ),
+    ],
+    name: line,
+    strip: |state, bounds| state.node_state(bounds),
+};
+
+const GUIDE: Guide = Guide {
+    about: "Brokers register with the controller, serve, and stop. The controller runs the server's own functions, and processes go through the \
+            stages of the server's broker; crashes, missing heartbeats, an operator, and requests that are lost or late are modelled. A step is \
+            one event.",
+    notation: &[
+        (
+            "process 1",
+            "the process on the machine of broker 1. 1b is another machine with the same id",
+        ),
+        ("joins, serves, wants to stop", "the state of the process; empty if none runs"),
+        ("registration former", "the registration of the process was replaced or removed"),
+        ("metadata behind", "the process has not replayed its own registration yet"),
+        (
+            "clean stop of the last one",
+            "the log directory shows that the last registered process stopped cleanly",
+        ),
+        ("records lacking", "the replica lacks records that it had as an in-sync replica"),
+        (
+            "registration 1",
+            "the state of broker 1 in the controller (online, stopping, fenced or unregistered), and the registered process",
+        ),
+        ("leader 1, isr 1+2, elr 3", "the partition's state in the controller"),
+        ("under way", "a request that may arrive later, possibly more than once"),
+    ],
+};

@@ -1,0 +1,102 @@
+//! The model of brokers with their replicas.
+
+use std::fmt::Write as _;
+
+use kraftig_spec::model::cluster::{Bounds, Cluster, LivenessProperty, Property, Switches};
+use kraftig_spec::model::partition::Faults;
+use serde_json::json;
+
+use super::{
+    Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names, partition,
+};
+use crate::report::Subject;
+
+pub(super) const MODEL: Model = Model {
+    name: "cluster",
+    about: "A whole cluster with one partition: what the models of brokers and partitions assume of each other",
+    title: "cluster (the lifecycle of brokers, and the replicas of a partition on them)",
+    guide: GUIDE,
+    // The models of brokers and partitions show which of these properties are necessary.
+    early_properties: || names(&Property::ALL[1..]),
+    live: Some(Live::of::<LivenessProperty, ClusterFlags>()),
+    ..Model::of::<Cluster, ClusterFlags>()
+};
+
+#[derive(clap::Args)]
+struct ClusterFlags {
+    /// Number of brokers. Each has a replica of one partition.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    brokers: u8,
+    /// Maximum number of records in a log.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    length: u8,
+    /// The data that restarts may lose, as in `check partition`.
+    #[arg(long, value_name = "FAULTS", default_value = "unclean", value_parser = partition::faults)]
+    faults: Faults,
+    /// Number of leader epochs; unlimited by default.
+    #[arg(long, value_name = "N")]
+    epochs: Option<u8>,
+}
+
+impl ClusterFlags {
+    fn bounds(&self) -> Bounds {
+        let Self { brokers, length, faults, epochs } = *self;
+        Bounds { brokers, length, faults, epochs, with: Switches::NONE }
+    }
+
+    fn subject(&self) -> Subject {
+        let Self { brokers, length, faults, epochs } = *self;
+        let faults_text = partition::describe_faults(faults, epochs);
+        MODEL.subject(
+            "direct",
+            format!("{brokers} brokers, logs of {length}, any number of starts, stops and crashes, {faults_text}"),
+            json!({ "brokers": brokers, "length": length, "faults": faults.name(), "epochs": epochs }),
+        )
+    }
+}
+
+impl Flags for ClusterFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        changes.instance::<Cluster>(self.bounds(), self.subject())
+    }
+
+    fn to_line(&self) -> String {
+        let Self { brokers, length, faults, epochs } = *self;
+        let mut flags = format!("--brokers {brokers} --length {length}");
+        if faults != Faults::Unclean {
+            let _ = write!(flags, " --faults {}", faults.name());
+        }
+        if let Some(epochs) = epochs {
+            let _ = write!(flags, " --epochs {epochs}");
+        }
+        flags
+    }
+}
+
+impl LiveFlags for ClusterFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
+        changes.live_instance::<Cluster>(self.bounds(), self.subject())
+    }
+
+    fn to_line(&self) -> String {
+        Flags::to_line(self)
+    }
+}
+
+const GUIDE: Guide = Guide {
+    about: "Brokers register, replicate a partition, and stop. Replicas and controller run the server's own functions, and processes go through \
+            the stages of the server's broker; producers, crashes, missing heartbeats and lost responses are modelled. A step is one event.",
+    notation: &[
+        ("Leader e2", "the role of the replica, and the leader epoch that the broker knows"),
+        ("log [0 0 2]", "the leader epoch of each record"),
+        ("hw 1", "high watermark: all entries before offset 1 are committed"),
+        ("process serves", "the state of the process: joins, serves, or wants to stop"),
+        (
+            "registration online",
+            "the state of the broker in the controller: online, stopping or fenced",
+        ),
+        ("elr 2", "eligible leaders outside the ISR (KIP-966)"),
+        ("last leader 1", "the broker that becomes leader if ISR and ELR are empty"),
+        ("committed", "the records below the high watermark of any leader so far"),
+    ],
+};

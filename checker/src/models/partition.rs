@@ -1,0 +1,190 @@
+//! The model of the replication of partitions.
+
+use std::fmt::Write as _;
+
+use kraftig_spec::model::partition::{
+    Bounds, Faults, LivenessProperty, Replicas, Switch, Switches,
+};
+use kraftig_spec::partition::properties::Property;
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
+use crate::arguments::variant;
+use crate::commands::crosscheck::Forms;
+use crate::report::Subject;
+
+pub(super) const MODEL: Model = Model {
+    name: "partition",
+    about: "Replication of partitions: ISR (KIP-497), leader epochs (KIP-101, KIP-279, KIP-320), eligible leader replicas (KIP-966)",
+    title: "partition (replication: KIP-101, KIP-279, KIP-320, KIP-497, KIP-841, KIP-903, KIP-966)",
+    guide: GUIDE,
+    switches: || names(&Switch::ALL),
+    early_properties: || names(&EARLY_PROPERTIES),
+    live: Some(Live::of::<LivenessProperty, PartitionFlags>()),
+    crosscheck: Some(|changes, args| FORMS.compare(changes, args.threads)),
+    ..Model::of::<Replicas, PartitionFlags>()
+};
+
+const EARLY_PROPERTIES: [Property; 8] = [
+    Property::CandidatesHoldAllCommitted,
+    Property::LeaderHasAllCommitted,
+    Property::CommittedNeverChanges,
+    Property::OffsetEpochUnique,
+    Property::OneLeaderPerEpoch,
+    Property::QuorumCoversCandidates,
+    Property::ElrOnlyBelowMinIsr,
+    Property::NothingCommittedIsGivenUp,
+];
+
+#[derive(clap::Args)]
+struct PartitionFlags {
+    /// Number of brokers. Each has a replica.
+    #[arg(long, value_name = "N", default_value_t = 3)]
+    brokers: u8,
+    /// Maximum number of records in a log.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    length: u8,
+    /// `min.insync.replicas`.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    min_insync: u8,
+    /// The data that restarts may lose: nothing (kills); records, while fewer than min.insync.replicas brokers were killed or lost power
+    /// (unclean); records of fewer brokers than that, with any number of kills (lossy); or any records (any).
+    #[arg(long, value_name = "FAULTS", default_value = "unclean", value_parser = faults)]
+    faults: Faults,
+    /// Additional events and variations; `kraftig-check list` shows all.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+    with: Vec<Switch>,
+    /// Number of leader epochs; unlimited by default.
+    #[arg(long, value_name = "N")]
+    epochs: Option<u8>,
+}
+
+pub(super) fn faults(name: &str) -> Result<Faults, String> {
+    Faults::ALL
+        .into_iter()
+        .find(|faults| faults.name() == name)
+        .ok_or_else(|| format!("'{name}' is none of {}", Faults::ALL.map(Faults::name).join(", ")))
+}
+
+impl PartitionFlags {
+    fn bounds(&self) -> Bounds {
+        let Self { brokers, length, min_insync, faults, epochs, .. } = *self;
+        let with = Switches::of(&self.with);
+        Bounds { brokers, length, min_isr: min_insync, faults, with, epochs }
+    }
+
+    fn subject(&self) -> Subject {
+        let Bounds { brokers, length, min_isr, faults, with, epochs } = self.bounds();
+        let faults_text = describe_faults(faults, epochs);
+        let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
+        let mut subject = MODEL.subject(
+            "direct",
+            format!("{brokers} brokers, logs of {length}, min.insync.replicas {min_isr}, {faults_text}{more}"),
+            json!({
+                "brokers": brokers, "length": length, "min_insync": min_isr, "faults": faults.name(), "epochs": epochs,
+                "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
+            }),
+        );
+        subject.left_out.extend(with.has(Switch::NoElr).then_some(Property::FencedNotInIsr.name()));
+        subject
+    }
+}
+
+/// Describes the data that restarts may lose, and the limit of leader epochs.
+pub(super) fn describe_faults(faults: Faults, epochs: Option<u8>) -> String {
+    let lost = match faults {
+        Faults::Kills => "restarts lose nothing",
+        Faults::Unclean => "fewer unclean restarts at a time than min.insync.replicas",
+        Faults::Lossy => "fewer brokers that lost records at a time than min.insync.replicas",
+        Faults::Any => "any restart may lose records",
+    };
+    epochs.map_or(lost.to_owned(), |epochs| format!("{lost}, {epochs} leader epochs"))
+}
+
+impl Flags for PartitionFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        changes.instance::<Replicas>(self.bounds(), self.subject())
+    }
+
+    fn to_line(&self) -> String {
+        let Bounds { brokers, length, min_isr, faults, with, epochs } = self.bounds();
+        let mut flags = format!("--faults {}", faults.name());
+        for (flag, value, default) in
+            [("brokers", brokers, 3), ("length", length, 1), ("min-insync", min_isr, 2)]
+        {
+            if value != default {
+                let _ = write!(flags, " --{flag} {value}");
+            }
+        }
+        if let Some(epochs) = epochs {
+            let _ = write!(flags, " --epochs {epochs}");
+        }
+        if with != Switches::NONE {
+            let _ = write!(flags, " --with {with}");
+        }
+        flags
+    }
+}
+
+impl LiveFlags for PartitionFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
+        changes.live_instance::<Replicas>(self.bounds(), self.subject())
+    }
+}
+
+/// Returns the same small bounds with other switches.
+const fn form(with: &[Switch], full: &[Switch]) -> Bounds {
+    Bounds {
+        brokers: 3,
+        length: 1,
+        min_isr: 2,
+        faults: Faults::Unclean,
+        with: Switches::of(with).and(Switches::of(full)),
+        epochs: Some(2),
+    }
+}
+
+const FORMS: Forms<Replicas> = Forms {
+    bounds: &[
+        (
+            form(&[], &[]),
+            &[
+                form(&[], &[Switch::Restarts]),
+                form(&[], &[Switch::Fencing]),
+                form(&[], &[Switch::Replays]),
+                form(&[], &[Switch::Formers]),
+            ],
+        ),
+        (
+            form(&[Switch::Elections], &[]),
+            &[
+                form(&[Switch::Elections], &[Switch::Replays]),
+                form(&[Switch::Elections], &[Switch::Formers]),
+            ],
+        ),
+    ],
+    name: |bounds| match bounds.with {
+        Switches::NONE => "short".to_owned(),
+        with => with.to_string(),
+    },
+    strip: |state, bounds| state.node_state(bounds),
+};
+
+const GUIDE: Guide = Guide {
+    about: "Brokers replicate a partition. Replicas and controller run the server's own functions; producers, crashes, lost responses, \
+            and brokers that receive decisions of the controller late are modelled. A step is one event.",
+    notation: &[
+        ("Leader e2", "role, and the leader epoch that the broker knows"),
+        ("Follower e2 of 3", "it follows broker 3"),
+        ("log [0 0 2]", "the leader epoch of each record"),
+        ("hw 1", "high watermark: all entries before offset 1 are committed"),
+        ("isr 1+2, asks for 1+2+3", "the ISR that a leader knows, and the ISR that it requests"),
+        (
+            "2@1 3@0",
+            "the followers' log end offsets that a leader knows: 1 for broker 2, 0 for broker 3",
+        ),
+        ("elr 3", "eligible leaders outside the ISR (KIP-966)"),
+        ("last leader 1", "the broker that becomes leader if ISR and ELR are empty"),
+        ("committed", "the records below the high watermark of any leader so far"),
+    ],
+};

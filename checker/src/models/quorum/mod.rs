@@ -1,0 +1,117 @@
+//! The model of the quorum.
+
+mod bounds;
+mod crosscheck;
+mod live;
+
+use kraftig_spec::model::quorum::{Bounds, Network, QuorumModel};
+use kraftig_spec::quorum::mutant::Mutant;
+use kraftig_spec::quorum::properties::Property;
+
+use super::{Changes, Flags, Guide, Instance, Model, names, values};
+use crate::known_bugs::Bug;
+use crate::report::Subject;
+use bounds::BoundsFlags;
+
+pub(super) const MODEL: Model = Model {
+    name: "quorum",
+    about: "Elections and replication of the metadata log (KIP-595), snapshots (KIP-630), voters that change (KIP-853)",
+    title: "quorum (KIP-595, KIP-630, KIP-853)",
+    guide: GUIDE,
+    properties: || names(&Property::ALL),
+    known_bugs: Bug::all::<Mutant>,
+    bounds_heading: "n e v   c",
+    live: Some(live::LIVE),
+    crosscheck: Some(crosscheck::run),
+    ..Model::with_flags_of::<QuorumFlags>()
+};
+
+#[derive(clap::Args)]
+struct QuorumFlags {
+    #[command(flatten)]
+    bounds: BoundsFlags,
+    /// Representation of messages: rpc, slots, late-slots, set or whole-set. All others reach the same node states as `rpc`, but with many
+    /// more states.
+    #[arg(long, value_name = "FORM", value_parser = network, default_value = "rpc")]
+    network: Network,
+    /// With --mutant, end at the first step that breaks a rule of the proof (`StepsAreProved`). Without mutants, this is always checked.
+    #[arg(long)]
+    rules: bool,
+}
+
+fn network(name: &str) -> Result<Network, String> {
+    let mut all = Network::ALL.into_iter();
+    all.find(|network| network.name() == name).ok_or_else(|| {
+        let names = Network::ALL.map(Network::name).join(", ");
+        format!("there is no network '{name}'; there are {names}")
+    })
+}
+
+impl Flags for QuorumFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let bounds = self.bounds.into();
+        let model = model(bounds, self.network, changes)?;
+        let model = if self.rules { model.with_rules() } else { model };
+        let left_out = Property::ALL.into_iter().filter(|property| !model.is_enabled(*property));
+        let subject = Subject {
+            mutants: model.mutants().iter().map(Mutant::name).collect(),
+            left_out: left_out.map(Property::name).collect(),
+            ..MODEL.subject(self.network.name(), bounds::sentence(bounds), bounds::json(bounds))
+        };
+        Ok(Instance { subject, model: Box::new(model) })
+    }
+
+    fn to_line(&self) -> String {
+        bounds::line(self.bounds.into())
+    }
+
+    fn to_cell(&self) -> String {
+        bounds::cell(self.bounds.into())
+    }
+}
+
+fn model(bounds: Bounds, network: Network, changes: &Changes) -> Result<QuorumModel, String> {
+    let model = QuorumModel::new(bounds).and_then(|model| model.over(network));
+    let model =
+        model.map_err(|error| error.to_string())?.with_mutants(changes.mutant_set::<Mutant>());
+    Ok(values(&changes.without).into_iter().fold(model, QuorumModel::without))
+}
+
+const GUIDE: Guide = Guide {
+    about: "Controllers elect a leader and replicate the metadata log. They run the server's own functions; the network, the disks, the \
+            clients and the timers around them are modelled. A step is one event: a request and its response, a timeout, a flush, \
+            a write, or a crash at any point.",
+    notation: &[
+        ("Leader e2 voted 1", "role, epoch, and the candidate that received the node's vote"),
+        ("Follower e2 of 3", "it follows node 3"),
+        (
+            "log [1:L1 2:L2|2:v1]",
+            "entries as EPOCH:CONTENT. L1 starts an epoch with node 1 as leader, v1 is a value, V1+2 makes nodes 1 and 2 the voters. \
+             Entries before the bar are flushed",
+        ),
+        ("hw 1", "high watermark: all entries before offset 1 are committed"),
+        (
+            "votes 2, votes enough",
+            "nodes that granted their vote or pre-vote; enough: a majority, including a response that has yet to arrive",
+        ),
+        (
+            "2@1 3@0",
+            "the followers' log end offsets that a leader knows: 1 for node 2, 0 for node 3",
+        ),
+        ("from 1, snapshot 2", "the log starts at offset 1; the latest snapshot ends at offset 2"),
+        (
+            "directory 2, given up 1+3",
+            "the node uses its second disk; it rejects messages of nodes 1 and 3",
+        ),
+        (
+            "Vote 1 -> 3, answered",
+            "a request of node 1 to node 3, and its response. \"answer lost\": the request took effect, but the response is lost. \"answer on \
+             its way\": the response arrives in a later step. \"brings 1\": the response contains one entry",
+        ),
+        (
+            "1 crashes after effect 1 and keeps 0",
+            "a crash during a step, after its first effect; 0 of the unflushed entries remain",
+        ),
+        ("1 times out", "the timer of node 1 fires"),
+    ],
+};

@@ -1,0 +1,48 @@
+//! The model of quotas.
+
+use kraftig_spec::model::quota::{Bounds, Quotas};
+use kraftig_spec::quota::properties::Property;
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Model, names};
+
+pub(super) const MODEL: Model = Model {
+    name: "quota",
+    about: "Quotas: how many bytes clients may send and receive (KIP-13, KIP-55, KIP-219)",
+    title: "quota (KIP-13, KIP-55, KIP-219)",
+    guide: GUIDE,
+    early_properties: || names(&[Property::PausesAreShort, Property::UnusedQuotaServes]),
+    ..Model::of::<Quotas, QuotaFlags>()
+};
+
+#[derive(clap::Args)]
+struct QuotaFlags {
+    /// Number of connections that share the limit.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    connections: u8,
+}
+
+impl Flags for QuotaFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let Self { connections } = *self;
+        let text = format!(
+            "{connections} connections, any number of requests, a limit that is lowered once"
+        );
+        let subject = MODEL.subject("none", text, json!({ "connections": connections }));
+        changes.instance::<Quotas>(Bounds { connections }, subject)
+    }
+
+    fn to_line(&self) -> String {
+        format!("--connections {}", self.connections)
+    }
+}
+
+const GUIDE: Guide = Guide {
+    about: "Connections that share a limit send or fetch records, and are not read while they are paused. The meter and the choice of the \
+            quota are the server's own functions. A step is a request, or time that passes.",
+    notation: &[
+        ("paused for", "seconds until the connection is read again"),
+        ("last bytes", "size of the connection's last request or response"),
+        ("bytes ahead", "accepted bytes beyond the limit, in the worst interval until now"),
+    ],
+};

@@ -1,0 +1,60 @@
+//! The model of a producer's retries.
+
+use kraftig_spec::model::sender::{Bounds, Senders};
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Model};
+
+pub(super) const MODEL: Model = Model {
+    name: "sender",
+    about: "The retries of a producer: sequence numbers, epochs and split batches (KIP-98, KIP-360)",
+    title: "sender (KIP-98, KIP-360)",
+    guide: GUIDE,
+    ..Model::of::<Senders, SenderFlags>()
+};
+
+#[derive(clap::Args)]
+struct SenderFlags {
+    /// Number of records, in batches of one or two.
+    #[arg(long, value_name = "N", default_value_t = 4)]
+    records: u8,
+    /// Number of faults: failed, lost and late requests, expired batches, changes of the leader's log or limit.
+    #[arg(long, value_name = "N", default_value_t = 3)]
+    faults: u8,
+    /// The producer's `retries`.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    retries: u8,
+    /// The records belong to one transaction, so the producer cannot start a new epoch.
+    #[arg(long)]
+    transactional: bool,
+}
+
+impl Flags for SenderFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let Self { records, faults, retries, transactional: is_transactional } = *self;
+        let kind = if is_transactional { "a transactional" } else { "an idempotent" };
+        let subject = MODEL.subject(
+            "requests and responses in any order; failed, lost and late ones are faults",
+            format!("{kind} producer, one partition, {records} records, {faults} faults, retries={retries}"),
+            json!({ "records": records, "faults": faults, "retries": retries, "transactional": is_transactional }),
+        );
+        changes.instance::<Senders>(Bounds { records, faults, retries, is_transactional }, subject)
+    }
+
+    fn to_line(&self) -> String {
+        let Self { records, faults, retries, transactional } = *self;
+        let kind = if transactional { " --transactional" } else { "" };
+        format!("--records {records} --faults {faults} --retries {retries}{kind}")
+    }
+}
+
+const GUIDE: Guide = Guide {
+    about: "A producer sends batches to the leader of one partition. The producer runs the functions of kraftig's client, and the leader \
+            those of the server. A step is a new batch, a request, a response or a fault.",
+    notation: &[
+        ("bc@1.2", "a batch with the records b and c, in epoch 1, with sequence number 2"),
+        ("b?", "the leader may have written b"),
+        ("sequence broken", "a batch was given up, so the producer needs a new epoch"),
+        ("sequence in doubt", "the same, and a late request may still close the gap"),
+    ],
+};

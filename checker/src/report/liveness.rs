@@ -1,0 +1,155 @@
+//! The report of a check of liveness properties, in all formats.
+
+use std::fmt::Write as _;
+
+use kraftig_checker::engine::liveness::Results;
+use serde_json::{Value, json};
+
+use super::{Cost, Subject, Verdict, grouped, line, milliseconds};
+use crate::counterexample::Counterexample;
+
+/// The status of all properties if the graph is incomplete. JSON has its own word for it, on which programs may depend.
+const NOT_CHECKED: &str = "not checked";
+const NOT_CHECKED_IN_JSON: &str = "not judged";
+
+/// The explored model, and the result for each liveness property.
+#[derive(Default)]
+pub(crate) struct LiveReport {
+    /// The explored model.
+    pub(crate) subject: Subject,
+    pub(crate) verdict: Verdict,
+    /// Whether the graph is complete. Otherwise nothing is checked.
+    pub(crate) complete: bool,
+    /// The number of different states.
+    pub(crate) states: u64,
+    /// The number of transitions that change the state.
+    pub(crate) edges: u64,
+    /// The maximum number of steps from the initial state.
+    pub(crate) depth: usize,
+    /// The resources used.
+    pub(crate) cost: Cost,
+    /// The maximum size of the graph in bytes.
+    pub(crate) graph_bytes: u64,
+    /// The result for each liveness property.
+    pub(crate) properties: Vec<LivenessResult>,
+    /// A fair behaviour for each violated property.
+    pub(crate) counterexamples: Vec<Counterexample>,
+}
+
+/// The result for a liveness property.
+pub(crate) struct LivenessResult {
+    /// The name of the property.
+    pub(crate) name: &'static str,
+    /// `kept`, `broken`, `not checked` or `left out`.
+    pub(crate) status: &'static str,
+    /// The number of states in which its goal is pending.
+    pub(crate) pending: u64,
+}
+
+impl LivenessResult {
+    /// Returns the number of states in which the goal is pending, as text. Without any, the property is vacuous. The text is empty if it
+    /// was not checked.
+    pub(crate) fn pending_text(&self) -> String {
+        match (self.status, self.pending) {
+            ("kept" | "broken", 0) => "never owed within these bounds".to_owned(),
+            ("kept" | "broken", count) => format!("owed in {} states", grouped(count)),
+            _ => String::new(),
+        }
+    }
+}
+
+impl LiveReport {
+    /// Creates the report for the liveness properties `names`.
+    pub(crate) fn new(
+        subject: Subject,
+        names: &[&'static str],
+        results: Results<Counterexample>,
+        cost: Cost,
+    ) -> Self {
+        let Results { states, edges, depth, complete, bytes, properties: outcomes } = results;
+        let result = |name: &&'static str| {
+            let outcome = outcomes.iter().find(|it| it.name == *name);
+            let status = match outcome {
+                _ if subject.left_out.contains(name) => "left out",
+                None => NOT_CHECKED,
+                Some(outcome) if outcome.violation.is_some() => "broken",
+                Some(_) => "kept",
+            };
+            LivenessResult { name, status, pending: outcome.map_or(0, |it| it.pending) }
+        };
+        let properties = names.iter().map(result).collect();
+        let selected = outcomes.into_iter().filter(|it| !subject.left_out.contains(&it.name));
+        let counterexamples: Vec<_> = selected.filter_map(|it| it.violation).collect();
+        let verdict = match (complete, counterexamples.is_empty()) {
+            (false, _) => {
+                Verdict::new("partial", "the graph needs more --memory; nothing is checked", 3)
+            }
+            (true, false) => Verdict::new("violated", "see the stem and the loop below", 1),
+            (true, true) => Verdict::new("clean", "within these bounds every property holds", 0),
+        };
+        Self {
+            verdict: verdict.without(&subject.left_out),
+            subject,
+            complete,
+            states,
+            edges,
+            depth,
+            cost,
+            graph_bytes: bytes as u64,
+            properties,
+            counterexamples,
+        }
+    }
+
+    /// Formats the report as text.
+    pub(crate) fn text(&self) -> String {
+        let Self { cost: Cost { seconds, threads, peak_bytes }, .. } = self;
+        let mut text = self.subject.text();
+        let mut line = |name: &str, value: &str| line(&mut text, name, value);
+        line("verdict", &format!("{}: {}", self.verdict.name, self.verdict.sentence));
+        line("complete", if self.complete { "yes" } else { "no" });
+        let (states, edges) = (grouped(self.states), grouped(self.edges));
+        let depth = format!("{} steps from the initial state at most", self.depth);
+        line("graph", &format!("{states} states, {edges} edges, {depth}"));
+        line("time", &format!("{seconds:.1} s on {threads} threads"));
+        let (peak, graph) = (peak_bytes >> 20, self.graph_bytes >> 20);
+        line("memory", &format!("{peak} MiB at most, {graph} MiB for the graph"));
+        let _ = writeln!(text, "\nliveness properties");
+        for property in &self.properties {
+            let (status, pending) =
+                (property.status.replace("broken", "BROKEN"), property.pending_text());
+            let separator = if pending.is_empty() { "" } else { "; " };
+            let _ = writeln!(text, "  {:<32} {status}{separator}{pending}", property.name);
+        }
+        for counterexample in &self.counterexamples {
+            let _ = write!(text, "\n{}", counterexample.text());
+        }
+        text
+    }
+
+    /// Formats the report as JSON.
+    pub(crate) fn json(&self) -> Value {
+        let Self { subject, cost: Cost { seconds, threads, peak_bytes }, .. } = self;
+        let properties = self.properties.iter().map(|LivenessResult { name, status, pending }| {
+            let status = status.replace(NOT_CHECKED, NOT_CHECKED_IN_JSON);
+            ((*name).to_owned(), json!({ "standing": status, "owed": pending }))
+        });
+        json!({
+            "model": subject.name,
+            "network": subject.network,
+            "bounds": subject.bounds_json,
+            "mutants": subject.mutants,
+            "verdict": self.verdict.name,
+            "complete": self.complete,
+            "states": self.states,
+            "edges": self.edges,
+            "depth": self.depth,
+            "seconds": milliseconds(*seconds),
+            "threads": threads,
+            "peak_rss_bytes": peak_bytes,
+            "graph_bytes": self.graph_bytes,
+            "promises": properties.collect::<serde_json::Map<_, _>>(),
+            "counterexamples": self.counterexamples.iter().map(Counterexample::json).collect::<Vec<_>>(),
+        })
+    }
+}
