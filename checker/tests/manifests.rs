@@ -1,0 +1,96 @@
+//! Tests the parts of the manifests that repeat each other.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+const SUFFIX: &str = "-instrumented";
+
+fn packages() -> Vec<Value> {
+    let mut cargo = Command::new(env!("CARGO"));
+    let output = cargo.args(["metadata", "--no-deps", "--format-version=1"]).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
+    metadata["packages"].as_array().unwrap().clone()
+}
+
+fn dependencies(package: &Value, with_dev: bool) -> impl Iterator<Item = &Value> {
+    package["dependencies"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter(move |it| with_dev || it["kind"] != "dev")
+}
+
+fn describe(dependency: &Value, name: &str) -> String {
+    let keys = ["kind", "target", "req", "uses_default_features", "features"];
+    format!("{name} {}", keys.map(|key| dependency[key].to_string()).join(" "))
+}
+
+/// An instrumented crate differs from its original only in this:
+///
+/// * It depends on the instrumented crate wherever there is one.
+/// * All its features are enabled by default, so no dependency is optional.
+/// * It has no dev-dependencies if it runs no tests.
+#[test]
+fn instrumented_crates_agree_with_their_originals() {
+    let packages = packages();
+    let named = |name: &str| packages.iter().find(|package| package["name"] == name);
+    for directory in Path::new("instrumented").read_dir().unwrap() {
+        let manifest = directory.unwrap().path().canonicalize().unwrap().join("Cargo.toml");
+        let path = |value: &Value| Path::new(value.as_str().unwrap()).canonicalize().unwrap();
+        let copy = packages.iter().find(|it| path(&it["manifest_path"]) == manifest).unwrap();
+        let name = copy["name"].as_str().unwrap();
+        let original = named(name.strip_suffix(SUFFIX).unwrap()).unwrap();
+
+        let [library, original_library] = [copy, original].map(|package| &package["targets"][0]);
+        assert_eq!(path(&library["src_path"]), path(&original_library["src_path"]), "{name}");
+
+        let with_dev = library["test"] == true;
+        let expected = dependencies(original, with_dev).map(|dependency| {
+            let plain = dependency["name"].as_str().unwrap();
+            let instrumented = format!("{plain}{SUFFIX}");
+            describe(dependency, if named(&instrumented).is_some() { &instrumented } else { plain })
+        });
+        let found = dependencies(copy, true).map(|it| describe(it, it["name"].as_str().unwrap()));
+        assert_eq!(found.collect::<BTreeSet<_>>(), expected.collect(), "{name}");
+        assert!(dependencies(copy, true).all(|it| it["optional"] == false), "{name}");
+
+        let features = |package: &Value| -> BTreeSet<String> {
+            let names = package["features"].as_object().unwrap().keys();
+            names.filter(|name| *name != "default").cloned().collect()
+        };
+        let defaults = copy["features"]["default"].as_array().into_iter().flatten();
+        assert_eq!(features(copy), features(original), "{name}");
+        assert_eq!(
+            features(copy),
+            defaults.map(|it| it.as_str().unwrap().to_owned()).collect(),
+            "{name}"
+        );
+    }
+}
+
+/// Returns the packages and levels in the lines `PACKAGE.opt-level = LEVEL` of a profile.
+fn optimization_levels(profile: &str) -> Vec<(&'static str, &'static str)> {
+    let manifest = include_str!("../../Cargo.toml");
+    assert!(
+        !manifest.contains(&format!("[profile.{profile}.package.")),
+        "use one table of packages"
+    );
+    let (_, table) = manifest.split_once(&format!("[profile.{profile}.package]")).unwrap();
+    let lines = table.lines().take_while(|line| !line.starts_with('['));
+    let lines = lines.filter(|line| !line.starts_with('#') && line.contains("opt-level"));
+    lines.map(|line| line.split_once(".opt-level = ").expect(line)).collect()
+}
+
+/// A profile inherits the settings of packages, so `dist` must override each of them.
+#[test]
+fn dist_optimizes_every_package() {
+    let dist = optimization_levels("dist");
+    assert!(dist.iter().all(|(_, level)| *level != "0"), "{dist:?}");
+    for (package, level) in optimization_levels("release") {
+        assert!(level != "0" || dist.iter().any(|(name, _)| *name == package), "{package}");
+    }
+}
