@@ -7,6 +7,7 @@ mod tests;
 
 use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use kraftig_checker::engine::liveness::{Lasso, Results, check_liveness};
@@ -50,12 +51,7 @@ pub(crate) trait AnyModel: Send + Sync {
     fn test_walk(&self);
 }
 
-impl<M> AnyModel for M
-where
-    M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static,
-    M::World: Send + Sync,
-    M::Event: Send + Sync,
-{
+impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> AnyModel for M {
     fn type_name(&self) -> &'static str {
         std::any::type_name::<M>()
     }
@@ -125,7 +121,7 @@ where
 
     fn start(self: Arc<Self>) -> Position {
         let start = Walk::start(&*self);
-        Position::new(self, None, start.world, &start.state)
+        Position::new(self, None, start.world, start.state)
     }
 
     #[cfg(test)]
@@ -136,34 +132,33 @@ where
 }
 
 /// A state on a walk, in which nodes keep their names, and the step that led to it.
-#[derive(Clone)]
 pub(crate) struct Position {
     /// The hash of the canonical state. It is equal for states that differ only in names.
     pub(crate) fingerprint: u64,
     /// The properties that the state violates.
     pub(crate) violated: Vec<&'static str>,
-    step: Arc<dyn AnyStep>,
+    step: Box<dyn AnyStep>,
 }
 
+/// Restores the state of a position, without the step that led to it. Unlike a position, it is compact and can be sent to other threads.
+pub(crate) type SavedPosition = Arc<dyn Fn() -> Position + Send + Sync>;
+
 impl Position {
-    fn new<M>(
+    fn new<M: Walk<State: Hash> + Send + 'static>(
         model: Arc<M>,
-        origin: Option<(Arc<M::World>, M::Event)>,
+        origin: Option<(Rc<M::World>, M::Event)>,
         world: M::World,
-        state: &M::State,
-    ) -> Self
-    where
-        M: Walk<State: Hash, World: Send + Sync, Event: Send + Sync> + Send + 'static,
-    {
+        state: M::State,
+    ) -> Self {
         let mut hasher = DefaultHasher::new();
         state.hash(&mut hasher);
         let mut violated = Vec::new();
-        if model.broken(state) != Some(0) {
+        if model.broken(&state) != Some(0) {
             let properties = Model::properties(&*model).into_iter();
             violated
-                .extend(properties.filter(|it| !(it.condition)(&model, state)).map(|it| it.name));
+                .extend(properties.filter(|it| !(it.condition)(&model, &state)).map(|it| it.name));
         }
-        let step = Arc::new(Step { model, origin, world: Arc::new(world) });
+        let step = Box::new(Step { model, origin, world: Rc::new(world), state });
         Self { fingerprint: hasher.finish(), violated, step }
     }
 
@@ -181,29 +176,33 @@ impl Position {
     pub(crate) fn violations(&self) -> Vec<(&'static str, String)> {
         self.violated.iter().map(|name| (*name, self.step.describe_violation(name))).collect()
     }
+
+    pub(crate) fn save(&self) -> SavedPosition {
+        self.step.save()
+    }
 }
 
-trait AnyStep: Send + Sync {
+trait AnyStep {
     fn next(&self) -> Vec<Position>;
     fn describe(&self) -> PathStep;
     fn describe_violation(&self, property: &str) -> String;
+    fn save(&self) -> SavedPosition;
 }
 
 struct Step<M: Walk> {
     model: Arc<M>,
     /// The previous world and the event, except at the start.
-    origin: Option<(Arc<M::World>, M::Event)>,
-    world: Arc<M::World>,
+    origin: Option<(Rc<M::World>, M::Event)>,
+    world: Rc<M::World>,
+    /// The canonical state of the world.
+    state: M::State,
 }
 
-impl<M> AnyStep for Step<M>
-where
-    M: Walk<State: Hash, World: Send + Sync, Event: Send + Sync> + Send + 'static,
-{
+impl<M: Walk<State: Hash> + Send + 'static> AnyStep for Step<M> {
     fn next(&self) -> Vec<Position> {
         let position = |Move { event, world, state, .. }: Move<M>| {
-            let origin = (Arc::clone(&self.world), event);
-            Position::new(Arc::clone(&self.model), Some(origin), world, &state)
+            let origin = (Rc::clone(&self.world), event);
+            Position::new(Arc::clone(&self.model), Some(origin), world, state)
         };
         self.model.moves(&self.world).into_iter().map(position).collect()
     }
@@ -217,6 +216,14 @@ where
             self.model.describe_violating_step(property, before, event, &self.world)
         });
         explained(self.model.meaning(property), violators)
+    }
+
+    fn save(&self) -> SavedPosition {
+        let (model, state) = (Arc::clone(&self.model), self.state.clone());
+        let named = model.named(&self.world, &state);
+        Arc::new(move || {
+            Position::new(Arc::clone(&model), None, model.world(&named), state.clone())
+        })
     }
 }
 

@@ -1,4 +1,3 @@
-use std::path::Path;
 use std::time::Duration;
 
 use kraftig_spec::model::quorum::{Bounds, QuorumModel};
@@ -301,7 +300,7 @@ fn interrupted_as_often_as_you_like() {
 #[test]
 fn a_checkpoint_of_something_else_is_refused() {
     let directory = tempfile::tempdir().unwrap();
-    let at = |subject: &str, path: &Path| Limits {
+    let at = |subject: &str, path: &std::path::Path| Limits {
         checkpoint: Some(CheckpointAt {
             directory: path.to_owned(),
             subject: subject.to_owned(),

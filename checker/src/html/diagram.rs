@@ -330,7 +330,7 @@ mod tests {
 
     fn drawn(steps: Vec<PathStep>) -> String {
         let lanes = vec!["node 1".to_owned(), "node 2".to_owned(), "committed".to_owned()];
-        let svg = sequence(&Counterexample::path(
+        let svg = sequence(&Counterexample::new(
             "a way".to_owned(),
             String::new(),
             Path { lanes, steps },

@@ -16,7 +16,7 @@ use std::time::Duration;
 use stateright::{Model, Property};
 
 use super::{Explorer, announce, text};
-use crate::erased::Position;
+use crate::erased::{Position, SavedPosition};
 use crate::pre_votes::PreVotes;
 use crate::report::resident_bytes;
 use verdicts::Upstream;
@@ -45,7 +45,7 @@ pub(super) fn serve(explorer: &Explorer, listener: TcpListener) -> io::Result<()
         super::serve(&listener, |path| upstream.page(path), start);
     });
     let adapter = Adapter {
-        start: State { position: explorer.start(), lanes: model.lanes().into() },
+        start: State::new(explorer.start(), model.lanes().into()),
         properties: model.properties().into_iter().map(|(name, _)| name).collect(),
         memory: limits.memory,
         checked: AtomicU32::new(0),
@@ -73,7 +73,9 @@ struct Adapter {
 /// A state whose nodes keep their names. The search treats states that differ only in names as equal.
 #[derive(Clone)]
 struct State {
-    position: Position,
+    fingerprint: u64,
+    violated: Vec<&'static str>,
+    restore: SavedPosition,
     lanes: Arc<[String]>,
 }
 
@@ -86,31 +88,40 @@ struct Step {
     after: State,
 }
 
+impl State {
+    fn new(position: Position, lanes: Arc<[String]>) -> Self {
+        let restore = position.save();
+        Self { fingerprint: position.fingerprint, violated: position.violated, restore, lanes }
+    }
+}
+
 impl PartialEq for State {
     fn eq(&self, other: &Self) -> bool {
-        self.position.fingerprint == other.position.fingerprint
+        self.fingerprint == other.fingerprint
     }
 }
 
 impl Hash for State {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.position.fingerprint.hash(hasher);
+        self.fingerprint.hash(hasher);
     }
 }
 
 impl fmt::Debug for State {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&text::of_state(&self.lanes, &self.position.describe()))
+        f.write_str(&text::of_state(&self.lanes, &(self.restore)().describe()))
     }
 }
 
 impl Step {
     /// Returns the description of the step, and its changes and the properties that it violates.
     fn text(&self) -> (String, String) {
-        let (before, mut after) = (self.before.position.describe(), self.after.position.describe());
+        let position = (self.before.restore)();
+        let next = position.next().swap_remove(self.index);
+        let (before, mut after) = (position.describe(), next.describe());
         PreVotes::alone(&before, &mut after);
         let mut outcome = text::of_step(&self.after.lanes, &before, &after);
-        for (property, why) in self.after.position.violations() {
+        for (property, why) in next.violations() {
             outcome = format!("{outcome}{} {why}\n", violation(property));
         }
         (after.action, outcome)
@@ -132,8 +143,8 @@ impl Model for Adapter {
     }
 
     fn actions(&self, before: &State, steps: &mut Vec<Step>) {
-        for (index, position) in before.position.next().into_iter().enumerate() {
-            let after = State { position, lanes: Arc::clone(&before.lanes) };
+        for (index, position) in (before.restore)().next().into_iter().enumerate() {
+            let after = State::new(position, Arc::clone(&before.lanes));
             steps.push(Step { index, before: before.clone(), after });
         }
     }
@@ -173,5 +184,5 @@ impl Model for Adapter {
 }
 
 fn holds<const PROPERTY: usize>(adapter: &Adapter, state: &State) -> bool {
-    !state.position.violated.contains(&adapter.properties[PROPERTY])
+    !state.violated.contains(&adapter.properties[PROPERTY])
 }

@@ -9,6 +9,7 @@ use kraftig_spec::quorum::mutant::Mutant;
 use kraftig_spec::quorum::properties::Property;
 
 use super::{Changes, Flags, Guide, Instance, Model, names, values};
+use crate::arguments::variant;
 use crate::known_bugs::Bug;
 use crate::report::Subject;
 use bounds::BoundsFlags;
@@ -32,19 +33,11 @@ struct QuorumFlags {
     bounds: BoundsFlags,
     /// Representation of messages: rpc, slots, late-slots, set or whole-set. All others reach the same node states as `rpc`, but with many
     /// more states.
-    #[arg(long, value_name = "FORM", value_parser = network, default_value = "rpc")]
+    #[arg(long, value_name = "FORM", value_parser = variant::<Network>, default_value = "rpc")]
     network: Network,
     /// With --mutant, end at the first step that breaks a rule of the proof (`StepsAreProved`). Without mutants, this is always checked.
     #[arg(long)]
     rules: bool,
-}
-
-fn network(name: &str) -> Result<Network, String> {
-    let mut all = Network::ALL.into_iter();
-    all.find(|network| network.name() == name).ok_or_else(|| {
-        let names = Network::ALL.map(Network::name).join(", ");
-        format!("there is no network '{name}'; there are {names}")
-    })
 }
 
 impl Flags for QuorumFlags {
@@ -71,7 +64,7 @@ impl Flags for QuorumFlags {
 }
 
 fn model(bounds: Bounds, network: Network, changes: &Changes) -> Result<QuorumModel, String> {
-    let model = QuorumModel::new(bounds).and_then(|model| model.over(network));
+    let model = QuorumModel::new(bounds).and_then(|model| model.with_network(network));
     let model =
         model.map_err(|error| error.to_string())?.with_mutants(changes.mutant_set::<Mutant>());
     Ok(values(&changes.without).into_iter().fold(model, QuorumModel::without))
