@@ -38,7 +38,7 @@ struct LiveArgs {
 }
 
 /// A model with its flags for `live`, and the arguments of the command. Each model is a subcommand.
-pub(crate) struct LiveSelection {
+pub(crate) struct LiveCommand {
     pub(crate) model: &'static Model,
     live: &'static Live,
     pub(crate) flags: Box<dyn LiveFlags>,
@@ -46,7 +46,7 @@ pub(crate) struct LiveSelection {
     args: LiveArgs,
 }
 
-impl Args for LiveSelection {
+impl Args for LiveCommand {
     fn augment_args(command: Command) -> Command {
         with_models(command, |model, command| {
             let live = model.live.as_ref()?;
@@ -63,7 +63,7 @@ impl Args for LiveSelection {
     }
 }
 
-impl FromArgMatches for LiveSelection {
+impl FromArgMatches for LiveCommand {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
         let (model, changes, matches) = selected_model(matches);
         let live = model.live.as_ref().expect("other models have no subcommand");
@@ -76,7 +76,7 @@ impl FromArgMatches for LiveSelection {
     }
 }
 
-pub(super) fn run(LiveSelection { model, live, flags, changes, args }: &LiveSelection) -> Status {
+pub(super) fn run(LiveCommand { model, live, flags, changes, args }: &LiveCommand) -> Status {
     let memory = args.memory.unwrap_or_else(default_memory);
     if args.mutants {
         return run_known_bugs(model, args, memory);

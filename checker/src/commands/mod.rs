@@ -32,7 +32,7 @@ pub(crate) enum Command {
     /// undetected without it.
     Mutants(mutants::MutantsArgs),
     /// Check liveness properties: what must eventually happen after the last fault, in all fair behaviours.
-    Live(live::LiveSelection),
+    Live(live::LiveCommand),
     /// Explore the full forms of a model, such as networks with individual messages, and compare the node states with those of the form
     /// that `check` uses. Both sets must be equal in every row.
     Crosscheck(crosscheck::CrosscheckArgs),
