@@ -21,7 +21,7 @@ from benches.report import command_line, save
 from tests.harness.cleanup import temp_dir
 from tests.harness.cluster import Cluster
 from tests.harness.creation_load import CreationLoad
-from tests.harness.raw_client import Client, Quorum
+from tests.harness.node_client import Client, Quorum
 from tests.harness.waiting import LIMIT_S, until
 
 SIGNALS = {"kill": signal.SIGKILL, "term": signal.SIGTERM}
@@ -74,7 +74,7 @@ def measure(args: Namespace) -> Result:
         quorum = await_quorum(broker.port, "the restarted controller has caught up", has_caught_up)
         print(json.dumps({"round": i, "ended": leader.node_id, "leader_now": quorum.leader, "epoch": quorum.epoch, "seconds": rounds[-1]}), flush=True)
     load.stop()
-    cluster.shows(load.acknowledged)
+    cluster.await_topics(load.acknowledged)
     times = {"p50_s": percentile(rounds, 50), "p90_s": percentile(rounds, 90), "max_s": max(rounds), "floor_p50_s": percentile(floor, 50), "floor_max_s": max(floor)}
     return {"mode": args.mode, "rounds": len(rounds), **times, "sent": len(load.sent), "acked": len(load.acknowledged), "failures": load.errors()}
 

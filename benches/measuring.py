@@ -8,7 +8,7 @@ from typing import Any
 
 from tests.harness.assertions import eq, one_line
 from tests.harness.node import Node
-from tests.harness.raw_client import Client
+from tests.harness.node_client import Client
 from tests.harness.schemas import schemas
 from tests.harness.waiting import LIMIT_S, until
 

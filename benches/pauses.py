@@ -33,7 +33,7 @@ from tests.harness.cleanup import defer, temp_dir
 from tests.harness.cluster import Cluster, Member
 from tests.harness.codec import decode_response, encode_request
 from tests.harness.programs import KRAFTIG
-from tests.harness.raw_client import Client, produce_fields
+from tests.harness.node_client import Client, produce_fields
 from tests.harness.records import batch
 from tests.harness.waiting import LIMIT_S, until
 

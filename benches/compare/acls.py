@@ -17,7 +17,7 @@ from benches.measuring import Result, cpu_s, create_topics, new_node, start_s
 from tests.harness.codec import decode_response, encode_request
 from tests.harness.connection import Connection
 from tests.harness.node import Node
-from tests.harness.raw_client import fetch_fields, produce_fields
+from tests.harness.node_client import fetch_fields, produce_fields
 from tests.harness.records import batch
 
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"

@@ -19,7 +19,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from benches.measuring import NOT_READY, Result, allocated_mib, cpu_s, create_topics, new_node, seconds_of
 from tests.harness.codec import decode_response, encode_request
 from tests.harness.node import Node
-from tests.harness.raw_client import Client
+from tests.harness.node_client import Client
 from tests.harness.waiting import LIMIT_S
 
 TOPIC, PARTITIONS = "committed", 1000

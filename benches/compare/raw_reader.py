@@ -5,7 +5,7 @@ import time
 
 from tests.harness.codec import encode_request
 from tests.harness.connection import Closed, Connection
-from tests.harness.raw_client import fetch_fields
+from tests.harness.node_client import fetch_fields
 from tests.harness.records import HEADER, LOG_OVERHEAD
 from tests.harness.waiting import LIMIT_S
 

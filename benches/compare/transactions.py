@@ -21,7 +21,7 @@ from tests.harness.codec import decode_response, encode_request
 from tests.harness.connection import Connection
 from tests.harness.node import Node
 from tests.harness.programs import KAFKA, run
-from tests.harness.raw_client import produce_fields
+from tests.harness.node_client import produce_fields
 from tests.harness.records import TRANSACTIONAL, batch
 from tests.harness.waiting import LIMIT_S
 

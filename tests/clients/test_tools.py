@@ -6,7 +6,7 @@ import re
 import pytest
 
 from tests.harness.assertions import eq, has
-from tests.harness.cluster import patient_client
+from tests.harness.cluster import long_timeouts_file
 from tests.harness.waiting import LIMIT_S
 
 
@@ -20,7 +20,7 @@ def refused(node, *args):
 # ---------- topics
 def api_versions(node):
     """By default the tool gives up after 5 s, without a retry."""
-    r = node.kafka("broker-api-versions", "--command-config", patient_client(node.base)).stdout
+    r = node.kafka("broker-api-versions", "--command-config", long_timeouts_file(node.base)).stdout
     has(r, f"{node.bootstrap} (id: 1 rack: null isFenced: false) -> (", "Produce(0): ", "Fetch(1): ", "ApiVersions(18): ", "CreateTopics(19): ", "InitProducerId(22): ")
 
 

@@ -99,7 +99,7 @@ def create(cluster, topic, partitions):
     new = NewTopic(topic, partitions, 3, config={"min.insync.replicas": "2"})
     client = admin(*cluster.nodes.values())
     client.create_topics([new], operation_timeout=LIMIT_S)[topic].result()
-    cluster.shows([topic])
+    cluster.await_topics([topic])
 
 
 def read(cluster, partition):

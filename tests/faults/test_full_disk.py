@@ -17,7 +17,7 @@ from tests.harness.assertions import eq, has, one_line
 from tests.harness.cleanup import defer
 from tests.harness.cluster import Cluster
 from tests.harness.connection import send
-from tests.harness.raw_client import Client
+from tests.harness.node_client import Client
 from tests.harness.topic_creations import Creations, admin, create
 from tests.harness.waiting import LIMIT_S, until
 
@@ -36,7 +36,7 @@ def start_cluster(base, kinds, *on_disk):
 
 
 def start_creations(cluster):
-    creations = Creations(*cluster.nodes.values(), stubborn=True)
+    creations = Creations(*cluster.nodes.values(), retries_all=True)
     defer(creations.stop)
     creations.more(10)
     return creations

@@ -51,7 +51,7 @@ class ThreeBrokers(Cluster):
     def create(self, topic, partitions=PARTITIONS, replicas=3, **config):
         new = NewTopic(topic, partitions, replicas, config={k.replace("_", "."): str(v) for k, v in config.items()})
         self.client.create_topics([new], operation_timeout=LIMIT_S)[topic].result()
-        self.shows([topic])
+        self.await_topics([topic])
         self.await_isr(topic, replicas)
 
     def producer(self, **config):

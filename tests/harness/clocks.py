@@ -5,7 +5,7 @@ Only CLOCK_REALTIME changes: setting a clock does not affect the monotonic one.
 from pathlib import Path
 
 LIBRARY = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
-WHY_NOT = None if LIBRARY else "libfaketime is not there (Debian's package faketime)"
+MISSING = None if LIBRARY else "libfaketime is not there (Debian's package faketime)"
 
 
 class Clock:

@@ -11,9 +11,8 @@ import itertools
 import re
 import shutil
 import signal
-import struct
 import uuid
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import Any
 
@@ -21,16 +20,16 @@ from tests.harness.assertions import eq, one_line
 from tests.harness.clocks import Clock
 from tests.harness.disks import Disk
 from tests.harness.node import STOPPED_WHILE_READING, Node
+from tests.harness.node_client import Partition, Quorum
 from tests.harness.ports import free_ports
 from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, kafka_tool, run
-from tests.harness.raw_client import Partition, Quorum
 from tests.harness.records import parse_batches
 from tests.harness.voters import change_voters
 from tests.harness.waiting import LIMIT_S, until
 
 KINDS = {"k": "kraftig", "a": "kafka"}
 # Time that a broker waits for a controller; a Kafka broker always gives up after 60 s.
-PATIENT: dict[str, Any] = {"request_timeout_ms": LIMIT_S * 1000}
+LONG_REQUEST_TIMEOUT: dict[str, Any] = {"request_timeout_ms": LIMIT_S * 1000}
 ALL = 1 << 62
 # Errors that Kafka nodes log while others start, stop or are busy.
 HARMLESS = r"NotControllerException|EventPerformanceMonitor|[Tt]imed out (heartbeat|before sending)"
@@ -43,7 +42,7 @@ def new_id() -> str:
     return found
 
 
-def patient_client(directory: Path) -> Path:
+def long_timeouts_file(directory: Path) -> Path:
     """Returns a client configuration for Kafka's tools with the timeouts of these tests."""
     file = directory / "client.properties"
     file.write_text(f"default.api.timeout.ms={LIMIT_S * 1000}\nrequest.timeout.ms={LIMIT_S * 1000}\n")
@@ -163,17 +162,6 @@ class Member(Node):
         return {name: file for name, file in found.items() if name[0]}
 
 
-def batches(data: bytes | bytearray) -> Iterator[tuple[int, bytes]]:
-    """Returns base offset and content of each complete batch of a segment."""
-    at = 0
-    while at + 12 <= len(data):
-        offset, size = struct.unpack_from(">qi", data, at)
-        if size <= 0 or at + 12 + size > len(data):
-            break
-        yield offset, bytes(data[at : at + 12 + size])
-        at += 12 + size
-
-
 class Cluster:
     """`combined`, `controllers` and `brokers` are the kinds of the nodes, one letter each. Node ids are assigned from 1 in this order, or taken from `ids`.
 
@@ -221,7 +209,7 @@ class Cluster:
 
     def quorum_properties(self, node: Member) -> dict[str, str | None]:
         """Returns the configuration with which nodes find the controllers."""
-        addresses = {i: "{}:{}".format(*self.links.way(node.node_id, i)) if self.links else other.controller for i, other in self.controllers.items()}
+        addresses = {i: "{}:{}".format(*self.links.route(node.node_id, i)) if self.links else other.controller for i, other in self.controllers.items()}
         if self.dynamic:
             return {"controller_quorum_bootstrap_servers": ",".join(addresses.values()), "controller_quorum_voters": None}
         return {"controller_quorum_voters": ",".join(f"{i}@{addresses[i]}" for i in self.voters)}
@@ -351,7 +339,7 @@ class Cluster:
         del self.voters[i]
 
     # ---------- metadata of brokers, and logs
-    def shows(self, topics: Collection[str], exactly: bool = False) -> None:
+    def await_topics(self, topics: Collection[str], exactly: bool = False) -> None:
         """Waits until all running brokers have these topics in their metadata, and with `exactly` no others: they replay changes shortly after a
         controller has responded."""
         for i, node in self.brokers.items():
@@ -365,7 +353,7 @@ class Cluster:
 
     def in_sync(self, *topics: str) -> None:
         """Waits until all replicas of these topics are in sync, according to all running brokers."""
-        self.shows(topics)
+        self.await_topics(topics)
         for i, node in self.brokers.items():
             def in_sync(node: Member = node) -> bool:
                 partitions = [one for name, found in node.topics().items() if name in topics for one in found]
@@ -391,7 +379,7 @@ class Cluster:
                 assert batch == same, f"nodes {i} and {other} differ at offset {at}: {batch.hex()}, {same.hex()}"
         return {at: batch for at, batch in first.items() if at >= start}
 
-    def complaints(self, harmless: str = HARMLESS, logged: str = " (ERROR|FATAL) ") -> list[str]:
+    def logged_errors(self, harmless: str = HARMLESS, logged: str = " (ERROR|FATAL) ") -> list[str]:
         """Returns the errors in the nodes' logs, except for harmless ones. Kafka logs the reason in the next line."""
         found = []
         for i, node in self.nodes.items():

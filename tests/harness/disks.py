@@ -1,4 +1,4 @@
-"""Disks that can be filled. Each is a tmpfs, so the script needs the permission to mount."""
+"""Disks that can be filled. Each is a tmpfs, so the test needs the permission to mount."""
 import errno
 import os
 import subprocess

@@ -101,7 +101,7 @@ class Links:
         """Returns the address on which a node listens."""
         return "127.0.0.1", self.real[node]
 
-    def way(self, from_, to):
+    def route(self, from_, to):
         """Returns the address at which `from_` connects to `to`."""
         return self.place(to) if from_ == to else ("127.0.0.1", self.ports[from_, to])
 

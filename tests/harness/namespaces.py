@@ -88,7 +88,7 @@ class Links:
         """Returns the address on which a node listens."""
         return address(node), PORT
 
-    def way(self, _from, to):
+    def route(self, _from, to):
         """Returns the address at which `_from` connects to `to`."""
         return self.place(to)
 

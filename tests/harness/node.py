@@ -9,9 +9,9 @@ from pathlib import Path
 
 from tests.harness.assertions import eq, one_line
 from tests.harness.cleanup import defer, kill
+from tests.harness.node_client import Client
 from tests.harness.ports import free_ports
 from tests.harness.programs import KAFKA, KRAFTIG, run
-from tests.harness.raw_client import Client
 from tests.harness.waiting import LIMIT_S
 
 STOPPED_BY_SIGTERM = 143  # 128 + 15, the exit status of a JVM that was stopped by SIGTERM

@@ -24,11 +24,11 @@ def create(client: AdminClient, name: str, replicas: int = 1, limit_s: float = L
 
 
 class Creations:
-    """Creates topics one after the other; each is retried until it is acknowledged. With `stubborn`, any error is retried: a broker may be down or
+    """Creates topics one after the other; each is retried until it is acknowledged. With `retries_all`, any error is retried: a broker may be down or
     have a full disk."""
 
-    def __init__(self, *brokers: Node, stubborn: bool = False, replicas: int = 1):
-        self.client, self.stubborn, self.replicas = admin(*brokers), stubborn, replicas
+    def __init__(self, *brokers: Node, retries_all: bool = False, replicas: int = 1):
+        self.client, self.retries_all, self.replicas = admin(*brokers), retries_all, replicas
         self.acknowledged: list[str] = []
         self.failures: list[str] = []
         self.late = 0  # number of times that a broker gave up, as there was no leader for too long
@@ -46,12 +46,12 @@ class Creations:
         while not self.stopping.is_set():
             started = time.monotonic()
             try:
-                create(self.client, name, self.replicas, 5 if self.stubborn else LIMIT_S)
+                create(self.client, name, self.replicas, 5 if self.retries_all else LIMIT_S)
             except KafkaException as error:
                 if error.args[0].name() != "TOPIC_ALREADY_EXISTS":  # after a retry, by the broker or here, the topic of the first attempt may exist
                     late = "REQUEST_TIMED_OUT" in str(error) and time.monotonic() - started > BROKER_TIMEOUT_S
                     self.late += late
-                    if self.stubborn or late:
+                    if self.retries_all or late:
                         continue
                     self.failures.append(str(error))
                     return

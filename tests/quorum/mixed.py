@@ -5,7 +5,7 @@ import time
 
 from tests.harness.assertions import eq, has
 from tests.harness.cleanup import defer
-from tests.harness.cluster import HARMLESS, PATIENT, Cluster
+from tests.harness.cluster import HARMLESS, LONG_REQUEST_TIMEOUT, Cluster
 from tests.harness.programs import KAFKA, KRAFTIG, output_when_ready
 from tests.harness.topic_creations import Creations
 from tests.harness.waiting import LIMIT_S, unless_changed
@@ -19,7 +19,7 @@ STARTS_OR_STOPS = r"because the return value of \"kafka\.server\.ControllerServe
 
 class MixedQuorum(Cluster):
     def __init__(self, base, controllers, broker, **properties):
-        super().__init__(base, controllers=controllers, brokers=broker, **properties, **PATIENT)
+        super().__init__(base, controllers=controllers, brokers=broker, **properties, **LONG_REQUEST_TIMEOUT)
         (self.broker,) = self.brokers.values()
 
     def begin(self):
@@ -116,7 +116,7 @@ class MixedQuorum(Cluster):
         self.load.stop()
         eq(self.load.failures, [], "creations that failed")
         # A Kafka broker has a topic in its metadata some time after its creation was acknowledged.
-        self.shows(self.load.acknowledged)
+        self.await_topics(self.load.acknowledged)
         print(f"{len(self.load.acknowledged)} topics" + (f", {self.load.late} long times without a leader" if self.load.late else ""))
 
     def logs(self, damage=None):
@@ -130,7 +130,7 @@ class MixedQuorum(Cluster):
 
     def kafka_errors(self):
         """Checks the errors in Kafka's logs, except for harmless ones. If a leader resigned and had no successor within its 5 s, that is printed."""
-        found = self.complaints(f"{HARMLESS}|{STARTS_OR_STOPS}", r"\] (ERROR|FATAL) ")
+        found = self.logged_errors(f"{HARMLESS}|{STARTS_OR_STOPS}", r"\] (ERROR|FATAL) ")
         no_successor = [line for line in found if "Graceful shutdown of RaftClient failed" in line and "TimeoutException" in line]
         eq([line for line in found if line not in no_successor], [], "errors")
         if no_successor:

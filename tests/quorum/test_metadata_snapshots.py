@@ -153,7 +153,7 @@ class Quorum(Cluster):
         self.load(5)
         self.caught_up()
         self.late.kill()
-        self.shows(self.created, exactly=True)
+        self.await_topics(self.created, exactly=True)
         self.paused.pause()
         self.end = max(*self.late.batches(), *self.paused.batches())
 
@@ -195,15 +195,15 @@ class Quorum(Cluster):
 
     def new_observer_starts(self):
         self.start(5)
-        self.shows(self.created, exactly=True)
+        self.await_topics(self.created, exactly=True)
         self.begins_later(self.fresh)
 
     def paused_observer_continues(self):
         self.paused.resume()
-        self.shows(self.created, exactly=True)
+        self.await_topics(self.created, exactly=True)
         self.begins_later(self.paused)
         self.load(1)
-        self.shows(self.created, exactly=True)
+        self.await_topics(self.created, exactly=True)
 
     def same(self):
         """All logs have the same content at common offsets. One may have just been recreated, so that there are few common offsets."""
@@ -229,12 +229,12 @@ class Quorum(Cluster):
     def after_kill(self):
         self.kill()
         self.start()
-        self.shows(self.created, exactly=True)
+        self.await_topics(self.created, exactly=True)
         self.load(2)
         self.caught_up()
 
     def errors(self):
-        eq(self.complaints(f"{HARMLESS}|only supported for testing"), [], "errors")
+        eq(self.logged_errors(f"{HARMLESS}|only supported for testing"), [], "errors")
 
 
 def test_three_voters(tmp_path, step):

@@ -16,7 +16,7 @@ import time
 import pytest
 
 from tests.harness.assertions import eq, has
-from tests.harness.cluster import PATIENT, Cluster, Member
+from tests.harness.cluster import LONG_REQUEST_TIMEOUT, Cluster, Member
 from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG, output_when_ready, run
 from tests.harness.topic_creations import admin, create
@@ -33,7 +33,7 @@ class Quorum(Cluster):
 
     def __init__(self, base, dynamic):
         # Ensures that no unexpected records are written to the log.
-        quiet = {**PATIENT, "metadata_max_idle_interval_ms": 0}
+        quiet = {**LONG_REQUEST_TIMEOUT, "metadata_max_idle_interval_ms": 0}
         super().__init__(base, controllers="kkkk", brokers="k", ids=(1, 2, 3, 4, 10), voters=(1, 2, 3), dynamic=dynamic, **quiet)
         self.broker, self.topics = self[10], []
 
@@ -52,7 +52,7 @@ class Quorum(Cluster):
 
     def listed(self):
         """Checks that the topics are exactly the acknowledged ones."""
-        self.shows(self.topics, exactly=True)
+        self.await_topics(self.topics, exactly=True)
 
     def records(self):
         """Checks that a consumer gets the records of a producer."""

@@ -8,7 +8,7 @@ import secrets
 import subprocess
 import time
 
-from tests.harness.raw_client import Client
+from tests.harness.node_client import Client
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule"
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.harness.raw_client import produce_fields
+from tests.harness.node_client import produce_fields
 from tests.harness.records import batch
 from tests.security.acls import DENY, GROUP, LITERAL, MATCH, PREFIXED, TOPIC, Op, acl_filter, cluster, creation, group, topic
 from tests.security.checks import INVALID_REQUEST, TOPIC_DENIED, assert_refused, becomes, errors

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from tests.harness.cluster import Cluster, Member
+from tests.harness.node_client import produce_fields
 from tests.harness.ports import free_ports
-from tests.harness.raw_client import produce_fields
 from tests.harness.records import batch
 from tests.harness.waiting import LIMIT_S
 from tests.security.acls import AUTHORIZER, PREFIXED, Op, creation, topic

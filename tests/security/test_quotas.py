@@ -7,7 +7,7 @@ from functools import partial
 import pytest
 
 from tests.harness.cleanup import defer
-from tests.harness.raw_client import fetch_fields, produce_fields
+from tests.harness.node_client import fetch_fields, produce_fields
 from tests.harness.records import batch
 from tests.harness.waiting import until
 from tests.security.acls import Op, cluster, topic

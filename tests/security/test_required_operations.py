@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.harness.raw_client import METADATA_TOPIC, fetch_fields, produce_fields
+from tests.harness.node_client import METADATA_TOPIC, fetch_fields, produce_fields
 from tests.harness.records import TRANSACTIONAL, batch
 from tests.security.acls import LITERAL, TOPIC, USER, Op, acl_filter, cluster, creation, group, topic, transaction
 from tests.security.checks import CLUSTER_DENIED, GROUP_DENIED, TOKEN_DENIED, TOPIC_DENIED, TRANSACTION_DENIED, becomes, errors

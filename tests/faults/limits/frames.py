@@ -4,7 +4,7 @@ import struct
 import zlib
 
 from tests.harness.codec import encode_request, framed
-from tests.harness.raw_client import METADATA_TOPIC, fetch_fields, produce_fields
+from tests.harness.node_client import METADATA_TOPIC, fetch_fields, produce_fields
 from tests.harness.records import record_prefix
 
 METADATA_TOPIC_ID = bytes(15) + b"\x01"

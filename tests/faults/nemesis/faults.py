@@ -31,8 +31,8 @@ class Faults:
                 node.on_disk()
         except OSError as error:
             warnings.warn(f"left out: filling a disk: {error}", stacklevel=1)
-        if clocks.WHY_NOT:
-            warnings.warn(f"left out: setting clocks: {clocks.WHY_NOT}", stacklevel=1)
+        if clocks.MISSING:
+            warnings.warn(f"left out: setting clocks: {clocks.MISSING}", stacklevel=1)
         else:
             for node in self.cluster.nodes.values():
                 node.clock = clocks.Clock(node.base / "clock")

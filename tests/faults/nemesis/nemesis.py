@@ -147,7 +147,7 @@ class Nemesis(Faults):
         if self.operator and len(self.operator.voters) < len(self.controllers):
             self.operator.change()
             self.operator.end()
-        self.cluster.shows(self.load.acknowledged)
+        self.cluster.await_topics(self.load.acknowledged)
         self.only_broker.stop()
         self.high_watermark = self.quorum(max_lag=0, max_uncommitted=3).high_watermark
         for node in self.controllers:

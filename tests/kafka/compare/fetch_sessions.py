@@ -9,7 +9,7 @@ from typing import Any
 
 from tests.harness.assertions import eq
 from tests.harness.node import Node
-from tests.harness.raw_client import Client
+from tests.harness.node_client import Client
 from tests.harness.records import batch
 from tests.harness.waiting import LIMIT_S, until
 from tests.kafka.compare.sides import Side, kafka_tools

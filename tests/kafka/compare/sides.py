@@ -16,7 +16,7 @@ from typing import Any
 
 from tests.harness.assertions import one_line
 from tests.harness.cleanup import kill
-from tests.harness.cluster import Cluster, patient_client
+from tests.harness.cluster import Cluster, long_timeouts_file
 from tests.harness.programs import KAFKA, KRAFTIG, run
 from tests.harness.waiting import LIMIT_S
 from tests.kafka.compare.table import Case, Difference, Result, lines
@@ -140,7 +140,7 @@ def cluster_side(name: str, cluster: Cluster, broker: int = 1) -> Side:
     values = {"$BROKER": cluster[broker].bootstrap, "$CONTROLLER": next(iter(cluster.controllers.values())).controller}
     for i, node in cluster.nodes.items():
         values |= {f"$PORT{i}": str(node.port), f"$CONTROLLER_PORT{i}": str(node.controller_port)}
-    return Side(name, kafka_tools, cluster.base, values | {"$CLIENT": str(patient_client(cluster.base))}, cluster)
+    return Side(name, kafka_tools, cluster.base, values | {"$CLIENT": str(long_timeouts_file(cluster.base))}, cluster)
 
 
 def two_clusters(base: Path, server: str, brokers: int = 0, **properties: Any) -> list[Cluster]:

@@ -14,7 +14,7 @@ from typing import Any
 from tests.harness.assertions import eq, one_line
 from tests.harness.cluster import Cluster
 from tests.harness.ports import free_ports
-from tests.harness.raw_client import Client
+from tests.harness.node_client import Client
 from tests.harness.waiting import LIMIT_S, until
 from tests.kafka.compare.sides import Side, kafka_tools
 from tests.kafka.compare.table import Case, Table

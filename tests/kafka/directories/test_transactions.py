@@ -82,7 +82,7 @@ class Directories:
         new = [NewTopic(topic, len(at), replica_assignment=at, config={} if topic == TOPIC else {"cleanup.policy": "compact"}) for topic, at in places.items()]
         admin = AdminClient({"bootstrap.servers": self.first.bootstrap})
         wait_all(admin.create_topics(new))
-        self.cluster.shows(places)
+        self.cluster.await_topics(places)
 
     # ---------- remaining transactions
     def left(self) -> list[tuple[str, Kind, Producers, str, str]]:

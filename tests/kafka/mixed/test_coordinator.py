@@ -103,4 +103,4 @@ def test_kafka_coordinates_transactions(step, tmp_path):
         step("Kafka's own producer writes in transactions", scenario.produce_with_java)
         step("a transaction survives a kill", scenario.kill)
         step("a Kafka broker continues", scenario.follow)
-        step("no node complains", eq, cluster.complaints(), [], "errors")
+        step("no node logs an error", eq, cluster.logged_errors(), [], "errors")

@@ -88,4 +88,4 @@ def test_brokers_replicate(step, tmp_path, brokers):
         step("the leader's replica is removed", scenario.reassign, SECOND)
         step("it is added again", scenario.reassign, FIRST, SECOND)
         step("all records are there", scenario.read)
-        step("no node complains", eq, cluster.complaints(f"{HARMLESS}|{ASSIGNED}"), [], "errors")
+        step("no node logs an error", eq, cluster.logged_errors(f"{HARMLESS}|{ASSIGNED}"), [], "errors")

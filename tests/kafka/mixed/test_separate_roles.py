@@ -5,7 +5,7 @@ import re
 import pytest
 
 from tests.harness.assertions import eq, has, one_line
-from tests.harness.cluster import PATIENT, Cluster, patient_client
+from tests.harness.cluster import LONG_REQUEST_TIMEOUT, Cluster, long_timeouts_file
 from tests.harness.programs import KAFKA, output_when_ready
 from tests.harness.waiting import until
 
@@ -16,7 +16,7 @@ class Pair:
     def __init__(self, cluster):
         self.cluster = cluster
         self.controller, self.broker = self.cluster.nodes.values()
-        self.patient = patient_client(self.cluster.base)
+        self.patient = long_timeouts_file(self.cluster.base)
 
     def topics(self):
         has(self.create("a", "--partitions", "3", "--config", "retention.ms=777000").stdout, "Created topic a.")
@@ -82,7 +82,7 @@ class Pair:
 
 @pytest.mark.parametrize(("controller", "broker"), [("k", "k"), ("k", "a"), ("a", "k")])
 def test_controller_and_broker_as_two_processes(step, tmp_path, controller, broker):
-    with Cluster(tmp_path, controllers=controller, brokers=broker, num_partitions=2, **PATIENT) as cluster:
+    with Cluster(tmp_path, controllers=controller, brokers=broker, num_partitions=2, **LONG_REQUEST_TIMEOUT) as cluster:
         pair = Pair(cluster)
         for check in (pair.topics, pair.records, pair.producer_ids, pair.quorum, pair.broker_restarts, pair.controller_restarts, pair.stop):
             step(check.__name__.replace("_", " "), check)
