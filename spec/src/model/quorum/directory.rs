@@ -42,7 +42,9 @@ pub(super) fn configuration(
         let (voters, bootstrap) = if fixed {
             (ids.collect(), Vec::new())
         } else {
-            (VoterSet::default(), ids.filter(|id| id.0 != i32::from(node) + 1).collect())
+            // A node needs a bootstrap server. A single one names itself.
+            let is_server = |id: &NodeId| nodes == 1 || id.0 != i32::from(node) + 1;
+            (VoterSet::default(), ids.filter(is_server).collect())
         };
         let others = (0..nodes).filter(|other| recovered && *other != node);
         let outside = others.map(|other| replica(other, FIRST)).collect();
