@@ -12,9 +12,9 @@ again=$logs/again
 # need runs once.
 step() { run_step 1 "$@"; }
 
-# step_with_stock NAME COMMAND...: for steps with Apache Kafka, which sometimes fails by itself. A failed step runs once more; the last lines of the output
-# list it.
-step_with_stock() { run_step 2 "$@"; }
+# step_with_kafka NAME COMMAND...: for steps with Apache Kafka, which sometimes fails by itself. A failed step runs once more, of pytest only the
+# failed tests; the last lines of the output list it.
+step_with_kafka() { run_step 2 "$@"; }
 
 # beside LANE LANE: runs two functions of steps concurrently. The first one should mostly wait; the second one uses the CPU, at a lower priority.
 beside() {
@@ -37,6 +37,8 @@ run_step() {
     shift 2
     wanted "$name" || return 0
     log=$logs/${name//[^A-Za-z0-9]/-}.log
+    local -x step_cache=$log.cache # kept between the tries
+    rm -rf "$step_cache"
     while :; do
         attempt "$log" "$@"
         tries=$((tries - 1))
@@ -44,6 +46,7 @@ run_step() {
         mv "$log" "$log.first"
         printf 'failed once, runs again: %s\n%s\n' "$name" "$(reasons "$log.first")" | tee -a "$again"
     done
+    grep -qx 'no tests selected' "$log" && [ "$bad" -eq 0 ] && return 0
     printf '%s %s|%s\n' "$ok" "$bad" "$name" >>"$results"
     text=$(printf '%-6s %5d passed %3d failed %5.0f s %5.0f s CPU  %s' "$([ "$bad" -eq 0 ] && echo ok || echo FAILED)" "$ok" "$bad" "$real" "$cpu" "$name")
     if [ "$bad" -gt 0 ]; then # the reasons first, as the output may be truncated
@@ -71,7 +74,7 @@ attempt() {
 # reasons LOG: prints the lines that report failures, or the last lines if there are none.
 reasons() {
     local lines
-    lines=$(grep -aE '^FAIL(ED)? |^test .* FAILED$|panicked at|^ended after its|^error|WRONG|^[A-Za-z]*Error\b' "$1" || grep -av '^[[:space:]]*$' "$1" | tail -n 5)
+    lines=$(grep -aE '^(SUB)?FAIL(ED)?[ [(]|^ERROR |^test .* FAILED$|panicked at|^ended after its|^error|WRONG|^[A-Za-z]*Error\b' "$1" || grep -av '^[[:space:]]*$' "$1" | tail -n 5)
     head -n 10 <<<"$lines" | cut -c1-400 | sed 's/^/    /'
 }
 
@@ -81,7 +84,7 @@ summary() {
     while IFS='|' read -r counts name; do
         [ "${counts#* }" -eq 0 ] || printf '\nFAILED %s:\n%s\n' "$name" "$(cat "$logs/${name//[^A-Za-z0-9]/-}.log.reasons")"
     done <"$results"
-    [ ! -s "$again" ] || printf '\nOne more try, where stock Kafka takes part:\n%s\n' "$(cat "$again")"
+    [ ! -s "$again" ] || printf '\nOne more try, where Apache Kafka takes part:\n%s\n' "$(cat "$again")"
     read -r passed failed steps < <(awk '{ ok += $1; bad += $2 } END { print ok + 0, bad + 0, NR }' "$results")
     printf '\n%d steps in %d s\n%d passed, %d failed\n' "$steps" "$SECONDS" "$passed" "$failed"
     [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]

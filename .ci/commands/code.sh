@@ -38,6 +38,11 @@ format() {
     cargo fmt --all --check
     cargo fmt --manifest-path fuzz/Cargo.toml --check
     cargo fmt --manifest-path impl/wire/interop/Cargo.toml --check
+    # rustfmt leaves comments alone. Rows of tables cannot be wrapped.
+    if LC_ALL=C.UTF-8 grep -rnP --include='*.rs' --exclude-dir=target '^(?=.{101}) *//(?![/!] \|)' .; then
+        echo "wrap these comments at 100 columns"
+        return 1
+    fi
 }
 
 scripts() { # lints scripts, which are found by name or first line; the rules are in ruff.toml, mypy.ini and .shellcheckrc
@@ -87,9 +92,11 @@ nothing_else_in_server() { # a build of the workspace gives the same server as `
 public_items() { # compares the public items of the libraries with those of the earlier releases whose programs must keep working
     local tools=$CARGO_TARGET_DIR/tools
     cargo install -q --locked --debug --root "$tools" --target-dir "$tools/build" cargo-semver-checks
-    PATH=$tools/bin:$PATH cargo semver-checks -p kraftig-spec -p kraftig-wire -p kraftig-log --baseline-rev 2934795
+    local -x PATH=$tools/bin:$PATH
+    cargo semver-checks -p kraftig-spec -p kraftig-wire -p kraftig-log -p kraftig-client -p kraftig-security --all-features --baseline-rev b5c8e0d
+    cargo semver-checks -p kraftig-spec -p kraftig-wire -p kraftig-log --baseline-rev 2934795
     # The tool cannot see that kraftig-log now exports three of its former items from kraftig-spec (impl/log/src/lib.rs).
-    PATH=$tools/bin:$PATH cargo semver-checks -p kraftig-spec -p kraftig-wire --baseline-rev a96cf1c
+    cargo semver-checks -p kraftig-spec -p kraftig-wire --baseline-rev a96cf1c
 }
 
 fuzz() { # SECONDS for each target

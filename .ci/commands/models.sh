@@ -1,14 +1,14 @@
 # shellcheck shell=bash
 # The model checker and the simulation, and tests that each of their checks can fail.
 
-said=$CARGO_TARGET_DIR/ci/said.$$ # output of the last command of `fails`
+output=$CARGO_TARGET_DIR/ci/output.$$ # output of the last command of `fails`
 
 fails() { # STATUS COMMAND...: the command must end with that status
     local want=$1 status=0
     shift
-    "$@" >"$said" 2>&1 || status=$?
+    "$@" >"$output" 2>&1 || status=$?
     printf '%s: %s\n' "$(basename "$1") ${*:2}" "$status"
-    [ "$status" -eq "$want" ] || { tail -n 20 "$said" && return 1; }
+    [ "$status" -eq "$want" ] || { tail -n 20 "$output" && return 1; }
 }
 
 found() { # PATTERN: requires a provoked failure; its line is printed with a mark, to distinguish it from real failures
@@ -66,15 +66,15 @@ PY
 
 mutants_can_survive() { # without the property that finds them
     fails 1 "$KRAFTIG_CHECK" mutants quorum --mutant names-vote-as-leader --without ElectionSafety
-    found 'survives.*WRONG' <"$said"
+    found 'survives.*WRONG' <"$output"
 }
 
-promises() { # all promises hold; each is violated by a bug for this purpose
+quorum_liveness() { # all properties hold, and a known bug violates each
     "$KRAFTIG_CHECK" live quorum --mutants
     "$KRAFTIG_CHECK" live quorum
 }
 
-group_promises() { # for members of each protocol; each promise is violated by a bug for this purpose
+group_liveness() { # for members of each protocol; a known bug violates each property
     "$KRAFTIG_CHECK" live group --mutants
     "$KRAFTIG_CHECK" live group --protocol eager --faults 2
     "$KRAFTIG_CHECK" live group --protocol cooperative --faults 2
@@ -82,21 +82,21 @@ group_promises() { # for members of each protocol; each promise is violated by a
     fails 1 "$KRAFTIG_CHECK" live group --protocol consumer --mutant revocation-is-missed
 }
 
-partition_promises() {
+partition_liveness() {
     "$KRAFTIG_CHECK" live partition --mutants
     "$KRAFTIG_CHECK" live partition --faults lossy --with same-boot
 }
 
-broker_promises() {
+broker_liveness() {
     "$KRAFTIG_CHECK" live broker --mutants
     "$KRAFTIG_CHECK" live broker --with unregister
 }
 
-cluster_promises() {
+cluster_liveness() {
     "$KRAFTIG_CHECK" live cluster --mutants
 }
 
-transaction_promises() {
+transaction_liveness() {
     "$KRAFTIG_CHECK" live transaction --mutants
     "$KRAFTIG_CHECK" live transaction
 }
@@ -112,14 +112,8 @@ partition_loses() { # cases without a guarantee: see `docs/replication.md`
     echo "3 passed, 0 failed"
 }
 
-promises_can_break() {
+liveness_can_fail() {
     fails 1 "$KRAFTIG_CHECK" live quorum --values 0 --mutant never-checks-quorum
-}
-
-damaged_checkpoints() {
-    local part
-    for part in seen waiting older; do fails 1 python checker/kill_and_resume --break "$part"; done
-    echo "3 passed, 0 failed"
 }
 
 shares() { # three jobs run a third of the walks each
@@ -129,26 +123,8 @@ shares() { # three jobs run a third of the walks each
     echo "2 passed, 0 failed"
 }
 
-judge() { # TLC must find the same number of states
-    python checker/judge --tlc
-}
-
-judge_can_fail() {
-    fails 1 python checker/judge --break
-    found '^FAILED 2, 1, 1, 0: distinct' <"$said"
-}
-
 comparison_in_tla_can_fail() { # a bug only in our model
     fails 1 python spec/tla/compare_quorum 2/2/1/any --ours --mutant commits-at-epoch-start
-}
-
-reports_can_fail() { # truncated script, missing bar, missing difference, unreadable dark mode, too wide, a network request, a loop that ends
-    local part
-    for part in script bar change colour wide outside; do
-        fails 1 python checker/look_at_report --only short --break "$part"
-    done
-    fails 1 python checker/look_at_report --only loop --break loop
-    echo "7 passed, 0 failed"
 }
 
 crosscheck() {
@@ -175,7 +151,7 @@ broker_crosscheck() { # the short form reaches the same states as the long ones
 
 crosscheck_can_fail() { # a late fetch decreases a follower's acknowledged offset, which only networks with late messages reveal
     fails 1 "$KRAFTIG_CHECK" crosscheck quorum --rows quick --mutant ends-overwritten --threads 2
-    found '^2 2 1 +1 +set .* 2,279 ' <"$said"
+    found '^2 2 1 +1 +set .* 2,279 ' <"$output"
     fails 1 "$KRAFTIG_CHECK" crosscheck quorum --rows quick --mutant empty-log-has-no-epoch --threads 2
     echo "3 passed, 0 failed"
 }

@@ -45,6 +45,12 @@ fn is_safe(states: &HashSet<Packed>) -> bool {
     states.iter().all(|state| state.violations | state.world().violations() == 0)
 }
 
+#[test]
+fn a_single_dynamic_voter_is_safe() {
+    let states = reachable(changing(1, 1, (0, 0, 0)));
+    assert!(states.len() > 1 && is_safe(&states));
+}
+
 /// The cache returns the same results as stepping every world.
 #[test]
 #[ignore = "searches long: bash .ci/run --all models"]
