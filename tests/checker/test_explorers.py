@@ -56,7 +56,7 @@ def our_steps(browser):
         browser.click(".next td a")
         heading = f"After {step} step" + ("s" if step > 1 else "")
         shown(heading, lambda: heading in browser.select(".next h2"))
-        assert browser.select(".told .action", "e.textContent")[1:] == taken
+        assert browser.select(".details .action", "e.textContent")[1:] == taken
 
 
 def our_counterexample(browser):

@@ -90,7 +90,7 @@ SHOWN = """
 const section = document.querySelectorAll(".counterexample")[arguments[0]];
 const all = (selector) => [...section.querySelectorAll(selector)].filter((e) => e.checkVisibility());
 const box = (e) => { const { top, bottom } = e.getBoundingClientRect(); return [top, bottom]; };
-const on = all(".told");
+const on = all(".details");
 return {
   slider: section.querySelector("input").value,
   described: on.map((e) => e.dataset.step),
@@ -100,7 +100,7 @@ return {
   onward: !section.querySelector(".onward").disabled,
   changed: on.flatMap((e) => [...e.querySelectorAll(".lane.changed")].map((lane) =>
     lane.querySelector("h3").textContent + ": " + [...lane.querySelectorAll("tr.changed")].map((tr) => tr.textContent).join(", "))),
-  boxes: [...all(".step.on"), ...all(".told .action"), ...all(".controls")].map(box),
+  boxes: [...all(".step.on"), ...all(".details .action"), ...all(".controls")].map(box),
   under: box(section.querySelector(".head"))[1],
 };
 """
@@ -109,7 +109,7 @@ return {
 HELD = """
 const section = document.querySelectorAll(".counterexample")[arguments[0]];
 const held = {}, wrong = [];
-return [[...section.querySelectorAll(".told")].map((step) => {
+return [[...section.querySelectorAll(".details")].map((step) => {
   for (const lane of step.querySelectorAll(".lane:has(table)")) {
     const name = lane.querySelector("h3").textContent;
     for (const tr of lane.querySelectorAll("tr")) {
@@ -257,7 +257,7 @@ class Page:
     def printed(self):
         self.browser.emulate(medium="print")
         self.picture("print", whole=True)
-        visible = [sum(self.browser.select(selector, "e.checkVisibility()")) for selector in (".told", ".controls")]
+        visible = [sum(self.browser.select(selector, "e.checkVisibility()")) for selector in (".details", ".controls")]
         self.browser.emulate()
         eq(visible, [sum(len(actions) + 1 for actions in self.actions), 0], "steps and controls in print")
 
@@ -271,7 +271,7 @@ class Page:
             within = f"#counterexample-{at + 1} "
             eq(self.count(within + ".head .lane"), lanes, "lanes")
             eq(self.count(within + ".diagram .step"), len(actions) + 1, "steps and the start")
-            described = self.browser.select(within + ".told .action", "e.textContent")
+            described = self.browser.select(within + ".details .action", "e.textContent")
             eq(described[1:], [f"{n} {action}" for n, action in enumerate(actions, 1)], "actions")
 
     def shown(self, at, step, round=1):

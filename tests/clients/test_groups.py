@@ -160,7 +160,8 @@ def test_describe_a_running_group(node, tmp_path, protocol):
         text = node.kafka("consumer-groups", "--describe", *group, "--members", "--verbose", ok=False).stdout
         return [row for row in rows(text) if "lines:0,1" in row.values() or "lines(0,1)" in row.values()]
 
-    with running(tmp_path / "log", "console-consumer", "--bootstrap-server", node.bootstrap, "--topic", "lines", *group, "--command-property", f"group.protocol={protocol}"):
+    consumer = ("console-consumer", "--bootstrap-server", node.bootstrap, "--topic", "lines", *group, "--command-property", f"group.protocol={protocol}")
+    with running(tmp_path / "log", *consumer):
         (member,) = until("a member has both partitions", members)
         assert protocol == "consumer" or "console-consumer" in member["CONSUMER-ID"]
         assert member["#PARTITIONS"] == "2"

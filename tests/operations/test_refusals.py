@@ -375,8 +375,8 @@ def test_info(unformatted):
     r = unformatted.storage("info", "-c", unformatted.file, ok=False)
     eq(r.returncode, 1, "status while unformatted")
     has(r.stdout, "Found log directory:", f"  {unformatted.dirs[0]} is not formatted.")
-    unformatted.format()
-    has(unformatted.storage("info", "-c", unformatted.file).stdout, "Found metadata: {cluster.id=" + unformatted.meta_properties()["cluster.id"], "node.id=1", "version=1")
+    cluster_id = unformatted.format()
+    has(unformatted.storage("info", "-c", unformatted.file).stdout, "Found metadata: {cluster.id=" + cluster_id, "node.id=1", "version=1")
 
 
 def test_random_uuid(unformatted):

@@ -25,20 +25,20 @@ class Producers {
         try (Admin admin = Admin.create(common)) {
             Scanner lines = new Scanner(System.in);
             while (lines.hasNextLine()) {
-                String answer;
+                String output;
                 try {
-                    answer = "ok " + carryOut(common, args[1], admin, lines.nextLine().split(" "));
+                    output = "ok " + execute(common, args[1], admin, lines.nextLine().split(" "));
                 } catch (Exception error) {
-                    answer = error.toString().replace('\n', ' ');
+                    output = error.toString().replace('\n', ' ');
                 }
-                System.out.println(answer);
+                System.out.println(output);
                 System.out.flush();
             }
         }
         Runtime.getRuntime().halt(0);
     }
 
-    static String carryOut(Map<String, Object> common, String patience, Admin admin, String[] words) throws Exception {
+    static String execute(Map<String, Object> common, String maxBlockMs, Admin admin, String[] words) throws Exception {
         String id = words[1];
         KafkaProducer<String, String> producer = current.get(id);
         switch (words[0]) {
@@ -48,7 +48,7 @@ class Producers {
             }
             case "init" -> { // ID TIMEOUT_MS
                 Map<String, Object> config = new HashMap<>(common);
-                config.putAll(Map.of("transactional.id", id, "transaction.timeout.ms", words[2], "max.block.ms", patience));
+                config.putAll(Map.of("transactional.id", id, "transaction.timeout.ms", words[2], "max.block.ms", maxBlockMs));
                 producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
                 all.add(producer);
                 current.put(id, producer);

@@ -19,12 +19,12 @@ import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Copies records in transactions and prints its operations, like tests/faults/histories/copier.py: BOOTSTRAP NAME TRANSACTIONAL_ID classic|consumer. */
+/** Copies records in transactions and prints its operations, like copier.py: BOOTSTRAP NAME TRANSACTIONAL_ID classic|consumer. */
 class Transform {
     static final int PARTITIONS = 3;
 
-    static void say(String format, Object... what) {
-        System.out.println(String.format(format, what));
+    static void emit(String format, Object... fields) {
+        System.out.println(String.format(format, fields));
         System.out.flush();
     }
 
@@ -88,19 +88,19 @@ class Transform {
                 first.putIfAbsent(at, record.offset());
                 following.put(at, new OffsetAndMetadata(record.offset() + 1));
                 String value = transaction + "." + count++;
-                say("{\"op\":\"send\",\"partition\":%d,\"value\":\"%s\",\"source\":[%d,%d,\"%s\"]}", record.partition(), value,
+                emit("{\"op\":\"send\",\"partition\":%d,\"value\":\"%s\",\"source\":[%d,%d,\"%s\"]}", record.partition(), value,
                     record.partition(), record.offset(), record.value().split(" ")[0]);
                 producer.send(new ProducerRecord<>("copies", record.partition(), null, value));
             }
             String last = transaction + "." + count;
-            say("{\"op\":\"send\",\"partition\":%d,\"value\":\"%s\",\"source\":null}", PARTITIONS, last);
+            emit("{\"op\":\"send\",\"partition\":%d,\"value\":\"%s\",\"source\":null}", PARTITIONS, last);
             producer.send(new ProducerRecord<>("copies", PARTITIONS, null, last));
-            say("{\"op\":\"offsets\",\"transaction\":\"%s\",\"offsets\":[%s]}", transaction, following.entrySet().stream()
+            emit("{\"op\":\"offsets\",\"transaction\":\"%s\",\"offsets\":[%s]}", transaction, following.entrySet().stream()
                 .map(entry -> "[" + entry.getKey().partition() + "," + entry.getValue().offset() + "]").collect(Collectors.joining(",")));
             producer.sendOffsetsToTransaction(following, consumer.groupMetadata());
             if (!givesUp) {
                 commit(producer);
-                say("{\"op\":\"ended\",\"transaction\":\"%s\",\"outcome\":\"committed\"}", transaction);
+                emit("{\"op\":\"ended\",\"transaction\":\"%s\",\"outcome\":\"committed\"}", transaction);
                 return;
             }
         } catch (ApplicationRecoverableException | TimeoutException error) {
@@ -109,7 +109,7 @@ class Transform {
             outcome = "refused";
         }
         producer.abortTransaction();
-        say("{\"op\":\"ended\",\"transaction\":\"%s\",\"outcome\":\"%s\"}", transaction, outcome);
+        emit("{\"op\":\"ended\",\"transaction\":\"%s\",\"outcome\":\"%s\"}", transaction, outcome);
         first.forEach((at, offset) -> {
             if (consumer.assignment().contains(at)) {
                 consumer.seek(at, offset);

@@ -77,7 +77,8 @@ class Quorum(Cluster):
             return re.sub(r"(HighWatermark|MaxFollowerLag|MaxFollowerLagTimeMs): +\S+", r"\1", output_when_ready(TOOLS[tool], *self.command(at), "describe", "--status"))
 
         def rows(tool):
-            return [re.sub(" +", " ", re.sub(r"\t-?\d+ *", "\tN", line).rstrip()) for line in output_when_ready(TOOLS[tool], *self.command(at), "describe", "--replication").splitlines()]
+            table = output_when_ready(TOOLS[tool], *self.command(at), "describe", "--replication")
+            return [re.sub(" +", " ", re.sub(r"\t-?\d+ *", "\tN", line).rstrip()) for line in table.splitlines()]
         unless_changed(lambda: rows("ours"), lambda ours: eq(rows("kafka"), ours, "describe --replication"))
         text = unless_changed(lambda: status("ours"), lambda ours: eq(status("kafka"), ours, "describe --status") or ours)
         self.note(f"describe --status at {at}", re.sub(r"LeaderEpoch: +\S+", "", text))

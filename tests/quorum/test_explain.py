@@ -215,7 +215,8 @@ def test_full_disks(quorum):
     quorum[second].disk.fill(1 << 20)
     both = sorted((first, second))
     prints(quorum, rf"No leader: only 1 of 3 voters can be reached and have enough disk space \(full: {both[0]}, {both[1]}\), so there is no majority\."
-         rf"|No majority: only 1 of 3 voters are with node \d, which leads epoch \d+ and is about to resign \(the disk of {both[0]} is full, the disk of {both[1]} is full\)\.")
+           rf"|No majority: only 1 of 3 voters are with node \d, which leads epoch \d+ and is about to resign "
+           rf"\(the disk of {both[0]} is full, the disk of {both[1]} is full\)\.")
     for i in both:
         quorum[i].disk.free()
     leads(quorum)

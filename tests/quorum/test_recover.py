@@ -147,12 +147,13 @@ def dry_run(quorum):
     output, _ = quorum.recover(one, "--dry-run")
     has(output, f"Node {one}, directory.id {quorum[one].directory}, cluster {quorum.id}", "Its log ends at offset ", "the election epoch is ",
         f"{other}  directory.id {quorum[other].directory}  {quorum.at(other)}: refuses connections",
-        "Known here to be committed: nothing", "Compared, with this one: 1 of 3 voters", "may be lost", "Nothing was changed.", "format a new directory", "Not heard from: node ",
-        f"Asked too: {quorum.at(4)}: refuses connections", "Stop all brokers", "remove __cluster_metadata-0", "out of controller.quorum.bootstrap.servers of every node")
+        "Known here to be committed: nothing", "Compared, with this one: 1 of 3 voters", "may be lost", "Nothing was changed.", "format a new directory",
+        "Not heard from: node ", f"Asked too: {quorum.at(4)}: refuses connections", "Stop all brokers", "remove __cluster_metadata-0",
+        "out of controller.quorum.bootstrap.servers of every node")
     output, _ = quorum.recover(one, "--dry-run", "--compare", quorum[other].dirs[0])
     has(output, "Compared, with this one: 2 of 3 voters", "Nothing that was committed is lost, if these are the directories as they last ran", "Restart the brokers")
     found = json.loads(quorum.recover(one, "--dry-run", "--json")[0])
-    eq((found["nodeId"], found["recovered"], found["losesNothing"], found["comparedVoters"], found["voters"], found["committedOffset"]), (one, False, False, 1, 3, None), "the output of --json")
+    assert found.items() >= {"nodeId": one, "recovered": False, "losesNothing": False, "comparedVoters": 1, "voters": 3, "committedOffset": None}.items()
     eq(found["epoch"], found["electionEpoch"] + 1_000_001, "the epoch")
     assert not quorum.changed_since(before)
     return one
@@ -272,7 +273,8 @@ def offline_directory_is_not_recovered(quorum, one, second):
     off = Node("kraftig", quorum.base / "off", second)
     off.properties = {**quorum[second].properties, "log.dirs": quorum.base / f"old-{second}"}
     off.configure()
-    for args, words in (([], ("A quorum of this cluster lives", " leads of nodes ")), (["--compare", quorum.base / "recovered"], ("recovered itself", f"node {one} is its only voter"))):
+    for args, words in (([], ("A quorum of this cluster lives", " leads of nodes ")),
+                        (["--compare", quorum.base / "recovered"], ("recovered itself", f"node {one} is its only voter"))):
         def refused(_, args=args, words=words):
             r = run(KRAFTIG, "quorum", "recover", "--config", off.file, *args, ok=False)
             eq(r.returncode, 1, "status")

@@ -66,7 +66,8 @@ def test_keyed_records_keep_their_order(clients):
 
     for i, value in enumerate(numbered(600)):
         producer.produce(topic, value, key=str(i % 37), on_delivery=on_delivery)
-    assert (producer.flush(TIMEOUT_S), sum(map(len, delivered.values()))) == (0, 600)
+    assert producer.flush(TIMEOUT_S) == 0
+    assert len([value for values in delivered.values() for value in values]) == 600
     for partition, values in delivered.items():
         assert clients.values(topic, len(values), partition) == values
 

@@ -1,8 +1,8 @@
-// Copies in transactions with franz-go and prints its operations, like tests/faults/histories/copier.py.
+// Copies records in transactions with franz-go and prints its operations, like copier.py.
 //
 //	transform BOOTSTRAP NAME TRANSACTIONAL_ID PROTOCOL
 //
-// It knows the classic protocol alone.
+// It supports only the classic protocol.
 package main
 
 import (
@@ -22,8 +22,8 @@ import (
 
 const partitions = 3
 
-func say(what map[string]any) {
-	line, err := json.Marshal(what)
+func emit(fields map[string]any) {
+	line, err := json.Marshal(fields)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -70,7 +70,7 @@ func main() {
 	}
 }
 
-// One transaction; where it is aborted the session reads its records again.
+// Runs one transaction. If it is aborted, the session reads its records again.
 func transform(session *kgo.GroupTransactSession, transaction string, records []*kgo.Record, givesUp bool) {
 	ctx := context.Background()
 	if err := session.Begin(); err != nil {
@@ -81,7 +81,7 @@ func transform(session *kgo.GroupTransactSession, transaction string, records []
 	write := func(partition int32, source any) {
 		value := fmt.Sprintf("%s.%d", transaction, count)
 		count++
-		say(map[string]any{"op": "send", "partition": partition, "value": value, "source": source})
+		emit(map[string]any{"op": "send", "partition": partition, "value": value, "source": source})
 		session.Produce(ctx, &kgo.Record{Topic: "copies", Partition: partition, Value: []byte(value)}, nil)
 	}
 	for _, record := range records {
@@ -94,10 +94,10 @@ func transform(session *kgo.GroupTransactSession, transaction string, records []
 	for partition, offset := range following {
 		offsets = append(offsets, []any{partition, offset})
 	}
-	say(map[string]any{"op": "offsets", "transaction": transaction, "offsets": offsets})
+	emit(map[string]any{"op": "offsets", "transaction": transaction, "offsets": offsets})
 	committed, err := session.End(ctx, kgo.TransactionEndTry(!givesUp))
 	if err != nil {
-		log.Fatal(err) // what became of it is unknown: the application starts again
+		log.Fatal(err) // the outcome is unknown: the application must be restarted
 	}
 	outcome := "refused"
 	if committed {
@@ -105,5 +105,5 @@ func transform(session *kgo.GroupTransactSession, transaction string, records []
 	} else if givesUp {
 		outcome = "aborted"
 	}
-	say(map[string]any{"op": "ended", "transaction": transaction, "outcome": outcome})
+	emit(map[string]any{"op": "ended", "transaction": transaction, "outcome": outcome})
 }
