@@ -59,7 +59,7 @@ class Load:
 
     def __init__(self, bootstrap: str, pids: Sequence[int], messages: int, replicas: int = 1, config: dict[str, Any] | None = None):
         self.bootstrap, self.pids, self.messages, self.replicas = bootstrap, pids, messages, replicas
-        self.config = {"bootstrap.servers": bootstrap, "broker.address.family": "v4", "socket.nagle.disable": True, "log_level": 3, **(config or {})}
+        self.config = {"bootstrap.servers": bootstrap, "socket.nagle.disable": True, "log_level": 3, **(config or {})}
         self.prefix, self.created = f"bench-{uuid.uuid4().hex[:8]}", set()
 
     def run(self, tests: Iterable[str], prefix: str = "") -> Iterator[Result]:
