@@ -1,6 +1,7 @@
 //! What the checker needs of a model's properties, witnesses and mutants. The macros that define
 //! these enums implement the traits.
 
+use std::convert::Infallible;
 use std::fmt;
 
 /// An enum whose values have names in reports and on the command line.
@@ -44,6 +45,33 @@ pub trait KnownBug: Named {
     fn set(mutants: &[Self]) -> Self::Set;
     /// Runs `work` with exactly these mutants enabled in this thread.
     fn within<T>(mutants: Self::Set, work: impl FnOnce() -> T) -> T;
+}
+
+impl Named for Infallible {
+    const ALL: &'static [Self] = &[];
+
+    fn name(self) -> &'static str {
+        match self {}
+    }
+}
+
+/// The mutant of a model that has no known bugs yet.
+impl KnownBug for Infallible {
+    type Set = ();
+
+    fn bug(self) -> &'static str {
+        match self {}
+    }
+
+    fn expected(self) -> &'static [&'static str] {
+        match self {}
+    }
+
+    fn set(_: &[Self]) {}
+
+    fn within<T>((): (), work: impl FnOnce() -> T) -> T {
+        work()
+    }
 }
 
 /// An array with the values of two enums, each in its variant of `Self`:
