@@ -49,18 +49,18 @@ class Theorem(NamedTuple):
     conclusion: BoolRef
 
 
-class Witness(NamedTuple):
+class Existential(NamedTuple):
     """A part of the invariant that says "there is a y", where this would leave the fragment. It is proved like the others, but only lemmas use it,
     each for given values."""
     variables: Sequence[ExprRef]
-    witnesses: Sequence[ExprRef]
+    chosen: Sequence[ExprRef]
     formula: BoolRef
 
-    def of(self, values: Sequence[ExprRef], witnesses: Sequence[ExprRef]) -> BoolRef:
-        return substitute(self.formula, *zip([*self.variables, *self.witnesses], [*values, *witnesses]))
+    def of(self, values: Sequence[ExprRef], chosen: Sequence[ExprRef]) -> BoolRef:
+        return substitute(self.formula, *zip([*self.variables, *self.chosen], [*values, *chosen]))
 
     def complete(self) -> BoolRef:
-        return ForAll(self.variables, Exists(self.witnesses, self.formula))
+        return ForAll(self.variables, Exists(self.chosen, self.formula))
 
 
 class Lemma(NamedTuple):
@@ -70,7 +70,7 @@ class Lemma(NamedTuple):
     statement: BoolRef
     after: bool = False  # whether it is about the state after the step
     uses: Sequence[str] = ()  # earlier lemmas
-    given: Sequence[BoolRef] = ()  # witnesses, and the first epochs with a property
+    given: Sequence[BoolRef] = ()  # instances of existentials, and the first epochs with a property
     cases: Sequence[BoolRef] = ()  # to be proved one by one; it is also proved that there are no others
     by_induction: bool = False  # the first variable is an epoch, and the statement may be used for earlier ones
 
@@ -102,7 +102,7 @@ class Protocol:
         """The parts of the invariant by name."""
         raise NotImplementedError
 
-    def witnesses(self, s: State) -> Mapping[str, Witness]:
+    def existentials(self, s: State) -> Mapping[str, Existential]:
         return {}
 
     def steps(self, s: State, t: State) -> Mapping[str, Step]:

@@ -44,7 +44,7 @@ class Prover:
         self.known = [*protocol.axioms, *protocol.invariant(self.before).values(), *protocol.definitions(self.before)]
         self.invariant_after, self.definitions_after = protocol.invariant(self.after), protocol.definitions(self.after)
         self.unchanged = {name: protocol.is_same(self.before, self.after, name) for name in protocol.relations if name not in protocol.defined}
-        self.witnesses = [witness.complete() for witness in protocol.witnesses(self.before).values()]
+        self.existentials = [part.complete() for part in protocol.existentials(self.before).values()]
         self.elements = Elements(protocol.example)
 
     def undecidable(self) -> list[str]:
@@ -60,15 +60,15 @@ class Prover:
     def initial(self) -> list[str]:
         assumptions = [*self.protocol.axioms, *self.protocol.initial(self.before), *self.protocol.definitions(self.before)]
         return [*self.impossible(assumptions), *self.unproved(assumptions, self.protocol.invariant(self.before).items()),
-                *self.unproved(assumptions, zip(self.protocol.witnesses(self.before), self.witnesses))]
+                *self.unproved(assumptions, zip(self.protocol.existentials(self.before), self.existentials))]
 
     def keeps_invariant(self, name: str) -> list[str]:
         step = self.steps[name]
         assumptions = self.assumptions(step, step.rules.values())
-        wrong = self.impossible([*assumptions, *self.witnesses])
-        for (witness, former), (_, witnesses, formula) in zip(
-                self.protocol.witnesses(self.before).items(), self.protocol.witnesses(self.after).values()):
-            wrong += self.unproved([*assumptions, former.formula], [(witness, Exists(witnesses, formula))])
+        wrong = self.impossible([*assumptions, *self.existentials])
+        for (part, former), (_, chosen, formula) in zip(
+                self.protocol.existentials(self.before).items(), self.protocol.existentials(self.after).values()):
+            wrong += self.unproved([*assumptions, former.formula], [(part, Exists(chosen, formula))])
         proved: dict[str, BoolRef] = {}
         for lemma in self.protocol.lemmas(name, self.before, self.after):
             known = assumptions if lemma.after else [*self.known, *step.rules.values()]
@@ -94,7 +94,7 @@ class Prover:
         for other, (variables, premise, conclusion) in self.protocol.theorems(self.before).items():
             theorem = ForAll(variables, Implies(premise, conclusion))
             if other == name:
-                possible = self.impossible([*self.known, *self.witnesses, Exists(variables, premise)])
+                possible = self.impossible([*self.known, *self.existentials, Exists(variables, premise)])
                 return [*possible, *self.unproved([*self.known, *proved], [(name, theorem)])]
             proved.append(theorem)
         raise KeyError(name)
@@ -106,7 +106,7 @@ class Prover:
             return [*self.unproved(assumptions, self.invariant_after.items())]
         sizes = self.protocol.other_examples.get((name, rule))
         elements = Elements(sizes) if sizes else self.elements
-        example = elements.example([*assumptions, *self.witnesses, Or(*map(Not, self.invariant_after.values()))])
+        example = elements.example([*assumptions, *self.existentials, Or(*map(Not, self.invariant_after.values()))])
         return ["no example needs it"] if example is None else []
 
     def assumptions(self, step: Step, rules: Iterable[BoolRef]) -> list[BoolRef]:

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from z3 import And, BoolRef, BoolSort, Const, Consts, DeclareSort, Exists, ExprRef, ForAll, Function, If, Implies, Not, Or
 
 from .example import Example
-from .protocol import ORDERS, Epoch, Lemma, Node, Offset, Protocol, State, Step, Theorem, Witness, below, earlier, first_epoch_with, up_to
+from .protocol import ORDERS, Epoch, Existential, Lemma, Node, Offset, Protocol, State, Step, Theorem, below, earlier, first_epoch_with, up_to
 
 Voters, Majority = DeclareSort("Voters"), DeclareSort("Majority")
 in_majority = Function("in_majority", Node, Majority, BoolSort())
@@ -171,10 +171,10 @@ class Quorum(Protocol):
                 And(s.elected(f), earlier(e, f), s.leader_log(e, i, e)), Or(s.leader_log(f, i, e), s.dead(e, i)))),
         }
 
-    def witnesses(self, s: State) -> Mapping[str, Witness]:
+    def existentials(self, s: State) -> Mapping[str, Existential]:
         return {
-            "former voters were replaced by a record": Witness([e, v], [k], Implies(s.used(e, v), Or(s.current(e, v), s.replaced(e, v, k)))),
-            "leaders had a log": Witness([e], [i, f], Implies(s.elected(e), Or(ForAll([g], Not(earlier(g, e))), s.last_before(e, i, f)))),
+            "former voters were replaced by a record": Existential([e, v], [k], Implies(s.used(e, v), Or(s.current(e, v), s.replaced(e, v, k)))),
+            "leaders had a log": Existential([e], [i, f], Implies(s.elected(e), Or(ForAll([g], Not(earlier(g, e))), s.last_before(e, i, f)))),
         }
 
     def steps(self, s: State, t: State) -> Mapping[str, Step]:
@@ -289,7 +289,7 @@ class Quorum(Protocol):
         voters, theirs = Consts("voters theirs", Voters)
         epoch, own_epoch, that, last, next_epoch = Consts("epoch own_epoch that last next_epoch", Epoch)
         own_end, at, later, change, their_change = Consts("own_end at later change their_change", Offset)
-        replaced, had_log = self.witnesses(s).values()
+        replaced, had_log = self.existentials(s).values()
         own_change, other_change = replaced.of([own_epoch, voters], [change]), replaced.of([own_epoch, theirs], [their_change])
         is_ignored = And(earlier(own_epoch, that), earlier(that, epoch))
         where = [earlier(that, own_epoch), that == own_epoch, earlier(own_epoch, that)]

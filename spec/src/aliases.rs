@@ -17,6 +17,7 @@ macro_rules! aliases_of {
         "use process_broker_heartbeat" pub use process_broker_heartbeat as heartbeat;
         "use alter_partition_reassignments" pub use alter_partition_reassignments as alter_reassignments;
     }};
+    (quorum) => { deprecated! { "use shows_live_quorum" pub use shows_live_quorum as lives_on; } };
     (model) => { deprecated! {
         "use Path" pub use Path as Story;
         "use PathStep" pub use PathStep as Told;
@@ -26,6 +27,21 @@ macro_rules! aliases_of {
         "use LivenessModel" pub use LivenessModel as Healed;
     }};
     (BrokerLifecycle) => { deprecated! { "use BrokerLifecycle" pub use BrokerLifecycle as Lives; } };
+    (State) => { deprecated! { "use State" pub use State as World; } };
+    (will_get_marker) => { deprecated! { "use will_get_marker" pub use will_get_marker as will_hear; } };
+    (owners) => { deprecated! {
+        "the model of groups checks OneOwner and GivenUpFirst" pub fn owners(members: &[MemberView]) -> Violations {
+            let counts = |it: &MemberView| it.is_member && !it.is_spoken_for;
+            let mut found = 0;
+            for (at, one) in members.iter().enumerate() {
+                for other in members[at + 1..].iter().filter(|other| one.reads & other.reads != 0) {
+                    found |= Property::OneOwner.bit() * u8::from(one.since == other.since);
+                    found |= Property::GivenUpFirst.bit() * u8::from(counts(one) && counts(other));
+                }
+            }
+            found
+        }
+    }};
     (Protocol) => { deprecated! { "use Protocol" pub use Protocol as Speaks; } };
     (LivenessProperty) => {
         deprecated! { "use LivenessProperty" pub use LivenessProperty as LivePromise; }

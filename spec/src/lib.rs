@@ -6,8 +6,10 @@
 //!
 //! # Compatibility
 //!
-//! Public items keep their names in later releases. Events, effects, messages, states and their configurations follow Kafka's protocols and
-//! may get new variants and fields: match them with a `_` arm. Traits in `model` may get new items: programs call them, but only this crate
+//! Public items stay available in later releases. A renamed item keeps its former name as a
+//! deprecated alias, which this documentation does not show. Events, effects, messages, states and
+//! their configurations follow Kafka's protocols and may get new variants and fields: match them
+//! with a `_` arm. Traits in `model` may get new items: programs call them, but only this crate
 //! implements them.
 
 #![forbid(unsafe_code)]
@@ -34,3 +36,12 @@ pub mod types;
 
 #[cfg(feature = "model")]
 pub mod model;
+
+/// The tables of properties are in the models. Other builds get their names and sentences.
+#[cfg(not(feature = "model"))]
+mod model {
+    macro_rules! tables {
+        ($($model:ident),+) => { $(pub(crate) mod $model { pub(crate) mod invariants; })+ };
+    }
+    tables!(authorizer, broker, group, partition, quota, sasl, sender, transaction);
+}

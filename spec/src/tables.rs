@@ -14,27 +14,28 @@
 macro_rules! named_enum {
     (
         $(#[$attribute:meta])*
-        pub enum $enum:ident { $($(#[$doc:meta])* $variant:ident $(= $text:literal)?,)+ }
+        $visibility:vis enum $enum:ident { $($(#[$doc:meta])* $variant:ident $(= $text:literal)?,)+ }
     ) => {
         $(#[$attribute])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum $enum {
+        $visibility enum $enum {
             $($(#[$doc])* $variant,)+
         }
 
+        #[allow(dead_code, reason = "a private enum may need only some")]
         impl $enum {
             /// All values, in the order of reports.
-            pub const ALL: [Self; [$(Self::$variant),+].len()] = [$(Self::$variant),+];
+            $visibility const ALL: [Self; [$(Self::$variant),+].len()] = [$(Self::$variant),+];
 
             /// The name in reports and on the command line.
-            pub fn name(self) -> &'static str {
+            $visibility fn name(self) -> &'static str {
                 match self {
                     $(Self::$variant => [$($text,)? stringify!($variant)][0],)+
                 }
             }
 
             /// Returns the value with this name.
-            pub fn named(name: &str) -> Option<Self> {
+            $visibility fn named(name: &str) -> Option<Self> {
                 Self::ALL.into_iter().find(|it| it.name() == name)
             }
         }
@@ -60,19 +61,77 @@ macro_rules! impl_named {
 /// Defines a protocol's enum `Property` and its set `Violations`. The doc comment of a property is
 /// the sentence that reports print.
 ///
+/// Under `checks`, a model lists the occasions on which it checks properties. Each becomes a
+/// function such as `Check::step`, which returns the violated properties. A property has a
+/// predicate for each occasion that concerns it. `violation` describes it in a counterexample.
+///
 /// ```text
 /// properties! {
-///     /// A property of a quorum.
-///     pub enum Property: u8 {
-///         /// An epoch has at most one leader.
-///         ElectionSafety,
+///     /// A property of a counter.
+///     pub enum Property: u8;
+///
+///     checks {
+///         /// After each step.
+///         step(before: &State, after: &State),
+///     }
+///     violation: &'static str = "which violate(s) the property";
+///
+///     /// The counter never decreases.
+///     Monotonic {
+///         step: |before, after| after.count >= before.count,
+///         violation: "which went back",
 ///     }
 /// }
 /// ```
+///
+/// Only builds with the feature `model` contain the checks. Without `checks`, the entries are names.
 macro_rules! properties {
     (
         $(#[$attribute:meta])*
-        pub enum Property: $bits:ty { $($(#[doc = $sentence:literal])+ $name:ident,)+ }
+        pub enum Property: $bits:ty;
+        checks { $($(#[$doc:meta])+ $occasion:ident($($argument:ident: $type:ty),+),)+ }
+        $(violation: $violation:ty = $default:expr;)?
+        $($(#[doc = $sentence:literal])+ $name:ident { $($field:ident: $value:expr,)+ })+
+    ) => {
+        properties! {
+            $(#[$attribute])*
+            pub enum Property: $bits;
+            $($(#[doc = $sentence])+ $name,)+
+        }
+
+        /// The predicates of a property.
+        #[cfg(feature = "model")]
+        #[allow(clippy::type_complexity, reason = "the table names the arguments")]
+        pub(super) struct Check {
+            $(pub(super) $occasion: fn($($type),+) -> bool,)+
+            $(pub(super) violation: $violation,)?
+        }
+
+        #[cfg(feature = "model")]
+        #[allow(clippy::needless_update, reason = "an entry may have all fields")]
+        impl Check {
+            const NONE: Self =
+                Self { $($occasion: |$(_: $type),+| true,)+ $(violation: $default,)? };
+
+            /// The entries of the table, in the order of [`Property::ALL`].
+            pub(super) const ALL: &[Self] = &[$(Self { $($field: $value,)+ ..Self::NONE }),+];
+
+            $(
+                $(#[$doc])+
+                pub(super) fn $occasion($($argument: $type),+) -> Violations {
+                    let mut violated = 0;
+                    for (index, check) in Self::ALL.iter().enumerate() {
+                        violated |= Violations::from(!(check.$occasion)($($argument),+)) << index;
+                    }
+                    violated
+                }
+            )+
+        }
+    };
+    (
+        $(#[$attribute:meta])*
+        pub enum Property: $bits:ty;
+        $($(#[doc = $sentence:literal])+ $name:ident,)+
     ) => {
         named_enum! {
             $(#[$attribute])*
@@ -83,7 +142,7 @@ macro_rules! properties {
         /// A set of violated properties, a bit for each.
         pub type Violations = $bits;
 
-        const _: () = assert!(Property::ALL.len() <= <$bits>::BITS as usize, "use a wider integer");
+        const _: () = assert!(Property::ALL.len() <= <$bits>::BITS as usize, "Property needs a wider integer");
 
         impl Property {
             /// The property as a sentence.
@@ -124,8 +183,25 @@ macro_rules! properties {
 ///     HandsOver = "leadership handed over" if bounds.brokers > 1,
 /// }
 /// ```
+///
+/// The actions of a model mark the witnesses that they reach. Alternatively the table declares
+/// `fn of(step: &Step);` after the bounds, and each entry ends with `=> condition`.
 #[cfg(feature = "model")]
 macro_rules! witnesses {
+    (
+        |$bounds:tt: $type:ty|
+        fn of($($argument:ident: $of:ty),+);
+        $($(#[$doc:meta])* $name:ident = $text:literal $(if $is_required:expr)? => $is_reached:expr,)+
+    ) => {
+        witnesses! { |$bounds: $type| $($(#[$doc])* $name = $text $(if $is_required)?,)+ }
+
+        impl Witness {
+            /// The witnesses that a step reaches, a bit for each.
+            pub(super) fn of($($argument: $of),+) -> u64 {
+                $(Self::$name.when($is_reached))|+
+            }
+        }
+    };
     (
         |$bounds:tt: $type:ty|
         $($(#[$doc:meta])* $name:ident = $text:literal $(if $is_required:expr)?,)+
@@ -140,6 +216,12 @@ macro_rules! witnesses {
             /// The bit in the set of witnesses that a step reaches.
             pub(super) const fn bit(self) -> u64 {
                 1 << self as u8
+            }
+
+            /// The bit if the witness is reached, or 0.
+            #[allow(dead_code, reason = "not every model needs it")]
+            pub(super) const fn when(self, is_reached: bool) -> u64 {
+                if is_reached { self.bit() } else { 0 }
             }
         }
 

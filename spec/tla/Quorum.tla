@@ -14,7 +14,7 @@
 (*  - A request takes effect on its receiver, and its response arrives or  *)
 (*    is lost, in one step. Requests are not stored: they are computed     *)
 (*    from the sender's current state. Only the pre-vote that completes a  *)
-(*    majority is delayed (`promised`), as voters do not store pre-votes.  *)
+(*    majority is delayed (`preVoted`), as voters do not store pre-votes.  *)
 (*  - A fetch response contains any number of entries, at least one.       *)
 (*  - A flush is a step; a crash loses any part of the unflushed entries,  *)
 (*    and may occur at any point of a step. A crashed node restarts        *)
@@ -81,9 +81,9 @@ EndOfEpoch(log, epoch) ==
 
 NoEnds == [node \in Nodes |-> 0]
 Blank == [role |-> "Unattached", epoch |-> 0, leader |-> Nil, voted |-> Nil, log |-> <<>>,
-          flushed |-> 0, hw |-> 0, votes |-> {}, promised |-> FALSE, ends |-> NoEnds]
+          flushed |-> 0, hw |-> 0, votes |-> {}, preVoted |-> FALSE, ends |-> NoEnds]
 
-As(n, role) == [n EXCEPT !.role = role, !.votes = {}, !.promised = FALSE, !.ends = NoEnds]
+As(n, role) == [n EXCEPT !.role = role, !.votes = {}, !.preVoted = FALSE, !.ends = NoEnds]
 In(n, epoch, leader, voted) == [n EXCEPT !.epoch = epoch, !.leader = leader, !.voted = voted]
 AllFlushed(n) == n.flushed = Len(n.log)
 
@@ -121,7 +121,7 @@ CanBe(n, i, epoch, leader) ==
 -----------------------------------------------------------------------------
 (* The requests that a node sends, and their receivers.                    *)
 
-Says(n, i) ==
+RequestOf(n, i) ==
     LET kind == CASE n.role = "Prospective" -> "PreVote" [] n.role = "Candidate" -> "Vote"
                   [] n.role = "Leader" -> "BeginQuorumEpoch" [] n.role = "Resigned" -> "EndQuorumEpoch"
                   [] OTHER -> "Fetch"
@@ -160,7 +160,7 @@ AskedForVote(n, m) ==
              records == yes /\ (m.kind = "Vote" \/ (Bug("records-pre-votes") /\ at.leader = Nil))
          IN Answer(IF records THEN [at EXCEPT !.voted = m.from] ELSE at, yes)
 
-ToldOfLeader(n, j, m) ==
+LearnLeader(n, j, m) ==
     LET heeds == /\ m.epoch >= n.epoch
                  /\ CanBe(n, j, m.epoch, m.from)
                  /\ m.epoch > n.epoch \/ n.leader = Nil
@@ -177,7 +177,7 @@ AskedForEntries(n, j, m) ==
 
 Asked(n, j, m) ==
     CASE m.kind \in {"PreVote", "Vote"} -> AskedForVote(n, m)
-      [] m.kind \in {"BeginQuorumEpoch", "EndQuorumEpoch"} -> ToldOfLeader(n, j, m)
+      [] m.kind \in {"BeginQuorumEpoch", "EndQuorumEpoch"} -> LearnLeader(n, j, m)
       [] OTHER -> AskedForEntries(n, j, m)
 
 (* The effect of the response of j on node i, the sender of the request.   *)
@@ -189,9 +189,9 @@ Voted(n, i, j, m, a) ==
     IN IF a.yes THEN IF m.kind = "Vote" /\ Majority(votes) THEN Lead(n, i) ELSE [n EXCEPT !.votes = votes]
        ELSE IF m.kind = "PreVote" /\ ~Majority(hopeful) THEN GiveUp(n) ELSE n
 
-Cut(n, told) ==
-    LET own == EndOfEpoch(n.log, told.epoch)
-        to == IF own.epoch = told.epoch THEN Smaller(own.end, told.end) ELSE own.end
+Cut(n, diverging) ==
+    LET own == EndOfEpoch(n.log, diverging.epoch)
+        to == IF own.epoch = diverging.epoch THEN Smaller(own.end, diverging.end) ELSE own.end
     IN IF to < n.hw \/ to >= Len(n.log) \/ Bug("truncation-does-nothing") THEN n
        ELSE [n EXCEPT !.log = First(@, to), !.flushed = Smaller(@, to)]
 
@@ -213,18 +213,18 @@ Answered(n, i, j, m, a, taken) ==
 Favours(n, m, a) ==
     m.kind = "PreVote" /\ a.yes /\ a.epoch = n.epoch /\ a.leader \in {Nil, n.leader}
 Completes(n, j, m, a) == Favours(n, m, a) /\ ~Assumed /\ Majority(n.votes \cup {j})
-Tells(n, j, m, a) == ~Completes(n, j, m, a) /\ ~(Favours(n, m, a) /\ Assumed)
+IsReceived(n, j, m, a) == ~Completes(n, j, m, a) /\ ~(Favours(n, m, a) /\ Assumed)
 
 -----------------------------------------------------------------------------
 (* The possible results of a step of node i from `old` to `new`: it        *)
 (* completes, or the node crashes. The order of effects is: the election   *)
 (* state is written, the log is extended, the high watermark is published, *)
-(* the response is sent (`said`).                                          *)
+(* the response is sent (`replied`).                                       *)
 
 Learn(known, n) == IF n.hw > Len(known) /\ Starts(n.log, known) THEN First(n.log, n.hw) ELSE known
 
-Dies(i, disk, known, said) ==
-    {[node |-> Restart(i, disk, k), committed |-> known, died |-> TRUE, said |-> said] :
+Dies(i, disk, known, replied) ==
+    {[node |-> Restart(i, disk, k), committed |-> known, died |-> TRUE, replied |-> replied] :
         k \in disk.flushed..Len(disk.log)}
 
 Ways(i, old, new, known) ==
@@ -234,7 +234,7 @@ Ways(i, old, new, known) ==
         wrote == <<old.epoch, old.leader, old.voted>> # <<new.epoch, new.leader, new.voted>>
         went == Len(new.log) > Len(old.log) \/ new.hw > old.hw
         learnt == Learn(known, new)
-    IN {[node |-> new, committed |-> learnt, died |-> FALSE, said |-> TRUE]}
+    IN {[node |-> new, committed |-> learnt, died |-> FALSE, replied |-> TRUE]}
        \cup (IF crashes # 0 /\ wrote THEN Dies(i, half, known, late) ELSE {})
        \cup (IF crashes # 0 /\ went THEN Dies(i, new, learnt, FALSE) ELSE {})
 
@@ -289,16 +289,16 @@ Crash(i) ==
     /\ UNCHANGED <<committed, used>>
 
 \* The pre-vote that completes the majority arrives.
-Promised(i) ==
-    /\ nodes[i].promised \/ (Assumed /\ nodes[i].role = "Prospective")
-    /\ Says(nodes[i], i).to # {}
+DelayedPreVotes(i) ==
+    /\ nodes[i].preVoted \/ (Assumed /\ nodes[i].role = "Prospective")
+    /\ RequestOf(nodes[i], i).to # {}
     /\ nodes[i].epoch < Epochs
     /\ Becomes(i, Campaign(nodes[i], i))
     /\ UNCHANGED used
 
 Rpc(i) ==
     LET n == nodes[i]
-        m == Says(n, i)
+        m == RequestOf(n, i)
     IN /\ \E j \in m.to :
             LET a == Asked(nodes[j], j, m)
                 most == Len(a.follow)
@@ -307,11 +307,11 @@ Rpc(i) ==
                  \/ /\ nodes' = [nodes EXCEPT ![j] = there.node]
                     /\ committed' = there.committed
                     /\ Count(there.died)
-                 \/ /\ there.said /\ Completes(n, j, m, a)
-                    /\ nodes' = [nodes EXCEPT ![j] = there.node, ![i].votes = {i}, ![i].promised = TRUE]
+                 \/ /\ there.replied /\ Completes(n, j, m, a)
+                    /\ nodes' = [nodes EXCEPT ![j] = there.node, ![i].votes = {i}, ![i].preVoted = TRUE]
                     /\ committed' = there.committed
                     /\ Count(there.died)
-                 \/ /\ there.said /\ Tells(n, j, m, a)
+                 \/ /\ there.replied /\ IsReceived(n, j, m, a)
                     /\ \E taken \in Smaller(most, 1)..most :
                        \E here \in Ways(i, n, Answered(n, i, j, m, a, taken), there.committed) :
                          /\ nodes' = [nodes EXCEPT ![j] = there.node, ![i] = here.node]
@@ -326,7 +326,7 @@ Init ==
     /\ crashes = Crashes
 
 Next == \E i \in Nodes :
-    Timeout(i) \/ Resign(i) \/ Propose(i) \/ Flush(i) \/ Crash(i) \/ Promised(i) \/ Rpc(i)
+    Timeout(i) \/ Resign(i) \/ Propose(i) \/ Flush(i) \/ Crash(i) \/ DelayedPreVotes(i) \/ Rpc(i)
 
 Spec == Init /\ [][Next]_vars
 

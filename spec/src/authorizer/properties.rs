@@ -1,4 +1,6 @@
 //! Safety properties of the authorizer, and a decision without the index to compare with.
+//!
+//! The table of properties with their checks is `model/authorizer/invariants.rs`.
 
 use std::cmp::Reverse;
 
@@ -6,27 +8,7 @@ use super::decision::{decide, is_for};
 use super::{Client, Decision, LITERAL, Operation, PREFIXED, ResourceType, Rule, Rules, WILDCARD};
 use crate::controller::record::Acl;
 
-properties! {
-    /// A property of a set of ACLs, or of a change.
-    pub enum Property: u8 {
-        /// After each change, the index equals a new one of the same ACLs.
-        IndexIsExact,
-        /// A decision by the index is that of a scan of all ACLs.
-        IndexFindsAll,
-        // With `allow.everyone.if.no.acl.found`, the first ALLOW for a resource denies it to all
-        // others.
-        /// Another DENY changes nothing except that it denies its own operation, and another ALLOW
-        /// denies nothing.
-        AclsChangeOneWay,
-        /// No operation is allowed that a DENY covers.
-        DenyTakesPrecedence,
-        /// `allow.everyone.if.no.acl.found` allows nothing on resources that an ACL matches.
-        DefaultNeedsNoAcl,
-        /// A client may perform an operation on any topic exactly if there is a name for which it
-        /// may.
-        AnyMeansSome,
-    }
-}
+pub use crate::model::authorizer::invariants::{Property, Violations};
 
 /// Whether an ACL applies to a resource.
 pub fn matches(acl: &Acl, resource_type: ResourceType, name: &str) -> bool {

@@ -267,7 +267,7 @@ fn large_sets_of_acls_are_indexed() {
     );
 }
 
-/// Commands for `AuthorizerJudge.java`, and our decisions.
+/// Commands for `AuthorizerDecisions.java`, and our decisions.
 #[derive(Default)]
 struct Comparison {
     commands: String,
@@ -343,7 +343,7 @@ impl Comparison {
 #[ignore = "needs Java and Kafka's jars: run tests/kafka/apache/compare_authorizer"]
 fn kafkas_authorizer_agrees() {
     let jars = std::env::var("KAFKA_JARS").expect("KAFKA_JARS: the folder of Kafka's jars");
-    let judge = Path::new(env!("CARGO_MANIFEST_DIR"))
+    let program = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../tests/kafka/apache/AuthorizerDecisions.java");
     let mut runner = TestRunner::deterministic();
     let mut comparison = Comparison::default();
@@ -354,7 +354,7 @@ fn kafkas_authorizer_agrees() {
     let mut java = Command::new("java")
         .arg("-cp")
         .arg(format!("{jars}/*"))
-        .arg(judge)
+        .arg(program)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -362,17 +362,17 @@ fn kafkas_authorizer_agrees() {
     // Java prints its decisions at the end.
     java.stdin.take().unwrap().write_all(commands.as_bytes()).unwrap();
     let output = java.wait_with_output().unwrap();
-    let stock = String::from_utf8(output.stdout).unwrap();
-    assert_eq!(stock.lines().count(), decisions.len());
+    let kafkas = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(kafkas.lines().count(), decisions.len());
     let mut acls = Vec::new();
-    let mut answers = stock.lines().zip(decisions);
+    let mut answers = kafkas.lines().zip(decisions);
     for command in commands.lines() {
         match command.split('\t').next() {
             Some("new") => acls.clear(),
             Some("add" | "remove") => acls.push(command),
             _ => {
-                let (stock, ours) = answers.next().unwrap();
-                assert_eq!(stock == "ALLOWED", ours, "{command}\nafter {acls:#?}");
+                let (kafkas, ours) = answers.next().unwrap();
+                assert_eq!(kafkas == "ALLOWED", ours, "{command}\nafter {acls:#?}");
             }
         }
     }

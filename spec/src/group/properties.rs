@@ -1,10 +1,14 @@
 //! Safety properties of groups, their logs and members.
+//!
+//! The table of properties with their checks is `model/group/invariants.rs`.
 
 use std::collections::BTreeSet;
 
 use super::state::{Group, Kind};
 #[cfg(feature = "model")]
 use super::{classic::Phase, event::Caller};
+
+pub use crate::model::group::invariants::{Property, Violations};
 
 /// The state of a member that the properties refer to. Partitions are bits.
 #[derive(Clone, Copy, Debug)]
@@ -20,40 +24,7 @@ pub struct MemberView {
     pub is_spoken_for: bool,
 }
 
-properties! {
-    /// A property of a state or of a step.
-    pub enum Property: u8 {
-        /// A partition has at most one owner in a generation.
-        OneOwner,
-        /// A member reads a partition only after the previous owner revoked it or was removed.
-        GivenUpFirst,
-        /// A request from a removed member or from another generation changes nothing.
-        PastChangesNothing,
-        /// After an offset commit is acknowledged, the log contains that offset or a later one.
-        CommitsStay,
-        /// The log contains everything that the next coordinator needs.
-        LogIsGroup,
-        /// Each request gets exactly one response.
-        AnsweredOnce,
-    }
-}
-
-/// Checks the assignments of members against each other.
-pub fn owners(members: &[MemberView]) -> Violations {
-    let mut found = 0;
-    for (at, one) in members.iter().enumerate() {
-        for other in members[at + 1..].iter().filter(|other| one.reads & other.reads != 0) {
-            if one.since == other.since {
-                found |= Property::OneOwner.bit();
-            }
-            let counts = |it: &MemberView| it.is_member && !it.is_spoken_for;
-            if counts(one) && counts(other) {
-                found |= Property::GivenUpFirst.bit();
-            }
-        }
-    }
-    found
-}
+aliases_of!(owners);
 
 /// Returns the group's generation or epoch, or 0 if it has none.
 pub fn generation(group: &Group) -> i32 {

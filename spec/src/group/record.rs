@@ -99,7 +99,7 @@ pub struct MemberRecord {
     pub client: Client,
     /// The names of the subscribed topics, in order.
     pub topics: BTreeSet<Text>,
-    /// The subscribed topics as a regular expression. It may be empty, as stock Kafka writes it.
+    /// The subscribed topics as a regular expression. It may be empty, as Kafka writes it.
     pub regex: Option<Text>,
     /// The timeout for revoking partitions.
     pub rebalance_ms: i32,

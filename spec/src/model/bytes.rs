@@ -22,35 +22,21 @@ impl Bytes for u8 {
     }
 }
 
-impl Bytes for i8 {
-    fn put(&self, to: &mut Vec<u8>) {
-        to.push(*self as u8);
-    }
+macro_rules! little_endian {
+    ($($number:ty),+) => {$(
+        impl Bytes for $number {
+            fn put(&self, to: &mut Vec<u8>) {
+                to.extend(self.to_le_bytes());
+            }
 
-    fn take(from: &mut &[u8]) -> Self {
-        u8::take(from) as i8
-    }
+            fn take(from: &mut &[u8]) -> Self {
+                Self::from_le_bytes(Bytes::take(from))
+            }
+        }
+    )+};
 }
 
-impl Bytes for u16 {
-    fn put(&self, to: &mut Vec<u8>) {
-        to.extend(self.to_le_bytes());
-    }
-
-    fn take(from: &mut &[u8]) -> Self {
-        Self::from_le_bytes([u8::take(from), u8::take(from)])
-    }
-}
-
-impl Bytes for u32 {
-    fn put(&self, to: &mut Vec<u8>) {
-        to.extend(self.to_le_bytes());
-    }
-
-    fn take(from: &mut &[u8]) -> Self {
-        Self::from_le_bytes(Bytes::take(from))
-    }
-}
+little_endian!(i8, i16, u16, u32, u64, u128, f64);
 
 impl Bytes for bool {
     fn put(&self, to: &mut Vec<u8>) {
@@ -100,30 +86,53 @@ impl<T: Bytes> Bytes for Vec<T> {
     }
 }
 
-impl Bytes for Set {
-    fn put(&self, to: &mut Vec<u8>) {
-        self.0.put(to);
-    }
-
-    fn take(from: &mut &[u8]) -> Self {
-        Self(u8::take(from))
-    }
-}
-
-/// Implements [`Bytes`] for a struct by encoding its fields in order.
+/// Implements [`Bytes`] for a struct by encoding its fields in order: `fields!(Peer { end, process })`.
 macro_rules! fields {
-    ($name:ident { $($field:ident),+ }) => {
-        impl Bytes for $name {
+    ($name:ident { $($field:tt),+ }) => {
+        impl crate::model::bytes::Bytes for $name {
             fn put(&self, to: &mut Vec<u8>) {
-                $(self.$field.put(to);)+
+                $(crate::model::bytes::Bytes::put(&self.$field, to);)+
             }
 
+            #[allow(clippy::init_numbered_fields, reason = "for tuple structs too")]
             fn take(from: &mut &[u8]) -> Self {
-                $(let $field = Bytes::take(from);)+
-                Self { $($field),+ }
+                Self { $($field: crate::model::bytes::Bytes::take(from)),+ }
             }
         }
     };
 }
 
-pub(super) use fields;
+/// Implements [`Bytes`] for an enum by encoding a tag, and then the fields of the variant in order:
+/// `variants!(Reply { 0 => Lost, 1 => Error(code), 2 => Records { offset, end } })`.
+macro_rules! variants {
+    ($name:ident {
+        $($tag:literal => $variant:ident $(($($item:ident),+))? $({ $($field:ident),+ })?),+ $(,)?
+    }) => {
+        impl crate::model::bytes::Bytes for $name {
+            fn put(&self, to: &mut Vec<u8>) {
+                match self {
+                    $(Self::$variant $(($($item),+))? $({ $($field),+ })? => {
+                        to.push($tag);
+                        $($(crate::model::bytes::Bytes::put($item, to);)+)?
+                        $($(crate::model::bytes::Bytes::put($field, to);)+)?
+                    })+
+                }
+            }
+
+            fn take(from: &mut &[u8]) -> Self {
+                match <u8 as crate::model::bytes::Bytes>::take(from) {
+                    $($tag => {
+                        $($(let $item = crate::model::bytes::Bytes::take(from);)+)?
+                        $($(let $field = crate::model::bytes::Bytes::take(from);)+)?
+                        Self::$variant $(($($item),+))? $({ $($field),+ })?
+                    })+
+                    tag => unreachable!("no variant is encoded as {tag}"),
+                }
+            }
+        }
+    };
+}
+
+fields!(Set { 0 });
+
+pub(super) use {fields, variants};

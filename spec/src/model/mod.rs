@@ -4,8 +4,11 @@
 
 #[macro_use]
 mod named;
+#[macro_use]
+mod text;
 
 mod bytes;
+mod cache;
 mod checked;
 mod explorable;
 mod liveness;

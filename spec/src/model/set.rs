@@ -11,6 +11,7 @@ pub(super) struct Set(pub(super) u8);
 
 impl Set {
     pub(super) const NONE: Self = Self(0);
+    pub(super) const ALL: Self = Self((1 << BROKERS) - 1);
 
     pub(super) fn first(brokers: u8) -> Self {
         Self((1 << brokers) - 1)
@@ -46,6 +47,11 @@ impl Set {
 
     pub(super) fn iter(self) -> impl Iterator<Item = u8> {
         (0..BROKERS as u8).filter(move |id| self.contains(*id))
+    }
+
+    /// The members that satisfy `predicate`.
+    pub(super) fn filter(self, predicate: impl Fn(u8) -> bool) -> Self {
+        self.iter().filter(|id| predicate(*id)).fold(Self::NONE, |all, id| all.with(Self::of(id)))
     }
 
     /// All subsets.

@@ -1,4 +1,4 @@
-//! Symmetry reduction: worlds that differ only in the names of nodes are equal.
+//! Symmetry reduction: states that differ only in the names of nodes are equal.
 
 use super::set::{Names, Renamed};
 
@@ -23,9 +23,9 @@ pub(super) fn permute_ties(
     }
 }
 
-/// The smallest of the worlds that differ only in the names of brokers. `signature` must not depend on names.
+/// The smallest of the states that differ only in the names of brokers. `signature` must not depend on names.
 pub(super) fn smallest<W: Renamed + Ord>(
-    world: &W,
+    state: &W,
     brokers: u8,
     signature: impl Fn(u8) -> u64,
 ) -> W {
@@ -38,7 +38,7 @@ pub(super) fn smallest<W: Renamed + Ord>(
         for (name, id) in order.iter().enumerate() {
             names[usize::from(*id)] = name as u8;
         }
-        let renamed = world.renamed(names);
+        let renamed = state.renamed(names);
         if found.as_ref().is_none_or(|known| renamed < *known) {
             found = Some(renamed);
         }

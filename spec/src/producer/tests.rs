@@ -268,7 +268,7 @@ fn first_mismatch() -> Option<String> {
 }
 
 #[test]
-fn responses_match_stock_kafka() {
+fn responses_match_kafka() {
     assert_eq!(first_mismatch(), None);
 }
 
@@ -304,7 +304,7 @@ fn snapshot_restores_open_transactions() {
     assert!(run.state.producers().is_empty());
 }
 
-/// Each mutant differs from stock Kafka in a result.
+/// Each mutant differs from Kafka in a result.
 #[cfg(feature = "mutants")]
 #[test]
 fn mutants_are_found() {

@@ -1,6 +1,6 @@
 //! Recovery of a quorum whose majority is lost for good: one remaining directory becomes the only voter.
 //!
-//! A running node cannot decide this, because it cannot tell a lost majority from an unreachable one. An operator recovers the
+//! A running node cannot decide this, because it cannot distinguish a lost majority from an unreachable one. An operator recovers the
 //! directory of a stopped node, and guarantees that no other directory of the former voters is started again.
 //!
 //! The recovery can lose committed records at the end of the log that no remaining directory contains. [`holds_as_much`]
@@ -112,7 +112,7 @@ fn is_same(one: ReplicaKey, other: ReplicaKey) -> bool {
 
 /// Whether the response of a controller shows that a quorum is alive: the controller leads, or it names voters that are not in
 /// this replica's log. All former voters may have been replaced while this replica was down.
-pub fn lives_on(voters: &VoterSet, leads: bool, named: &[ReplicaKey]) -> bool {
+pub fn shows_live_quorum(voters: &VoterSet, leads: bool, named: &[ReplicaKey]) -> bool {
     leads || named.iter().any(|key| !voters.keys().any(|known| is_same(known, *key)))
 }
 
@@ -304,14 +304,14 @@ mod tests {
     #[test]
     fn replaced_voters_are_detected() {
         for voters in [named(3), fixed(3)] {
-            assert!(!lives_on(&voters, false, &[]));
-            assert!(!lives_on(&voters, false, &[key(1), key(3), unnamed(NodeId(2))]));
-            assert!(lives_on(&voters, true, &[]));
-            assert!(lives_on(&voters, false, &[key(1), key(4)]));
-            assert!(lives_on(&voters, false, &[unnamed(NodeId(4))]));
+            assert!(!shows_live_quorum(&voters, false, &[]));
+            assert!(!shows_live_quorum(&voters, false, &[key(1), key(3), unnamed(NodeId(2))]));
+            assert!(shows_live_quorum(&voters, true, &[]));
+            assert!(shows_live_quorum(&voters, false, &[key(1), key(4)]));
+            assert!(shows_live_quorum(&voters, false, &[unnamed(NodeId(4))]));
         }
         let reformatted = ReplicaKey { id: NodeId(2), ..key(9) };
-        assert!(lives_on(&named(3), false, &[key(1), reformatted]));
+        assert!(shows_live_quorum(&named(3), false, &[key(1), reformatted]));
     }
 
     #[test]

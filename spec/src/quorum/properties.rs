@@ -50,54 +50,54 @@ pub struct NodeView<'a, V> {
 
 properties! {
     /// A property of a state or of a step.
-    pub enum Property: u32 {
-        // Counts the roles of nodes, the leaders that they know, and the records that start epochs.
-        /// An epoch has at most one leader.
-        ElectionSafety,
-        /// If two logs have an entry with the same offset and epoch, they are equal up to that
-        /// entry.
-        LogMatching,
-        /// A leader has every entry that was committed in its epoch or an earlier one.
-        LeaderCompleteness,
-        /// A committed entry is flushed on a majority of the voters.
-        Durability,
-        /// A committed entry never changes.
-        CommittedImmutable,
-        /// A high watermark is never beyond the end of the node's log.
-        HighWatermarkWithinLog,
-        /// A high watermark never decreases while the node keeps its role.
-        HighWatermarkMonotonic,
-        /// A truncation removes no committed entry.
-        NoTruncationBelowHighWatermark,
-        /// A leader never truncates its log.
-        LeaderAppendOnly,
-        /// A node starts an epoch only with a majority of pre-votes, or when it leaves the epoch
-        /// that it led.
-        CampaignHasPreVotes,
-        // Otherwise a node could be deposed by an epoch that no node has entered.
-        /// A request carries the current epoch of its sender.
-        EpochNotInvented,
-        /// A follower follows another node.
-        NoSelfFollower,
-        // Its id also has the epoch of the last one.
-        /// A snapshot contains exactly the committed entries before its end offset.
-        SnapshotEqualsPrefix,
-        /// A snapshot contains the entries that were deleted from the start of the log.
-        SnapshotCoversLogStart,
-        /// Only voters campaign. A removed voter counts as one until it knows that its removal is
-        /// committed.
-        CandidateIsVoter,
-        /// A vote counts only if the directory that granted it is a voter.
-        VotesAreOfVoters,
-        /// Consecutive committed voter sets differ by one voter.
-        VotersChangeByOne,
-        /// A node uses the latest voter set of its log and snapshot.
-        VotersAreOfLog,
-        // If these were enough (`loses_nothing`), it has every committed entry at all.
-        /// A directory that continues alone has every committed entry of the directories that it
-        /// was compared with.
-        RecoveryKeepsCommitted,
-    }
+    pub enum Property: u32;
+
+    // Counts the roles of nodes, the leaders that they know, and the records that start epochs.
+    /// An epoch has at most one leader.
+    ElectionSafety,
+    /// If two logs have an entry with the same offset and epoch, they are equal up to that
+    /// entry.
+    LogMatching,
+    /// A leader has every entry that was committed in its epoch or an earlier one.
+    LeaderCompleteness,
+    /// A committed entry is flushed on a majority of the voters.
+    Durability,
+    /// A committed entry never changes.
+    CommittedImmutable,
+    /// A high watermark is never beyond the end of the node's log.
+    HighWatermarkWithinLog,
+    /// A high watermark never decreases while the node keeps its role.
+    HighWatermarkMonotonic,
+    /// A truncation removes no committed entry.
+    NoTruncationBelowHighWatermark,
+    /// A leader never truncates its log.
+    LeaderAppendOnly,
+    /// A node starts an epoch only with a majority of pre-votes, or when it leaves the epoch
+    /// that it led.
+    CampaignHasPreVotes,
+    // Otherwise a node could be deposed by an epoch that no node has entered.
+    /// A request carries the current epoch of its sender.
+    EpochNotInvented,
+    /// A follower follows another node.
+    NoSelfFollower,
+    // Its id also has the epoch of the last one.
+    /// A snapshot contains exactly the committed entries before its end offset.
+    SnapshotEqualsPrefix,
+    /// A snapshot contains the entries that were deleted from the start of the log.
+    SnapshotCoversLogStart,
+    /// Only voters campaign. A removed voter counts as one until it knows that its removal is
+    /// committed.
+    CandidateIsVoter,
+    /// A vote counts only if the directory that granted it is a voter.
+    VotesAreOfVoters,
+    /// Consecutive committed voter sets differ by one voter.
+    VotersChangeByOne,
+    /// A node uses the latest voter set of its log and snapshot.
+    VotersAreOfLog,
+    // If these were enough (`loses_nothing`), it has every committed entry at all.
+    /// A directory that continues alone has every committed entry of the directories that it
+    /// was compared with.
+    RecoveryKeepsCommitted,
 }
 
 /// Returns the violated properties of a state. Properties of steps have functions of their own.

@@ -129,7 +129,7 @@ fn clients_authenticate_by_each_mechanism() {
 }
 
 #[test]
-fn failures_have_the_messages_of_stock_brokers() {
+fn failures_have_the_messages_of_kafka() {
     let invalid = "Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-512";
     for (login, message) in [
         (plain("alice", "wrong"), "Authentication failed: Invalid username or password"),

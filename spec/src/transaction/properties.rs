@@ -1,30 +1,19 @@
 //! Safety properties of transactional ids, their producers and partitions.
+//!
+//! The table of properties with their checks is `model/transaction/invariants.rs`.
 
 use super::TopicPartition;
 use super::record::State;
 use super::state::{Producer, Transaction};
 
-properties! {
-    /// A property of a state or of a step.
-    pub enum Property: u8 {
-        /// A transaction is committed in all of its partitions or in none, as reported to its
-        /// producer.
-        AllOrNothing,
-        /// A transaction is committed only if its own producer requested that.
-        CommitsAreWanted,
-        /// The coordinator will end every transaction that is open in a partition.
-        OpenIsKnown,
-        /// Once a newer producer writes, no older one does.
-        OneWriter,
-        /// A request of a replaced producer changes nothing.
-        FormerChangesNothing,
-        /// The log contains every epoch that a producer received.
-        GivenIsWritten,
-    }
-}
+pub use crate::model::transaction::invariants::{Property, Violations};
 
 /// Whether the coordinator will send the partition a marker for what this producer id has written to it.
-pub fn will_hear(transaction: &Transaction, producer_id: i64, partition: &TopicPartition) -> bool {
+pub fn will_get_marker(
+    transaction: &Transaction,
+    producer_id: i64,
+    partition: &TopicPartition,
+) -> bool {
     transaction.value().is_some_and(|value| {
         let is_ongoing = value.state == State::Ongoing || value.state.is_prepared();
         value.producer.id == producer_id
@@ -40,3 +29,5 @@ pub fn is_replaced(transaction: &Transaction, producer: Producer) -> bool {
         !known.contains(&Some(producer))
     })
 }
+
+aliases_of!(will_get_marker);

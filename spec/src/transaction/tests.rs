@@ -74,9 +74,9 @@ impl Id {
                     self.offered = self.offered.map(|id| id + 1);
                 }
                 Effect::Append(value) => self.log.push(value),
-                Effect::Answer(caller, told) => {
+                Effect::Answer(caller, response) => {
                     assert_eq!(caller, Caller(3));
-                    answer = Some(told);
+                    answer = Some(response);
                 }
                 Effect::SendMarkers(markers) => self.markers.push(markers),
                 Effect::SetTimer { ms } => self.timer = Some(self.now + ms),
@@ -86,13 +86,13 @@ impl Id {
         answer
     }
 
-    fn tell(&mut self, event: Event) -> Option<Answer> {
+    fn handle(&mut self, event: Event) -> Option<Answer> {
         self.carry_out(|transaction, context| step(transaction, context, event))
     }
 
     fn init(&mut self, expected: Option<Producer>) -> Result<Producer, Error> {
         let init = Init { timeout_ms: 60_000, expected };
-        match self.tell(Event::Init(Caller(3), init)) {
+        match self.handle(Event::Init(Caller(3), init)) {
             Some(Answer::Init(answer)) => answer,
             other => panic!("{other:?}"),
         }
@@ -101,7 +101,7 @@ impl Id {
     fn add(&mut self, producer: Producer, partitions: &[i32]) -> Result<(), Error> {
         let partitions = partitions.iter().copied().map(at).collect();
         let add = AddPartitions { producer, partitions, client_version: self.version };
-        match self.tell(Event::AddPartitions(Caller(3), add)) {
+        match self.handle(Event::AddPartitions(Caller(3), add)) {
             Some(Answer::AddPartitions(answer)) => answer,
             other => panic!("{other:?}"),
         }
@@ -109,7 +109,7 @@ impl Id {
 
     fn end(&mut self, producer: Producer, commits: bool) -> Result<Option<Producer>, Error> {
         let end = End { producer, commits, client_version: self.version };
-        match self.tell(Event::End(Caller(3), end)) {
+        match self.handle(Event::End(Caller(3), end)) {
             Some(Answer::End(answer)) => answer,
             other => panic!("{other:?}"),
         }
@@ -119,7 +119,7 @@ impl Id {
     fn mark(&mut self) {
         for markers in std::mem::take(&mut self.markers) {
             let partitions = markers.partitions.into_iter().collect();
-            self.tell(Event::MarkersWritten { producer: markers.producer, partitions });
+            self.handle(Event::MarkersWritten { producer: markers.producer, partitions });
         }
     }
 
@@ -164,12 +164,12 @@ fn transaction_completes_after_all_markers() {
     assert_eq!(id.timer, None);
     assert_eq!(id.add(producer(1, 1), &[0]), Err(Error::ConcurrentTransactions));
 
-    id.tell(Event::MarkersWritten { producer: producer(1, 1), partitions: vec![at(1)] });
+    id.handle(Event::MarkersWritten { producer: producer(1, 1), partitions: vec![at(1)] });
     assert_eq!(id.state(), State::PrepareCommit);
     assert_eq!(id.transaction.partitions().collect::<Vec<_>>(), [&at(0)]);
-    id.tell(Event::MarkersWritten { producer: producer(1, 0), partitions: vec![at(0)] });
+    id.handle(Event::MarkersWritten { producer: producer(1, 0), partitions: vec![at(0)] });
     assert_eq!(id.state(), State::PrepareCommit, "that marker is of another transaction");
-    id.tell(Event::MarkersWritten { producer: producer(1, 1), partitions: vec![at(0)] });
+    id.handle(Event::MarkersWritten { producer: producer(1, 1), partitions: vec![at(0)] });
     assert_eq!(id.state(), State::CompleteCommit);
     assert_eq!(id.add(producer(1, 1), &[0]), Ok(()));
     assert_eq!(id.add(producer(1, 0), &[0]), Err(Error::ProducerFenced));
@@ -270,7 +270,7 @@ fn a_repeated_init_ends_the_former_epoch() {
         assert_eq!(id.add(former, &[0]), Ok(()));
         if times_out {
             id.now += 60_000;
-            id.tell(Event::TimerFired);
+            id.handle(Event::TimerFired);
         } else {
             assert_eq!(id.end(former, false), Ok(Some(current)));
         }
@@ -344,7 +344,7 @@ fn last_epoch_is_reserved_for_markers() {
         let mut id = Id::at_epoch(2, LAST);
         assert_eq!(id.add(last, &[0]), Ok(()));
         id.now += 60_000;
-        id.tell(Event::TimerFired);
+        id.handle(Event::TimerFired);
         assert_eq!(id.markers[0].producer, producer(1, i16::MAX));
         id.mark();
         id
@@ -362,19 +362,19 @@ fn last_epoch_is_reserved_for_markers() {
 fn transaction_is_aborted_at_its_timeout() {
     let mut id = Id::new(2);
     let first = id.init(None).expect("there is an id");
-    id.tell(Event::TimerFired);
+    id.handle(Event::TimerFired);
     assert_eq!(id.add(first, &[0]), Ok(()));
     assert_eq!(id.timer, Some(61_000));
     id.now += 20_000;
     assert_eq!(id.add(first, &[1]), Ok(()));
     assert_eq!(id.timer, Some(61_000), "a further partition gives no more time");
     id.timer = None;
-    id.tell(Event::TimerFired);
+    id.handle(Event::TimerFired);
     assert_eq!((id.state(), id.timer), (State::Ongoing, Some(61_000)), "that was another timer");
     id.fail_over();
     assert_eq!(id.timer, Some(61_000));
     id.now = 61_000;
-    id.tell(Event::TimerFired);
+    id.handle(Event::TimerFired);
     assert_eq!((id.state(), id.timer), (State::PrepareAbort, None));
     id.mark();
     assert_eq!(id.end(first, true), Err(Error::InvalidTxnState));
@@ -387,7 +387,7 @@ fn new_coordinator_resends_markers() {
     let first = id.init(None).expect("there is an id");
     assert_eq!(id.add(first, &[0, 1]), Ok(()));
     assert_eq!(id.end(first, false), Ok(Some(producer(1, 1))));
-    id.tell(Event::MarkersWritten { producer: producer(1, 1), partitions: vec![at(1)] });
+    id.handle(Event::MarkersWritten { producer: producer(1, 1), partitions: vec![at(1)] });
     id.fail_over();
     assert_eq!(id.markers[0].partitions, BTreeSet::from([at(0), at(1)]));
     id.mark();
@@ -408,7 +408,7 @@ fn verification_reports_missing_partitions() {
     let mut verify = |producer, partitions: &[i32]| {
         let partitions = partitions.iter().copied().map(at).collect();
         let verify = AddPartitions { producer, partitions, client_version: 0 };
-        id.tell(Event::Verify(Caller(3), verify))
+        id.handle(Event::Verify(Caller(3), verify))
     };
     let some = Ok(vec![Some(Error::TransactionAbortable), None]);
     assert_eq!(verify(first, &[1, 0]), Some(Answer::Verify(some)));
@@ -419,7 +419,7 @@ fn verification_reports_missing_partitions() {
     assert_eq!(id.end(first, true), Ok(None));
     let verify = AddPartitions { producer: first, partitions: vec![at(0)], client_version: 0 };
     let concurrent = Err(Error::ConcurrentTransactions);
-    assert_eq!(id.tell(Event::Verify(Caller(3), verify)), Some(Answer::Verify(concurrent)));
+    assert_eq!(id.handle(Event::Verify(Caller(3), verify)), Some(Answer::Verify(concurrent)));
 }
 
 #[test]
@@ -428,7 +428,7 @@ fn bad_input_changes_nothing() {
     for timeout_ms in [i32::MIN, 0, 900_001, i32::MAX] {
         let init = Init { timeout_ms, expected: None };
         let refused = Some(Answer::Init(Err(Error::InvalidTransactionTimeout)));
-        assert_eq!(id.tell(Event::Init(Caller(3), init)), refused);
+        assert_eq!(id.handle(Event::Init(Caller(3), init)), refused);
     }
     let unknown = Error::InvalidProducerIdMapping;
     assert_eq!(id.add(producer(-1, -1), &[0]), Err(unknown));
@@ -443,18 +443,18 @@ fn bad_input_changes_nothing() {
 #[test]
 fn unused_transactional_id_expires() {
     let mut id = Id::new(2);
-    id.tell(Event::Expire);
+    id.handle(Event::Expire);
     let first = id.init(None).expect("there is an id");
     assert_eq!(id.add(first, &[0]), Ok(()));
     id.now += Config::default().transactional_id_expiration_ms;
-    id.tell(Event::Expire);
+    id.handle(Event::Expire);
     assert_eq!(id.state(), State::Ongoing);
     assert_eq!(id.end(first, true), Ok(Some(producer(1, 1))));
     id.mark();
-    id.tell(Event::Expire);
+    id.handle(Event::Expire);
     assert_eq!(id.state(), State::CompleteCommit);
     id.now += Config::default().transactional_id_expiration_ms;
-    id.tell(Event::Expire);
+    id.handle(Event::Expire);
     assert!(id.transaction.is_gone());
     assert_eq!(id.log.last(), Some(&None));
     assert_eq!(id.init(Some(producer(1, 1))), Ok(producer(2, 0)));

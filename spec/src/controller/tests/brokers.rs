@@ -3,6 +3,7 @@
 use super::*;
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn invalid_registrations() {
     let mut controller = serving();
     let good = controller.registration(2, None);

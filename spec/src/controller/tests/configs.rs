@@ -178,6 +178,7 @@ fn all_configurations_are_replaced() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn invalid_changes_have_kafkas_messages() {
     use ErrorCode::{
         BrokerIdNotRegistered, InvalidConfig, InvalidRequest, InvalidTopicException,

@@ -13,6 +13,7 @@ pub(super) fn dump(record: &Record, version: MetadataVersion) -> String {
     format!("{kind}_RECORD {} {{{}}}", record.version(version), fields.join(","))
 }
 
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn fields(record: &Record) -> (&'static str, Vec<String>) {
     match record {
         Record::RegisterBroker(r) => (

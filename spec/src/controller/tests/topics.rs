@@ -5,6 +5,7 @@ use super::topic_config::{self, ConfigEntry, ConfigSource, ConfigSynonym, Config
 use super::*;
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn topics_are_refused() {
     use ErrorCode::{
         InvalidConfig, InvalidPartitions, InvalidReplicaAssignment, InvalidReplicationFactor,

@@ -183,7 +183,7 @@ impl ClassicStep<'_> {
         member.session_ms = join.session_ms;
         let error = match before {
             Phase::Syncs(_) => Error::RebalanceInProgress,
-            // Stock 4.2 never responds to the earlier request (KAFKA-20938).
+            // Kafka 4.2 never responds to the earlier request (KAFKA-20938).
             _ => Error::NotCoordinator,
         };
         self.refuse(&id, before, error);
@@ -231,7 +231,7 @@ impl ClassicStep<'_> {
         self.answer_join(caller, answer);
     }
 
-    /// Whether the subscribed topics are unchanged. Stock 4.2 does not check this, and new topics are read by no member (KAFKA-12759).
+    /// Whether the subscribed topics are unchanged. Kafka 4.2 does not check this, and new topics are read by no member (KAFKA-12759).
     /// Comparing the whole metadata is too strict: Kafka Streams encodes it differently each time.
     fn has_same_topics(&self, before: &[Protocol], after: &[Protocol]) -> bool {
         let topics = |protocols: &[Protocol]| {

@@ -36,7 +36,7 @@ impl ClassicStep<'_> {
         let Some(member) = self.group.members.get_mut(&sync.member) else { return };
         let phase = if is_complete { Phase::Idle } else { Phase::Syncs(caller) };
         let before = std::mem::replace(&mut member.phase, phase);
-        // Stock 4.2 never responds to the earlier request (KAFKA-20938).
+        // Kafka 4.2 never responds to the earlier request (KAFKA-20938).
         self.refuse(&sync.member, before, Error::NotCoordinator);
         if before == Phase::MustSync
             && self.group.members.values().all(|member| member.phase != Phase::MustSync)

@@ -1,6 +1,6 @@
 //! The rules of the classic protocol as test scripts: the events of a group, each followed by its effects.
 
-mod stock;
+mod kafka;
 
 use bytes::Bytes;
 

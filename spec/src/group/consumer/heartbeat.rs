@@ -216,7 +216,7 @@ impl Consumer {
         id: &MemberId,
         owner: Option<(&MemberId, &Member)>,
     ) -> Result<Option<MemberId>, Error> {
-        // A static member may join again after a lost response or after it was fenced. Stock 4.2 refuses it with
+        // A static member may join again after a lost response or after it was fenced. Kafka 4.2 refuses it with
         // `UNRELEASED_INSTANCE_ID`, which terminates a Java client (apache/kafka#23542).
         if let Some(member) = self.members.get(id) {
             if member.about.instance == heartbeat.instance {

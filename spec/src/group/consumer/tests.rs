@@ -5,9 +5,9 @@
 //! of each script, a replay of the records must restore the same group.
 
 mod golden;
-mod world;
+mod group;
 
-use world::World;
+use group::TestGroup;
 
 /// A rule, its source, and a script that demonstrates it.
 const SCRIPTS: &[(&str, &str, &str)] = &[
@@ -341,13 +341,13 @@ const SCRIPTS: &[(&str, &str, &str)] = &[
 #[test]
 fn consumer_group_rules() {
     for (rule, source, script) in SCRIPTS {
-        let mut world = World::default();
+        let mut test = TestGroup::default();
         for line in script.lines().map(str::trim) {
             let (event, expected) = match line.split_once(" => ").or(line.split_once(" -> ")) {
                 Some((event, expected)) => (event, Some(expected)),
                 None => (line, None),
             };
-            let mut effects = world.handle_line(event);
+            let mut effects = test.handle_line(event);
             if effects.is_empty() {
                 effects.push("nothing".to_owned());
             }
@@ -361,6 +361,6 @@ fn consumer_group_rules() {
                 assert_eq!(found, expected, "{rule} ({source}): {event}");
             }
         }
-        world.assert_replayed(rule);
+        test.assert_replayed(rule);
     }
 }

@@ -71,7 +71,7 @@ impl Step<'_> {
         let subscription = metadata.and_then(|bytes| self.context.embedded.subscription(bytes));
         let is_admitted = join.protocol_type.as_ref() == CONSUMER
             && consumer.knows_one_of(&join.protocols)
-            // Stock 4.2 accepts the member regardless of the policy (KAFKA-20640).
+            // Kafka 4.2 accepts the member regardless of the policy (KAFKA-20640).
             && config.group_consumer_migration_policy != MigrationPolicy::Disabled;
         let (true, Some(subscription)) = (is_admitted, subscription) else {
             return refuse(Error::InconsistentGroupProtocol);

@@ -1,6 +1,6 @@
 //! The rules for migrations between the protocols as test scripts.
 
-mod stock;
+mod kafka;
 
 use crate::group::test_scripts::check;
 

@@ -433,7 +433,7 @@ fn duplicate_partition_is_committed_once() {
     assert_eq!((node.offsets().as_str(), node.log.len()), ("t0=4 t1=2", 2));
 }
 
-/// Records of stock Kafka: a member, its target and current assignment, and the group.
+/// Records of Kafka: a member, its target and current assignment, and the group.
 fn streams() -> [Record; 4] {
     let part = |key: &'static [u8]| Record::OfOther(Taken::Streams, Bytes::from_static(key), true);
     [part(b"member"), Record::Other(Taken::Streams, true), part(b"target"), part(b"reads")]

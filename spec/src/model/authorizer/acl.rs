@@ -1,9 +1,10 @@
-//! The ACLs and questions of the model.
+//! The ACLs and queries of the model.
 
 use std::sync::Arc;
 
 use crate::authorizer::{
-    ALLOW, Client, DENY, LITERAL, Operation, PREFIXED, ResourceType, WILDCARD, WILDCARD_PRINCIPAL,
+    ALLOW, Acls, Client, DENY, Decision, LITERAL, Operation, PREFIXED, ResourceType, Rules,
+    WILDCARD, WILDCARD_PRINCIPAL, authorize,
 };
 use crate::controller::record::Acl;
 
@@ -65,7 +66,7 @@ pub(super) fn text(acl: &Acl) -> String {
     )
 }
 
-/// The clients that ask.
+/// The clients in queries.
 pub(super) const CLIENTS: [Client<'static>; 3] = [
     Client { principal: ALICE, host: HOST },
     Client { principal: ALICE, host: "10.0.0.2" },
@@ -78,22 +79,34 @@ pub(super) const QUERIED_OPERATIONS: [Operation; 2] = [Operation::Read, Operatio
 /// A topic for each set of patterns that can match a name.
 pub(super) const TOPICS: [&str; 4] = ["a", "aa", "ab", "b"];
 
-/// A question: may this client perform an operation on a resource?
+/// A query: may this client perform an operation on a resource?
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Question {
+pub(super) struct Query {
     pub(super) client: Client<'static>,
     pub(super) operation: Operation,
     pub(super) resource_type: ResourceType,
     pub(super) name: &'static str,
 }
 
-/// Returns all questions, always in the same order. One group is enough to show that its ACLs are not those of topics.
-pub(super) fn questions() -> impl Iterator<Item = Question> {
+/// Returns all queries, always in the same order. One group is enough to show that its ACLs are not those of topics.
+pub(super) fn queries() -> impl Iterator<Item = Query> {
     let topics = TOPICS.map(|name| (ResourceType::Topic, name)).into_iter();
     let resources = topics.chain([(ResourceType::Group, "a")]);
     resources.flat_map(|(resource_type, name)| {
         CLIENTS.into_iter().flat_map(move |client| {
-            QUERIED_OPERATIONS.map(|operation| Question { client, operation, resource_type, name })
+            QUERIED_OPERATIONS.map(|operation| Query { client, operation, resource_type, name })
         })
     })
+}
+
+impl Query {
+    pub(super) fn decide<'a>(&self, index: &'a Acls, rules: &Rules) -> Decision<'a> {
+        let Self { client, operation, resource_type, name } = *self;
+        authorize(index, rules, client, operation, resource_type, name)
+    }
+
+    /// Whether an ACL names the operation of this query, or all operations.
+    pub(super) fn is_operation_of(&self, acl: &Acl) -> bool {
+        [Operation::All as i8, self.operation as i8].contains(&acl.operation)
+    }
 }

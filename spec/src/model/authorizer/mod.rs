@@ -1,21 +1,35 @@
 //! A model of the authorizer: all sets of a few ACLs, and all their changes.
 //!
-//! The ACLs have few names, principals and operations, so that they overlap. After each change, the model asks all questions that such
-//! ACLs can answer differently. The index and the decisions are the server's own functions.
+//! The ACLs have few names, principals and operations, so that they overlap. After each change, the model evaluates all queries that such
+//! ACLs can decide differently. The index and the decisions are the server's own functions.
 //!
 //! A state contains the ACLs, not their index: each step begins with a new index of them. That loses nothing, because
 //! [`Property::IndexIsExact`](crate::authorizer::properties::Property::IndexIsExact) compares the index after each step with a new one.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
 
 mod acl;
-mod checked;
-mod judge;
-mod witness;
-mod world;
+mod actions;
+mod bounds;
+mod display;
+pub(crate) mod invariants;
+mod model;
+mod state;
+mod witnesses;
 
 pub use acl::ACLS;
-pub use checked::{Authorizer, AuthorizerModel};
-pub use witness::Witness;
-pub use world::{Action, Bounds, BoundsError, Transition, World};
+pub use actions::{Action, Transition};
+pub use bounds::{Bounds, BoundsError};
+pub use model::{Authorizer, AuthorizerModel};
+pub use state::State;
+pub use witnesses::Witness;
+
+aliases_of!(State);
 
 #[cfg(test)]
 mod tests;

@@ -2,18 +2,18 @@
 //!
 //! A decision needs a whole metadata image with offsets; the model's state contains only whether certain offsets have been replayed.
 
-use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
-use super::action::Finding;
+use super::actions::Finding;
 use super::bounds::Bounds;
-use super::world::{Epoch, Known, Process, Registered, Replayed, Session, broker_on};
+use super::state::{Epoch, Known, Process, Registered, Replayed, Session, broker_on};
 use crate::broker::{self, Answer, Stage};
 use crate::controller::{
     self, AlterPartition, Broker, ElectLeaders, ElectionType, ErrorCode, Image, IsrChange,
     LastHeard, Now, Record, Remembered, Sessions, Settings, alter_partition, elect_leaders,
     has_ended, heartbeat, maybe_fence_stale_broker, register_broker, unregister_broker,
 };
+use crate::model::cache::Memo;
 use crate::model::metadata::{self, Leadership, NAME, TOPIC, directory, registration};
 use crate::model::set::{Set, node};
 use crate::partition::IsrMember;
@@ -79,7 +79,7 @@ type Outcomes = Arc<[Outcome]>;
 pub(super) struct Controller {
     bounds: Bounds,
     settings: Settings,
-    known: RwLock<HashMap<(Known, Input), Outcomes>>,
+    known: Memo<(Known, Input), Outcomes>,
 }
 
 /// The broker epochs of the current registration and a former one.
@@ -96,18 +96,12 @@ pub(super) const NOW_MS: i64 = 100;
 
 impl Controller {
     pub(super) fn new(bounds: Bounds) -> Self {
-        Self { bounds, settings: metadata::settings(), known: RwLock::default() }
+        Self { bounds, settings: metadata::settings(), known: Memo::default() }
     }
 
     /// Returns all possible outcomes. They differ in the order of replicas, as the controller elects the first eligible one.
     pub(super) fn outcomes(&self, state: Known, input: Input) -> Outcomes {
-        let key = (state, input);
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
-        known.unwrap_or_else(|| {
-            let outcomes: Outcomes = self.decide_all(state, input).into();
-            let mut all = self.known.write().unwrap_or_else(PoisonError::into_inner);
-            Arc::clone(all.entry(key).or_insert(outcomes))
-        })
+        self.known.get_or_insert((state, input), || self.decide_all(state, input).into())
     }
 
     fn decide_all(&self, state: Known, input: Input) -> Vec<Outcome> {

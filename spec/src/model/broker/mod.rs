@@ -8,32 +8,39 @@
 //! No restarts, epochs or offsets are counted. The state contains only whether a process is the registered one, and whether it has
 //! replayed enough metadata. Therefore the state space is finite and a search is complete. `papers/broker.md` explains why this loses no
 //! behaviour.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
+//! | `liveness.rs` | the liveness properties, and fairness |
 
-mod action;
-mod blame;
+mod actions;
 mod bounds;
 mod bytes;
-mod canonical;
-mod checked;
 mod controller;
-mod finder;
-mod joined;
-mod judge;
-mod live;
+mod display;
+pub(crate) mod invariants;
+mod liveness;
+mod model;
 mod probe;
-mod witness;
-mod world;
+mod state;
+mod symmetry;
+mod witnesses;
 
 pub(super) use controller::Change;
+pub(super) use symmetry::signature;
 
-pub use action::{Action, Finding, Request};
+pub use actions::{Action, Finding, Request, Transition};
 pub use bounds::{Bounds, BoundsError, Switch, Switches};
-pub use checked::{BrokerLifecycle, BrokerModel};
-pub use finder::Transition;
-pub use live::{LiveBroker, LivenessProperty};
-pub use witness::Witness;
-pub use world::World;
+pub use liveness::{LiveBroker, LivenessProperty};
+pub use model::{BrokerLifecycle, BrokerModel};
+pub use state::State;
+pub use witnesses::Witness;
 
+aliases_of!(State);
 aliases_of!(BrokerLifecycle);
 aliases_of!(LivenessProperty);
 

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use super::action::Finding;
+use super::actions::Finding;
 use super::controller::{FORMER, NOW_MS, PRESENT};
 use crate::controller::{Image, LastHeard, Probe, ProbeOutcome, ProbedAddresses};
 use crate::model::metadata::{self, directory};

@@ -31,7 +31,7 @@ pub enum BoundsError {
     Replicas(#[from] partition::BoundsError),
     /// The bounds of the brokers are invalid.
     #[error(transparent)]
-    BrokerLifecycle(#[from] broker::BoundsError),
+    Lives(#[from] broker::BoundsError),
 }
 
 impl Bounds {
@@ -41,7 +41,7 @@ impl Bounds {
         partition::Bounds {
             brokers,
             length,
-            min_isr: self.lives().min_isr(),
+            min_isr: self.lifecycle().min_isr(),
             faults,
             with: partition::Switches::of(&[partition::Switch::Fencing]),
             epochs,
@@ -49,7 +49,7 @@ impl Bounds {
     }
 
     /// The bounds of the brokers, with replayed metadata as part of the state.
-    pub(super) fn lives(self) -> broker::Bounds {
+    pub(super) fn lifecycle(self) -> broker::Bounds {
         let replays = broker::Switches::of(&[broker::Switch::Replays]);
         let heals = broker::Switches::of(&[broker::Switch::Heals]);
         let with = if self.with.has(Switch::Heals) { replays.and(heals) } else { replays };

@@ -1,51 +1,32 @@
 //! A member of the model: a small client of either protocol, which follows the rules of Kafka's Java client.
 
+use std::hash::Hash;
+
 use bytes::Bytes;
 
 use super::request::{
     ALL, Id, Kind, MEMBERS, Mask, NOTHING, OWNED, PARTITIONS, Protocol, Request, Shares,
-    caller_at_once, mask, named_in, put_shares, shares_of,
+    caller_at_once, mask, named_in,
 };
 use crate::group::{Answer, Error, JoinAnswer, JoinedMember, SyncAnswer};
 
-/// The state of a member.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Turn {
-    /// It does not run.
-    #[default]
-    Out,
-    /// It has to send `JoinGroup`, possibly again.
-    Joins,
-    /// It waits for the response to `JoinGroup`.
-    AwaitsGeneration,
-    /// It has to send `SyncGroup`.
-    Syncs,
-    /// It waits for the response to `SyncGroup`.
-    AwaitsAssignment,
-    /// It is in the group. A running member of the consumer protocol is always in this state.
-    Reads,
-}
-
-impl Turn {
-    const ALL: [Self; 6] = [
-        Self::Out,
-        Self::Joins,
-        Self::AwaitsGeneration,
-        Self::Syncs,
-        Self::AwaitsAssignment,
-        Self::Reads,
-    ];
-
-    /// The name in reports.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Out => "out",
-            Self::Joins => "has to join",
-            Self::AwaitsGeneration => "joins",
-            Self::Syncs => "has to sync",
-            Self::AwaitsAssignment => "syncs",
-            Self::Reads => "member",
-        }
+named_enum! {
+    /// The state of a member.
+    #[derive(Default, Hash)]
+    pub(super) enum Turn {
+        /// It does not run.
+        #[default]
+        Out = "out",
+        /// It has to send `JoinGroup`, possibly again.
+        Joins = "has to join",
+        /// It waits for the response to `JoinGroup`.
+        AwaitsGeneration = "joins",
+        /// It has to send `SyncGroup`.
+        Syncs = "has to sync",
+        /// It waits for the response to `SyncGroup`.
+        AwaitsAssignment = "syncs",
+        /// It is in the group. A running member of the consumer protocol is always in this state.
+        Reads = "member",
     }
 }
 
@@ -73,45 +54,7 @@ pub(super) struct Member {
     pub(super) shares: Shares,
 }
 
-/// The size of an encoded member in bytes.
-pub(super) const MEMBER: usize = 7 + 2 * MEMBERS + PARTITIONS;
-
 impl Member {
-    pub(super) fn bytes(&self) -> [u8; MEMBER] {
-        let Self { turn, id, epoch, owned, since, began, target, fields_set, spoken_for, shares } =
-            *self;
-        let mut bytes = [0; MEMBER];
-        let fields_set = fields_set | u8::from(spoken_for) << 7;
-        bytes[..7].copy_from_slice(&[
-            turn as u8,
-            id.0,
-            epoch as u8,
-            owned,
-            since as u8,
-            target,
-            fields_set,
-        ]);
-        let (rest, last) = bytes[7..].split_at_mut(2 * MEMBERS);
-        put_shares(shares, rest);
-        last.copy_from_slice(&began.map(|began| began as u8));
-        bytes
-    }
-
-    pub(super) fn of(bytes: &[u8]) -> Self {
-        Self {
-            turn: Turn::ALL[usize::from(bytes[0])],
-            id: Id(bytes[1]),
-            epoch: bytes[2] as i8,
-            owned: bytes[3],
-            since: bytes[4] as i8,
-            target: bytes[5],
-            fields_set: bytes[6] & 0x7f,
-            spoken_for: bytes[6] >> 7 == 1,
-            shares: shares_of(&bytes[7..]),
-            began: std::array::from_fn(|at| bytes[7 + 2 * MEMBERS + at] as i8),
-        }
-    }
-
     /// The member ids that it knows, a bit for each.
     pub(super) fn knows(&self) -> u16 {
         self.id.bit() | named_in(self.shares)

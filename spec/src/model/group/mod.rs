@@ -9,24 +9,37 @@
 //! * **Timers** fire at any time while they are set.
 //!
 //! `papers/group.md` explains why this loses no behaviour.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
+//! | `liveness.rs` | the liveness properties, and fairness |
 
-mod action;
-mod blame;
-mod checked;
-mod live;
+mod actions;
+mod bounds;
+mod bytes;
+mod display;
+pub(crate) mod invariants;
+mod liveness;
 mod member;
+mod model;
 mod request;
+mod state;
 mod table;
-mod witness;
-mod world;
+mod witnesses;
 
-pub use action::Action;
-pub use checked::{GroupModel, Members};
-pub use live::{LiveGroup, LivenessProperty};
+pub use actions::{Action, Transition};
+pub use bounds::{Bounds, BoundsError};
+pub use liveness::{LiveGroup, LivenessProperty};
+pub use model::{GroupModel, Members};
 pub use request::{Kind, Protocol};
-pub use witness::Witness;
-pub use world::{Bounds, BoundsError, Transition, World};
+pub use state::State;
+pub use witnesses::Witness;
 
+aliases_of!(State);
 aliases_of!(Protocol);
 aliases_of!(LivenessProperty);
 

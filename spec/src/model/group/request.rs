@@ -1,6 +1,7 @@
 //! The requests of members in a compact form, and the events that the group handles.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::Hash;
 
 use bytes::Bytes;
 
@@ -77,39 +78,18 @@ pub(super) fn letter(member: usize) -> char {
 /// The assignment that the leader computes: each member's partitions.
 pub(super) type Shares = [(Id, Mask); MEMBERS];
 
-/// The kind of a request.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[allow(missing_docs, reason = "each is Kafka's")]
-pub enum Kind {
-    #[default]
-    Join,
-    Sync,
-    Heartbeat,
-    Leave,
-    Commit,
-    ConsumerHeartbeat,
-}
-
-impl Kind {
-    pub(super) const ALL: [Self; 6] = [
-        Self::Join,
-        Self::Sync,
-        Self::Heartbeat,
-        Self::Leave,
-        Self::Commit,
-        Self::ConsumerHeartbeat,
-    ];
-
-    /// The name in Kafka's protocol.
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Join => "JoinGroup",
-            Self::Sync => "SyncGroup",
-            Self::Heartbeat => "Heartbeat",
-            Self::Leave => "LeaveGroup",
-            Self::Commit => "OffsetCommit",
-            Self::ConsumerHeartbeat => "ConsumerGroupHeartbeat",
-        }
+named_enum! {
+    /// The kind of a request.
+    #[derive(Default, Hash)]
+    #[allow(missing_docs, reason = "each is Kafka's")]
+    pub enum Kind {
+        #[default]
+        Join = "JoinGroup",
+        Sync = "SyncGroup",
+        Heartbeat = "Heartbeat",
+        Leave = "LeaveGroup",
+        Commit = "OffsetCommit",
+        ConsumerHeartbeat = "ConsumerGroupHeartbeat",
     }
 }
 
@@ -139,53 +119,11 @@ pub(super) struct Request {
     pub(super) shares: Shares,
 }
 
-/// The size of an encoded request in bytes.
-pub(super) const REQUEST: usize = 7 + 2 * MEMBERS;
-
 impl Request {
-    pub(super) fn bytes(&self) -> [u8; REQUEST] {
-        let Self { kind, member, id, new_id, epoch, owned, fields_set, shares } = *self;
-        let mut bytes = [0; REQUEST];
-        bytes[..7].copy_from_slice(&[
-            kind as u8,
-            member,
-            id.0,
-            new_id.0,
-            epoch as u8,
-            owned,
-            fields_set,
-        ]);
-        put_shares(shares, &mut bytes[7..]);
-        bytes
-    }
-
-    pub(super) fn of(bytes: &[u8]) -> Self {
-        Self {
-            kind: Kind::ALL[usize::from(bytes[0])],
-            member: bytes[1],
-            id: Id(bytes[2]),
-            new_id: Id(bytes[3]),
-            epoch: bytes[4] as i8,
-            owned: bytes[5],
-            fields_set: bytes[6],
-            shares: shares_of(&bytes[7..]),
-        }
-    }
-
     /// The member ids in the request, a bit for each.
     pub(super) fn names(&self) -> u16 {
         self.id.bit() | self.new_id.bit() | named_in(self.shares)
     }
-}
-
-pub(super) fn put_shares(shares: Shares, to: &mut [u8]) {
-    for (bytes, (id, mask)) in to.chunks_mut(2).zip(shares) {
-        bytes.copy_from_slice(&[id.0, mask]);
-    }
-}
-
-pub(super) fn shares_of(bytes: &[u8]) -> Shares {
-    std::array::from_fn(|at| (Id(bytes[2 * at]), bytes[2 * at + 1]))
 }
 
 pub(super) fn named_in(shares: Shares) -> u16 {

@@ -1,29 +1,18 @@
 //! A cache of the groups that a search reaches. States refer to a group by a 128-bit hash, and each step of a group is computed once.
 //!
-//! Most differences between worlds are in the members and in delayed requests, so that many worlds share few groups.
+//! Most differences between states are in the members and in delayed requests, so that many states share few groups.
 
-use std::collections::HashMap;
-use std::fmt;
-use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use super::request::{
-    Cluster, IDS, Id, MEMBERS, Protocol, Request, TOPIC, free_late_caller, timer_at, timer_bit,
+    Cluster, IDS, Id, Kind as RequestKind, MEMBERS, Protocol, Request, TOPIC, free_late_caller,
+    timer_at, timer_bit,
 };
 use crate::group::properties::{callers_mut, generation, log_is_group};
 use crate::group::{
     Answer, Caller, Config, Context, Effect, Event, Group, Kind, Record, replay, start, step,
 };
-
-/// The hash that identifies a group.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Print(pub(super) u128);
-
-impl fmt::Debug for Print {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:08x}", self.0 >> 96)
-    }
-}
+use crate::model::cache::{Fingerprint, Memo, Parts};
 
 /// An input of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,7 +33,7 @@ pub(super) enum Input {
 #[derive(Debug)]
 pub(super) struct Outcome {
     /// The group after the step.
-    pub(super) next: Print,
+    pub(super) next: Fingerprint,
     pub(super) records: Vec<Record>,
     /// The responses, each with its caller.
     pub(super) answers: Vec<(u8, Answer)>,
@@ -56,8 +45,8 @@ pub(super) struct Outcome {
 
 /// A group with cached results.
 #[derive(Debug)]
-pub(super) struct Held {
-    pub(super) print: Print,
+pub(super) struct CachedGroup {
+    pub(super) fingerprint: Fingerprint,
     pub(super) group: Group,
     /// The member ids that occur in the group, a bit for each.
     pub(super) ids: u16,
@@ -69,27 +58,17 @@ pub(super) struct Held {
     pub(super) generation: i32,
     /// The committed offset of each partition; 0: none.
     pub(super) offsets: [i8; 8],
-    steps: Mutex<HashMap<Input, Arc<Outcome>>>,
+    steps: Memo<Input, Arc<Outcome>>,
     /// For a group that is replayed from the log: the group after the records of a step are replayed too.
-    replays: Mutex<HashMap<(Print, Input), Print>>,
+    replays: Memo<(Fingerprint, Input), Fingerprint>,
     /// For a group that is replayed from the log: whether it equals the coordinator's group.
-    agrees: Mutex<HashMap<Print, bool>>,
+    agrees: Memo<Fingerprint, bool>,
 }
 
 /// The cache of all groups of a model.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Table {
-    groups: [Mutex<HashMap<Print, Arc<Held>>>; 16],
-}
-
-impl fmt::Debug for Table {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Table")
-    }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    groups: [Parts<CachedGroup>; 16],
 }
 
 /// Settings that apply to all groups of a model.
@@ -101,40 +80,39 @@ pub(super) struct Setting {
 }
 
 impl Table {
-    pub(super) fn get(&self, print: Print) -> Arc<Held> {
-        let shard = lock(self.shard(print));
-        Arc::clone(shard.get(&print).expect("a state names groups of its own search"))
+    pub(super) fn get(&self, fingerprint: Fingerprint) -> Arc<CachedGroup> {
+        self.shard(fingerprint).get(fingerprint)
     }
 
-    fn shard(&self, print: Print) -> &Mutex<HashMap<Print, Arc<Held>>> {
-        &self.groups[print.0 as usize % self.groups.len()]
+    fn shard(&self, fingerprint: Fingerprint) -> &Parts<CachedGroup> {
+        &self.groups[fingerprint.0 as usize % self.groups.len()]
     }
 
     /// Stores a group, and returns its hash.
-    pub(super) fn hold(&self, group: Group) -> Print {
+    pub(super) fn insert(&self, group: Group) -> Fingerprint {
         let text = format!("{group:?}");
-        let half = |first: u8| {
-            let mut hasher = DefaultHasher::new();
-            (first, &text).hash(&mut hasher);
-            u128::from(hasher.finish())
-        };
-        let print = Print(half(0) << 64 | half(1));
-        let mut shard = lock(self.shard(print));
-        let held = shard.entry(print).or_insert_with(|| Arc::new(Held::new(print, group, &text)));
-        held.print
+        let fingerprint = Fingerprint::of(&text);
+        let cached = || Arc::new(CachedGroup::new(fingerprint, group, &text));
+        self.shard(fingerprint).get_or_insert(fingerprint, cached).fingerprint
     }
 
     /// Runs one step of the group.
-    pub(super) fn step(&self, held: &Held, input: Input, setting: Setting) -> Arc<Outcome> {
-        if let Some(outcome) = lock(&held.steps).get(&input) {
-            return Arc::clone(outcome);
-        }
+    pub(super) fn step(
+        &self,
+        cached: &CachedGroup,
+        input: Input,
+        setting: Setting,
+    ) -> Arc<Outcome> {
+        cached.steps.get_or_insert(input, || Arc::new(self.run(cached, input, setting)))
+    }
+
+    fn run(&self, cached: &CachedGroup, input: Input, setting: Setting) -> Outcome {
         let config = Config::default();
         let cluster = Cluster { partitions: setting.partitions };
         let now = if input == Input::Expire { config.offsets_retention_ms } else { 0 };
         let context =
             Context { config: &config, topics: &cluster, embedded: &cluster, now, fits: &|_| true };
-        let mut group = held.group.clone();
+        let mut group = cached.group.clone();
         let effects = match input {
             Input::Start => start(&mut group, context),
             Input::Expire => step(&mut group, context, Event::Expire),
@@ -144,7 +122,7 @@ impl Table {
                 step(&mut group, context, event)
             }
             Input::Forget(caller) => {
-                let vacant = Caller(free_late_caller(held.callers).into());
+                let vacant = Caller(free_late_caller(cached.callers).into());
                 let mut callers = callers_mut(&mut group);
                 if let Some(it) = callers.find(|it| it.0 == u64::from(caller)) {
                     *it = vacant;
@@ -153,14 +131,12 @@ impl Table {
                 Vec::new()
             }
         };
-        let outcome = Arc::new(self.outcome(group, effects));
-        lock(&held.steps).insert(input, Arc::clone(&outcome));
-        outcome
+        self.outcome(group, effects)
     }
 
     fn outcome(&self, group: Group, effects: Vec<Effect>) -> Outcome {
         let mut outcome = Outcome {
-            next: self.hold(group),
+            next: self.insert(group),
             records: Vec::new(),
             answers: Vec::new(),
             set: 0,
@@ -189,33 +165,29 @@ impl Table {
     /// Returns the group replayed from `log` after the records of a step of `group` are replayed too.
     pub(super) fn written(
         &self,
-        log: Print,
-        group: Print,
+        log: Fingerprint,
+        group: Fingerprint,
         input: Input,
         records: &[Record],
-    ) -> Print {
+    ) -> Fingerprint {
         if records.is_empty() {
             return log;
         }
         let log = self.get(log);
-        if let Some(next) = lock(&log.replays).get(&(group, input)) {
-            return *next;
-        }
-        let mut next = log.group.clone();
-        for record in records {
-            replay(&mut next, record);
-        }
-        let next = self.hold(next);
-        lock(&log.replays).insert((group, input), next);
-        next
+        log.replays.get_or_insert((group, input), || {
+            let mut next = log.group.clone();
+            for record in records {
+                replay(&mut next, record);
+            }
+            self.insert(next)
+        })
     }
 }
 
-impl Held {
+impl CachedGroup {
     /// For a group that is replayed from the log: whether it equals the coordinator's `group`.
     pub(super) fn matches(&self, group: &Self) -> bool {
-        let mut agrees = lock(&self.agrees);
-        *agrees.entry(group.print).or_insert_with(|| log_is_group(&group.group, &self.group))
+        self.agrees.get_or_insert(group.fingerprint, || log_is_group(&group.group, &self.group))
     }
 
     /// The current and the previous epoch of a member; for a classic member, the generation twice. `None`: it is not a member.
@@ -232,7 +204,25 @@ impl Held {
         }
     }
 
-    fn new(print: Print, group: Group, text: &str) -> Self {
+    /// Whether a request names a past generation or an id that is not a member.
+    pub(super) fn is_outdated(&self, request: &Request) -> bool {
+        let epochs = match request.kind {
+            RequestKind::Join | RequestKind::Leave => return false,
+            RequestKind::ConsumerHeartbeat if request.epoch <= 0 => return false,
+            _ => self.epochs(request.id),
+        };
+        match epochs {
+            None => true,
+            Some((current, previous)) => {
+                // The response with the current epoch may have been lost.
+                let counts =
+                    request.kind == RequestKind::ConsumerHeartbeat && request.epoch == previous;
+                request.epoch != current && !counts
+            }
+        }
+    }
+
+    fn new(fingerprint: Fingerprint, group: Group, text: &str) -> Self {
         let known = |id: &Id| text.contains(&format!("\"{}\"", id.text()));
         let mut callers = 0;
         for (at, found) in text.match_indices("Caller(") {
@@ -257,16 +247,16 @@ impl Held {
         };
         let offsets = std::array::from_fn(|number| offset(number as i32));
         Self {
-            print,
+            fingerprint,
             ids: Id::all().filter(known).fold(0, |ids, id| ids | id.bit()),
             callers,
             members,
             generation: generation(&group),
             offsets,
             group,
-            steps: Mutex::default(),
-            replays: Mutex::default(),
-            agrees: Mutex::default(),
+            steps: Memo::default(),
+            replays: Memo::default(),
+            agrees: Memo::default(),
         }
     }
 }

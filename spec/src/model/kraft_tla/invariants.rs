@@ -6,16 +6,16 @@ use super::state::{Progress, State};
 
 properties! {
     /// An invariant of `KRaft.tla`.
-    pub enum Property: u8 {
-        /// Two logs are equal up to the lower of both high watermarks.
-        NoLogDivergence,
-        /// All servers of an epoch know the same leader.
-        NeverTwoLeadersInSameEpoch,
-        /// The latest leader has every acknowledged value.
-        LeaderHasAllAckedValues,
-        /// No server reaches a state that the specification calls illegal.
-        NoIllegalState,
-    }
+    pub enum Property: u8;
+
+    /// Two logs are equal up to the lower of both high watermarks.
+    NoLogDivergence,
+    /// All servers of an epoch know the same leader.
+    NeverTwoLeadersInSameEpoch,
+    /// The latest leader has every acknowledged value.
+    LeaderHasAllAckedValues,
+    /// No server reaches a state that the specification calls illegal.
+    NoIllegalState,
 }
 
 impl Property {

@@ -1,12 +1,11 @@
 //! States as bytes.
 
 use super::controller::Decided;
+use super::late::{Content, LateAlter, LateAnswer, LateFetch};
 use super::node::{Leading, Node, Peer, PendingIsr, Role};
 use super::records::Records;
-use super::world::{Long, World};
-use crate::model::bytes::fields;
-
-pub(super) use crate::model::bytes::Bytes;
+use super::state::{Long, State};
+use crate::model::bytes::{Bytes, fields, variants};
 
 impl Bytes for Records {
     fn put(&self, to: &mut Vec<u8>) {
@@ -45,13 +44,23 @@ impl Bytes for Role {
     }
 }
 
+variants!(Content {
+    0 => Records { offset, end, high_watermark, log },
+    1 => Differs { offset, epoch, end },
+    2 => Isr { isr, partition_epoch },
+    3 => Refused { is_outdated },
+    4 => EndsAt { offset, end },
+});
+fields!(LateFetch { by, process, leader, epoch, offset, last_epoch });
+fields!(LateAlter { leader, leads, is_current, isr, processes, reorders });
+fields!(LateAnswer { to, epoch, content });
 fields!(Decided { leader, epoch, replicas, adding, removing, isr, elr, last_known });
 fields!(Node { log, flushed, high_watermark, epoch, role });
 fields!(Leading { start, replicas, isr, is_current, peers, pending_isr });
 fields!(Peer { end, process });
 fields!(PendingIsr { isr, processes, in_doubt, maybe_added });
 fields!(Long { fenced, down, starting, before, registered });
-fields!(World {
+fields!(State {
     partition,
     nodes,
     processes,

@@ -1,17 +1,17 @@
 //! The controller's decisions on the partition, computed by [`crate::controller`] and cached.
 //!
-//! A decision needs a whole metadata image, but a search meets only few partition states in many worlds.
+//! A decision needs a whole metadata image, but a search meets only few partition states in many states.
 
-use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 
-use super::set::{Names, Renamed, Set, node, number};
 use crate::controller::{
     AlterPartition, AlterReassignments, Broker, Decision, ElectLeaders, ElectionType, ErrorCode,
     Heartbeat, Image, IsrChange, Now, Partition, Reassignment, Record, Sessions, alter_partition,
     alter_partition_reassignments, elect_leaders, heartbeat, register_broker,
 };
+use crate::model::cache::Memo;
 use crate::model::metadata::{self, NAME, TOPIC, directory, registration};
+use crate::model::set::{Names, Renamed, Set, node, number};
 use crate::partition::IsrMember;
 use crate::types::{NodeId, Offset, Uuid};
 
@@ -117,7 +117,7 @@ type Outcomes = Arc<[Outcome]>;
 #[derive(Debug)]
 pub(super) struct Controller {
     rules: Rules,
-    known: RwLock<HashMap<(Decided, Input, Serving), Outcomes>>,
+    known: Memo<(Decided, Input, Serving), Outcomes>,
 }
 
 /// The epoch of a broker's current registration. Former ones are smaller.
@@ -125,7 +125,7 @@ const PROCESS: i64 = 5;
 
 impl Controller {
     pub(super) fn new(rules: Rules) -> Self {
-        Self { rules, known: RwLock::default() }
+        Self { rules, known: Memo::default() }
     }
 
     pub(super) fn rules(&self) -> Rules {
@@ -136,12 +136,8 @@ impl Controller {
     pub(super) fn outcomes(&self, state: Decided, input: Input, serving: Serving) -> Outcomes {
         let epoch = state.epoch;
         let key = (Decided { epoch: 0, ..state }, input, serving);
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
-        let outcomes = known.unwrap_or_else(|| {
-            let outcomes: Outcomes = self.decide_all(key.0, input, serving).into();
-            let mut all = self.known.write().unwrap_or_else(PoisonError::into_inner);
-            Arc::clone(all.entry(key).or_insert(outcomes))
-        });
+        let outcomes =
+            self.known.get_or_insert(key, || self.decide_all(key.0, input, serving).into());
         if epoch == 0 {
             return outcomes;
         }

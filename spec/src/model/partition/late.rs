@@ -3,16 +3,13 @@
 //! Messages are delivered even if the receiver should refuse them, as the model checks exactly that. A process that ends receives no
 //! more messages, because its connections are closed.
 
-use super::action::Action;
+use super::actions::{Action, Successors};
 use super::bounds::Switch;
-use super::bytes::Bytes;
 use super::controller::{Answer, Input};
-use super::finder::Successors;
 use super::node::{FORMER, NEWEST, OVERTAKEN};
 use super::records::Records;
-use super::set::{BROKERS, Names, Renamed, Set, moved, node};
-use super::world::World;
-use crate::model::bytes::fields;
+use super::state::State;
+use crate::model::set::{BROKERS, Names, Renamed, Set, moved, node};
 use crate::partition::{AlterFailure, Altered, EpochEnd, Event, Fetch, FetchAnswer, Fetched};
 use crate::types::{Epoch, Offset};
 
@@ -124,7 +121,7 @@ impl LateAnswer {
     }
 }
 
-impl World {
+impl State {
     /// Marks messages in flight as outdated after the partition epoch has changed and, with `is_new_epoch`, the leader epoch.
     pub(super) fn overtakes_late(&mut self, is_new_epoch: bool) {
         if let Some(late) = &mut self.late_alter {
@@ -160,8 +157,8 @@ impl World {
 impl Successors<'_> {
     /// Delivers delayed messages. Responses to delayed requests are ignored.
     pub(super) fn late(&mut self) {
-        if let Some(late) = self.world.late_fetch {
-            let mut next = World { late_fetch: None, ..*self.world };
+        if let Some(late) = self.state.late_fetch {
+            let mut next = State { late_fetch: None, ..*self.state };
             let fetch = Fetch {
                 from: node(late.by),
                 broker_epoch: late.process.into(),
@@ -172,22 +169,22 @@ impl Successors<'_> {
             self.step(&mut next, late.leader, Event::Fetch(fetch), None);
             self.push(Action::LateFetch, next);
         }
-        if let Some(late) = self.world.late_alter {
-            let request = self.world.arriving(late);
-            self.decided(Action::LateAlter, Input::Alter(request), |world| world.late_alter = None);
+        if let Some(late) = self.state.late_alter {
+            let request = self.state.arriving(late);
+            self.decided(Action::LateAlter, Input::Alter(request), |state| state.late_alter = None);
         }
-        if let Some(late) = self.world.late_answer {
-            let mut next = World { late_answer: None, ..*self.world };
+        if let Some(late) = self.state.late_answer {
+            let mut next = State { late_answer: None, ..*self.state };
             self.step(&mut next, late.to, late.event(), late.records());
             self.push(Action::LateAnswer(late.to), next);
         }
     }
 
     /// Adds the successor in which this response is delayed.
-    pub(super) fn delays(&mut self, next: World, answer: LateAnswer) {
-        let may_be_late = self.has(Switch::LateAnswers) && !self.world.faults_stopped;
-        if may_be_late && self.world.late_answer.is_none() {
-            let next = World { late_answer: Some(answer), ..next };
+    pub(super) fn delays(&mut self, next: State, answer: LateAnswer) {
+        let may_be_late = self.has(Switch::LateAnswers) && !self.state.faults_stopped;
+        if may_be_late && self.state.late_answer.is_none() {
+            let next = State { late_answer: Some(answer), ..next };
             self.push(Action::DelayAnswer(answer.to), next);
         }
     }
@@ -233,40 +230,3 @@ impl Renamed for LateAnswer {
         Self { to: names[usize::from(self.to)], content, ..self }
     }
 }
-
-impl Bytes for Content {
-    fn put(&self, to: &mut Vec<u8>) {
-        match self {
-            Self::Records { offset, end, log, high_watermark } => {
-                to.extend([0, *offset, *end, *high_watermark]);
-                log.put(to);
-            }
-            Self::Differs { offset, epoch, end } => to.extend([1, *offset, *epoch as u8, *end]),
-            Self::Isr { isr, partition_epoch } => to.extend([2, isr.0, *partition_epoch as u8]),
-            Self::Refused { is_outdated } => to.extend([3, u8::from(*is_outdated)]),
-            Self::EndsAt { offset, end } => to.extend([4, *offset, *end]),
-        }
-    }
-
-    fn take(from: &mut &[u8]) -> Self {
-        match u8::take(from) {
-            0 => {
-                let (offset, end, high_watermark) =
-                    (u8::take(from), u8::take(from), u8::take(from));
-                Self::Records { offset, end, log: Records::take(from), high_watermark }
-            }
-            1 => Self::Differs {
-                offset: Bytes::take(from),
-                epoch: Bytes::take(from),
-                end: Bytes::take(from),
-            },
-            2 => Self::Isr { isr: Bytes::take(from), partition_epoch: Bytes::take(from) },
-            3 => Self::Refused { is_outdated: Bytes::take(from) },
-            _ => Self::EndsAt { offset: Bytes::take(from), end: Bytes::take(from) },
-        }
-    }
-}
-
-fields!(LateFetch { by, process, leader, epoch, offset, last_epoch });
-fields!(LateAlter { leader, leads, is_current, isr, processes, reorders });
-fields!(LateAnswer { to, epoch, content });

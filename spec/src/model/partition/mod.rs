@@ -7,36 +7,43 @@
 //!
 //! Only the length of logs is bounded. This is possible because of reductions that rest on facts about the protocol and could hide bugs.
 //! For each there is a long form without the reduction ([`Switch`]); `docs/models.md` lists them.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
+//! | `liveness.rs` | the liveness properties, and fairness |
 
-mod action;
-mod blame;
+mod actions;
 mod bounds;
 mod bytes;
-mod canonical;
-mod checked;
 mod controller;
-mod finder;
-mod joined;
-mod judge;
+mod display;
+mod in_cluster;
+pub(crate) mod invariants;
 mod late;
-mod live;
+mod liveness;
+mod model;
 mod node;
 mod proved;
 mod records;
 mod replication;
-mod witness;
-mod world;
+mod state;
+mod symmetry;
+mod witnesses;
 
-use super::set;
+pub(super) use symmetry::signature;
 
-pub use action::{Action, Brings};
+pub use actions::{Action, Brings, Transition};
 pub use bounds::{Bounds, BoundsError, Faults, Switch, Switches};
-pub use checked::{PartitionModel, Replicas};
-pub use finder::Transition;
-pub use live::{LivePartition, LivenessProperty};
-pub use witness::Witness;
-pub use world::World;
+pub use liveness::{LivePartition, LivenessProperty};
+pub use model::{PartitionModel, Replicas};
+pub use state::State;
+pub use witnesses::Witness;
 
+aliases_of!(State);
 aliases_of!(LivenessProperty);
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! A compact form of a broker's replica: the parts of [`partition::Replica`] that distinguish states.
 
 use super::records::{Records, Seen};
-use super::set::{BROKERS, Names, Renamed, Set, moved, node, number};
+use crate::model::set::{BROKERS, Names, Renamed, Set, moved, node, number};
 use crate::partition::{self, Known, Replica};
 use crate::types::{Epoch, Offset};
 

@@ -5,14 +5,14 @@
 //! cannot be evaluated: that a former leader still waits for the candidates with which its epoch ended. It changes the replicas for which it
 //! waits only after a delayed response of the controller (`--with late-answers`).
 
-use super::action::Action;
+use super::actions::Action;
 use super::bounds::{Bounds, Faults, Switch};
+use super::invariants::{Property, Violations};
 use super::node::{Leading, Node, Role};
 use super::records::Records;
-use super::set::Set;
-use super::world::World;
+use super::state::State;
 use crate::model::proof::Explanation;
-use crate::partition::properties::{Property, Violations};
+use crate::model::set::Set;
 
 const THERE_IS_A_LEADER: &str = "there is a leader";
 const IN_NO_LATER_EPOCH: &str = "the replica is not in a later epoch";
@@ -43,9 +43,9 @@ pub(super) fn is_covered(bounds: Bounds) -> bool {
 /// Explains a step.
 pub(super) fn explain(
     bounds: Bounds,
-    before: &World,
+    before: &State,
     action: Action,
-    after: &World,
+    after: &State,
 ) -> Explanation {
     let explanation = Explanation::default();
     let mut change = Change { bounds, before, action, after, explanation };
@@ -61,10 +61,10 @@ pub(super) fn explain(
 }
 
 /// The replicas that the controller may elect next: ISR, ELR and the last known leader, unless that may have lost records.
-fn candidates(world: &World) -> Set {
-    let partition = &world.partition;
+fn candidates(state: &State) -> Set {
+    let partition = &state.partition;
     let last = partition.last_known.filter(|_| partition.leader.is_none());
-    let last = last.map_or(Set::NONE, Set::of).and(partition.replicas).without(world.lossy);
+    let last = last.map_or(Set::NONE, Set::of).and(partition.replicas).without(state.lossy);
     partition.isr.with(partition.elr).with(last)
 }
 
@@ -81,9 +81,9 @@ fn awaited(bounds: Bounds, leading: &Leading) -> Set {
 /// A step of the model, and its explanation so far.
 struct Change<'a> {
     bounds: Bounds,
-    before: &'a World,
+    before: &'a State,
     action: Action,
-    after: &'a World,
+    after: &'a State,
     explanation: Explanation,
 }
 

@@ -2,16 +2,15 @@
 
 use kraftig_mutable::mutable;
 
-use super::action::{Action, Brings};
+use super::actions::{Action, Brings, Successors};
 use super::bounds::Switch;
 use super::controller::{Alter, Answer, Decided, Input};
-use super::finder::Successors;
+use super::invariants::Check;
 use super::late::{Content, LateAlter, LateAnswer, LateFetch};
 use super::node::{NEWEST, Node, Role};
 use super::records::Records;
-use super::set::{BROKERS, Set, node, number};
-use super::world::World;
-use crate::partition::properties::Property;
+use super::state::State;
+use crate::model::set::{BROKERS, Set, node, number};
 use crate::partition::{
     self, AlterFailure, Effect, EpochEnd, Event, Fetch, FetchError, Request, requests, step,
 };
@@ -23,16 +22,16 @@ impl Successors<'_> {
     /// end.
     pub(super) fn step(
         &self,
-        world: &mut World,
+        state: &mut State,
         id: u8,
         event: Event,
         records: Option<&Records>,
     ) -> Option<partition::Answer> {
-        let mut replica = world.node(id).replica(id, self.bounds.min_isr);
-        let log = world.node(id).seen(self.has(Switch::Flushes));
+        let mut replica = state.node(id).replica(id, self.bounds.min_isr);
+        let log = state.node(id).seen(self.has(Switch::Flushes));
         let mut answer = None;
         for effect in step(&mut replica, &log, &|_| false, event) {
-            let node = world.node_mut(id);
+            let node = state.node_mut(id);
             match effect {
                 Effect::Append => {
                     let records = records.expect("only an answer brings records");
@@ -45,38 +44,34 @@ impl Successors<'_> {
                     node.flushed = node.flushed.min(to.0 as u8);
                 }
                 Effect::Restart(_) => (node.log, node.flushed) = (Records::default(), 0),
-                Effect::HighWatermark(to) => covers(world, id, to, replica.is_leader()),
+                Effect::HighWatermark(to) => covers(state, id, to, replica.is_leader()),
                 Effect::Answer(it) => answer = Some(it),
                 Effect::DeleteBefore(_) | Effect::Leads | Effect::LeadsNoMore => {}
             }
         }
-        let processes = world.processes;
-        world.node_mut(id).take(&replica, processes);
+        let processes = state.processes;
+        state.node_mut(id).take(&replica, processes);
         answer
     }
 
     pub(super) fn produces(&mut self, id: u8) {
-        let node = self.world.node(id);
+        let node = self.state.node(id);
         if node.leading().is_none() || node.log.end >= self.bounds.length {
             return;
         }
-        let mut next = *self.world;
+        let mut next = *self.state;
         let (offset, epoch) = (node.log.end, node.epoch);
-        let logs = self.world.nodes.iter().map(|node| &node.log).chain([&self.world.committed]);
-        let is_twin = logs.into_iter().any(|log| log.at(offset) == Some((epoch, false)));
-        if is_twin {
-            next.violations |= Property::OffsetEpochUnique.bit();
-        }
-        next.node_mut(id).log.push((epoch, is_twin));
+        next.violations |= Check::append(self.state, offset, epoch);
+        next.node_mut(id).log.push((epoch, self.state.has_record(offset, epoch)));
         self.step(&mut next, id, Event::Grown, None);
         self.push(Action::Produce(id), next);
     }
 
     pub(super) fn flushes(&mut self, id: u8) {
-        if !self.has(Switch::Flushes) || self.world.long.down.contains(id) {
+        if !self.has(Switch::Flushes) || self.state.long.down.contains(id) {
             return;
         }
-        let mut next = *self.world;
+        let mut next = *self.state;
         let node = next.node_mut(id);
         node.flushed = node.log.end;
         self.step(&mut next, id, Event::Grown, None);
@@ -84,13 +79,13 @@ impl Successors<'_> {
     }
 
     pub(super) fn fetches(&mut self, id: u8) {
-        let own = self.world.node(id);
+        let own = self.state.node(id);
         let is_under_way = |late: &LateAnswer| {
             late.to == id && late.epoch == own.epoch && !late.is_of_controller()
         };
         // A follower has at most one fetch in flight to its leader.
         if !matches!(own.role, Role::Follower(_))
-            || self.world.late_answer.as_ref().is_some_and(is_under_way)
+            || self.state.late_answer.as_ref().is_some_and(is_under_way)
         {
             return;
         }
@@ -100,7 +95,7 @@ impl Successors<'_> {
             return;
         };
         let leader = leader.0 as u8;
-        let process = self.world.processes[usize::from(id)];
+        let process = self.state.processes[usize::from(id)];
         let fetch = Fetch {
             from: node(id),
             broker_epoch: process.into(),
@@ -109,8 +104,8 @@ impl Successors<'_> {
             last_epoch,
         };
         if self.has(Switch::LateFetch)
-            && !self.world.faults_stopped
-            && self.world.late_fetch.is_none()
+            && !self.state.faults_stopped
+            && self.state.late_fetch.is_none()
         {
             let late = LateFetch {
                 by: id,
@@ -120,12 +115,12 @@ impl Successors<'_> {
                 offset: offset.0 as u8,
                 last_epoch: last_epoch.map(|epoch| epoch.0 as i8),
             };
-            let next = World { late_fetch: Some(late), ..*self.world };
+            let next = State { late_fetch: Some(late), ..*self.state };
             self.push(Action::DelayFetch(id), next);
         }
-        let mut after_request = *self.world;
+        let mut after_request = *self.state;
         let answer = self.step(&mut after_request, leader, Event::Fetch(fetch), None);
-        if !self.world.faults_stopped {
+        if !self.state.faults_stopped {
             self.push(Action::Fetch { by: id, brings: None }, after_request);
         }
         let epoch = own.epoch;
@@ -160,14 +155,14 @@ impl Successors<'_> {
     }
 
     pub(super) fn changes_isr(&mut self, id: u8) {
-        let Some(leading) = self.world.node(id).leading() else { return };
+        let Some(leading) = self.state.node(id).leading() else { return };
         let isr = leading.isr;
         for who in Set::first(self.bounds.brokers).without(Set::of(id)).iter() {
-            let mut next = *self.world;
+            let mut next = *self.state;
             if !isr.contains(who) {
                 self.step(&mut next, id, Event::Add(node(who)), None);
                 self.push(Action::Add { by: id, who }, next);
-            } else if !self.world.faults_stopped {
+            } else if !self.state.faults_stopped {
                 self.step(&mut next, id, Event::Drop(vec![node(who)]), None);
                 self.push(Action::Drop { by: id, who }, next);
             }
@@ -176,11 +171,11 @@ impl Successors<'_> {
 
     pub(super) fn alters(&mut self, id: u8) {
         let is_answered = |late: &LateAnswer| late.to == id && late.is_of_controller();
-        if self.world.late_answer.as_ref().is_some_and(is_answered) {
+        if self.state.late_answer.as_ref().is_some_and(is_answered) {
             // A broker has at most one request in flight.
             return;
         }
-        let own = self.world.node(id);
+        let own = self.state.node(id);
         let replica = own.replica(id, self.bounds.min_isr);
         let request = requests(&replica, &own.seen(self.has(Switch::Flushes)));
         let Some(Request::AlterPartition { leader_epoch, partition_epoch, isr }) = request else {
@@ -193,18 +188,18 @@ impl Successors<'_> {
         let isr = isr.iter().map(|member| member.id).collect();
         let request = Alter {
             leader: id,
-            leads: leader_epoch == Epoch(self.world.partition.epoch.into()),
+            leads: leader_epoch == Epoch(self.state.partition.epoch.into()),
             is_current: partition_epoch == NEWEST,
             isr,
-            former: self.world.former(isr, processes),
+            former: self.state.former(isr, processes),
             reorders: own.leading().is_some_and(|leading| leading.isr == isr),
         };
         let is_open = request.leads && request.is_current;
         for outcome in self.outcomes(Input::Alter(request)).iter() {
-            let mut next = *self.world;
+            let mut next = *self.state;
             self.decide(&mut next, outcome);
             let is_refused = outcome.answer != Answer::Done;
-            if outcome.is_recorded && !self.world.faults_stopped {
+            if outcome.is_recorded && !self.state.faults_stopped {
                 // The response is lost. The leader learns the result from the metadata.
                 self.push(Action::Alter { by: id, is_refused }, next);
             }
@@ -214,9 +209,9 @@ impl Successors<'_> {
             self.step(&mut next, id, late.event(), None);
             self.push(Action::Alter { by: id, is_refused }, next);
         }
-        let may_be_late = self.has(Switch::LateAlter) && !self.world.faults_stopped;
-        if may_be_late && is_open && self.world.late_alter.is_none() {
-            let mut next = *self.world;
+        let may_be_late = self.has(Switch::LateAlter) && !self.state.faults_stopped;
+        if may_be_late && is_open && self.state.late_alter.is_none() {
+            let mut next = *self.state;
             next.late_alter = Some(LateAlter {
                 leader: id,
                 leads: true,
@@ -229,7 +224,7 @@ impl Successors<'_> {
             self.push(Action::DelayAlter(id), next);
         }
         if may_be_late && is_open {
-            let mut next = *self.world;
+            let mut next = *self.state;
             next.late_alter = None;
             self.step(&mut next, id, Event::Altered(Err(AlterFailure::Expired)), None);
             self.push(Action::Expire(id), next);
@@ -238,16 +233,11 @@ impl Successors<'_> {
 }
 
 /// Checks the records below a replica's new high watermark. Those of a leader become committed.
-fn covers(world: &mut World, id: u8, to: Offset, is_leader: bool) {
-    let log = world.node(id).log;
+fn covers(state: &mut State, id: u8, to: Offset, is_leader: bool) {
+    let log = state.node(id).log;
     let covered = log.before(to.0 as u8);
-    if to.0 > log.end.into() || !is_leader && !world.committed.holds(covered) {
-        world.violations |= Property::HighWatermarkShowsCommittedOnly.bit();
-    }
-    if is_leader && !world.committed.holds(covered) {
-        if !covered.holds(world.committed) {
-            world.violations |= Property::CommittedNeverChanges.bit();
-        }
-        world.committed = covered;
+    state.violations |= Check::high_watermark(state, log, to, is_leader);
+    if is_leader && !state.committed.holds(covered) {
+        state.committed = covered;
     }
 }

@@ -4,16 +4,31 @@
 //! * **Requests** are small, or larger than the limit allows for all windows. A connection sends records or receives them.
 //! * **The limit** may be lowered once.
 //! * **The choice of the quota** does not depend on what was used. So the quotas of entities change only before the first request.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
 
+mod actions;
+mod bounds;
 mod bytes;
-mod checked;
+mod display;
 mod entities;
-mod witness;
-mod world;
+pub(crate) mod invariants;
+mod model;
+mod state;
+mod witnesses;
 
-pub use checked::{QuotaModel, Quotas};
-pub use witness::Witness;
-pub use world::{Action, Bounds, BoundsError, Transition, World};
+pub use actions::{Action, Transition};
+pub use bounds::{Bounds, BoundsError};
+pub use model::{QuotaModel, Quotas};
+pub use state::State;
+pub use witnesses::Witness;
+
+aliases_of!(State);
 
 #[cfg(test)]
 mod tests;

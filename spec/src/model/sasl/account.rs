@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::hash::Hash;
 use std::sync::Arc;
 
-use super::world::{ATTACKER, SECOND_MS};
+use super::state::{ATTACKER, SECOND_MS};
 use crate::controller::record::ScramCredential;
 use crate::sasl::{Found, Lookup, ScramHash, Secret, TokenOwner};
 

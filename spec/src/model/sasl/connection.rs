@@ -1,9 +1,9 @@
 //! A connection: the server's state, and what the model knows of it independently.
 
-use super::account::{Account, TOKEN_END};
-use super::action::Frame;
-use super::witness::Witness;
-use crate::sasl::properties::{Property, Violations};
+use super::account::TOKEN_END;
+use super::actions::Frame;
+use super::invariants::{Check, Violations};
+use super::witnesses::Witness;
 use crate::sasl::{Action, Mechanism, Response, State, User};
 
 /// The duration of sessions by SCRAM in seconds.
@@ -36,9 +36,16 @@ pub(super) enum Stage {
     Closed,
 }
 
+impl Stage {
+    /// Whether the connection has a session that has ended by this second.
+    pub(super) fn has_expired(self, clock: u8) -> bool {
+        matches!(self, Self::Authenticated { until: Some(until) } if clock >= until)
+    }
+}
+
 impl Connection {
     /// Checks an action of the server, and updates the model's part of the connection. Returns the violated properties and the witnesses.
-    pub(super) fn judge(
+    pub(super) fn observe(
         &mut self,
         number: usize,
         frame: Frame,
@@ -48,17 +55,11 @@ impl Connection {
     ) -> (Violations, u64) {
         let (mut broken, mut seen) = (0, 0);
         match action {
-            Action::Serve => match self.stage {
-                Stage::New if frame == Frame::ApiVersions => {}
-                Stage::New | Stage::Authenticating => {
-                    broken |= Property::ServedIsAuthenticated.bit();
-                }
-                Stage::Authenticated { until: Some(until) } if clock >= until => {
-                    broken |= Property::ExpiredServesNothing.bit();
-                }
-                Stage::Authenticated { .. } => seen |= Witness::Served.bit(),
-                Stage::Closed => broken |= Property::FailureIsFinal.bit(),
-            },
+            Action::Serve => {
+                broken |= Check::serve(self.stage, frame, clock);
+                let is_authenticated = matches!(self.stage, Stage::Authenticated { .. });
+                seen |= Witness::Served.when(is_authenticated && !self.stage.has_expired(clock));
+            }
             Action::Respond(Response::Handshake) => {
                 if self.stage != Stage::Closed {
                     self.stage = Stage::Authenticating;
@@ -68,19 +69,7 @@ impl Connection {
                 }
             }
             Action::Accept(User { name, by_token }, _) => {
-                if self.stage == Stage::Closed {
-                    broken |= Property::FailureIsFinal.bit();
-                }
-                let is_own = |account: &Account| account.name() == name;
-                if !Account::of(number).iter().any(is_own) {
-                    broken |= Property::UserIsProved.bit();
-                }
-                if self.user.as_ref().is_some_and(|user| user != name) {
-                    broken |= Property::UserStays.bit();
-                }
-                if nonce.is_some() && nonce != self.nonce.as_deref() {
-                    broken |= Property::NonceIsRepeated.bit();
-                }
+                broken |= Check::accept(self, number, name, nonce);
                 seen |= match (&self.user, by_token) {
                     (Some(_), _) => Witness::Renewed.bit(),
                     (None, true) => Witness::ByToken.bit(),

@@ -1,20 +1,20 @@
 //! A server of the attacker, which does not know the client's password.
 
 use super::account::Account;
-use super::action::Action;
-use super::witness::Witness;
-use super::world::{Transition, World};
-use crate::sasl::properties::{Property, Violations};
+use super::actions::{Action, Transition};
+use super::invariants::{Check, Violations};
+use super::state::State;
+use super::witnesses::Witness;
 use crate::sasl::{ClientExchange, ExchangeError, Login, Mechanism};
 
 /// Lets the client authenticate to the attacker's server.
-pub(super) fn meet_impostor(world: &World, enabled: Violations) -> Transition {
+pub(super) fn meet_impostor(state: &State, enabled: Violations) -> Transition {
     let is_accepted = authenticate() == Ok(None);
-    let violations = if is_accepted { Property::ServerIsProved.bit() & enabled } else { 0 };
+    let violations = Check::impostor(is_accepted) & enabled;
     Transition {
         action: Action::MeetImpostor,
-        next: World { violations, ..*world },
-        seen: if is_accepted { 0 } else { Witness::ImpostorFails.bit() },
+        next: State { violations, ..*state },
+        seen: Witness::ImpostorFails.when(!is_accepted),
         is_fault: false,
     }
 }

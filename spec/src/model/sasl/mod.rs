@@ -6,22 +6,33 @@
 //! * **The attacker** has a user of its own. It sees the proofs that the client sends and repeats them, but cannot change them.
 //!   Its server knows no other passwords.
 //! * **Time** passes in seconds. Tokens expire after the first one. Sessions of SCRAM last one second, those of PLAIN have no limit.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
 
 mod account;
-mod action;
-mod checked;
+mod actions;
+mod bounds;
 mod connection;
-mod finder;
+mod display;
 mod impostor;
-mod table;
-mod witness;
-mod world;
+pub(crate) mod invariants;
+mod model;
+mod state;
+mod witnesses;
 
 pub use account::Account;
-pub use action::{Action, Frame};
-pub use checked::{Authentication, SaslModel};
-pub use witness::Witness;
-pub use world::{Bounds, BoundsError, Transition, World};
+pub use actions::{Action, Frame, Transition};
+pub use bounds::{Bounds, BoundsError};
+pub use model::{Authentication, SaslModel};
+pub use state::State;
+pub use witnesses::Witness;
+
+aliases_of!(State);
 
 #[cfg(test)]
 mod tests;

@@ -1,9 +1,12 @@
 //! The actions of the model, and their effects.
 
-use super::invariants::Witness;
-use super::model::Bounds;
-use super::state::{Batch, Exchange, World};
-use crate::sender::{self, Effect, Event, Response};
+use std::ops::Range;
+
+use super::bounds::Bounds;
+use super::invariants::Check;
+use super::state::{Batch, Exchange, History, State};
+use super::witnesses::Witness;
+use crate::sender::{self, Effect, Event, Failure, Response};
 
 /// An action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -51,7 +54,7 @@ impl Action {
     }
 }
 
-impl World {
+impl State {
     /// Returns the actions that can happen.
     pub(super) fn actions(&self, bounds: Bounds) -> Vec<Action> {
         let mut actions = Vec::new();
@@ -158,6 +161,45 @@ impl World {
         Event::Responded { position: batch.first.into(), response }
     }
 
+    /// Records what the producer has learned from the end of a request.
+    fn note_response(&mut self, bounds: Bounds, batch: Batch, response: Response) {
+        let (is_attempt, is_final) = match response {
+            Response::Written(_) | Response::NotSent => (false, false),
+            Response::Unknown | Response::Unavailable => (true, false),
+            Response::OutOfOrder => (self.leader.has_lost_state, false),
+            Response::TooLarge => (false, batch.count == 1),
+            Response::Rejected => (false, true),
+        };
+        for history in &mut self.histories[batch.records()] {
+            history.lacks_response |= response == Response::Unknown;
+            history.was_out_of_order |= response == Response::OutOfOrder;
+            history.requests += u8::from(is_attempt && !history.may_fail);
+            history.may_fail |= is_final || history.requests > bounds.retries;
+        }
+    }
+
+    /// Records that the time for the batch that begins with this record is up.
+    fn note_expiry(&mut self, first: u8) {
+        let batch = self.sender.batches.iter().find(|batch| batch.position == u64::from(first));
+        let count = batch.map_or(0, |batch| batch.records as usize);
+        for history in &mut self.histories[first.into()..][..count] {
+            history.may_fail = true;
+        }
+    }
+
+    /// Checks the report of a batch, and records it.
+    fn note_report(&mut self, bounds: Bounds, records: Range<usize>, result: Result<i64, Failure>) {
+        let log = self.leader.records();
+        for (index, record) in records.enumerate() {
+            self.violations |= match result {
+                Ok(offset) => Check::delivery(self, &log, record, offset as usize + index),
+                Err(_) => Check::failure(self, bounds, &log, record),
+            };
+            let may_fail = result.is_err();
+            self.histories[record] = History { is_reported: true, may_fail, ..History::default() };
+        }
+    }
+
     fn truncate(&mut self, batches: u8) {
         for record in self.leader.log.drain(usize::from(batches)..).flat_map(Batch::records) {
             self.histories[record].was_removed = true;
@@ -186,7 +228,7 @@ impl World {
             }
             if let Effect::Report { position, records, result } = effect {
                 let first = position as usize;
-                self.check_report(bounds, first..first + records as usize, result);
+                self.note_report(bounds, first..first + records as usize, result);
             }
             seen |= Witness::of(effect);
         }

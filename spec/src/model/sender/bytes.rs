@@ -1,6 +1,6 @@
 //! States as bytes. Within the bounds, each number of the sender fits into one byte.
 
-use super::state::{Batch, Exchange, History, Leader, World};
+use super::state::{Batch, Exchange, History, Leader, State};
 use crate::model::bytes::{Bytes, fields};
 use crate::sender::state::{self, Numbering, Status};
 use crate::sender::{self, Failure, Response};
@@ -102,4 +102,4 @@ fields!(Batch { first, count, epoch, sequence });
 fields!(Exchange { batch, response });
 fields!(Leader { log, forgotten, has_low_limit, has_lost_state });
 fields!(History { requests, lacks_response, was_out_of_order, may_fail, was_removed, is_reported });
-fields!(World { sender, in_flight, late, leader, histories, faults, violations });
+fields!(State { sender, in_flight, late, leader, histories, faults, violations });

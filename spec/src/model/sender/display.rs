@@ -3,10 +3,12 @@
 use std::fmt;
 
 use super::actions::Action;
-use super::state::{Batch, World};
+use super::state::{Batch, State};
+use crate::model::system::Fields;
 use crate::sender::Response;
-use crate::sender::properties::Property;
 use crate::sender::state::{self, Numbering, Status};
+
+display_as_debug!(State);
 
 fn letters(records: impl IntoIterator<Item = usize>) -> String {
     records.into_iter().map(|record| char::from(b'a' + record as u8)).collect()
@@ -63,12 +65,6 @@ impl fmt::Display for Action {
     }
 }
 
-impl fmt::Display for World {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self:?}")
-    }
-}
-
 fn queued_text(batch: &state::Batch) -> String {
     let first = batch.position as usize;
     let status = match batch.status {
@@ -85,42 +81,44 @@ fn queued_text(batch: &state::Batch) -> String {
 }
 
 /// Returns the fields of the producer, the network and the leader.
-pub(super) fn lanes(world: &World) -> Vec<Vec<(&'static str, String)>> {
-    let numbering = match world.sender.numbering {
+pub(super) fn state_fields(state: &State) -> Vec<Fields> {
+    let numbering = match state.sender.numbering {
         Numbering::Intact => "",
         Numbering::Broken | Numbering::AwaitsProducerId => "broken",
         Numbering::InDoubt => "in doubt",
     };
-    let in_flight = world.in_flight.iter().map(|exchange| match exchange.response {
+    let in_flight = state.in_flight.iter().map(|exchange| match exchange.response {
         Some(response) => format!("{} {}", exchange.batch, response_text(response)),
         None => exchange.batch.to_string(),
     });
     let batches = |batches: &[Batch]| list(batches.iter().map(Batch::to_string));
-    let limit = if world.leader.has_low_limit { "1 record" } else { "" };
+    let limit = if state.leader.has_low_limit { "1 record" } else { "" };
     vec![
         vec![
-            ("epoch", world.sender.epoch.to_string()),
+            ("epoch", state.sender.epoch.to_string()),
             ("sequence", numbering.to_owned()),
-            ("batches", list(world.sender.batches.iter().map(queued_text))),
+            ("batches", list(state.sender.batches.iter().map(queued_text))),
         ],
-        vec![("in flight", list(in_flight)), ("late", batches(&world.late))],
-        vec![("log", batches(&world.leader.log)), ("limit", limit.to_owned())],
+        vec![("in flight", list(in_flight)), ("late", batches(&state.late))],
+        vec![("log", batches(&state.leader.log)), ("limit", limit.to_owned())],
     ]
 }
 
-/// Names the records that violate a property.
-pub(super) fn violation(property: Property, before: &World, after: &World) -> String {
-    let log = letters(after.leader.records());
-    let added = 0..after.sender.next_position() as usize;
-    let is_reported = |world: &World, record: usize| world.histories[record].is_reported;
-    match property {
-        Property::WrittenOnce | Property::WrittenInOrder => format!("the log has {log}"),
-        Property::DeliveredIsWritten | Property::FailsForCause => {
-            let reported = added.filter(|it| is_reported(after, *it) && !is_reported(before, *it));
-            format!("the report of {}; the log has \"{log}\"", letters(reported))
-        }
-        Property::NothingIsStuck => {
-            format!("no report of {}", letters(added.filter(|it| !is_reported(after, *it))))
-        }
-    }
+/// Describes the log after a step.
+pub(super) fn log(_before: &State, after: &State) -> String {
+    format!("the log has {}", letters(after.leader.records()))
+}
+
+/// Names the records that a step reports.
+pub(super) fn new_reports(before: &State, after: &State) -> String {
+    let is_new =
+        |it: &usize| after.histories[*it].is_reported && !before.histories[*it].is_reported;
+    let reported = letters((0..after.sender.next_position() as usize).filter(is_new));
+    format!("the report of {reported}; the log has \"{}\"", letters(after.leader.records()))
+}
+
+/// Names the records without a report.
+pub(super) fn missing_reports(state: &State) -> String {
+    let added = 0..state.sender.next_position() as usize;
+    format!("no report of {}", letters(added.filter(|it| !state.histories[*it].is_reported)))
 }

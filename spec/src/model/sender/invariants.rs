@@ -1,137 +1,87 @@
-//! Evaluates the properties. They are checked against the log and the history of each record.
+//! The safety properties of a sender, each with its sentence and its check. They are checked
+//! against the log and the history of each record.
 
-use std::ops::Range;
+#[cfg(feature = "model")]
+use {
+    super::bounds::Bounds,
+    super::display,
+    super::state::{History, MAX_RECORDS, State},
+};
 
-use super::model::Bounds;
-use super::state::{Batch, History, MAX_RECORDS, World};
-use crate::sender::properties::Property;
-use crate::sender::{Effect, Failure, Response};
+properties! {
+    /// A property of a state or of a step.
+    pub enum Property: u8;
 
-impl World {
-    /// Checks the properties of a state.
-    pub(super) fn check_state(&mut self, bounds: Bounds) {
-        let mut distinct = Vec::new();
-        for record in self.leader.records() {
-            self.require(Property::WrittenOnce, !distinct.contains(&record));
-            if !distinct.contains(&record) {
-                distinct.push(record);
-            }
-        }
-        self.require(Property::WrittenInOrder, distinct.is_sorted());
-        let added = &self.histories[..self.sender.next_position() as usize];
-        let can_continue = added.iter().all(|history| history.is_reported)
-            || !self.in_flight.is_empty()
-            || self.next_request(bounds).is_some();
-        self.require(Property::NothingIsStuck, can_continue);
+    checks {
+        /// Checks a state. `log` has the record at each offset.
+        state(state: &State, bounds: Bounds, log: &[usize]),
+        /// Checks the report that a record is delivered.
+        delivery(state: &State, log: &[usize], record: usize, offset: usize),
+        /// Checks the report that a record has failed.
+        failure(state: &State, bounds: Bounds, log: &[usize], record: usize),
+    }
+    violation: fn(&State, &State) -> String = display::log;
+
+    /// No record is in the log twice.
+    WrittenOnce {
+        state: |_, _, log| first_copies(log).count() == log.len(),
     }
 
-    /// Checks the report of a batch.
-    pub(super) fn check_report(
-        &mut self,
-        bounds: Bounds,
-        records: Range<usize>,
-        result: Result<i64, Failure>,
-    ) {
-        let log = self.leader.records();
-        for (index, record) in records.enumerate() {
-            let history = self.histories[record];
-            if let Ok(offset) = result {
-                let is_written = log.get(offset as usize + index) == Some(&record);
-                self.require(Property::DeliveredIsWritten, is_written || history.was_removed);
-            } else {
-                self.require(Property::FailsForCause, self.has_cause_to_fail(bounds, record, &log));
-            }
-            let may_fail = result.is_err();
-            self.histories[record] = History { is_reported: true, may_fail, ..History::default() };
-        }
+    /// The records in the log have the order in which they were added.
+    WrittenInOrder {
+        state: |_, _, log| first_copies(log).is_sorted(),
     }
 
-    fn has_cause_to_fail(&self, bounds: Bounds, record: usize, log: &[usize]) -> bool {
-        let history = self.histories[record];
-        let has_failure = self.histories.iter().any(|other| other.may_fail);
-        if bounds.is_transactional && (has_failure || self.leader.has_lost_state) {
-            // The transaction cannot be committed.
-            return true;
-        }
-        // A new number could duplicate the record, or put it behind a later one. Whether a request
-        // without a response has written a record remains open only after a failure or a split.
-        let is_in_doubt = has_failure || self.leader.has_low_limit;
-        let may_be_written = |other: usize| {
-            let History { was_removed, lacks_response, .. } = self.histories[other];
-            // Only a leader that has lost its state accepts a batch before its predecessor.
-            let has_overtaken = self.leader.has_lost_state && log.contains(&other);
-            has_overtaken || was_removed || lacks_response && is_in_doubt
-        };
-        history.may_fail || history.was_out_of_order && (record..MAX_RECORDS).any(may_be_written)
+    /// A record that is reported as delivered is in the log at the reported offset, unless an
+    /// unclean election has removed it.
+    DeliveredIsWritten {
+        delivery: |state, log, record, offset| {
+            log.get(offset) == Some(&record) || state.histories[record].was_removed
+        },
+        violation: display::new_reports,
     }
 
-    /// Records what the producer has learned from the end of a request.
-    pub(super) fn note_response(&mut self, bounds: Bounds, batch: Batch, response: Response) {
-        let (is_attempt, is_final) = match response {
-            Response::Written(_) | Response::NotSent => (false, false),
-            Response::Unknown | Response::Unavailable => (true, false),
-            Response::OutOfOrder => (self.leader.has_lost_state, false),
-            Response::TooLarge => (false, batch.count == 1),
-            Response::Rejected => (false, true),
-        };
-        for history in &mut self.histories[batch.records()] {
-            history.lacks_response |= response == Response::Unknown;
-            history.was_out_of_order |= response == Response::OutOfOrder;
-            history.requests += u8::from(is_attempt && !history.may_fail);
-            history.may_fail |= is_final || history.requests > bounds.retries;
-        }
+    /// A record fails only if it has expired, was rejected, was sent more often than `retries`,
+    /// or follows a gap and cannot be renumbered.
+    FailsForCause {
+        failure: has_cause_to_fail,
+        violation: display::new_reports,
     }
 
-    /// Records that the time for the batch that begins with this record is up.
-    pub(super) fn note_expiry(&mut self, first: u8) {
-        let batch = self.sender.batches.iter().find(|batch| batch.position == u64::from(first));
-        let count = batch.map_or(0, |batch| batch.records as usize);
-        for history in &mut self.histories[first.into()..][..count] {
-            history.may_fail = true;
-        }
-    }
-
-    fn require(&mut self, property: Property, holds: bool) {
-        if !holds {
-            self.violations |= property.bit();
-        }
+    /// While a record has no report, a request is in flight or can be sent.
+    NothingIsStuck {
+        state: |state, bounds, _| {
+            let added = &state.histories[..state.sender.next_position() as usize];
+            added.iter().all(|history| history.is_reported)
+                || !state.in_flight.is_empty()
+                || state.next_request(bounds).is_some()
+        },
+        violation: |_, after| display::missing_reports(after),
     }
 }
 
-witnesses! {
-    |bounds: Bounds|
-    /// A record is reported as delivered.
-    Delivered = "record delivered",
-    /// A batch is sent while another one is in flight.
-    Pipelined = "several batches in flight" if bounds.records >= 3,
-    /// The leader acknowledges a batch that it has written before.
-    DuplicateRecognized = "repeated batch recognized" if bounds.faults >= 1 && bounds.retries >= 1,
-    /// The leader writes a batch whose request has timed out.
-    LateRequestWritten = "late request written" if bounds.faults >= 1,
-    /// A batch is split.
-    Split = "batch split" if bounds.faults >= 1 && bounds.records >= 2,
-    /// The producer starts a new epoch.
-    NewEpoch = "new epoch"
-        if bounds.faults >= 1 && bounds.records >= 2 && !bounds.is_transactional,
-    /// A batch fails because it cannot be renumbered.
-    FailedAfterGap = "batch failed after a gap"
-        if bounds.faults >= 1 && bounds.records >= 3 && bounds.retries >= 1,
+/// The records of a log, without duplicates.
+#[cfg(feature = "model")]
+fn first_copies(log: &[usize]) -> impl Iterator<Item = usize> {
+    (0..log.len()).filter(|at| !log[..*at].contains(&log[*at])).map(|at| log[at])
 }
 
-impl Witness {
-    /// Returns the witness's bit if it is reached, or 0.
-    pub(super) fn when(self, is_reached: bool) -> u64 {
-        if is_reached { self.bit() } else { 0 }
+#[cfg(feature = "model")]
+fn has_cause_to_fail(state: &State, bounds: Bounds, log: &[usize], record: usize) -> bool {
+    let history = state.histories[record];
+    let has_failure = state.histories.iter().any(|other| other.may_fail);
+    if bounds.is_transactional && (has_failure || state.leader.has_lost_state) {
+        // The transaction cannot be committed.
+        return true;
     }
-
-    pub(super) fn of(effect: Effect) -> u64 {
-        match effect {
-            Effect::Split { .. } => Self::Split.when(true),
-            Effect::Report { result, .. } => {
-                Self::Delivered.when(result.is_ok())
-                    | Self::FailedAfterGap.when(result == Err(Failure::FollowsGap))
-            }
-            Effect::Send { .. } | Effect::BackOff | Effect::RequestProducerId => 0,
-        }
-    }
+    // A new number could duplicate the record, or put it behind a later one. Whether a request
+    // without a response has written a record remains open only after a failure or a split.
+    let is_in_doubt = has_failure || state.leader.has_low_limit;
+    let may_be_written = |other: usize| {
+        let History { was_removed, lacks_response, .. } = state.histories[other];
+        // Only a leader that has lost its state accepts a batch before its predecessor.
+        let has_overtaken = state.leader.has_lost_state && log.contains(&other);
+        has_overtaken || was_removed || lacks_response && is_in_doubt
+    };
+    history.may_fail || history.was_out_of_order && (record..MAX_RECORDS).any(may_be_written)
 }

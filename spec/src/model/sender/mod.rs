@@ -10,18 +10,28 @@
 //!   forgets a producer that is idle.
 //!
 //! An election or a restart ends the pending requests, which were addressed to the former process.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
 
 mod actions;
+mod bounds;
 mod bytes;
 mod display;
-mod invariants;
+pub(crate) mod invariants;
 mod model;
 mod state;
+mod witnesses;
 
 pub use actions::Action;
-pub use invariants::Witness;
-pub use model::{Bounds, BoundsError, SenderModel, Senders};
-pub use state::World;
+pub use bounds::{Bounds, BoundsError};
+pub use model::{SenderModel, Senders};
+pub use state::State;
+pub use witnesses::Witness;
 
 #[cfg(test)]
 mod tests;

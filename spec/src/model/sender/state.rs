@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use super::invariants::Violations;
 use crate::producer::{self, Guard, Origin, Turn};
 use crate::sender::{self, Response};
 
@@ -10,7 +11,7 @@ pub(super) const MAX_RECORDS: usize = 8;
 
 /// A state of the model.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct World {
+pub struct State {
     pub(super) sender: sender::State,
     /// The requests in flight, sorted, with the leader's response once there is one.
     pub(super) in_flight: Vec<Exchange>,
@@ -21,7 +22,7 @@ pub struct World {
     pub(super) histories: [History; MAX_RECORDS],
     pub(super) faults: u8,
     /// The properties that the last step violates, a bit for each.
-    pub(super) violations: u8,
+    pub(super) violations: Violations,
 }
 
 /// A batch in a request or in the log. Records are numbered from 0 as they are added.

@@ -1,39 +1,26 @@
 //! A producer that follows the rules of Kafka's client (`TransactionManager`).
 
-use super::world::{PARTITIONS, Protocol};
+use super::bounds::Protocol;
+use super::state::PARTITIONS;
 use crate::transaction::{Error, Producer};
 
-/// The state of a producer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Turn {
-    /// It does not run.
-    #[default]
-    Out,
-    /// It needs a producer id and an epoch.
-    Starts,
-    /// It writes records, or is ready to.
-    Writes,
-    /// It commits.
-    Commits,
-    /// It aborts.
-    Aborts,
-    /// It needs a new epoch, because the result of a batch is unknown.
-    Bumps,
-}
-
-impl Turn {
-    pub(super) const ALL: [Self; 6] =
-        [Self::Out, Self::Starts, Self::Writes, Self::Commits, Self::Aborts, Self::Bumps];
-
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Out => "out",
-            Self::Starts => "starts",
-            Self::Writes => "writes",
-            Self::Commits => "commits",
-            Self::Aborts => "aborts",
-            Self::Bumps => "wants another epoch",
-        }
+named_enum! {
+    /// The state of a producer.
+    #[derive(Default, Hash)]
+    pub(super) enum Turn {
+        /// It does not run.
+        #[default]
+        Out = "out",
+        /// It needs a producer id and an epoch.
+        Starts = "starts",
+        /// It writes records, or is ready to.
+        Writes = "writes",
+        /// It commits.
+        Commits = "commits",
+        /// It aborts.
+        Aborts = "aborts",
+        /// It needs a new epoch, because the result of a batch is unknown.
+        Bumps = "wants another epoch",
     }
 }
 

@@ -9,27 +9,38 @@
 //! * **Partitions** hold the producer state of their leaders. As it is in their logs, a change of leaders is equivalent to a lost
 //!   response. One of them may belong to `__consumer_offsets`: its markers are the same.
 //! * **Requests**, including markers, arrive at once, later, repeatedly or never; responses arrive at once or never.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`] |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `invariants.rs` | the safety properties, each with its check |
+//! | `liveness.rs` | the liveness properties, and fairness |
 
-mod action;
-mod blame;
+mod actions;
+mod bounds;
 mod bytes;
-mod checked;
 mod client;
-mod finder;
-mod live;
+mod display;
+mod draft;
+pub(crate) mod invariants;
+mod liveness;
+mod model;
 mod mutant;
 mod partition;
-mod witness;
-mod world;
+mod state;
+mod witnesses;
 
-pub use action::Action;
-pub use checked::{TransactionModel, Transactions};
-pub use finder::Transition;
-pub use live::{LiveTransaction, LivenessProperty};
+pub use actions::{Action, Transition};
+pub use bounds::{Bounds, BoundsError, Protocol};
+pub use liveness::{LiveTransaction, LivenessProperty};
+pub use model::{TransactionModel, Transactions};
 pub use mutant::{Mutant, Mutants};
-pub use witness::Witness;
-pub use world::{Bounds, BoundsError, Protocol, World};
+pub use state::State;
+pub use witnesses::Witness;
 
+aliases_of!(State);
 aliases_of!(LivenessProperty);
 
 #[cfg(test)]

@@ -81,7 +81,7 @@ impl Log {
     }
 
     /// Whether the leader has to verify a batch with the coordinator before it appends it.
-    pub(super) fn needs_word(self, epoch: i16, sequence: u8) -> Result<bool, Refused> {
+    pub(super) fn needs_verification(self, epoch: i16, sequence: u8) -> Result<bool, Refused> {
         let verified = self.state().verify(ID, epoch, sequence.into(), true, 0);
         verified.map(|guard| guard.is_some()).map_err(|_| Refused)
     }

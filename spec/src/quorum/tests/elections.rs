@@ -198,7 +198,7 @@ fn resigning_leader_sends_its_successors() {
     let (epoch, leader) = (Epoch(1), Some(NodeId(1)));
     let response = Response { epoch, leader, error: Error::None, answer };
     step::<u8>(&mut state, Event::Answered { from, request, response });
-    assert_eq!(requests(&state).len(), 1, "who knows need not be told again");
+    assert_eq!(requests(&state).len(), 1, "a voter that has responded gets no second request");
 
     // The first successor starts its election immediately, and the others with increasing delays. A node that is not listed comes last.
     for (successors, ms) in [

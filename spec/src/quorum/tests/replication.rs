@@ -77,12 +77,15 @@ fn follower_never_truncates_committed_records() {
         records: None,
     };
     let follower = || node(3, elected(4, Some(2), None), log(&[(1, 3), (3, 2)]));
-    for (told, end) in
+    for (diverging, end) in
         [(diverging(3, 4), 4), (diverging(2, 9), 3), (diverging(1, 2), 2), (diverging(0, 0), 0)]
     {
         let mut state = follower();
-        let effects = receive_answer(&mut state, told.clone());
-        assert!(effects.contains(&Effect::Truncate { to: Offset(end) }), "{told:?}: {effects:?}");
+        let effects = receive_answer(&mut state, diverging.clone());
+        assert!(
+            effects.contains(&Effect::Truncate { to: Offset(end) }),
+            "{diverging:?}: {effects:?}"
+        );
         assert_eq!((state.log().end, state.log().flushed), (Offset(end), Offset(end)));
     }
     let mut state = follower();

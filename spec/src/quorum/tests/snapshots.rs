@@ -162,20 +162,20 @@ fn fetch_below_the_log_start_returns_the_latest_snapshot() {
     fetched(&mut state, 2, 6, 5);
     let taken = snapshot_id(&state, Offset(6)).unwrap();
     step::<u8>(&mut state, Event::SnapshotTaken { snapshot: taken });
-    let told = |state: &mut State, offset, epoch| match &respond(&fetched(state, 3, offset, epoch))
-        .answer
-    {
-        Answer::Fetch(FetchAnswer { snapshot, diverging, records, .. }) => {
-            (*snapshot, *diverging, records.is_some())
-        }
-        answer => panic!("{answer:?}"),
-    };
-    assert_eq!(told(&mut state, 0, 0), (Some(taken), None, false), "not the whole log");
-    assert_eq!(told(&mut state, 5, 3), (None, None, true), "the log has what follows");
+    let response_to =
+        |state: &mut State, offset, epoch| match &respond(&fetched(state, 3, offset, epoch)).answer
+        {
+            Answer::Fetch(FetchAnswer { snapshot, diverging, records, .. }) => {
+                (*snapshot, *diverging, records.is_some())
+            }
+            answer => panic!("{answer:?}"),
+        };
+    assert_eq!(response_to(&mut state, 0, 0), (Some(taken), None, false), "not the whole log");
+    assert_eq!(response_to(&mut state, 5, 3), (None, None, true), "the log has what follows");
     step::<u8>(&mut state, Event::Clean { to: taken });
-    assert_eq!(told(&mut state, 5, 3), (Some(taken), None, false));
-    assert_eq!(told(&mut state, 7, 3), (Some(taken), None, false), "all of it strays");
-    assert_eq!(told(&mut state, 6, 5), (None, None, false));
+    assert_eq!(response_to(&mut state, 5, 3), (Some(taken), None, false));
+    assert_eq!(response_to(&mut state, 7, 3), (Some(taken), None, false), "all of it strays");
+    assert_eq!(response_to(&mut state, 6, 5), (None, None, false));
 }
 
 #[test]

@@ -77,7 +77,7 @@ impl Queried {
             let Some(answer) = place.answer(cluster_id) else { continue };
             let leads = answer.role.as_deref() == Some("Leader");
             let named = named(answer);
-            if quorum::lives_on(voters, leads, &named) {
+            if quorum::shows_live_quorum(voters, leads, &named) {
                 let ids = named.iter().map(|key| key.id.to_string()).collect::<Vec<_>>().join(", ");
                 let state = if leads { "leads" } else { "knows of a quorum" };
                 let of = if ids.is_empty() { String::new() } else { format!(" of nodes {ids}") };

@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 
 use super::super::super::{Effect, Record, Timer};
-use super::world::{World, as_text};
+use super::group::{TestGroup, as_text};
 
 const GOLDEN: &str = include_str!("../../../../../tests/kafka/golden/consumer_groups.txt");
 
 #[test]
 fn responses_and_records_match_kafka() {
-    let (mut count, mut world, mut timers) = (0, World::default(), BTreeSet::new());
+    let (mut count, mut test, mut timers) = (0, TestGroup::default(), BTreeSet::new());
     for (number, line) in GOLDEN.lines().enumerate() {
         if line == "begin" {
-            world.assert_replayed(&format!("before line {}", number + 1));
-            (world, timers) = (World::default(), BTreeSet::new());
+            test.assert_replayed(&format!("before line {}", number + 1));
+            (test, timers) = (TestGroup::default(), BTreeSet::new());
             continue;
         }
         let (event, expected) = line.split_once(" => ").unwrap_or((line, ""));
@@ -21,11 +21,11 @@ fn responses_and_records_match_kafka() {
             Some(event) => (event, true),
             None => (event, false),
         };
-        let effects = world.take(event);
+        let effects = test.take(event);
         if expected.is_empty() {
             continue;
         }
-        let mut told = Vec::new();
+        let mut actual = Vec::new();
         let mut has_searched = false;
         for effect in &effects {
             match effect {
@@ -34,14 +34,14 @@ fn responses_and_records_match_kafka() {
                 Effect::ResolveRegexes(_) => has_searched = true,
                 Effect::Note(_) => {}
                 Effect::Append(Record::Epoch(Some((epoch, hash)))) => {
-                    told.push(format!("epoch {epoch} #{:04x}", hash & 0xffff));
+                    actual.push(format!("epoch {epoch} #{:04x}", hash & 0xffff));
                 }
                 Effect::Append(Record::Member(id, Some(about))) => {
                     let names: Vec<_> = about.topics.iter().map(|name| &**name).collect();
                     let option = |name: &str, value: &Option<_>| {
                         value.as_ref().map_or(String::new(), |value| format!(" {name}{value}"))
                     };
-                    told.push(format!(
+                    actual.push(format!(
                         "member {id} {}/{}{}{} {}",
                         names.join(","),
                         about.regex.as_deref().unwrap_or("null"),
@@ -50,16 +50,16 @@ fn responses_and_records_match_kafka() {
                         about.rebalance_ms
                     ));
                 }
-                effect => told.push(as_text(effect)),
+                effect => actual.push(as_text(effect)),
             }
         }
         if let Some(id) = event.strip_prefix("session ") {
             timers.remove(&format!("S{id}"));
         }
         let timers: Vec<_> = timers.iter().map(String::as_str).collect();
-        let told = format!("{} | {}", told.join(", "), timers.join(" "));
+        let actual = format!("{} | {}", actual.join(", "), timers.join(" "));
         let place = format!("line {}: {event}", number + 1);
-        assert_eq!((told.as_str(), has_searched), (expected, searches), "{place}");
+        assert_eq!((actual.as_str(), has_searched), (expected, searches), "{place}");
         count += 1;
     }
     assert!(count > 500, "{count} events");

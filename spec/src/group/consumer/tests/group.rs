@@ -1,0 +1,323 @@
+//! A group with its context, and the text format of its test scripts.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use bytes::Bytes;
+
+use super::super::super::without_records::checked_step;
+use super::super::super::{
+    Answer, Caller, Client, Commit, Config, ConsumerHeartbeat, Context, CurrentAssignment, Effect,
+    EmbeddedAssignment, EmbeddedProtocol, Error, Event, Group, Kind, MemberState, Partitions,
+    PartitionsByName, Record, Refusal, Subscription, Text, Timer, Topic, Topics, replay, start,
+};
+use super::super::{Consumer, Soft};
+use crate::types::{TopicId, Uuid};
+
+#[derive(Default)]
+pub(super) struct TestGroup {
+    group: Group,
+    config: Config,
+    topics: Cluster,
+    now: i64,
+    log: Vec<Record>,
+    /// Maximum number of topics in a record, if limited.
+    capacity: Option<usize>,
+}
+
+#[derive(Default)]
+struct Cluster {
+    version: i64,
+    topics: BTreeMap<Text, usize>,
+}
+
+impl Topics for Cluster {
+    fn version(&self) -> i64 {
+        self.version
+    }
+
+    fn by_name(&self, name: &str) -> Option<Topic> {
+        let racks = vec![Vec::new(); *self.topics.get(name)?];
+        Some(Topic { id: id_of(name), racks })
+    }
+
+    fn name(&self, id: TopicId) -> Option<Text> {
+        self.topics.keys().find(|name| id_of(name) == id).cloned()
+    }
+
+    fn regex_error(&self, regex: &str) -> Option<String> {
+        regex.starts_with('*').then(|| "missing argument to repetition operator".to_owned())
+    }
+}
+
+/// These groups have no classic members.
+impl EmbeddedProtocol for Cluster {
+    fn subscription(&self, _: &[u8]) -> Option<Subscription> {
+        None
+    }
+
+    fn assignment(&self, _: &[u8]) -> Option<EmbeddedAssignment> {
+        None
+    }
+
+    fn write_assignment(&self, _: i16, _: &PartitionsByName) -> Bytes {
+        Bytes::new()
+    }
+}
+
+/// Returns a topic's id, which ends with the topic's name of one letter.
+fn id_of(name: &str) -> TopicId {
+    TopicId(Uuid(u128::from(name.as_bytes()[0]).to_be_bytes()))
+}
+
+impl TestGroup {
+    /// Handles an event or a query, and returns the result as text.
+    pub(super) fn handle_line(&mut self, line: &str) -> Vec<String> {
+        let mut words = line.split(' ');
+        let (who, what) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        match who {
+            "state" => vec![format!("answer {}", self.consumer().state())],
+            "fetch" => {
+                let member = Some(what).filter(|member| *member != "-");
+                let epoch = words.next().unwrap().parse().unwrap();
+                vec![check_as_text(&self.consumer().may_fetch(member, epoch))]
+            }
+            "commit" => {
+                let epoch = words.next().unwrap().parse().unwrap();
+                let (kind, retention_ms) = (words.next(), None);
+                let (member, knows_epochs) = (what.trim_matches('-').into(), kind != Some("old"));
+                let offsets = Vec::new();
+                let commit =
+                    Commit { member, instance: None, epoch, knows_epochs, retention_ms, offsets };
+                vec![check_as_text(&self.consumer().may_commit(&commit, kind == Some("txn")))]
+            }
+            "restart" => {
+                self.assert_replayed("restart");
+                let context = context(&self.config, &self.topics, self.now, &|_| true);
+                start(&mut self.group, context).iter().map(as_text).collect()
+            }
+            _ => self.take(line).iter().map(as_text).collect(),
+        }
+    }
+
+    /// Handles an event.
+    pub(super) fn take(&mut self, line: &str) -> Vec<Effect> {
+        let mut words = line.split(' ');
+        let (who, what) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let event = match who {
+            "topic" => {
+                let count = words.next().and_then(|count| count.parse().ok()).unwrap_or(0);
+                self.topics.version += 1;
+                self.topics.topics.insert(what.into(), count);
+                self.topics.topics.retain(|_, count| *count > 0);
+                return Vec::new();
+            }
+            "after" => {
+                self.now += what.parse::<i64>().unwrap();
+                return Vec::new();
+            }
+            "config" => {
+                match what.split_once('=').unwrap() {
+                    ("capacity", size) => self.capacity = size.parse().ok(),
+                    ("max", size) => self.config.group_consumer_max_size = size.parse().unwrap(),
+                    (key, _) => panic!("{key}"),
+                }
+                return Vec::new();
+            }
+            // Records written by other nodes.
+            "newer" | "older" => {
+                let state = MemberState::Unknown;
+                let current = CurrentAssignment { epoch: 1, state, ..CurrentAssignment::default() };
+                let record = match who {
+                    "newer" => Record::Current(what.into(), Some(current)),
+                    _ => Record::PartitionMetadata(true),
+                };
+                replay(&mut self.group, &record);
+                self.log.push(record);
+                return Vec::new();
+            }
+            "found" => {
+                let topics = std::iter::once(what).chain(words).map(|found| {
+                    let (regex, names) = found.split_once('=').unwrap();
+                    (
+                        regex.into(),
+                        names.split(',').filter(|n| !n.is_empty()).map(Text::from).collect(),
+                    )
+                });
+                Event::RegexesResolved { topics: topics.collect(), version: self.topics.version }
+            }
+            "session" => Event::TimerFired(Timer::Session(what.into())),
+            "revocation" => Event::TimerFired(Timer::Revocation(what.into())),
+            _ => Event::ConsumerHeartbeat(Caller(0), heartbeat(who, what.parse().unwrap(), words)),
+        };
+        let capacity = self.capacity;
+        let fits = |records: &[Record]| {
+            capacity
+                .is_none_or(|capacity| records.iter().all(|record| topics_in(record) <= capacity))
+        };
+        let context = context(&self.config, &self.topics, self.now, &fits);
+        let effects = checked_step(&mut self.group, context, event);
+        for effect in &effects {
+            if let Effect::Append(record) = effect {
+                self.log.push(record.clone());
+            }
+        }
+        effects
+    }
+
+    fn consumer(&self) -> &Consumer {
+        match &self.group.kind {
+            Kind::Consumer(consumer) => consumer,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Checks that a replay of the records restores the group.
+    pub(super) fn assert_replayed(&mut self, rule: &str) {
+        let mut replayed = Group::default();
+        self.log.iter().for_each(|record| replay(&mut replayed, record));
+        if let Kind::Consumer(consumer) = &mut self.group.kind {
+            consumer.soft = Soft::default();
+        }
+        assert_eq!(replayed, self.group, "{rule}: the records do not say what the group is");
+    }
+}
+
+fn context<'a>(
+    config: &'a Config,
+    topics: &'a Cluster,
+    now: i64,
+    fits: &'a dyn Fn(&[Record]) -> bool,
+) -> Context<'a> {
+    Context { config, topics, embedded: topics, now, fits }
+}
+
+fn topics_in(record: &Record) -> usize {
+    match record {
+        Record::Member(_, Some(about)) => about.topics.len(),
+        Record::Regex(_, Some(resolved)) => resolved.topics.len(),
+        _ => 0,
+    }
+}
+
+/// A joining member sends all fields, other heartbeats only those in the script.
+fn heartbeat<'a>(who: &str, epoch: i32, said: impl Iterator<Item = &'a str>) -> ConsumerHeartbeat {
+    let joins = epoch == 0;
+    let mut heartbeat = ConsumerHeartbeat {
+        member: who.trim_matches('-').into(),
+        new_id: "".into(),
+        epoch,
+        instance: None,
+        rack: None,
+        client: Client::default(),
+        rebalance_ms: if joins { 1000 } else { -1 },
+        topics: None,
+        regex: None,
+        assignor: None,
+        owned: joins.then(Partitions::new),
+    };
+    for word in said {
+        let (key, value) = word.split_once('=').unwrap();
+        match key {
+            "topics" => {
+                heartbeat.topics = Some(
+                    value.split(',').filter(|name| !name.is_empty()).map(Text::from).collect(),
+                );
+            }
+            "regex" => heartbeat.regex = Some(value.into()),
+            "instance" => heartbeat.instance = Some(value.into()),
+            "rack" => heartbeat.rack = Some(value.into()),
+            "assignor" => heartbeat.assignor = Some(value.into()),
+            "rebalance" => heartbeat.rebalance_ms = value.parse().unwrap(),
+            "owned" => heartbeat.owned = Some(partitions(value)),
+            _ => panic!("{word}"),
+        }
+    }
+    heartbeat
+}
+
+/// Parses `t:01+u:2`, or `-`.
+fn partitions(text: &str) -> Partitions {
+    let topics = text.split('+').filter_map(|topic| topic.split_once(':'));
+    let numbers = |digits: &str| digits.bytes().map(|digit| i32::from(digit - b'0')).collect();
+    topics.map(|(name, digits)| (id_of(name), numbers(digits))).collect()
+}
+
+fn text(partitions: &Partitions) -> String {
+    let topics = partitions.iter().map(|(id, partitions)| {
+        let digits: String = partitions.iter().map(i32::to_string).collect();
+        format!("{}:{digits}", char::from(id.0.0[15]))
+    });
+    let text = topics.collect::<Vec<_>>().join("+");
+    if text.is_empty() { "-".to_owned() } else { text }
+}
+
+pub(super) fn as_text(effect: &Effect) -> String {
+    match effect {
+        Effect::Append(record) => record_as_text(record),
+        Effect::Answer(_, Answer::ConsumerHeartbeat(Err(Error::InvalidRequest(message)))) => {
+            format!("answer {message}")
+        }
+        Effect::Answer(_, Answer::ConsumerHeartbeat(Err(error))) => {
+            let name = format!("{error:?}");
+            format!("answer {}", name.split('(').next().unwrap_or_default())
+        }
+        Effect::Answer(_, Answer::ConsumerHeartbeat(Ok(answer))) => {
+            let mut line = format!("answer {}", answer.epoch);
+            if let Some(assignment) = &answer.assignment {
+                let _ = write!(line, " {}", text(assignment));
+            }
+            line
+        }
+        Effect::SetTimer { timer, .. } => format!("timer {}", timer_as_text(timer)),
+        Effect::CancelTimer(timer) => format!("no timer {}", timer_as_text(timer)),
+        Effect::Note(Refusal::Removed { member, why }) => format!("removed {member}: {why}"),
+        Effect::ResolveRegexes(regexes) => {
+            format!("search {}", regexes.iter().map(|regex| &**regex).collect::<Vec<_>>().join(" "))
+        }
+        other => format!("{other:?}"),
+    }
+}
+
+fn check_as_text(check: &Result<(), Error>) -> String {
+    let error = check.as_ref().err().map(|error| format!("{error:?}"));
+    format!("answer {}", error.as_deref().map_or("yes", |e| e.split('(').next().unwrap_or(e)))
+}
+
+fn timer_as_text(timer: &Timer) -> String {
+    match timer {
+        Timer::Session(id) => format!("Session {id}"),
+        Timer::Revocation(id) => format!("Revocation {id}"),
+        other => format!("{other:?}"),
+    }
+}
+
+fn record_as_text(record: &Record) -> String {
+    match record {
+        Record::Epoch(Some((epoch, _))) => format!("epoch {epoch}"),
+        Record::Epoch(None) => "no group".to_owned(),
+        Record::Member(id, Some(_)) => format!("member {id}"),
+        Record::Member(id, None) => format!("no member {id}"),
+        Record::TargetEpoch(Some(epoch)) => format!("target epoch {epoch}"),
+        Record::TargetEpoch(None) => "no target epoch".to_owned(),
+        Record::Target(id, Some(partitions)) => format!("target {id} {}", text(partitions)),
+        Record::Target(id, None) => format!("no target {id}"),
+        Record::Current(id, None) => format!("no current {id}"),
+        Record::Current(id, Some(current)) => {
+            let CurrentAssignment { epoch, previous_epoch, state, assigned, revoking } = current;
+            let mut line =
+                format!("current {id} {epoch}<{previous_epoch} {state:?} {}", text(assigned));
+            if !revoking.is_empty() {
+                let _ = write!(line, " revoking {}", text(revoking));
+            }
+            line
+        }
+        Record::Regex(regex, Some(found)) => {
+            let names: Vec<_> = found.topics.iter().map(|name| &**name).collect();
+            let names = if names.is_empty() { "-".to_owned() } else { names.join(",") };
+            format!("regex {regex} {names}")
+        }
+        Record::Regex(regex, None) => format!("no regex {regex}"),
+        other => format!("{other:?}"),
+    }
+}

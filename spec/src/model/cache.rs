@@ -1,0 +1,77 @@
+//! Caches that the threads of a search share. They never affect its results.
+
+use std::collections::HashMap;
+use std::fmt;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::sync::{Arc, PoisonError, RwLock};
+
+use super::bytes::fields;
+
+/// The results of a function by its argument.
+pub(super) struct Memo<K, V>(RwLock<HashMap<K, V>>);
+
+impl<K: Eq + Hash, V: Clone> Memo<K, V> {
+    fn known(&self, key: &K) -> Option<V> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+    }
+
+    /// Returns the known result, or that of `compute`.
+    pub(super) fn get_or_insert(&self, key: K, compute: impl FnOnce() -> V) -> V {
+        self.known(&key).unwrap_or_else(|| {
+            let result = compute();
+            let mut all = self.0.write().unwrap_or_else(PoisonError::into_inner);
+            all.entry(key).or_insert(result).clone()
+        })
+    }
+}
+
+impl<K, V> Default for Memo<K, V> {
+    fn default() -> Self {
+        Self(RwLock::default())
+    }
+}
+
+impl<K, V> fmt::Debug for Memo<K, V> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Memo")
+    }
+}
+
+/// Large parts of states. A state contains only their fingerprints.
+pub(super) type Parts<T> = Memo<Fingerprint, Arc<T>>;
+
+impl<T: fmt::Debug> Parts<T> {
+    pub(super) fn get(&self, fingerprint: Fingerprint) -> Arc<T> {
+        self.known(&fingerprint).expect("a state refers to parts of its own search")
+    }
+
+    /// Stores a part. `Debug` must show all differences.
+    pub(super) fn insert(&self, part: T) -> Fingerprint {
+        let fingerprint = Fingerprint::of(&format!("{part:?}"));
+        self.get_or_insert(fingerprint, || Arc::new(part));
+        fingerprint
+    }
+}
+
+/// The 128-bit hash that identifies a part of a state.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Fingerprint(pub(super) u128);
+
+impl Fingerprint {
+    pub(super) fn of(text: &str) -> Self {
+        let half = |first: u8| {
+            let mut hasher = DefaultHasher::new();
+            (first, text).hash(&mut hasher);
+            u128::from(hasher.finish())
+        };
+        Self(half(0) << 64 | half(1))
+    }
+}
+
+impl fmt::Debug for Fingerprint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:08x}", self.0 >> 96)
+    }
+}
+
+fields!(Fingerprint { 0 });

@@ -1,0 +1,37 @@
+//! Witnesses: situations that a search must reach for its result to be meaningful.
+
+use super::bounds::Bounds;
+use crate::sender::{Effect, Failure};
+
+witnesses! {
+    |bounds: Bounds|
+    /// A record is reported as delivered.
+    Delivered = "record delivered",
+    /// A batch is sent while another one is in flight.
+    Pipelined = "several batches in flight" if bounds.records >= 3,
+    /// The leader acknowledges a batch that it has written before.
+    DuplicateRecognized = "repeated batch recognized" if bounds.faults >= 1 && bounds.retries >= 1,
+    /// The leader writes a batch whose request has timed out.
+    LateRequestWritten = "late request written" if bounds.faults >= 1,
+    /// A batch is split.
+    Split = "batch split" if bounds.faults >= 1 && bounds.records >= 2,
+    /// The producer starts a new epoch.
+    NewEpoch = "new epoch"
+        if bounds.faults >= 1 && bounds.records >= 2 && !bounds.is_transactional,
+    /// A batch fails because it cannot be renumbered.
+    FailedAfterGap = "batch failed after a gap"
+        if bounds.faults >= 1 && bounds.records >= 3 && bounds.retries >= 1,
+}
+
+impl Witness {
+    pub(super) fn of(effect: Effect) -> u64 {
+        match effect {
+            Effect::Split { .. } => Self::Split.when(true),
+            Effect::Report { result, .. } => {
+                Self::Delivered.when(result.is_ok())
+                    | Self::FailedAfterGap.when(result == Err(Failure::FollowsGap))
+            }
+            Effect::Send { .. } | Effect::BackOff | Effect::RequestProducerId => 0,
+        }
+    }
+}
