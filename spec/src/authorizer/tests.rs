@@ -340,7 +340,7 @@ impl Comparison {
 }
 
 #[test]
-#[ignore = "needs Java and Kafka's jars: run tests/kafka/apache/compare_authorizer"]
+#[ignore = "needs Java and Kafka's jars: run pytest tests/kafka/apache"]
 fn kafkas_authorizer_agrees() {
     let jars = std::env::var("KAFKA_JARS").expect("KAFKA_JARS: the folder of Kafka's jars");
     let program = Path::new(env!("CARGO_MANIFEST_DIR"))

@@ -15,14 +15,14 @@ import org.apache.kafka.common.protocol.ObjectSerializationCache;
  */
 public class Codec {
     public static void main(String[] args) throws Exception {
-        int judged = 0;
+        int compared = 0;
         int wrong = 0;
         Scanner lines = new Scanner(System.in);
         while (lines.hasNextLine()) {
             String[] words = lines.nextLine().split(" ", -1);
             short version = Short.parseShort(words[1]);
             byte[] bytes = HexFormat.of().parseHex(words[2]);
-            judged++;
+            compared++;
             try {
                 Message message = named(words[0]);
                 ByteBuffer in = ByteBuffer.wrap(bytes);
@@ -38,7 +38,7 @@ public class Codec {
                 System.out.println(String.join(" ", words) + ": " + e);
             }
         }
-        System.out.println(judged + " judged");
+        System.out.println(compared + " judged");
         System.exit(wrong == 0 ? 0 : 1);
     }
 

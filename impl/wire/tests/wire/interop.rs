@@ -16,7 +16,7 @@ fn what_the_schemas_write_comes_back_byte_for_byte() {
 }
 
 #[test]
-#[ignore = "needs Java and Kafka's jars: run tests/kafka/apache/compare_codec"]
+#[ignore = "needs Java and Kafka's jars: run pytest tests/kafka/apache"]
 fn kafka_agrees() {
     let jars = std::env::var("KAFKA_JARS").expect("KAFKA_JARS: the folder of Kafka's jars");
     let judge = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/kafka/apache/Codec.java");

@@ -2,7 +2,7 @@ use kraftig_wire::batch::BatchBuilder;
 
 use super::*;
 
-/// Records that were written by Apache Kafka: see `tests/kafka/golden/catch_groups`.
+/// Records that were written by Apache Kafka: see `tests/kafka/golden/capture_groups.py`.
 const CAUGHT: &str = include_str!("caught.txt");
 
 fn bytes(digits: &str) -> Bytes {
