@@ -1,10 +1,20 @@
-//! Checks that the server behaves like the model.
+//! Checks that the server refines the model: every run of the server is a run of the model.
 //!
-//! A node that runs with `--trace FILE` writes each event of its quorum core, and each effect before it is executed
-//! ([`kraftig_spec::quorum::trace`]). [`replay`] passes the same events to the functions that the model checker has explored and compares
-//! the effects. [`directory`] compares the files with the effects. [`partitions`] does the same for the replicas of partitions, and
-//! [`decisions`] for controllers. [`simulation`] runs a quorum of the server's drivers with random faults and checks it with the same
-//! replay.
+//! A node that runs with `--trace-dir` writes each event of its cores, and each effect before it is
+//! executed ([`kraftig_spec::quorum::trace`]). The replay passes the same events to the functions
+//! that the model checker explores. The effects must be equal, every received message must have
+//! been sent, and the invariants must hold after each step. This shows refinement for the runs that
+//! are replayed. It is no proof for all runs.
+//!
+//! * [`replay`] replays the metadata quorum, and [`directory`] compares its files with the effects.
+//! * [`decisions`] replays the controllers, and [`partitions`] the replicas of partitions.
+//! * [`simulation`] runs the server's quorum drivers with random faults, and replays their traces.
+//!
+//! | test | shows |
+//! |---|---|
+//! | `tests/cluster.rs` | three nodes on real sockets refine the model while their leader changes |
+//! | `tests/replay/simulation.rs` | so does the quorum with lost messages, crashes and power losses |
+//! | the others in `tests/replay/` | the replay refuses traces with a changed number or a missing line |
 
 pub mod decisions;
 pub mod directory;

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use kraftig_server::config::HostPort;
-use kraftig_server::net::client::{BoxFuture, ClientError, ClientOptions, Connection};
+use kraftig_connection::{BoxFuture, ClientError, ClientOptions, Connection, HostPort};
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_cluster_response::DescribeClusterResponse;
 use kraftig_wire::messages::find_coordinator_request::FindCoordinatorRequest;

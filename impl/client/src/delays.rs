@@ -5,8 +5,7 @@ use std::pin::pin;
 use std::sync::{Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 
-use kraftig_server::config::HostPort;
-use kraftig_server::net::client::ClientError;
+use kraftig_connection::{ClientError, HostPort};
 
 use crate::Error;
 use crate::error::connection_failure;

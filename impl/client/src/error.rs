@@ -3,8 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use kraftig_server::config::HostPort;
-use kraftig_server::net::client::ClientError;
+use kraftig_connection::{ClientError, HostPort};
 use kraftig_wire::{ErrorCode, Str};
 
 /// Why a request has failed.

@@ -34,8 +34,7 @@ pub use consumer::{
 pub use delays::report_delays;
 pub use duration::parse_duration;
 pub use error::{Error, check};
-pub use kraftig_server::config::{HostPort, Properties};
-pub use kraftig_server::net::client::{ClientError as ConnectionError, Connection};
+pub use kraftig_connection::{ClientError as ConnectionError, Connection, HostPort, Properties};
 pub use options::{InvalidOption, Options};
 pub use partitions::{Partition, Results};
 pub use producer::{Delivery, NewRecord, ProduceError, Producer, ProducerOptions};

@@ -1,7 +1,6 @@
 //! Detects a listener of another kind than the client is configured for.
 
-use kraftig_server::config::HostPort;
-use kraftig_server::net::client::{ClientError, ClientOptions, Connection};
+use kraftig_connection::{ClientError, ClientOptions, Connection, HostPort};
 use kraftig_wire::messages::controller_registration_request::ControllerRegistrationRequest;
 use kraftig_wire::messages::metadata_request::MetadataRequest;
 use kraftig_wire::messages::sasl_handshake_request::SaslHandshakeRequest;

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
+use kraftig_connection::{ConfigError, Properties, SharedSecurity};
 use kraftig_security::{ClientSecurity, JavaOptions, Settings};
-use kraftig_server::config::{ConfigError, Properties};
-use kraftig_server::net::client::SharedSecurity;
 
 use crate::Error;
 

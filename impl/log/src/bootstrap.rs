@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn is_stocks() {
+    fn equals_that_of_kafka() {
         let records = feature_records(LEVELS);
         let times = [0x01a2_020d_a28b, 0x01a2_020d_a2e0, 0x01a2_020d_a2e1];
         let bytes = encode(&records, times).unwrap();

@@ -66,89 +66,18 @@ impl Log {
         let metadata = directory.join(PARTITION_METADATA);
         let topic_id = none_if_malformed(checkpoint::read_partition_metadata(&metadata))?.flatten();
         let stored_epochs = stored_epochs(directory, &bases)?;
-        let mut epochs = stored_epochs.clone().unwrap_or_default();
-        let mut recovery = Recovery::default();
-        let mut segments: Vec<Segment> = Vec::new();
-        let mut end = bases.first().copied().unwrap_or_default();
-        // The first segment whose transactions must be recovered from its batches. The metadata log has no transactions.
-        let mut rebuild_from = i64::MAX;
-        for (index, base) in bases.iter().copied().enumerate() {
-            let next_base = bases.get(index + 1).copied();
-            let mut segment = Segment::open(directory, base, now)?;
-            let follows = !known.contiguous || index == 0 || base == end;
-            if recovery.damage.is_some() || !follows {
-                recovery
-                    .damage
-                    .get_or_insert_with(|| format!("segment {base} cannot follow offset {end}"));
-                recovery.bytes_lost += u64::from(segment.size);
-                segment.remove(directory)?;
-                continue;
-            }
-            let is_safe = known.clean || next_base.is_some_and(|next| next <= known.recovery_point);
-            if is_safe {
-                let loaded = match next_base {
-                    _ if stored_epochs.is_none() => None,
-                    Some(next) => segment.load_sealed(directory)?.then_some(next),
-                    None => segment.load_active(directory, &config)?,
-                };
-                end = end.max(if let Some(end) = loaded {
-                    end
-                } else {
-                    recovery.segments_read += 1;
-                    let found = segment.reindex(directory, &config, |header| {
-                        if let (None, Some(batch)) = (&stored_epochs, header.batch()) {
-                            epochs.assign(batch.leader_epoch, batch.base_offset);
-                        }
-                    });
-                    let found = found.map_err(LogError::with_way_out)?;
-                    next_base.unwrap_or(found)
-                });
-            } else {
-                // From here on each segment is read, and the epochs are taken from the batches.
-                if !known.contiguous {
-                    rebuild_from = rebuild_from.min(base);
-                }
-                if known.contiguous && index == 0 {
-                    // Epochs before the log start offset are in a snapshot, or belong to an earlier log that was replaced by this one.
-                    epochs = Epochs::default();
-                } else if segment.size > 0 || known.contiguous {
-                    epochs.truncate_from_end(base);
-                }
-                let size = segment.size;
-                let flushed = Flushed {
-                    up_to: known.recovery_point,
-                    is_followed: base < known.recovery_point
-                        && has_batches(directory, &bases[index + 1..])?,
-                };
-                let mut read_to = end;
-                let scan = segment.recover(directory, &config, flushed, |header, next| {
-                    check_offsets(header, next, known.contiguous)?;
-                    if known.contiguous {
-                        check_epoch(header, epochs.latest())?;
-                    }
-                    if let Some(batch) = header.batch() {
-                        if let Some(stored) = &stored_epochs {
-                            // Compaction may have removed the first batches of an epoch, or all of them.
-                            let gap = read_to..=batch.base_offset;
-                            epochs.take_over(stored, &gap, batch.leader_epoch);
-                        }
-                        epochs.assign(batch.leader_epoch, batch.base_offset);
-                    }
-                    read_to = header.next_offset();
-                    Ok(())
-                })?;
-                end = end.max(scan.end);
-                recovery.segments_read += 1;
-                recovery.damage = scan.damage;
-                recovery.damage_kept = recovery.damage_kept.or(scan.damage_kept);
-                recovery.bytes_lost += u64::from(size - segment.size);
-            }
-            if next_base.is_some() && recovery.damage.is_none() {
-                // If the disk is full, the indexes stay in memory.
-                ignore_full_disk(segment.seal(directory))?;
-            }
-            segments.push(segment);
-        }
+        let mut loader = Loader {
+            directory,
+            known,
+            config: &config,
+            stored_epochs: stored_epochs.as_ref(),
+            epochs: stored_epochs.clone().unwrap_or_default(),
+            recovery: Recovery::default(),
+            end: bases.first().copied().unwrap_or_default(),
+            rebuild_from: i64::MAX,
+        };
+        let mut segments = loader.open_segments(&bases, now)?;
+        let Loader { mut epochs, mut recovery, mut end, rebuild_from, .. } = loader;
         if segments.is_empty() {
             end = known.start_offset.max(0);
             segments.push(Segment::create(directory, end, &config, now)?);
@@ -197,6 +126,118 @@ impl Log {
             log.epochs_dropped()?;
         }
         Ok((log, recovery))
+    }
+}
+
+/// Opens the segments of a log in order.
+struct Loader<'a> {
+    directory: &'a Path,
+    known: Known,
+    config: &'a LogConfig,
+    /// The epochs in their file, or `None` if they must be recovered from the batches.
+    stored_epochs: Option<&'a Epochs>,
+    epochs: Epochs,
+    recovery: Recovery,
+    /// The end of the segments that are open so far.
+    end: i64,
+    /// The first segment whose transactions must be recovered from its batches. The metadata log has no transactions.
+    rebuild_from: i64,
+}
+
+impl Loader<'_> {
+    /// Opens the segments with these base offsets, and deletes those that follow damage.
+    fn open_segments(&mut self, bases: &[i64], now: i64) -> Result<Vec<Segment>, LogError> {
+        let Self { directory, known, .. } = *self;
+        let mut segments = Vec::new();
+        for (index, base) in bases.iter().copied().enumerate() {
+            let next_base = bases.get(index + 1).copied();
+            let mut segment = Segment::open(directory, base, now)?;
+            let follows = !known.contiguous || index == 0 || base == self.end;
+            if self.recovery.damage.is_some() || !follows {
+                let gap = || format!("segment {base} cannot follow offset {}", self.end);
+                self.recovery.damage.get_or_insert_with(gap);
+                self.recovery.bytes_lost += u64::from(segment.size);
+                segment.remove(directory)?;
+                continue;
+            }
+            let is_safe = known.clean || next_base.is_some_and(|next| next <= known.recovery_point);
+            let end = if is_safe {
+                self.load(&mut segment, next_base)?
+            } else {
+                self.recover(&mut segment, index == 0, &bases[index + 1..])?
+            };
+            self.end = self.end.max(end);
+            if next_base.is_some() && self.recovery.damage.is_none() {
+                // If the disk is full, the indexes stay in memory.
+                ignore_full_disk(segment.seal(directory))?;
+            }
+            segments.push(segment);
+        }
+        Ok(segments)
+    }
+
+    /// Opens a flushed segment by its indexes, or rebuilds them. Returns its end.
+    fn load(&mut self, segment: &mut Segment, next_base: Option<i64>) -> Result<i64, LogError> {
+        let loaded = match next_base {
+            _ if self.stored_epochs.is_none() => None,
+            Some(next) => segment.load_sealed(self.directory)?.then_some(next),
+            None => segment.load_active(self.directory, self.config)?,
+        };
+        if let Some(end) = loaded {
+            return Ok(end);
+        }
+        self.recovery.segments_read += 1;
+        let found = segment.reindex(self.directory, self.config, |header| {
+            if let (None, Some(batch)) = (self.stored_epochs, header.batch()) {
+                self.epochs.assign(batch.leader_epoch, batch.base_offset);
+            }
+        });
+        let found = found.map_err(LogError::with_way_out)?;
+        Ok(next_base.unwrap_or(found))
+    }
+
+    /// Checks each batch of a segment that a crash may have damaged, and takes the epochs from the batches. Returns its end.
+    fn recover(
+        &mut self,
+        segment: &mut Segment,
+        is_first: bool,
+        later_bases: &[i64],
+    ) -> Result<i64, LogError> {
+        let Known { contiguous, recovery_point, .. } = self.known;
+        let (base, size) = (segment.base, segment.size);
+        if !contiguous {
+            self.rebuild_from = self.rebuild_from.min(base);
+        }
+        if contiguous && is_first {
+            // Epochs before the log start offset are in a snapshot, or belong to an earlier log that was replaced by this one.
+            self.epochs = Epochs::default();
+        } else if size > 0 || contiguous {
+            self.epochs.truncate_from_end(base);
+        }
+        let is_followed = base < recovery_point && has_batches(self.directory, later_bases)?;
+        let flushed = Flushed { up_to: recovery_point, is_followed };
+        let mut read_to = self.end;
+        let scan = segment.recover(self.directory, self.config, flushed, |header, next| {
+            check_offsets(header, next, contiguous)?;
+            if contiguous {
+                check_epoch(header, self.epochs.latest())?;
+            }
+            if let Some(batch) = header.batch() {
+                if let Some(stored) = self.stored_epochs {
+                    // Compaction may have removed the first batches of an epoch, or all of them.
+                    let gap = read_to..=batch.base_offset;
+                    self.epochs.take_over(stored, &gap, batch.leader_epoch);
+                }
+                self.epochs.assign(batch.leader_epoch, batch.base_offset);
+            }
+            read_to = header.next_offset();
+            Ok(())
+        })?;
+        self.recovery.segments_read += 1;
+        self.recovery.damage = scan.damage;
+        self.recovery.damage_kept = self.recovery.damage_kept.take().or(scan.damage_kept);
+        self.recovery.bytes_lost += u64::from(size - segment.size);
+        Ok(scan.end)
     }
 }
 

@@ -116,7 +116,7 @@ fn a_follower_takes_whole_batches_only() {
 }
 
 #[test]
-fn records_of_later_epochs_are_told_from_a_leaders_own() {
+fn records_of_later_epochs_are_distinguished_from_a_leaders_own() {
     let own = [batch(0, 2, 3, 0), batch(2, 2, 5, 0)].concat();
     let all = [&own[..], &batch(4, 2, 6, 0), &batch(6, 2, 5, 0)].concat();
     assert_eq!(before_later_epochs(&all, 5), own);

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use common::{Replica, TOPIC, batch, small};
+use common::{Replica, TOPIC, batch, of_producer, small};
 use kraftig_log::disk::simulated::Disk;
 use kraftig_log::{Known, Log, LogConfig, disk, parse_producers};
 use kraftig_wire::batch::BatchBuilder;
@@ -14,18 +14,6 @@ use kraftig_wire::batch::BatchBuilder;
 const TRANSACTIONAL: i16 = 0x10;
 const CONTROL: i16 = 0x20;
 const ACTIVE_INDEX: &str = "00000000000000000000.txnindex";
-
-/// Sets the producer fields of a batch.
-fn of_producer(batch: &[u8], id: i64, sequence: i32, attributes: i16) -> Vec<u8> {
-    let mut batch = batch.to_vec();
-    batch[21..23].copy_from_slice(&attributes.to_be_bytes());
-    batch[43..51].copy_from_slice(&id.to_be_bytes());
-    batch[51..53].copy_from_slice(&0_i16.to_be_bytes());
-    batch[53..57].copy_from_slice(&sequence.to_be_bytes());
-    let crc = crc32c::crc32c(&batch[21..]);
-    batch[17..21].copy_from_slice(&crc.to_be_bytes());
-    batch
-}
 
 /// Appends some records of a transaction.
 fn write(log: &mut Log, producer: i64, count: usize) {

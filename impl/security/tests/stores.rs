@@ -73,6 +73,7 @@ fn values_in_pem_format_need_no_line_breaks() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn each_error_of_a_key_store_names_its_cause() {
     for (values, expected) in [
         (vec![], "ssl.keystore.location: A listener with TLS needs a key store"),
@@ -129,7 +130,7 @@ fn each_error_of_a_key_store_names_its_cause() {
             "ssl.keystore.location: Cannot load the store: it is a PEM file",
         ),
         (
-            vec![(LOCATION, "Judge.java"), (PASSWORD, "x")],
+            vec![(LOCATION, "CheckChains.java"), (PASSWORD, "x")],
             "ssl.keystore.location: Cannot load the store: it is neither a JKS nor a PKCS12 store, or it is damaged",
         ),
         (
@@ -226,7 +227,7 @@ fn each_error_of_a_trust_store_names_its_cause() {
             "ssl.truststore.location: ssl.truststore.password is not allowed without ssl.truststore.location",
         ),
         (
-            vec![(TRUST_TYPE, "PEM"), (TRUST_LOCATION, "Judge.java")],
+            vec![(TRUST_TYPE, "PEM"), (TRUST_LOCATION, "CheckChains.java")],
             "ssl.truststore.location: Cannot load the store: it contains no certificate in PEM format",
         ),
         (

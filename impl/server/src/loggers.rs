@@ -119,13 +119,13 @@ mod tests {
     }
 
     #[test]
-    fn every_room_that_logs_has_a_logger() {
+    fn every_module_that_logs_has_a_logger() {
         let src = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
         for entry in std::fs::read_dir(src).unwrap() {
             let path = entry.unwrap().path();
-            let is_room = path.is_dir() && !path.ends_with("config");
-            let room = path.file_name().unwrap().to_str().unwrap();
-            assert!(!is_room || exists(&format!("kraftig_server.{room}")), "{room}");
+            let logs = path.is_dir() && !path.ends_with("config");
+            let module = path.file_name().unwrap().to_str().unwrap();
+            assert!(!logs || exists(&format!("kraftig_server.{module}")), "{module}");
         }
     }
 }

@@ -29,7 +29,7 @@ const OTHER_THREADS: usize = 20;
 /// Interval at which the reserve looks for blocked threads.
 const TICK: Duration = Duration::from_millis(20);
 /// Number of ticks without a blocked thread after which the workers access disks themselves again.
-const CALM_TICKS: usize = 50;
+const UNBLOCKED_TICKS: usize = 50;
 
 /// Runs `work` on a new runtime for a node. Does not wait for threads that are still blocked at the end.
 pub(crate) fn run<T>(config: &Config, work: impl Future<Output = T>) -> io::Result<T> {
@@ -238,12 +238,12 @@ async fn reserve(is_stopped: Arc<AtomicBool>) {
         }
         let stall = Stall::new();
         tracing::debug!("A disk blocks a thread");
-        let (mut before, mut calm) = (Vec::new(), 0);
-        while calm < CALM_TICKS {
+        let (mut before, mut unblocked) = (Vec::new(), 0);
+        while unblocked < UNBLOCKED_TICKS {
             MONITOR.wake_yielded();
             sleep(TICK).await;
             let now = MONITOR.busy();
-            calm = if is_any_blocked(&before, &now) { 0 } else { calm + 1 };
+            unblocked = if is_any_blocked(&before, &now) { 0 } else { unblocked + 1 };
             before = now;
         }
         drop(stall);

@@ -59,11 +59,11 @@ fn a_host_that_is_not_this_machine_is_not_taken_for_a_port_in_use() {
         let dir = base.path().join(host);
         let output = quickstart(&dir, &["--host", host]);
         assert_eq!(output.status.code(), Some(1), "{output:?}");
-        let said = String::from_utf8_lossy(&output.stderr);
+        let printed = String::from_utf8_lossy(&output.stderr);
         assert!(
-            said.contains(&format!("no name or address {host}: name one with --host")),
-            "{said}"
+            printed.contains(&format!("no name or address {host}: name one with --host")),
+            "{printed}"
         );
-        assert!(!said.contains("--port") && !dir.exists(), "{said}");
+        assert!(!printed.contains("--port") && !dir.exists(), "{printed}");
     }
 }

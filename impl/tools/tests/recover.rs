@@ -44,8 +44,8 @@ fn refuses(file: &Path, words: &str) {
     let base = file.parent().unwrap();
     for dry_run in [&["quorum", "recover"][..], &["quorum", "recover", "--dry-run"]] {
         let before = files(base);
-        let (status, said, error) = kraftig(dry_run, file);
-        assert_eq!((status, said.as_str()), (Some(1), ""), "{error}");
+        let (status, printed, error) = kraftig(dry_run, file);
+        assert_eq!((status, printed.as_str()), (Some(1), ""), "{error}");
         assert!(error.contains(words), "{error}");
         assert_eq!(files(base), before, "something was changed");
     }

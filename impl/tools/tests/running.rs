@@ -24,19 +24,19 @@ fn kraftig() -> Command {
 fn stop(mut node: Child, mut log: impl Read) -> String {
     let stopped = Command::new("kill").arg(node.id().to_string()).status().unwrap();
     assert!(stopped.success());
-    let mut said = String::new();
-    log.read_to_string(&mut said).unwrap();
-    assert_eq!(node.wait().unwrap().code(), Some(143), "{said}");
-    said
+    let mut printed = String::new();
+    log.read_to_string(&mut printed).unwrap();
+    assert_eq!(node.wait().unwrap().code(), Some(143), "{printed}");
+    printed
 }
 
 /// Returns the lines of a log up to the one that reports that the node is ready.
 fn until_ready(log: &mut impl BufRead) -> String {
-    let mut said = String::new();
-    while !said.contains("is ready after") {
-        assert!(log.read_line(&mut said).unwrap() > 0, "it ended: {said}");
+    let mut printed = String::new();
+    while !printed.contains("is ready after") {
+        assert!(log.read_line(&mut printed).unwrap() > 0, "it ended: {printed}");
     }
-    said
+    printed
 }
 
 /// Returns a command for a node that is configured by the variables of the image apache/kafka.
@@ -61,8 +61,8 @@ fn a_container_formats_its_directory_once() {
     for _ in 0..2 {
         let mut node = container(&dir, &[("CLUSTER_ID", CLUSTER_ID)]).spawn().unwrap();
         let mut log = BufReader::new(node.stderr.take().unwrap());
-        let said = until_ready(&mut log);
-        assert!(!said.contains("WARN"), "{said}");
+        let printed = until_ready(&mut log);
+        assert!(!printed.contains("WARN"), "{printed}");
         stop(node, log);
         let properties = fs::read_to_string(dir.join("meta.properties")).unwrap();
         assert!(properties.contains(CLUSTER_ID), "{properties}");
@@ -86,19 +86,23 @@ fn levels_and_formats_of_the_log() {
         let mut command = container(&base.path().join("data"), &[("RUST_LOG", variable)]);
         let mut node = command.args(flags).spawn().unwrap();
         let mut log = BufReader::new(node.stderr.take().unwrap());
-        let said = until_ready(&mut log);
-        said + &stop(node, log)
+        let printed = until_ready(&mut log);
+        printed + &stop(node, log)
     };
-    let said = run(&["--log-format", "json"], "");
-    let lines: Vec<Value> = said.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let printed = run(&["--log-format", "json"], "");
+    let lines: Vec<Value> =
+        printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     assert!(
         lines.iter().any(|line| line["level"] == "INFO" && line["message"].is_string()),
-        "{said}"
+        "{printed}"
     );
-    assert!(lines.iter().all(|line| line["node"] == 1 && line["timestamp"].is_string()), "{said}");
-    let said = run(&[], "off,kraftig_server::node=info,hyper=debug");
-    assert!(said.lines().all(|line| line.contains("kraftig_server::node")), "{said}");
-    assert!(said.lines().all(|line| line.contains("Z node 1 ")), "{said}");
+    assert!(
+        lines.iter().all(|line| line["node"] == 1 && line["timestamp"].is_string()),
+        "{printed}"
+    );
+    let printed = run(&[], "off,kraftig_server::node=info,hyper=debug");
+    assert!(printed.lines().all(|line| line.contains("kraftig_server::node")), "{printed}");
+    assert!(printed.lines().all(|line| line.contains("Z node 1 ")), "{printed}");
     let refused = kraftig().args(["container", "--log-level", "loud"]).output().unwrap();
     assert_eq!(refused.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&refused.stderr).contains("loggers are root"), "{refused:?}");
@@ -144,10 +148,10 @@ fn a_first_start_writes_only_json_where_the_log_is_json() {
     let mut node = node.spawn().unwrap();
     let mut log = BufReader::new(node.stderr.take().unwrap());
     let mut output = node.stdout.take().unwrap();
-    let said = until_ready(&mut log);
-    let said = said + &stop(node, log);
-    assert!(said.contains("ormatting"), "{said}");
-    assert!(said.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()), "{said}");
+    let printed = until_ready(&mut log);
+    let printed = printed + &stop(node, log);
+    assert!(printed.contains("ormatting"), "{printed}");
+    assert!(printed.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()), "{printed}");
     let mut printed = String::new();
     output.read_to_string(&mut printed).unwrap();
     assert_eq!(printed, "");
@@ -194,11 +198,11 @@ fn a_node_logs_its_state_on_sigquit_and_runs_on() {
     until_ready(&mut log);
     let id = node.id().to_string();
     assert!(Command::new("kill").args(["-3", &id]).status().unwrap().success());
-    let mut said = String::new();
-    while !said.contains("State of the cluster: ") {
-        assert!(log.read_line(&mut said).unwrap() > 0, "it ended: {said}");
+    let mut printed = String::new();
+    while !printed.contains("State of the cluster: ") {
+        assert!(log.read_line(&mut printed).unwrap() > 0, "it ended: {printed}");
     }
-    assert!(said.contains("threads: ") && said.contains("PLAINTEXT 0"), "{said}");
+    assert!(printed.contains("threads: ") && printed.contains("PLAINTEXT 0"), "{printed}");
     stop(node, log);
 }
 
@@ -232,9 +236,9 @@ fn a_broker_says_for_which_controllers_it_waits() {
          node 2 at {}: connection refused; node 3 at {}: connection refused\n",
         absent[0], absent[1]
     );
-    let mut said = String::new();
-    while !said.ends_with(&waits) {
-        assert!(log.read_line(&mut said).unwrap() > 0, "it ended: {said}");
+    let mut printed = String::new();
+    while !printed.ends_with(&waits) {
+        assert!(log.read_line(&mut printed).unwrap() > 0, "it ended: {printed}");
     }
     stop(broker, log);
     stop(controller, controller_log);
@@ -244,8 +248,8 @@ fn a_broker_says_for_which_controllers_it_waits() {
 fn server_without_start_says_what_to_type() {
     let refused = kraftig().args(["server", "my/server.properties"]).output().unwrap();
     assert_eq!(refused.status.code(), Some(2));
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains("kraftig server start my/server.properties\n"), "{said}");
+    let printed = String::from_utf8_lossy(&refused.stderr);
+    assert!(printed.contains("kraftig server start my/server.properties\n"), "{printed}");
 }
 
 #[test]
@@ -289,11 +293,11 @@ fn brokers_are_replaced_by_their_controllers() {
     let broker = broker.trim().split(',').next().unwrap();
     let explain = ["quorum", "explain", "--bootstrap-controller", broker];
     let answer = kraftig().args(explain).output().unwrap();
-    let said = [&answer.stdout, &answer.stderr].map(|text| String::from_utf8_lossy(text));
-    assert_eq!(answer.status.code(), Some(0), "{said:?}");
-    assert!(said[0].contains("Node 1 leads epoch"), "{said:?}");
+    let printed = [&answer.stdout, &answer.stderr].map(|text| String::from_utf8_lossy(text));
+    assert_eq!(answer.status.code(), Some(0), "{printed:?}");
+    assert!(printed[0].contains("Node 1 leads epoch"), "{printed:?}");
     let wanted = format!("{broker}: it is a broker's port; the controllers are at {controller}");
-    assert!(said[1].starts_with(&wanted), "{said:?}");
+    assert!(printed[1].starts_with(&wanted), "{printed:?}");
     stop(node, log);
 }
 
@@ -310,7 +314,7 @@ fn quickstart_announces_nothing_where_it_cannot_listen() {
         .unwrap();
     assert_eq!(refused.status.code(), Some(1));
     assert_eq!(String::from_utf8_lossy(&refused.stdout), "");
-    let said = String::from_utf8_lossy(&refused.stderr);
-    assert!(said.contains(&format!(":{port}")) && said.contains("--port"), "{said}");
+    let printed = String::from_utf8_lossy(&refused.stderr);
+    assert!(printed.contains(&format!(":{port}")) && printed.contains("--port"), "{printed}");
     assert!(!dir.exists());
 }

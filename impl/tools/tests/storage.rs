@@ -437,7 +437,7 @@ fn unreadable_directories_are_left_out() {
 }
 
 #[test]
-fn info_tells_directories_metadata_and_problems() {
+fn info_shows_directories_metadata_and_problems() {
     let node = Node::new("");
     let [a, b] = ["a", "b"].map(|name| node.dir(name));
     fs::create_dir(&b).unwrap();

@@ -66,18 +66,18 @@ kafka_protocol_names! {
 
 #[test]
 fn kafka_protocol_agrees() {
-    let mut judged = 0;
+    let mut compared = 0;
     each(|message, version, body| {
         if let Some(theirs) = kafka_protocol_by_name(message.name(), version, body.clone()) {
             assert_eq!(theirs, body, "{} v{version}", message.name());
-            judged += 1;
+            compared += 1;
         }
     });
-    assert_eq!(judged, ROUNDS * JUDGED_BY_KAFKA_PROTOCOL);
+    assert_eq!(compared, ROUNDS * COMPARED_WITH_KAFKA_PROTOCOL);
 }
 
 /// The number of message versions that the library supports.
-const JUDGED_BY_KAFKA_PROTOCOL: u64 = 216;
+const COMPARED_WITH_KAFKA_PROTOCOL: u64 = 216;
 
 macro_rules! kacrab_names {
     ($($name:ident = $theirs:ident,)*) => {
@@ -109,12 +109,12 @@ kacrab_names! {
 
 #[test]
 fn kacrab_agrees() {
-    let mut judged = 0;
+    let mut compared = 0;
     each(|message, version, body| {
         if let Some(theirs) = kacrab_by_name(message.name(), version, body.clone()) {
             assert_eq!(theirs, body, "{} v{version}", message.name());
-            judged += 1;
+            compared += 1;
         }
     });
-    assert_eq!(judged, ROUNDS * (2 * (11 + 11 + 15 + 14 + 3) + 2 + 1));
+    assert_eq!(compared, ROUNDS * (2 * (11 + 11 + 15 + 14 + 3) + 2 + 1));
 }

@@ -55,7 +55,7 @@ mod tests {
     use crate::messages::offset_commit_value::OffsetCommitValue;
 
     #[test]
-    fn a_committed_offset_is_written_as_stock_writes_it() {
+    fn a_committed_offset_is_written_as_by_kafka() {
         let key =
             GroupKey::from(OffsetCommitKey { group: "g".into(), topic: "t".into(), partition: 2 });
         let bytes = key.encode().unwrap();
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_kind_is_told_from_damage() {
+    fn an_unknown_kind_is_distinguished_from_damage() {
         let error = GroupKey::decode(Bytes::from_static(b"\0\x18\0\x01g")).unwrap_err();
         assert_eq!(error.kind(), DecodeErrorKind::UnknownKey(24));
         assert!(GroupKey::decode(Bytes::from_static(b"\0")).is_err());

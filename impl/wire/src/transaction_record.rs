@@ -55,7 +55,7 @@ mod tests {
     use crate::messages::transaction_log_value::PartitionsSchema;
 
     #[test]
-    fn a_key_is_written_as_stock_writes_it() {
+    fn a_key_is_written_as_by_kafka() {
         let key = TransactionLogKey { transactional_id: "tx".into() };
         assert_eq!(&key.bytes().unwrap()[..], b"\0\0\0\x02tx");
         assert_eq!(TransactionLogKey::of(key.bytes().unwrap()).unwrap(), key);

@@ -97,7 +97,7 @@ impl Common {
     }
 
     /// Checks a replica after a line of its trace, and adds the messages that it may have sent.
-    pub(super) fn judge(
+    pub(super) fn check(
         &mut self,
         node: NodeId,
         running: &Running,

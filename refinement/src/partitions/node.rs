@@ -178,7 +178,7 @@ impl Node {
             }
             _ => return Ok(()),
         };
-        self.judge(number, step.as_ref(), partitions)
+        self.check(number, step.as_ref(), partitions)
     }
 
     fn running(&mut self, replica: u64) -> Result<&mut Running, String> {
@@ -205,7 +205,7 @@ impl Node {
         Ok(())
     }
 
-    fn judge(
+    fn check(
         &mut self,
         number: u64,
         step: Option<&Step>,
@@ -216,7 +216,7 @@ impl Node {
             return Ok(());
         }
         let common = partitions.entry(*key).or_default();
-        common.judge(self.id, running, step).map_err(|why| format!("{}: {why}", running.name))
+        common.check(self.id, running, step).map_err(|why| format!("{}: {why}", running.name))
     }
 }
 

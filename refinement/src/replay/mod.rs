@@ -119,7 +119,7 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     while let Some(taken) = node.take(&mut shared) {
         let changed = taken.map_err(|why| node.refused(why))?;
         if changed {
-            judge(&[&node], &shared, false).map_err(|why| node.refused(why))?;
+            check_invariants(&[&node], &shared, false).map_err(|why| node.refused(why))?;
         }
         node.read()?;
     }
@@ -162,7 +162,8 @@ pub fn replay_together(traces: Vec<Vec<Trace>>) -> Result<Together, ReplayError>
                 let changed = taken.map_err(|why| node.refused(why))?;
                 if changed {
                     let all: Vec<&Node> = nodes.iter().collect();
-                    judge(&all, &shared, true).map_err(|why| nodes[index].refused(why))?;
+                    check_invariants(&all, &shared, true)
+                        .map_err(|why| nodes[index].refused(why))?;
                 }
                 nodes[index].read()?;
                 advanced = true;
@@ -250,15 +251,15 @@ impl Shared {
 }
 
 /// Checks the properties in the current state. With the traces of only one of several nodes, durability on a majority cannot be checked.
-fn judge(nodes: &[&Node], shared: &Shared, all: bool) -> Result<(), String> {
+fn check_invariants(nodes: &[&Node], shared: &Shared, all: bool) -> Result<(), String> {
     // Observers do not count for a majority. Their responses show that their logs match the leader's.
     let voting = nodes.iter().filter(|node| node.may_vote());
     let views: Vec<NodeView<'_, Content>> = voting.filter_map(|node| node.view()).collect();
     let voters = shared.committing(nodes);
     let found = properties::violations(&voters, &views, &shared.committed);
     let alone = voters.iter().all(|voters| voters.len() == 1);
-    let judged = if all || alone { found } else { found & !Property::Durability.bit() };
-    broken(judged)
+    let violations = if all || alone { found } else { found & !Property::Durability.bit() };
+    broken(violations)
 }
 
 fn broken(violations: Violations) -> Result<(), String> {

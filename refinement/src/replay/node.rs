@@ -279,7 +279,7 @@ impl Node {
         }
         let disk = match self.running.take() {
             None if shared.messages.is_some() && restored.log.end > Offset::ZERO => {
-                let why = "the log has entries from before this trace: what others fetch of them cannot be judged";
+                let why = "the log has entries from before this trace: what others fetch of them cannot be checked";
                 return Err(format!("{why}; give the traces from the first start on"));
             }
             None => Disk::found(&restored),

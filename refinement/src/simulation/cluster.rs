@@ -11,9 +11,9 @@ use kraftig_server::quorum::{Driver, QuorumError, QuorumEvent};
 use kraftig_spec::quorum::{Request, Response};
 use kraftig_spec::types::NodeId;
 
-use super::judge::Judge;
+use super::invariants::CommittedLog;
 use super::network::{self, Network};
-use super::node::{Caller, Node, Settings, SimulatedWorld, id, index};
+use super::node::{Caller, Node, Settings, SimulatedEnvironment, id, index};
 use super::random::Random;
 use super::{Counts, Failure, Fault, Options};
 
@@ -53,7 +53,7 @@ pub(super) struct Cluster {
     sequence_number: u64,
     pub(super) nodes: Vec<Node>,
     network: Network,
-    pub(super) judge: Judge,
+    pub(super) log: CommittedLog,
     pub(super) counts: Counts,
     values: u64,
     faults_ended: bool,
@@ -88,7 +88,7 @@ impl Cluster {
             sequence_number: 0,
             nodes,
             network: Network::good(),
-            judge: Judge::default(),
+            log: CommittedLog::default(),
             counts: Counts::default(),
             values: 0,
             faults_ended: false,
@@ -98,8 +98,8 @@ impl Cluster {
 
     pub(super) fn counts(&self) -> Counts {
         Counts {
-            committed: self.judge.committed() as u64,
-            acknowledged: self.judge.acknowledged,
+            committed: self.log.committed() as u64,
+            acknowledged: self.log.acknowledged,
             ..self.counts
         }
     }
@@ -210,10 +210,10 @@ impl Cluster {
     pub(super) fn drive(
         &mut self,
         node: usize,
-        act: impl FnOnce(&mut Driver<SimulatedWorld>) -> Result<(), QuorumError>,
+        act: impl FnOnce(&mut Driver<SimulatedEnvironment>) -> Result<(), QuorumError>,
     ) -> Result<(), Failure> {
         let Some(driver) = &mut self.nodes[node].driver else { return Ok(()) };
-        driver.world().now = self.now;
+        driver.env().now = self.now;
         let acted = act(driver);
         self.process_outputs(node)?;
         match acted {
@@ -266,7 +266,7 @@ impl Cluster {
         self.drive(node, Driver::settle)?;
         let led = self.nodes[node].leads.is_some();
         let Some(mut driver) = self.nodes[node].end() else { return Ok(()) };
-        driver.world().now = self.now;
+        driver.env().now = self.now;
         match driver.close() {
             Ok(()) => self.counts.leaders_lost += u64::from(led),
             Err(error) if self.nodes[node].disk.is_on() => {
@@ -313,10 +313,10 @@ impl Cluster {
             return Ok(());
         };
         let incarnation = *incarnation;
-        let world = driver.world();
-        let requests = std::mem::take(&mut world.requests);
-        let answers = std::mem::take(&mut world.answers);
-        let delivered = std::mem::take(&mut world.delivered);
+        let env = driver.env();
+        let requests = std::mem::take(&mut env.requests);
+        let answers = std::mem::take(&mut env.answers);
+        let delivered = std::mem::take(&mut env.delivered);
         for (to, correlation, request) in requests {
             let (caller_id, to) = (Caller { node, incarnation, correlation }, index(to));
             for delay in self.network.delays(&mut self.random, node, to) {
@@ -354,14 +354,14 @@ impl Cluster {
             }
             QuorumEvent::Committed(batches) => {
                 let Node { delivered, pending, .. } = &mut self.nodes[node];
-                self.judge.delivered(id(node), *delivered, &batches)?;
+                self.log.delivered(id(node), *delivered, &batches)?;
                 *delivered += batches.len();
                 let Some(last) = batches.last() else { return Ok(()) };
                 for (base, records) in pending.extract_if(.., |(base, _)| *base <= last.last_offset)
                 {
-                    self.judge.acknowledge(base, &records)?;
+                    self.log.acknowledge(base, &records)?;
                     if self.faults_ended && self.goal.is_none() {
-                        self.goal = Some(self.judge.committed());
+                        self.goal = Some(self.log.committed());
                     }
                 }
             }
@@ -444,7 +444,7 @@ impl Cluster {
             }
             5 | 6 => {
                 self.counts.heals += u64::from(self.network.is_cut());
-                self.network.heal();
+                self.network.reconnect();
             }
             7 | 8 => {
                 let changes = self.random.pick(&[3, 10, 50]);

@@ -9,7 +9,7 @@
 //! There is a single thread and only a simulated clock, so the same seed results in exactly the same run.
 
 mod cluster;
-mod judge;
+mod invariants;
 mod network;
 mod node;
 mod random;
@@ -184,13 +184,13 @@ pub fn run(seed: u64, options: Options) -> Run {
         let ran = cluster.run();
         let mut counts = cluster.counts();
         let traces = cluster.traces();
-        let judged = ran.and_then(|()| judge(&cluster, &traces, &mut counts));
-        Run { counts, traces, failure: judged.err() }
+        let checked = ran.and_then(|()| check_traces(&cluster, &traces, &mut counts));
+        Run { counts, traces, failure: checked.err() }
     })
 }
 
 /// Compares the traces with the model, and the disks with the traces.
-fn judge(
+fn check_traces(
     cluster: &Cluster,
     traces: &[(NodeId, Vec<u8>)],
     counts: &mut Counts,

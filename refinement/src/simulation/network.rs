@@ -54,7 +54,7 @@ impl Network {
         self.cut.insert((from, to));
     }
 
-    pub(super) fn heal(&mut self) {
+    pub(super) fn reconnect(&mut self) {
         self.cut.clear();
     }
 

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use kraftig_log::LogConfig;
 use kraftig_log::disk::simulated::Disk;
 use kraftig_server::quorum::{
-    Driver, DriverOptions, QuorumError, QuorumEvent, QuorumStatus, Retention, Tracer, World,
+    Driver, DriverOptions, Environment, QuorumError, QuorumEvent, QuorumStatus, Retention, Tracer,
 };
 use kraftig_spec::quorum::{Config, Request, Response, Timeouts};
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, Uuid};
@@ -25,7 +25,7 @@ pub(super) struct Caller {
 }
 
 /// The environment of a node's driver. It collects the driver's outputs.
-pub(super) struct SimulatedWorld {
+pub(super) struct SimulatedEnvironment {
     pub(super) now: Duration,
     random: Random,
     pub(super) requests: Vec<(NodeId, u32, Request)>,
@@ -36,7 +36,7 @@ pub(super) struct SimulatedWorld {
 /// The start time of every simulation: 2026-01-01.
 const START_TIME_MS: i64 = 1_767_225_600_000;
 
-impl World for SimulatedWorld {
+impl Environment for SimulatedEnvironment {
     type Reply = Caller;
 
     fn now(&self) -> Duration {
@@ -131,7 +131,7 @@ pub(super) struct Node {
     pub(super) disk: Disk,
     pub(super) trace: Sink,
     /// The driver, or `None` while the node is down.
-    pub(super) driver: Option<Driver<SimulatedWorld>>,
+    pub(super) driver: Option<Driver<SimulatedEnvironment>>,
     /// The number of its starts.
     pub(super) incarnation: u64,
     /// Whether a flush is scheduled.
@@ -191,7 +191,7 @@ impl Node {
             fetch_bytes: settings.fetch_bytes,
             trace: Some(Tracer::new("the trace".into(), Box::new(self.trace.clone()))),
         };
-        let world = SimulatedWorld {
+        let env = SimulatedEnvironment {
             now,
             random,
             requests: Vec::new(),
@@ -199,12 +199,12 @@ impl Node {
             delivered: Vec::new(),
         };
         self.incarnation += 1;
-        self.driver = Some(Driver::recover(options, world)?);
+        self.driver = Some(Driver::recover(options, env)?);
         Ok(())
     }
 
     /// Resets the state that a crash or a shutdown ends.
-    pub(super) fn end(&mut self) -> Option<Driver<SimulatedWorld>> {
+    pub(super) fn end(&mut self) -> Option<Driver<SimulatedEnvironment>> {
         self.flush_scheduled = false;
         self.fires_at = None;
         self.leads = None;

@@ -18,7 +18,7 @@ impl Cluster {
     pub(super) fn take_snapshot(&mut self) -> Result<(), Failure> {
         let node = self.random.below(self.nodes.len() as u64) as usize;
         let delivered = self.nodes[node].delivered;
-        let Some((snapshot, content)) = self.judge.before(delivered) else { return Ok(()) };
+        let Some((snapshot, content)) = self.log.before(delivered) else { return Ok(()) };
         if self.nodes[node].driver.is_none() {
             return Ok(());
         }
@@ -43,8 +43,8 @@ impl Cluster {
             Ok(found) => found,
             Err(error) => return self.handle_failure(node, error.into()),
         };
-        let delivered = self.judge.batches_before(snapshot.end);
-        let expected = self.judge.before(delivered);
+        let delivered = self.log.batches_before(snapshot.end);
+        let expected = self.log.before(delivered);
         if expected.is_none_or(|(id, content)| id != snapshot || found != [content]) {
             return Err(Failure::OtherSnapshot { node: id(node), snapshot });
         }

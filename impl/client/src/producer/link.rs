@@ -102,8 +102,8 @@ impl Link {
 mod tests {
     use std::sync::Arc;
 
+    use kraftig_connection::{ClientOptions, Connection};
     use kraftig_server::dev::DevNode;
-    use kraftig_server::net::client::{ClientOptions, Connection};
     use kraftig_wire::messages::produce_request::ProduceRequest;
     use tokio::net::{TcpListener, TcpStream};
 

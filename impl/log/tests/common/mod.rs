@@ -33,6 +33,18 @@ pub(crate) fn batch(base: i64, count: usize, epoch: i32, time: i64) -> Bytes {
     builder.build()
 }
 
+/// Sets the producer fields of a batch.
+pub(crate) fn of_producer(batch: &[u8], id: i64, sequence: i32, attributes: i16) -> Vec<u8> {
+    let mut batch = batch.to_vec();
+    batch[21..23].copy_from_slice(&attributes.to_be_bytes());
+    batch[43..51].copy_from_slice(&id.to_be_bytes());
+    batch[51..53].copy_from_slice(&0_i16.to_be_bytes());
+    batch[53..57].copy_from_slice(&sequence.to_be_bytes());
+    let crc = crc32c::crc32c(&batch[21..]);
+    batch[17..21].copy_from_slice(&crc.to_be_bytes());
+    batch
+}
+
 pub(crate) struct Replica {
     pub(crate) root: TempDir,
     pub(crate) config: Arc<LogConfig>,

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use common::{Replica, TOPIC, small};
+use common::{Replica, TOPIC, of_producer, small};
 use kraftig_log::disk::{self, simulated::Disk};
 use kraftig_log::{
     Compacted, CompactionConfig, CompactionError, Known, Log, LogConfig, LogError, Resources,
@@ -39,18 +39,6 @@ fn rows(log: &Log, time: i64, rows: &[Row<'_>]) -> Bytes {
 fn append(log: &mut Log, time: i64, batch: &[Row<'_>]) {
     let batch = rows(log, time, batch);
     log.append(&batch, time).unwrap();
-}
-
-/// Sets the producer fields of a batch.
-fn of_producer(batch: &[u8], id: i64, sequence: i32, attributes: i16) -> Vec<u8> {
-    let mut batch = batch.to_vec();
-    batch[21..23].copy_from_slice(&attributes.to_be_bytes());
-    batch[43..51].copy_from_slice(&id.to_be_bytes());
-    batch[51..53].copy_from_slice(&0_i16.to_be_bytes());
-    batch[53..57].copy_from_slice(&sequence.to_be_bytes());
-    let crc = crc32c::crc32c(&batch[21..]);
-    batch[17..21].copy_from_slice(&crc.to_be_bytes());
-    batch
 }
 
 /// Compacts the log as far as possible and returns the offset up to which it is compacted.

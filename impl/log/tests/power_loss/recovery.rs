@@ -12,12 +12,12 @@ impl Store<'_> {
     pub(crate) fn recover(&self, expected: &Expected) -> Result<Log, Failure> {
         let mut log = self.open()?;
         let lost = |what: String| Err(Failure::Lost(what));
-        let promise = QuorumState::read(self.root)?;
-        if promise != expected.acknowledged_election
-            && (promise.is_none() || promise != expected.unacknowledged_election)
+        let election = QuorumState::read(self.root)?;
+        if election != expected.acknowledged_election
+            && (election.is_none() || election != expected.unacknowledged_election)
         {
             return lost(format!(
-                "quorum-state is {promise:?}, not {:?}",
+                "quorum-state is {election:?}, not {:?}",
                 expected.acknowledged_election
             ));
         }

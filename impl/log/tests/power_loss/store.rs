@@ -180,9 +180,9 @@ impl Store<'_> {
                     );
                     let voters = Version::V0 { voters: vec![NodeId(1)] };
                     let voted = Some(NodeId(epoch.0 % 3));
-                    let promise = QuorumState { leader: None, epoch, voted, version: voters };
-                    expected.unacknowledged_election = Some(promise.clone());
-                    promise.write(self.root)?;
+                    let election = QuorumState { leader: None, epoch, voted, version: voters };
+                    expected.unacknowledged_election = Some(election.clone());
+                    election.write(self.root)?;
                     expected.acknowledged_election = expected.unacknowledged_election.take();
                 }
                 Step::Restart => {

@@ -114,7 +114,7 @@ def main() -> None:
         trusted = ["ca", "pinned", "pinned-ca", "pinned-expired"]
         kit.trust(HERE / "trust.jks", "JKS", trusted)
         kit.trust(HERE / "trust.p12", "PKCS12", trusted)
-        lines = run("java", HERE / "Judge.java", HERE / "trust.jks", *[HERE / f"{name}.crt" for name in chains])
+        lines = run("java", HERE / "CheckChains.java", HERE / "trust.jks", *[HERE / f"{name}.crt" for name in chains])
         (HERE / "java.tsv").write_text(lines)
 
         def key(name: str, *options: str) -> str:

@@ -1,6 +1,7 @@
 //! Produce (key 0): appends record batches to partitions.
 
 use std::collections::{BTreeSet, HashMap};
+use std::mem::take;
 use std::pin::pin;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -15,9 +16,9 @@ use kraftig_wire::messages::produce_response::{
     BatchIndexAndErrorMessage, LeaderIdAndEpoch, NodeEndpoint, PartitionProduceResponse,
     ProduceResponse, TopicProduceResponse,
 };
-use kraftig_wire::{ErrorCode, Str};
+use kraftig_wire::{ErrorCode, Str, Uuid};
 use tokio::sync::Semaphore;
-use tokio::task::block_in_place;
+use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::{Instant, timeout_at};
 
 use super::leaders::Leaders;
@@ -52,7 +53,7 @@ pub enum Answer {
 }
 
 /// The settings of a request that apply to all of its partitions.
-struct Terms {
+struct ProduceOptions {
     version: i16,
     acks: i16,
     /// The transactional id.
@@ -61,7 +62,7 @@ struct Terms {
     now: i64,
 }
 
-impl Terms {
+impl ProduceOptions {
     /// Returns an error if the request may not write to a partition, whatever its records are.
     fn check(&self, partition: &Partition) -> Result<(), ErrorCode> {
         if !(-1..=1).contains(&self.acks) {
@@ -71,6 +72,17 @@ impl Terms {
             return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
         }
         Ok(())
+    }
+
+    /// Returns the name or the id of a topic, whichever the version of the request uses.
+    fn topic<'a>(&self, name: &'a str, id: Uuid) -> TopicRef<'a> {
+        if self.version >= TOPIC_ID_VERSION { TopicRef::Id(id) } else { TopicRef::Name(name) }
+    }
+
+    /// Returns whether the response for a partition has to name its current leader.
+    fn needs_leader(&self, response: &PartitionProduceResponse) -> bool {
+        self.version >= CURRENT_LEADER_VERSION
+            && response.error_code == ErrorCode::NOT_LEADER_OR_FOLLOWER.0
     }
 }
 
@@ -85,7 +97,7 @@ pub async fn handle(
     request: ProduceRequest,
     release: impl FnOnce(BytesMut),
 ) -> Answer {
-    let terms = Terms {
+    let options = ProduceOptions {
         version,
         acks: request.acks,
         // Copied, as the topic names below.
@@ -94,142 +106,199 @@ pub async fn handle(
         now: now_ms(),
     };
     drop(request.transactional_id);
-    let mut verified = verify(replicas, transactions, &terms, &request.topic_data).await;
-    let mut responses = Vec::with_capacity(request.topic_data.len());
-    let mut flushes = Vec::new();
-    let mut commits = Vec::new();
-    let mut moved_to = Vec::new();
-    let mut failed = false;
-    let mut buffer = BytesMut::new();
-    for topic in request.topic_data {
-        let TopicProduceData { name: given, topic_id, partition_data } = topic;
-        // Copied, so that only the records refer to the buffer of the request. Then they need not be copied.
-        let name = given.detach();
-        drop(given);
-        let topic = if version >= TOPIC_ID_VERSION {
-            TopicRef::Id(topic_id)
-        } else {
-            TopicRef::Name(&name)
-        };
-        let mut partition_responses = Vec::with_capacity(partition_data.len());
-        for data in partition_data {
-            let index = data.index;
-            let partition = replicas.find(topic, index);
-            let outcome = match &partition {
-                Ok(partition) => {
-                    let place = (responses.len(), partition_responses.len());
-                    match verified.remove(&place).unwrap_or(Ok(None)) {
-                        Ok(guard) => {
-                            // Pinned here, because a move of the future would need its memory twice.
-                            let append = pin!(append(&terms, partition, data, guard, &mut buffer));
-                            partition.directory.access(append).await
-                        }
-                        Err(refusal) => Err(refusal),
-                    }
-                }
-                Err(error) => Err((*error).into()),
-            };
-            failed |= outcome.is_err();
-            let partition = partition.ok();
-            if let Some(partition) = &partition {
-                let error = outcome.as_ref().err().map(|refusal| refusal.error);
-                partition.traffic.produced(error);
-                if let Some(error) = error {
-                    tracing::debug!("Refused records for {}-{index}: {error}", partition.topic);
-                }
-            }
-            let mut response = match outcome {
-                Ok(mut appended) => {
-                    let place = (responses.len(), partition_responses.len());
-                    commits.extend(appended.commit.take().map(|commit| (place, commit)));
-                    if let Some(partition) = partition.filter(|_| appended.must_flush) {
-                        flushes.push((place, tokio::spawn(flush(partition, appended.end_offset))));
-                    }
-                    partition_responses.push(accepted(index, &appended));
-                    continue;
-                }
-                Err(refusal) => refused(index, partition.as_deref(), refusal),
-            };
-            if version >= CURRENT_LEADER_VERSION
-                && response.error_code == ErrorCode::NOT_LEADER_OR_FOLLOWER.0
-            {
-                let leader = leaders.find(topic, index, partition.as_deref());
-                moved_to.push(leader.id);
-                response.current_leader =
-                    LeaderIdAndEpoch { leader_id: leader.id, leader_epoch: leader.epoch };
-            }
-            partition_responses.push(response);
-        }
-        responses.push(TopicProduceResponse { name, topic_id, partition_responses });
-    }
+    let verified = verify(replicas, transactions, &options, &request.topic_data).await;
+    let mut produce = Produce {
+        replicas,
+        options,
+        responses: Vec::with_capacity(request.topic_data.len()),
+        flushes: Vec::new(),
+        commits: Vec::new(),
+        redirects: Redirects { leaders, ids: Vec::new() },
+    };
+    let buffer = produce.append_all(request.topic_data, verified).await;
     release(buffer);
-    for ((topic, partition), flush) in flushes {
-        if let Err(error) = flush.await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR)) {
-            failed = true;
-            let response = &mut responses[topic].partition_responses[partition];
-            *response = refused(response.index, None, error.into());
+    produce.await_flushes().await;
+    produce.await_commits(request.timeout_ms).await;
+    produce.respond()
+}
+
+/// The position of a topic in the request and the response, and that of a partition in the topic.
+type Position = (usize, usize);
+
+/// The guard or the error for each batch of a transaction.
+type Verified = HashMap<Position, Result<Option<Guard>, Refusal>>;
+
+/// A request in progress.
+struct Produce<'a> {
+    replicas: &'a ReplicaManager,
+    options: ProduceOptions,
+    responses: Vec<TopicProduceResponse>,
+    /// The appends that have to be flushed before the response.
+    flushes: Vec<(Position, JoinHandle<Result<(), ErrorCode>>)>,
+    /// The appends that have to be replicated before the response.
+    commits: Vec<(Position, Commit)>,
+    redirects: Redirects<'a>,
+}
+
+impl Produce<'_> {
+    /// Appends the records to each partition. Returns the buffer of the last appended batch.
+    async fn append_all(
+        &mut self,
+        topics: Vec<TopicProduceData>,
+        mut verified: Verified,
+    ) -> BytesMut {
+        let mut buffer = BytesMut::new();
+        for TopicProduceData { name: given, topic_id, partition_data } in topics {
+            // Copied, so that only the records refer to the buffer of the request. Then they need not be copied.
+            let name = given.detach();
+            drop(given);
+            let topic = self.options.topic(&name, topic_id);
+            let mut partition_responses = Vec::with_capacity(partition_data.len());
+            for data in partition_data {
+                let position = (self.responses.len(), partition_responses.len());
+                let index = data.index;
+                let partition = self.replicas.find(topic, index);
+                let outcome = match (&partition, verified.remove(&position).unwrap_or(Ok(None))) {
+                    (Ok(partition), Ok(guard)) => {
+                        // Pinned here, because a move of the future would need its memory twice.
+                        let append =
+                            pin!(append(&self.options, partition, data, guard, &mut buffer));
+                        partition.directory.access(append).await
+                    }
+                    (Ok(_), Err(refusal)) => Err(refusal),
+                    (Err(error), _) => Err((*error).into()),
+                };
+                partition_responses.push(self.record(
+                    position,
+                    topic,
+                    index,
+                    partition.ok(),
+                    outcome,
+                ));
+            }
+            self.responses.push(TopicProduceResponse { name, topic_id, partition_responses });
+        }
+        buffer
+    }
+
+    /// Counts the outcome of an append and stores what it has to wait for. Returns the response for the partition, which a failed wait changes.
+    fn record(
+        &mut self,
+        position: Position,
+        topic: TopicRef<'_>,
+        index: i32,
+        partition: Option<Arc<Partition>>,
+        outcome: Result<Appended, Refusal>,
+    ) -> PartitionProduceResponse {
+        if let Some(partition) = &partition {
+            let error = outcome.as_ref().err().map(|refusal| refusal.error);
+            partition.traffic.produced(error);
+            if let Some(error) = error {
+                tracing::debug!("Refused records for {}-{index}: {error}", partition.topic);
+            }
+        }
+        match outcome {
+            Ok(mut appended) => {
+                self.commits.extend(appended.commit.take().map(|commit| (position, commit)));
+                if let Some(partition) = partition.filter(|_| appended.must_flush) {
+                    self.flushes
+                        .push((position, tokio::spawn(flush(partition, appended.end_offset))));
+                }
+                accepted(index, &appended)
+            }
+            Err(refusal) => {
+                let mut response = refused(index, partition.as_deref(), refusal);
+                if self.options.needs_leader(&response) {
+                    self.redirects.add(&mut response, topic, partition.as_deref());
+                }
+                response
+            }
         }
     }
-    if !commits.is_empty() {
-        let timeout = Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or_default());
+
+    async fn await_flushes(&mut self) {
+        for ((topic, partition), flush) in take(&mut self.flushes) {
+            if let Err(error) = flush.await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR)) {
+                let response = &mut self.responses[topic].partition_responses[partition];
+                *response = refused(response.index, None, error.into());
+            }
+        }
+    }
+
+    async fn await_commits(&mut self, timeout_ms: i32) {
+        if self.commits.is_empty() {
+            return;
+        }
+        let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or_default());
         let deadline = Instant::now() + timeout;
-        for ((topic, partition), commit) in commits {
+        for ((topic, partition), commit) in take(&mut self.commits) {
             let Err(error) = wait_for_replication(commit, deadline).await else { continue };
             let TopicProduceResponse { name, topic_id, partition_responses } =
-                &mut responses[topic];
+                &mut self.responses[topic];
             let response = &mut partition_responses[partition];
             if response.error_code != ErrorCode::NONE.0 {
                 continue;
             }
             // The records are in the log, and may still be committed.
             response.error_code = error.0;
-            if version >= CURRENT_LEADER_VERSION && error == ErrorCode::NOT_LEADER_OR_FOLLOWER {
-                let topic = if version >= TOPIC_ID_VERSION {
-                    TopicRef::Id(*topic_id)
-                } else {
-                    TopicRef::Name(name)
-                };
-                let partition = replicas.find(topic, response.index).ok();
-                let leader = leaders.find(topic, response.index, partition.as_deref());
-                moved_to.push(leader.id);
-                response.current_leader =
-                    LeaderIdAndEpoch { leader_id: leader.id, leader_epoch: leader.epoch };
+            if self.options.needs_leader(response) {
+                let topic = self.options.topic(name, *topic_id);
+                let partition = self.replicas.find(topic, response.index).ok();
+                self.redirects.add(response, topic, partition.as_deref());
             }
         }
     }
-    match terms.acks {
-        0 if failed => return Answer::Close,
-        0 => return Answer::Silence,
-        _ => {}
+
+    fn respond(self) -> Answer {
+        let Self { options, responses, redirects: Redirects { leaders, ids }, .. } = self;
+        if options.acks == 0 {
+            let mut partitions = responses.iter().flat_map(|topic| &topic.partition_responses);
+            let failed = partitions.any(|partition| partition.error_code != ErrorCode::NONE.0);
+            return if failed { Answer::Close } else { Answer::Silence };
+        }
+        let node_endpoints = leaders.endpoints(ids, |broker, endpoint| NodeEndpoint {
+            node_id: broker.id.0,
+            host: Str::from(&endpoint.host),
+            port: endpoint.port.into(),
+            rack: broker.rack.as_ref().map(Str::from),
+        });
+        Answer::Response(ProduceResponse { responses, node_endpoints, ..Default::default() })
     }
-    let node_endpoints = leaders.endpoints(moved_to, |broker, endpoint| NodeEndpoint {
-        node_id: broker.id.0,
-        host: Str::from(&endpoint.host),
-        port: endpoint.port.into(),
-        rack: broker.rack.as_ref().map(Str::from),
-    });
-    Answer::Response(ProduceResponse { responses, node_endpoints, ..ProduceResponse::default() })
 }
 
-/// The guard or the error for each batch of a transaction, by topic and partition position in the request.
-type Verified = HashMap<(usize, usize), Result<Option<Guard>, Refusal>>;
+/// The leaders to which a response refers the client (KIP-951).
+struct Redirects<'a> {
+    leaders: Leaders<'a>,
+    ids: Vec<i32>,
+}
+
+impl Redirects<'_> {
+    /// Adds the current leader to the response for a partition.
+    fn add(
+        &mut self,
+        response: &mut PartitionProduceResponse,
+        topic: TopicRef<'_>,
+        hosted: Option<&Partition>,
+    ) {
+        let leader = self.leaders.find(topic, response.index, hosted);
+        self.ids.push(leader.id);
+        response.current_leader =
+            LeaderIdAndEpoch { leader_id: leader.id, leader_epoch: leader.epoch };
+    }
+}
 
 /// Verifies the partitions that are not part of the request's transaction yet with its coordinator.
 async fn verify(
     replicas: &ReplicaManager,
     transactions: &Transactions,
-    terms: &Terms,
+    options: &ProduceOptions,
     topics: &[TopicProduceData],
 ) -> Verified {
-    let Some(id) = &terms.transaction else { return Verified::new() };
-    let (mut places, mut batches) = (Vec::new(), Vec::new());
+    let Some(id) = &options.transaction else { return Verified::new() };
+    let (mut positions, mut batches) = (Vec::new(), Vec::new());
     let mut producers = BTreeSet::new();
     for (at, topic) in topics.iter().enumerate() {
-        let named = if terms.version >= TOPIC_ID_VERSION {
-            TopicRef::Id(topic.topic_id)
-        } else {
-            TopicRef::Name(&topic.name)
-        };
+        let named = options.topic(&topic.name, topic.topic_id);
         for (index, data) in topic.partition_data.iter().enumerate() {
             let header = data.records.as_deref().and_then(|bytes| BatchHeader::parse(bytes).ok());
             let header = header.filter(|one| one.is_transactional() && one.producer_id >= 0);
@@ -237,24 +306,24 @@ async fn verify(
             // transaction, or it would receive a marker.
             if let Some(header) = header
                 && let Ok(partition) = replicas.find(named, data.index)
-                && terms.check(&partition).is_ok()
+                && options.check(&partition).is_ok()
             {
                 producers.insert((header.producer_id, header.producer_epoch));
-                places.push((at, index));
+                positions.push((at, index));
                 batches.push((partition, header.base_sequence));
             }
         }
     }
     let Some((producer_id, epoch)) = producers.pop_first() else { return Verified::new() };
     if !producers.is_empty() {
-        let refuse = |place| (place, Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING.into()));
-        return places.into_iter().map(refuse).collect();
+        let refuse = |position| (position, Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING.into()));
+        return positions.into_iter().map(refuse).collect();
     }
-    let support = Support::of_produce(terms.version);
+    let support = Support::of_produce(options.version);
     let transaction = Transaction { id: id.clone(), producer_id, epoch, support };
     let guards = transactions.verify(&transaction, &batches).await.into_iter();
     let guards = guards.map(|guard| guard.map_err(|error| unverified(error, support)));
-    places.into_iter().zip(guards).collect()
+    positions.into_iter().zip(guards).collect()
 }
 
 /// Returns the error for a batch whose transaction could not be verified. Older producers do not retry after the specific errors.
@@ -281,18 +350,18 @@ fn unverified(error: ErrorCode, support: Support) -> Refusal {
 }
 
 async fn append(
-    terms: &Terms,
+    options: &ProduceOptions,
     partition: &Arc<Partition>,
     data: PartitionProduceData,
     guard: Option<Guard>,
     buffer: &mut BytesMut,
 ) -> Result<Appended, Refusal> {
-    terms.check(partition)?;
+    options.check(partition)?;
     let config = partition.config();
     let mut records = data.records.unwrap_or_default();
     let mut prepared = |limit| {
         let (topic, index) = (&partition.topic, partition.index);
-        prepare(&mut records, terms.version, topic, index, &config, terms.now, limit)
+        prepare(&mut records, options.version, topic, index, &config, options.now, limit)
     };
     let mut batch = match prepared(DECOMPRESSED) {
         Err(refusal) if refusal.expands => {
@@ -302,11 +371,11 @@ async fn append(
         }
         prepared => prepared,
     }?;
-    if batch.header.is_transactional() && terms.transaction.is_none() {
+    if batch.header.is_transactional() && options.transaction.is_none() {
         return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED.into());
     }
     let source = Source::Writer(guard);
-    let appended = partition.append_from(source, &mut batch, terms.acks, terms.now)?;
+    let appended = partition.append_from(source, &mut batch, options.acks, options.now)?;
     // The last batch of a request uses the request's receive buffer. The others are copies.
     *buffer = batch.bytes;
     if appended.rolled && !appended.must_flush {

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::error::ConfigError;
 use super::listeners::Listeners;
 use super::sections::ListenerLimits;
 use super::security::{definition_of, is_for_listener, used};
 use super::typos::nearest;
 use super::values::{self, Values};
-use super::{Properties, SecurityProtocol, definitions};
+use super::{ConfigError, Properties, SecurityProtocol, definitions};
 
 pub(super) const PREFIX: &str = "listener.name.";
 const CONNECTIONS: &str = "max.connections";

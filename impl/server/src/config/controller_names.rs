@@ -1,8 +1,8 @@
 //! Checks that `listeners` contains the names in `controller.listener.names` of a controller.
 
-use super::error::ConfigError;
 use super::typos::nearest;
 use super::values::Values;
+use super::{ConfigError, config_error};
 
 const NAMES: &str = "controller.listener.names";
 
@@ -44,6 +44,6 @@ pub(super) fn missing(values: &Values) -> Option<Missing> {
         None => format!("Add {wrong}://:9093 to listeners, or correct {NAMES}."),
     };
     let way_out = format!("listeners has {}, but no {wrong}. {advice}", listeners.join(", "));
-    let error = ConfigError::new(NAMES, values.show(NAMES).as_deref(), rule, way_out);
+    let error = config_error(NAMES, values.show(NAMES).as_deref(), rule, way_out);
     Some(Missing { error, is_typo: near.is_some() })
 }

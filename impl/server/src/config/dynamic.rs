@@ -1,9 +1,8 @@
 //! Dynamic configuration (KIP-226): keys that the metadata log sets for all brokers or for a single one while the node runs.
 
 use super::definitions::{self, Rule, Update, synonyms};
-use super::error::ConfigError;
 pub(crate) use super::providers::conceal_variables;
-use super::{Config, Properties, providers, values};
+use super::{Config, ConfigError, Properties, config_error, providers, values};
 
 /// Kafka has a separate message for this number of threads.
 const CLEANER_THREADS: &str = "log.cleaner.threads";
@@ -30,7 +29,7 @@ impl Config {
     pub fn check_change_to(&self, new: &Self) -> Result<(), ConfigError> {
         new.check_served()?;
         let refuse = |key: &str, rule: String, way_out: String| {
-            Err(ConfigError::new(key, new.values.show(key).as_deref(), rule, way_out))
+            Err(config_error(key, new.values.show(key).as_deref(), rule, way_out))
         };
         if self.listeners != new.listeners {
             let rule = "The listeners of this node cannot change while it runs.";
@@ -73,7 +72,7 @@ pub fn check(properties: &Properties, is_own: bool) -> Result<(), ConfigError> {
         match wrong.first() {
             Some(first) => {
                 let rule = format!("{rule}: Set({})", wrong.join(", "));
-                Err(ConfigError::new(
+                Err(config_error(
                     first,
                     None,
                     rule,

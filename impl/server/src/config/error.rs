@@ -1,65 +1,24 @@
 //! Configuration errors with instructions to fix them.
 
-use std::fmt;
 use std::path::PathBuf;
 
 use kraftig_log::properties::PropertiesError;
 use kraftig_security::jaas::FILE_PROPERTY;
 
 use super::typos::is_of_authorizer;
-use super::{FileError, definitions};
+use super::{ConfigError, FileError, definitions};
 
-/// An invalid value. The message begins with that of Kafka, followed by the value and the fix.
-#[derive(Clone, PartialEq, Eq, thiserror::Error)]
-pub struct ConfigError {
-    /// The key.
-    pub key: String,
-    /// The value, or `None` if the key is not set.
-    pub value: Option<String>,
-    /// The violated rule, in Kafka's words.
-    pub rule: String,
-    /// How to fix it.
-    pub way_out: String,
-}
-
-impl ConfigError {
-    /// Creates an error for a key with its value, if any.
-    pub(super) fn new(
-        key: &str,
-        value: Option<&str>,
-        rule: impl Into<String>,
-        way_out: impl Into<String>,
-    ) -> Self {
-        Self {
-            key: key.to_owned(),
-            value: value.map(str::to_owned),
-            rule: rule.into(),
-            way_out: way_out.into(),
-        }
-    }
-}
-
-impl fmt::Debug for ConfigError {
-    /// Does not show the value, which may be a secret.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ConfigError")
-            .field("key", &self.key)
-            .field("rule", &self.rule)
-            .finish_non_exhaustive()
-    }
-}
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let secret = is_secret(&self.key);
-        writeln!(f, "{}", self.rule)?;
-        match &self.value {
-            Some(_) if secret => writeln!(f, "  now:  {}=[hidden]", self.key)?,
-            Some(value) => writeln!(f, "  now:  {}={value}", self.key)?,
-            None => writeln!(f, "  now:  {} is not set", self.key)?,
-        }
-        write!(f, "  do:   {}", self.way_out)
-    }
+/// Creates an error for a key with its value, if any.
+pub(super) fn config_error(
+    key: &str,
+    value: Option<&str>,
+    rule: impl Into<String>,
+    way_out: impl Into<String>,
+) -> ConfigError {
+    // The error hides passwords by itself, but it cannot recognize unknown keys.
+    let is_shown = !is_secret(key) || ConfigError::hides_value_of(key);
+    let value = value.map(|value| if is_shown { value } else { "[hidden]" }.to_owned());
+    ConfigError { key: key.to_owned(), value, rule: rule.into(), way_out: way_out.into() }
 }
 
 /// Whether the value of a key must not be shown. Unknown keys count as secret, because plugins and login modules have passwords, too.
@@ -99,4 +58,18 @@ pub enum LoadError {
     /// A value is invalid.
     #[error(transparent)]
     Config(#[from] ConfigError),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn errors_hide_the_values_of_passwords_and_unknown_keys() {
+        for key in definitions::broker() {
+            assert_eq!(ConfigError::hides_value_of(key.name), key.is_sensitive(), "{}", key.name);
+        }
+        let error = config_error("plugin.token", Some("value"), "", "").to_string();
+        assert!(error.contains("plugin.token=[hidden]"), "{error}");
+    }
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use kraftig_spec::group::{Config, MigrationPolicy, Text};
 use kraftig_wire::batch::Compression;
 
-use super::error::ConfigError;
 use super::values::Values;
+use super::{ConfigError, config_error};
 
 /// `group.*` and `offsets.*` for consumer groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -148,7 +148,7 @@ fn refuse<T>(
     rule: impl Into<String>,
     way_out: String,
 ) -> Result<T, ConfigError> {
-    Err(ConfigError::new(key, values.show(key).as_deref(), rule, way_out))
+    Err(config_error(key, values.show(key).as_deref(), rule, way_out))
 }
 
 fn at_least(values: &Values, key: &str, low: &str) -> Result<(), ConfigError> {

@@ -5,10 +5,10 @@ use std::fmt;
 use std::net::IpAddr;
 
 use super::controller_names;
-use super::error::ConfigError;
 use super::typos::nearest;
 use super::values::{Values, trim};
 use super::voters::{NoHostPort, PORTS, is_host, parse_port};
+use super::{ConfigError, config_error};
 
 /// The security protocol of a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -153,7 +153,7 @@ fn protocols(
     let text = values.text(MAP).unwrap_or_default();
     let refuse = |rule: String| {
         let way_out = "Write NAME:PROTOCOL for each listener, with commas between them; the protocols are PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL.";
-        ConfigError::new(MAP, Some(text), rule, way_out)
+        config_error(MAP, Some(text), rule, way_out)
     };
     let mut protocols = BTreeMap::new();
     let entries = text.trim_end_matches([',', ' ']);
@@ -214,7 +214,7 @@ fn endpoints(
     for entry in entries {
         let refuse = |why: String, way_out: &str| {
             let rule = format!("Error creating broker listeners from '{shown}': {why}");
-            ConfigError::new(key, Some(&set), rule, way_out)
+            config_error(key, Some(&set), rule, way_out)
         };
         if entry.matches("://").count() > 1 {
             return Err(refuse(
@@ -251,7 +251,7 @@ fn endpoints(
         if listeners.iter().any(|other| other.name == name) {
             let rule = format!("Each listener must have a different name, listeners: {shown}");
             let way_out = "Give each listener a name of its own, and each name a protocol in listener.security.protocol.map.";
-            return Err(ConfigError::new(key, Some(&set), rule, way_out));
+            return Err(config_error(key, Some(&set), rule, way_out));
         }
         listeners.push(Listener { name, protocol, host: host.to_owned(), port });
     }
@@ -276,7 +276,7 @@ fn check_ports(entries: &[String], listeners: &[Listener]) -> Result<(), ConfigE
     let refuse = |rule: String| {
         let way_out =
             "Give each listener a port of its own; only an IPv4 and an IPv6 address may share one.";
-        Err(ConfigError::new("listeners", Some(&entries.join(",")), rule, way_out))
+        Err(config_error("listeners", Some(&entries.join(",")), rule, way_out))
     };
     for listener in listeners.iter().filter(|listener| listener.port != 0) {
         let port = listener.port;
@@ -315,7 +315,7 @@ fn inter_broker_name(
         return Ok(values.text(INTER_BROKER_PROTOCOL).unwrap_or_default().to_owned());
     };
     if values.is_set(INTER_BROKER_PROTOCOL) {
-        return Err(ConfigError::new(
+        return Err(config_error(
             INTER_BROKER,
             Some(name),
             format!("Only one of {INTER_BROKER} and {INTER_BROKER_PROTOCOL} should be set."),
@@ -324,7 +324,7 @@ fn inter_broker_name(
     }
     let upper = name.to_uppercase();
     if !protocols.contains_key(&upper) {
-        return Err(ConfigError::new(
+        return Err(config_error(
             INTER_BROKER,
             Some(name),
             format!("Listener with name {upper} defined in {INTER_BROKER} not found in {MAP}."),

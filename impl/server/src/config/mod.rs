@@ -24,16 +24,17 @@ mod unsupported;
 mod values;
 mod voters;
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
 use kraftig_security::JavaOptions;
 use kraftig_spec::types::NodeId;
 
-pub use error::{ConfigError, LoadError};
+pub use error::LoadError;
+use error::config_error;
 pub use file::{FileError, escape, parse_file, parse_properties};
 pub use groups::GroupsConfig;
+pub use kraftig_connection::{ConfigError, HostPort, Properties};
 pub use listeners::{Listener, Listeners, SecurityProtocol};
 pub use replication::ReplicationConfig;
 pub use sections::{
@@ -48,10 +49,7 @@ pub use transactions::TransactionsConfig;
 pub use typos::nearest;
 use typos::{Unknown, is_of_plugin};
 use values::Values;
-pub use voters::{HostPort, Voter};
-
-/// Keys and values as text, from a file or the command line.
-pub type Properties = BTreeMap<String, String>;
+pub use voters::Voter;
 
 /// The roles of a node: broker, controller, or both.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -185,7 +183,7 @@ impl Config {
         if values.int("node.id") != values.int("broker.id") {
             let rule = "You must set `node.id` to the same value as `broker.id`.";
             let set = originals.get("broker.id").map(String::as_str);
-            return Err(ConfigError::new("broker.id", set, rule, "Remove broker.id."));
+            return Err(config_error("broker.id", set, rule, "Remove broker.id."));
         }
         let roles = values.list("process.roles");
         let log_dirs: Vec<PathBuf> = match values.list("log.dirs") {

@@ -11,7 +11,7 @@ use std::path::{Component, Path, PathBuf};
 use kraftig_log::properties::{self, Encoding};
 use kraftig_security::JavaPattern;
 
-use super::error::is_secret;
+use super::error::{config_error, is_secret};
 use super::security::{JAAS_FILE, definition_of, security_key};
 use super::values::entries;
 use super::{ConfigError, Properties, definitions};
@@ -66,7 +66,7 @@ pub(super) fn resolve(
             if let Some(class) = providers.class(name) {
                 let found = providers.look_up(class, &variable).map_err(|why| {
                     let (rule, way_out) = why.explain(text, is_secret(key));
-                    ConfigError::new(key, Some(value.as_str()), rule, way_out)
+                    config_error(key, Some(value.as_str()), rule, way_out)
                 })?;
                 resolved.push_str(&found);
             } else if is_secret(key) {
@@ -109,7 +109,7 @@ pub(super) fn resolve_dynamic(
     let is_of_store = name.starts_with("ssl.keystore.") || name.starts_with("ssl.truststore.");
     if !is_of_store && !is_password(key) && Variable::first(value).is_some() {
         let rule = format!("{key} cannot have a variable in a change while the node runs.");
-        return Err(ConfigError::new(key, Some(value), rule, "Write the value itself."));
+        return Err(config_error(key, Some(value), rule, "Write the value itself."));
     }
     let sources = [dynamic, file];
     let all = sources.iter().flat_map(|source| source.iter());
@@ -126,7 +126,7 @@ pub(super) fn resolve_dynamic(
     resolve(&mut properties, &environment, &mut warnings)?;
     if !warnings.is_empty() && !is_password(key) {
         let rule = format!("{key} has a variable that no config provider replaces.");
-        return Err(ConfigError::new(key, Some(value), rule, "Write the value itself."));
+        return Err(config_error(key, Some(value), rule, "Write the value itself."));
     }
     Ok(properties.remove(key).unwrap_or_default())
 }
@@ -144,7 +144,7 @@ pub(crate) fn conceal_variables(error: ConfigError, dynamic: &Properties) -> Con
     }
     tracing::warn!("Invalid dynamic value of {}: {} {}", error.key, error.rule, error.way_out);
     let rule = format!("{} is not valid with the values of the variables.", error.key);
-    ConfigError::new(&error.key, None, rule, "The log of the node has the cause.")
+    config_error(&error.key, None, rule, "The log of the node has the cause.")
 }
 
 fn is_password(key: &str) -> bool {
@@ -170,7 +170,7 @@ pub(super) fn check_passwords(properties: &Properties) -> Result<(), ConfigError
             let way_out = format!(
                 "Write the value itself, or ${{env:NAME}} with {PROVIDERS}=env and {PROVIDERS}.env.class={PACKAGE}EnvVarConfigProvider. Java options apply only to JAAS files."
             );
-            return Err(ConfigError::new(key, Some(value), rule, way_out));
+            return Err(config_error(key, Some(value), rule, way_out));
         }
     }
     Ok(())

@@ -1,8 +1,7 @@
 //! Keys of earlier releases that Kafka 4.2 no longer has, and their replacements.
 
-use super::Properties;
-use super::error::ConfigError;
 use super::values::entries;
+use super::{ConfigError, Properties, config_error};
 
 /// The removed keys and their replacements.
 const REPLACED: [(&str, &str); 10] = [
@@ -46,7 +45,7 @@ pub(super) fn check_zookeeper(properties: &Properties) -> Result<(), ConfigError
          Topics of the old cluster can only be kept by a migration with Kafka 3.9.",
         lines.join("\n        ")
     );
-    Err(ConfigError::new("process.roles", None, rule, way_out))
+    Err(config_error("process.roles", None, rule, way_out))
 }
 
 /// Returns the keys that must be changed in the configuration of a broker with `ZooKeeper`.

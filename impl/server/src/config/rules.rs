@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::error::ConfigError;
 use super::typos::nearest;
 use super::values::Values;
-use super::{Config, Listener, Listeners, Roles, controller_names, groups};
+use super::{
+    Config, ConfigError, Listener, Listeners, Roles, config_error, controller_names, groups,
+};
 
 const NAMES: &str = "controller.listener.names";
 const VOTERS: &str = "controller.quorum.voters";
@@ -47,7 +48,7 @@ fn refuse<T>(
     rule: impl Into<String>,
     way_out: impl Into<String>,
 ) -> Result<T, ConfigError> {
-    Err(ConfigError::new(key, values.show(key).as_deref(), rule, way_out))
+    Err(config_error(key, values.show(key).as_deref(), rule, way_out))
 }
 
 fn logs(config: &Config, values: &Values) -> Result<(), ConfigError> {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::error::ConfigError;
 use super::values::{Values, entries, trim};
 use super::voters::is_host;
+use super::{ConfigError, config_error};
 
 /// `controller.quorum.*`: the timing of the metadata quorum (KIP-595).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -221,7 +221,7 @@ fn max_connections_per_ip_overrides(values: &Values) -> Result<Vec<(String, i32)
     let key = "max.connections.per.ip.overrides";
     let refuse = |rule: String| {
         let way_out = format!("Write host:limit, with commas between them: {key}=localhost:100");
-        ConfigError::new(key, values.text(key), rule, way_out)
+        config_error(key, values.text(key), rule, way_out)
     };
     entries(values.text(key).unwrap_or_default())
         .into_iter()

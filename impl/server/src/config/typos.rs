@@ -1,7 +1,6 @@
 //! Suggestions for unknown names.
 
-use super::error::ConfigError;
-use super::{Properties, by_listener, definitions, providers, removed};
+use super::{ConfigError, Properties, by_listener, definitions, providers, removed};
 
 /// Maximum number of letters that a typing error adds, removes, replaces or swaps.
 const MAX_TYPO_LETTERS: usize = 3;

@@ -5,7 +5,7 @@ use kraftig_security::classes;
 use super::definitions::{self, Definition, Effect};
 use super::replication::RACK_AWARE;
 use super::security::definition_of;
-use super::{Config, ConfigError};
+use super::{Config, ConfigError, config_error};
 
 const SELECTOR: &str = "replica.selector.class";
 
@@ -19,7 +19,7 @@ impl Config {
                 "Unsupported value for configuration {SELECTOR}: This node does not load Java classes."
             );
             let way_out = format!("Remove {SELECTOR}, or set it to {RACK_AWARE}.");
-            return Err(ConfigError::new(SELECTOR, selector, rule, way_out));
+            return Err(config_error(SELECTOR, selector, rule, way_out));
         }
         for key in definitions::broker() {
             check_default(key, key.name, self.values.show(key.name).as_deref())?;
@@ -43,7 +43,7 @@ fn check_default(
     match definition.effect {
         Effect::OnlyDefault(reason) if value != definition.default_value() && !is_built_in => {
             let rule = format!("Unsupported value for configuration {key}: {reason}");
-            Err(ConfigError::new(key, value, rule, format!("Remove {key}.")))
+            Err(config_error(key, value, rule, format!("Remove {key}.")))
         }
         _ => Ok(()),
     }

@@ -1,8 +1,7 @@
 //! Parses the values of a configuration according to their definitions.
 
 use super::definitions::{self, Default, Definition, Kind, Rule};
-use super::error::ConfigError;
-use super::{Properties, voters};
+use super::{ConfigError, Properties, config_error, voters};
 
 /// A value with the type of its key.
 #[derive(Clone, Debug, PartialEq)]
@@ -155,7 +154,7 @@ fn missing(key: &'static str) -> ConfigError {
         }
     };
     let rule = format!("Missing required configuration \"{key}\" which has no default value.");
-    ConfigError::new(key, None, rule, way_out)
+    config_error(key, None, rule, way_out)
 }
 
 fn parse(
@@ -168,7 +167,7 @@ fn parse(
     let invalid = |why: &str| {
         let shown = if definition.is_sensitive() { "[hidden]" } else { text };
         let rule = format!("Invalid value {shown} for configuration {name}: {why}");
-        ConfigError::new(name, Some(text), rule, way_out(definition))
+        config_error(name, Some(text), rule, way_out(definition))
     };
     let no_number = || invalid(&format!("Not a number of type {}", definition.kind.name()));
     let value = match definition.kind {
@@ -189,7 +188,7 @@ fn parse(
     check(definition.rule, &value).map_err(|why| {
         let shown = value.show().unwrap_or_default();
         let rule = format!("Invalid value {shown} for configuration {name}: {why}");
-        ConfigError::new(name, Some(text), rule, way_out(definition))
+        config_error(name, Some(text), rule, way_out(definition))
     })?;
     if definition.rule == Rule::Voters {
         voters::parse_voters(text)?;
@@ -268,7 +267,7 @@ fn list(
             once.join(",")
         ));
     }
-    let refuse = |rule: String| Err(ConfigError::new(name, Some(text), rule, way_out(definition)));
+    let refuse = |rule: String| Err(config_error(name, Some(text), rule, way_out(definition)));
     if once.is_empty() && !may_be_empty {
         let valid = match options {
             [] => "any non-empty value".to_owned(),

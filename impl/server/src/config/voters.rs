@@ -1,11 +1,9 @@
 //! Parses `controller.quorum.voters` and `controller.quorum.bootstrap.servers`.
 
-use std::fmt;
-
 use kraftig_spec::types::NodeId;
 
-use super::error::ConfigError;
 use super::values::{entries, trim};
+use super::{ConfigError, HostPort, config_error};
 
 /// A static voter of the metadata quorum (KIP-595).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,22 +14,6 @@ pub struct Voter {
     pub address: HostPort,
 }
 
-/// A host name or address and a port.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HostPort {
-    /// The host without the brackets of an IPv6 address.
-    pub host: String,
-    /// The port. Not 0, unless the node only listens there.
-    pub port: u16,
-}
-
-impl fmt::Display for HostPort {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { host, port } = self;
-        if host.contains(':') { write!(f, "[{host}]:{port}") } else { write!(f, "{host}:{port}") }
-    }
-}
-
 const VOTERS: &str = "controller.quorum.voters";
 const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 
@@ -39,7 +21,7 @@ const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 pub(super) fn parse_voters(text: &str) -> Result<Vec<Voter>, ConfigError> {
     let refuse = |rule: String| {
         let way_out = "Write each voter as id@host:port, with commas between them: controller.quorum.voters=1@localhost:9093";
-        ConfigError::new(VOTERS, Some(text), rule, way_out)
+        config_error(VOTERS, Some(text), rule, way_out)
     };
     let form = "Each entry should be in the form `{id}@{host}:{port}`.";
     entries(text)
@@ -74,7 +56,7 @@ pub(super) fn parse_bootstrap_servers(text: &str) -> Result<Vec<HostPort>, Confi
                         "Failed to parse host name from {entry} for the configuration {BOOTSTRAP_SERVERS}. Each entry should be in the form \"{{host}}:{{port}}\""
                     );
                     let way_out = "Write each controller as host:port, with commas between them.";
-                    ConfigError::new(BOOTSTRAP_SERVERS, Some(text), rule, way_out)
+                    config_error(BOOTSTRAP_SERVERS, Some(text), rule, way_out)
                 }
                 NoHostPort::Port(port) => out_of_range(BOOTSTRAP_SERVERS, text, &port),
             })
@@ -94,7 +76,7 @@ pub(super) enum NoHostPort {
 pub(super) const PORTS: &str = "Write a port from 1 to 65535.";
 
 fn out_of_range(key: &str, text: &str, port: &str) -> ConfigError {
-    ConfigError::new(key, Some(text), format!("port out of range:{port}"), PORTS)
+    config_error(key, Some(text), format!("port out of range:{port}"), PORTS)
 }
 
 /// Parses a port.

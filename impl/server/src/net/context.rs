@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn principals_are_written_as_stock_brokers_write_them() {
+    fn principals_are_written_as_by_kafka() {
         let anonymous = Bytes::from_static(b"\0\0\x05User\x0aANONYMOUS\0\0");
         assert_eq!(Principal::ANONYMOUS.encode().unwrap(), anonymous);
         let alice = Bytes::from_static(b"\0\0\x05User\x06alice\x01\0");

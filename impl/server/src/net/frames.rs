@@ -5,9 +5,9 @@ use std::io;
 use std::pin::pin;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kraftig_connection::refused_request;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use super::foreign::refused_request;
 use super::slot::{ConnectionSlot, GaveUp, SMALL};
 
 /// Maximum size of the buffer that is allocated for a frame before its bytes arrive. Above, the buffer grows with the received bytes.

@@ -12,7 +12,6 @@ pub mod client;
 mod connection;
 mod context;
 mod failures;
-mod foreign;
 mod frames;
 mod handshake;
 mod limits;

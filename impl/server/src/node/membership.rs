@@ -283,7 +283,11 @@ mod tests {
         assert_eq!(needed(&voters, newer.clone(), false), Some(ChangeVoters::Update(newer)));
 
         let new = voter(3, 3, 9095);
-        assert_eq!(needed(&voters, new.clone(), false), None, "it was not told to, or was removed");
+        assert_eq!(
+            needed(&voters, new.clone(), false),
+            None,
+            "it is not configured to join, or was removed"
+        );
         assert_eq!(needed(&voters, new.clone(), true), Some(ChangeVoters::Add(new)));
         let (lost, reformatted) = (voter(2, 2, 9094).replica, voter(2, 4, 9094));
         assert_eq!(needed(&voters, reformatted.clone(), false), None);

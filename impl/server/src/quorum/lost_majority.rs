@@ -219,9 +219,9 @@ mod tests {
     use std::time::Duration;
 
     use super::super::links::Peer;
-    use super::super::storage::data_batch;
     use super::*;
     use crate::net::client::SharedSecurity;
+    use crate::quorum::storage::data_batch;
 
     fn options(directory: &Path) -> QuorumOptions {
         let ids = [1, 2, 3].map(NodeId);

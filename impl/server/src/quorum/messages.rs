@@ -321,7 +321,7 @@ mod tests {
 
     /// Messages that were recorded in a quorum of three Apache Kafka 4.2.0 nodes.
     #[test]
-    fn requests_are_those_of_stock_kafka() {
+    fn requests_are_those_of_kafka() {
         let sender = |port| Sender {
             cluster_id: Str::from("4L6g3nShT-eMCtK--X86sw"),
             endpoints: vec![Endpoint {

@@ -2,7 +2,7 @@
 //!
 //! A [`Driver`] owns the protocol's state and the metadata log. It passes events to the protocol, runs the effects in order, and
 //! flushes once for everything that was appended in the meantime (group commit). It makes no decisions about epochs, voters or
-//! offsets. Time, randomness and network are a [`World`]: a thread with channels in a node ([`start`]), and simulated in
+//! offsets. Time, randomness and network are an [`Environment`]: a thread with channels in a node ([`start`]), and simulated in
 //! simulations.
 
 mod driver;
@@ -35,7 +35,7 @@ use kraftig_spec::types::{Epoch, NodeId, Offset, ReplicaKey, SnapshotId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 
 use crate::net::client::SharedSecurity;
-pub use driver::{Driver, DriverOptions, World};
+pub use driver::{Driver, DriverOptions, Environment};
 pub use error::QuorumError;
 pub(crate) use identity::REACHED_ITSELF;
 pub use links::Peer;

@@ -10,7 +10,7 @@ use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 use tokio::sync::mpsc::{Receiver, channel};
 use tokio::sync::{Semaphore, oneshot, watch};
 
-use super::driver::{Driver, DriverOptions, World};
+use super::driver::{Driver, DriverOptions, Environment};
 use super::links::{Addresses, Links, LinksOptions, Outcomes, Peer};
 use super::messages::Sender;
 use super::tracer::Tracer;
@@ -79,8 +79,8 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         },
         peers,
     );
-    let world = Node { began: Instant::now(), events, status, fixed, voters, links };
-    let mut driver = Driver::recover(options, world)?;
+    let env = Node { began: Instant::now(), events, status, fixed, voters, links };
+    let mut driver = Driver::recover(options, env)?;
     driver.publish_voters();
     let handle = QuorumHandle {
         local,
@@ -138,7 +138,7 @@ enum ReplySender {
     Snapshot(oneshot::Sender<(Response<Bytes>, Bytes)>),
 }
 
-/// The real world of a node's driver.
+/// The real environment of a node's driver.
 struct Node {
     began: Instant,
     events: tokio::sync::mpsc::Sender<QuorumEvent>,
@@ -155,7 +155,7 @@ impl Node {
     }
 }
 
-impl World for Node {
+impl Environment for Node {
     type Reply = ReplySender;
 
     fn now(&self) -> Duration {
@@ -214,7 +214,7 @@ fn run(mut driver: Driver<Node>, queue: &mpsc::Receiver<Command>) {
         }
         Err(error) => {
             tracing::error!("The quorum stops: {error}");
-            driver.world().notify_controller(QuorumEvent::Stopped(error));
+            driver.env().notify_controller(QuorumEvent::Stopped(error));
         }
     }
 }
@@ -227,7 +227,7 @@ fn serve(
     let mut leaving: Option<(oneshot::Sender<()>, Duration)> = None;
     loop {
         driver.settle()?;
-        let now = driver.world().now();
+        let now = driver.env().now();
         if let Some((reply, _)) =
             leaving.take_if(|(_, until)| !driver.is_leaving() || *until <= now)
         {
@@ -260,7 +260,7 @@ fn serve(
                 Ok(Command::Unreachable { node }) => driver.unreachable(node)?,
                 Ok(Command::Located { peer, itself, place }) => {
                     drop(place);
-                    driver.world().located(peer, itself);
+                    driver.env().located(peer, itself);
                 }
                 Ok(Command::ChangeVoters { change, when, reply, appended }) => {
                     let _ = appended.send(driver.change_voters(change, when, reply)?);
@@ -278,7 +278,7 @@ fn serve(
                 Ok(Command::Resign) => driver.resign()?,
                 Ok(Command::Leave { reply }) => {
                     driver.resign()?;
-                    leaving = Some((reply, driver.world().now() + RESIGNATION_TIMEOUT));
+                    leaving = Some((reply, driver.env().now() + RESIGNATION_TIMEOUT));
                 }
                 Ok(Command::Stop { reply }) => {
                     driver.settle()?;

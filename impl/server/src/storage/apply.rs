@@ -47,12 +47,23 @@ impl<'a> New<'a> {
     }
 }
 
+type TopicChange<'a> = DiffItem<'a, 'a, TopicId, Arc<Topic>>;
+
+/// The changes of this node's partitions that an image requires, apart from deletions.
+struct Plan<'a> {
+    to_make: Vec<New<'a>>,
+    /// Existing partitions with their new metadata.
+    to_update: Vec<(Arc<Partition>, &'a Arc<controller::Partition>)>,
+    /// The number of new unused partitions by log directory.
+    new_unused: Vec<usize>,
+}
+
 /// A log that was on the disk, and its high watermark.
 type Opened = (Log, i64);
 
 /// Whether a replica has to process a change. Most changes are of directories only, and the partition may be locked by a write to a
 /// slow disk. A leader always needs the latest partition epoch.
-fn is_news(old: &controller::Partition, new: &controller::Partition) -> bool {
+fn needs_update(old: &controller::Partition, new: &controller::Partition) -> bool {
     (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch)
         || old.isr != new.isr
         || old.replicas != new.replicas
@@ -78,88 +89,11 @@ impl ReplicaManager {
         let changes: Vec<_> = old.topics.diff(&new.topics).collect();
         let mut gone = Vec::new();
         let mut roles = RoleChanges::default();
-        for change in &changes {
-            match change {
-                DiffItem::Remove(_, topic) => {
-                    roles.remove(topic, self.node_id);
-                    self.delete(topic, &mut gone);
-                }
-                DiffItem::Update { old: (_, before), new: (_, topic) } => {
-                    self.delete_reassigned(before, topic, &mut gone);
-                }
-                DiffItem::Add(..) => {}
-            }
-        }
+        self.apply_deletions(&changes, &mut roles, &mut gone);
         let defaults = Arc::new(TopicConfig::of(new, &self.settings, self.node_id, ""));
-        // At startup, a missing partition may be in a log directory that is offline.
-        let may_wait =
-            !is_first || !self.directories.iter().any(|directory| directory.is_offline());
-        let mut to_make = Vec::new();
-        let mut news = Vec::new();
-        // The number of new unused partitions by log directory.
-        let mut new_unused = vec![0; self.directories.len()];
-        for change in &changes {
-            let (before, topic) = match change {
-                DiffItem::Add(_, topic) => (None, topic),
-                DiffItem::Update { old: (_, before), new: (_, topic) } => (Some(before), topic),
-                DiffItem::Remove(..) => continue,
-            };
-            // Evaluated lazily: the configuration may list thousands of throttled replicas, and most changes do not need it.
-            let config = LazyCell::new(|| self.topic_config(new, &topic.name, &defaults));
-            let is_found = found.iter().flatten().any(|found| found.has_any_of(&topic.name));
-            for (index, partition) in &topic.partitions {
-                let known = before.and_then(|before| before.partitions.get(index));
-                if known.is_some_and(|known| known == partition) {
-                    continue;
-                }
-                roles.add(&topic.name, known.map(|known| &**known), partition, self.node_id);
-                if !partition.replicas.contains(&self.node_id) {
-                    continue;
-                }
-                if let Some(known) = known
-                    && let Some(here) = self.hosted(topic.id, *index)
-                {
-                    if is_news(known, partition) {
-                        news.push((here, partition));
-                    }
-                    continue;
-                }
-                let found = found
-                    .as_mut()
-                    .filter(|_| is_found)
-                    .and_then(|found| self.remove_found(found, topic, *index, partition));
-                let named = self.named_directory(partition);
-                if let Some(named) = named.filter(|_| found.is_none() && may_wait)
-                    && self.is_unused(partition)
-                    && !(new.has_directory_assignment() && partition.directories.is_empty())
-                {
-                    new_unused[named] += usize::from(known.is_none());
-                    continue;
-                }
-                let (directory, log) = found.unzip();
-                let (log, high_watermark) = log.flatten().unzip();
-                let new = New::empty(topic, *index, partition, Arc::clone(&config), directory);
-                to_make.push(New {
-                    log,
-                    high_watermark: high_watermark.unwrap_or_default(),
-                    ..new
-                });
-            }
-        }
-        for (directory, found) in self.directories.iter().zip(found.unwrap_or_default()) {
-            let left = if new.unreplayed.is_none() {
-                recovery::set_aside(directory, found.replicas, &mut gone)
-            } else {
-                if !found.replicas.is_empty() {
-                    tracing::warn!(
-                        "{} has unknown partitions. Their directories are not renamed, because this node cannot read all of the metadata",
-                        directory.path.display()
-                    );
-                }
-                found.replicas
-            };
-            Self::leave(directory, left);
-        }
+        let Plan { mut to_make, to_update, new_unused } =
+            self.plan(&changes, new, &defaults, found.as_deref_mut(), &mut roles);
+        self.set_aside_unknown(found.unwrap_or_default(), new, &mut gone);
         let may_create = self.stale_entries.forget(&self.directories, gone);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
@@ -191,11 +125,120 @@ impl ReplicaManager {
         for (here, config) in configured {
             here.set_config(config);
         }
-        for (here, partition) in news {
+        for (here, partition) in to_update {
             here.update_metadata(partition::known(partition, here.config().min_insync_replicas));
         }
         self.cluster.notify_leaderships();
         roles.log();
+    }
+
+    /// Deletes the partitions of deleted topics, and those that were reassigned to other brokers.
+    fn apply_deletions(
+        &self,
+        changes: &[TopicChange<'_>],
+        roles: &mut RoleChanges,
+        gone: &mut Vec<(Arc<str>, i32)>,
+    ) {
+        for change in changes {
+            match change {
+                DiffItem::Remove(_, topic) => {
+                    roles.remove(topic, self.node_id);
+                    self.delete(topic, gone);
+                }
+                DiffItem::Update { old: (_, before), new: (_, topic) } => {
+                    self.delete_reassigned(before, topic, gone);
+                }
+                DiffItem::Add(..) => {}
+            }
+        }
+    }
+
+    /// Determines the partitions to create and to update. At startup, removes those that the image `new` contains from the ones `found` on the disk.
+    fn plan<'a>(
+        &self,
+        changes: &[TopicChange<'a>],
+        new: &Image,
+        defaults: &Arc<TopicConfig>,
+        mut found: Option<&mut [FoundIn]>,
+        roles: &mut RoleChanges,
+    ) -> Plan<'a> {
+        // At startup, a missing partition may be in a log directory that is offline.
+        let may_wait =
+            found.is_none() || !self.directories.iter().any(|directory| directory.is_offline());
+        let mut to_make = Vec::new();
+        let mut to_update = Vec::new();
+        let mut new_unused = vec![0; self.directories.len()];
+        for change in changes {
+            let (before, topic) = match *change {
+                DiffItem::Add(_, topic) => (None, topic),
+                DiffItem::Update { old: (_, before), new: (_, topic) } => (Some(before), topic),
+                DiffItem::Remove(..) => continue,
+            };
+            // Evaluated lazily: the configuration may list thousands of throttled replicas, and most changes do not need it.
+            let config = LazyCell::new(|| self.topic_config(new, &topic.name, defaults));
+            let is_found = found
+                .as_deref()
+                .unwrap_or_default()
+                .iter()
+                .any(|found| found.has_any_of(&topic.name));
+            for (index, partition) in &topic.partitions {
+                let known = before.and_then(|before| before.partitions.get(index));
+                if known.is_some_and(|known| known == partition) {
+                    continue;
+                }
+                roles.add(&topic.name, known.map(|known| &**known), partition, self.node_id);
+                if !partition.replicas.contains(&self.node_id) {
+                    continue;
+                }
+                if let Some(known) = known
+                    && let Some(here) = self.hosted(topic.id, *index)
+                {
+                    if needs_update(known, partition) {
+                        to_update.push((here, partition));
+                    }
+                    continue;
+                }
+                let found = found
+                    .as_deref_mut()
+                    .filter(|_| is_found)
+                    .and_then(|found| self.remove_found(found, topic, *index, partition));
+                let named = self.named_directory(partition);
+                if let Some(named) = named.filter(|_| found.is_none() && may_wait)
+                    && self.is_unused(partition)
+                    && !(new.has_directory_assignment() && partition.directories.is_empty())
+                {
+                    new_unused[named] += usize::from(known.is_none());
+                    continue;
+                }
+                let (directory, log) = found.unzip();
+                let (log, high_watermark) = log.flatten().unzip();
+                let new = New::empty(topic, *index, partition, Arc::clone(&config), directory);
+                to_make.push(New {
+                    log,
+                    high_watermark: high_watermark.unwrap_or_default(),
+                    ..new
+                });
+            }
+        }
+        Plan { to_make, to_update, new_unused }
+    }
+
+    /// Renames the partitions on the disk that the first image does not contain.
+    fn set_aside_unknown(&self, found: Vec<FoundIn>, new: &Image, gone: &mut Vec<(Arc<str>, i32)>) {
+        for (directory, found) in self.directories.iter().zip(found) {
+            let left = if new.unreplayed.is_none() {
+                recovery::set_aside(directory, found.replicas, gone)
+            } else {
+                if !found.replicas.is_empty() {
+                    tracing::warn!(
+                        "{} has unknown partitions. Their directories are not renamed, because this node cannot read all of the metadata",
+                        directory.path.display()
+                    );
+                }
+                found.replicas
+            };
+            Self::leave(directory, left);
+        }
     }
 
     fn topic_config(

@@ -13,9 +13,9 @@ use kraftig_wire::messages::envelope_request::EnvelopeRequest;
 use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use kraftig_wire::{ErrorCode, Message, Reader, Request, decode_request_header};
 
+use crate::Cluster;
 use crate::relay::{self, Relay};
-use crate::separate::Cluster;
-use crate::topics::create;
+use crate::requests::create;
 use crate::{BROKER, connect, fresh};
 
 /// Records the requests that create topics, and their clients.
@@ -56,7 +56,7 @@ async fn automatic_creation_is_requested_on_behalf_of_the_client() {
         ..MetadataRequest::default()
     };
     let mut client = connect(&broker, BROKER).await;
-    while client.ask(4, &request).await.topics[0].error_code != 0 {
+    while client.call(4, &request).await.topics[0].error_code != 0 {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     let client = Some(Bytes::from_static(b"\0\0\x05User\x0aANONYMOUS\0\0"));
@@ -76,17 +76,17 @@ async fn automatic_creation_on_the_active_controller_uses_the_quota_of_the_clien
         ops: vec![OpData { key: "controller_mutation_rate".into(), value: 0.001, remove: false }],
     };
     let quota = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
-    assert_eq!(client.ask(1, &quota).await.entries[0].error_code, 0);
+    assert_eq!(client.call(1, &quota).await.entries[0].error_code, 0);
     let topic = MetadataRequestTopic { name: Some("t".into()), ..Default::default() };
     let request = MetadataRequest {
         topics: Some(vec![topic]),
         allow_auto_topic_creation: true,
         ..MetadataRequest::default()
     };
-    while client.ask(4, &request).await.topics[0].error_code != 0 {
+    while client.call(4, &request).await.topics[0].error_code != 0 {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    let created = client.ask(7, &create(&["next"], 1)).await;
+    let created = client.call(7, &create(&["next"], 1)).await;
     assert_eq!(ErrorCode(created.topics[0].error_code), ErrorCode::THROTTLING_QUOTA_EXCEEDED);
     node.stop().await;
 }

@@ -33,7 +33,7 @@ async fn the_cluster_begins_with_the_records_of_the_snapshot() {
     };
     for _ in 0..2 {
         let node = start(dir.path(), &[]).await;
-        let features = connect(&node, BROKER).await.ask(4, &request).await.finalized_features;
+        let features = connect(&node, BROKER).await.call(4, &request).await.finalized_features;
         let found: Vec<_> = features.iter().map(|it| (&*it.name, it.max_version_level)).collect();
         assert_eq!(found, levels);
         node.stop().await;

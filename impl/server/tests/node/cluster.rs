@@ -26,7 +26,7 @@ async fn api_versions() {
     let mut client = connect(&node, BROKER).await;
     for version in 0..=4 {
         let request = if version < 3 { ApiVersionsRequest::default() } else { software() };
-        let response = client.ask(version, &request).await;
+        let response = client.call(version, &request).await;
         assert_eq!(response.error_code, 0, "version {version}");
         let metadata =
             response.api_keys.iter().find(|api| api.api_key == MetadataRequest::KEY).unwrap();
@@ -41,7 +41,7 @@ async fn api_versions() {
         }
         assert_eq!(response.finalized_features.len(), if version < 3 { 0 } else { 2 });
     }
-    let nameless = client.ask(4, &ApiVersionsRequest::default()).await;
+    let nameless = client.call(4, &ApiVersionsRequest::default()).await;
     assert_eq!(nameless.error_code, ErrorCode::INVALID_REQUEST.0);
 
     // A request with an unsupported version gets a response of version 0: correlation id, error 35, ApiVersions 0 to 4.
@@ -58,7 +58,7 @@ async fn brokers_and_controllers() {
     let mut client = connect(&node, BROKER).await;
     let no_topics = MetadataRequest { topics: Some(Vec::new()), ..MetadataRequest::default() };
     for version in 0..=13 {
-        let response = client.ask(version, &no_topics).await;
+        let response = client.call(version, &no_topics).await;
         let [broker] = &response.brokers[..] else {
             panic!("{response:?}");
         };
@@ -81,7 +81,7 @@ async fn brokers_and_controllers() {
             include_cluster_authorized_operations: true,
             ..DescribeClusterRequest::default()
         };
-        let response = client.ask(2, &request(endpoint_type)).await;
+        let response = client.call(2, &request(endpoint_type)).await;
         let [node] = &response.brokers[..] else {
             panic!("{response:?}");
         };
@@ -89,9 +89,9 @@ async fn brokers_and_controllers() {
         assert_eq!(response.controller_id, 1);
         // Kafka's bits of the permitted operations on a cluster.
         assert_eq!(response.cluster_authorized_operations, 8096);
-        let other = client.ask(2, &request(3 - endpoint_type)).await;
+        let other = client.call(2, &request(3 - endpoint_type)).await;
         assert_eq!(other.error_code, ErrorCode::MISMATCHED_ENDPOINT_TYPE.0);
-        let refused = client.ask(2, &request(9)).await;
+        let refused = client.call(2, &request(9)).await;
         assert_eq!(refused.error_code, ErrorCode::UNSUPPORTED_ENDPOINT_TYPE.0);
     }
     // A controller listener does not support Metadata, and closes the connection.
@@ -122,7 +122,7 @@ async fn configurations_and_coordinators() {
         include_synonyms: true,
         include_documentation: false,
     };
-    let response = client.ask(4, &request).await;
+    let response = client.call(4, &request).await;
     let errors: Vec<i16> = response.results.iter().map(|one| one.error_code).collect();
     assert_eq!(errors, [0, 0, 42, 0, 3, 17]);
     let hours = &response.results[0].configs[0];
@@ -142,7 +142,7 @@ async fn configurations_and_coordinators() {
             coordinator_keys: if version < 4 { Vec::new() } else { vec![Str::from("g")] },
             ..FindCoordinatorRequest::default()
         };
-        let response = client.ask(version, &request).await;
+        let response = client.call(version, &request).await;
         let error = match response.coordinators.first() {
             Some(coordinator) => coordinator.error_code,
             None => response.error_code,
@@ -159,7 +159,7 @@ async fn a_directory_has_one_node() {
     assert!(matches!(second, Err(NodeError::Lock(_))));
     assert!(dir.path().join(".lock").exists(), "the first node's");
     let mut client = connect(&node, BROKER).await;
-    client.ask(0, &ApiVersionsRequest::default()).await;
+    client.call(0, &ApiVersionsRequest::default()).await;
     node.stop().await;
     assert!(!dir.path().join(".lock").exists());
     assert!(dir.path().join(CLEAN_SHUTDOWN).exists());

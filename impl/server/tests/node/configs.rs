@@ -24,7 +24,7 @@ use kraftig_wire::{ErrorCode, Str};
 
 use crate::client::Client;
 use crate::directories::produce;
-use crate::topics::create;
+use crate::requests::create;
 use crate::{BROKER, CONTROLLER, connect, format, fresh, start};
 
 const TOPIC: i8 = 2;
@@ -53,7 +53,7 @@ async fn alter(
     resources: Vec<AlterConfigsResource>,
 ) -> Vec<(ErrorCode, Option<Str>)> {
     let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
-    let responses = client.ask(1, &request).await.responses.into_iter();
+    let responses = client.call(1, &request).await.responses.into_iter();
     responses.map(|one| (ErrorCode(one.error_code), one.error_message)).collect()
 }
 
@@ -65,7 +65,7 @@ async fn describe(client: &mut Client, kind: i8, name: &str, key: &str) -> (Opti
         configuration_keys: Some(vec![Str::from(key)]),
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let mut results = client.ask(4, &request).await.results;
+    let mut results = client.call(4, &request).await.results;
     let config = results[0].configs.pop();
     config.map_or((None, 0), |config| (config.value, config.config_source))
 }
@@ -73,7 +73,7 @@ async fn describe(client: &mut Client, kind: i8, name: &str, key: &str) -> (Opti
 async fn with_topic(more: &[(&str, &str)]) -> (tempfile::TempDir, Node, Client) {
     let (dir, node) = fresh(more).await;
     let mut client = connect(&node, BROKER).await;
-    client.ask(7, &create(&["t"], 1)).await;
+    client.call(7, &create(&["t"], 1)).await;
     (dir, node, client)
 }
 
@@ -114,7 +114,7 @@ async fn a_change_takes_effect_at_once_and_stays() {
     };
     let request = AlterConfigsRequest { resources: vec![resource], validate_only: false };
     for version in 0..=2 {
-        let response = client.ask(version, &request).await.responses.remove(0);
+        let response = client.call(version, &request).await.responses.remove(0);
         assert_eq!((response.error_code, response.error_message), (0, None), "version {version}");
     }
     assert_eq!(describe(&mut client, TOPIC, "t", SIZE).await, (Some(Str::from("21")), 3));
@@ -145,7 +145,7 @@ async fn configurations_that_kafka_4_removed_are_shown_and_can_be_deleted() {
     bootstrap::write(dir.path(), &records, 0).unwrap();
     let node = start(dir.path(), &[]).await;
     let mut client = connect(&node, BROKER).await;
-    client.ask(7, &create(&["t"], 1)).await;
+    client.call(7, &create(&["t"], 1)).await;
     for (kind, name, key, source) in old {
         assert_eq!(describe(&mut client, kind, name, key).await, (None, source), "{key}");
         let other = if kind == TOPIC { "retention.ms" } else { "log.retention.ms" };
@@ -189,7 +189,7 @@ async fn configurations_are_described_with_documentation() {
                 include_documentation,
                 ..Default::default()
             };
-            let config = client.ask(4, &request).await.results.remove(0).configs.remove(0);
+            let config = client.call(4, &request).await.results.remove(0).configs.remove(0);
             let text = text.filter(|_| include_documentation || kind == LOGGERS);
             assert_eq!(config.documentation.as_deref(), text, "{key}");
         }
@@ -233,7 +233,7 @@ async fn limits_of_connections_follow_the_configuration() {
     // The connection is closed without a response.
     assert!(connect(&node, BROKER).await.receive().await.is_none());
     assert_eq!(alter(&mut client, vec![change(NODE, "1", key, None)]).await, [FINE]);
-    connect(&node, BROKER).await.ask(7, &create(&["u"], 1)).await;
+    connect(&node, BROKER).await.call(7, &create(&["u"], 1)).await;
     node.stop().await;
 }
 
@@ -252,10 +252,10 @@ async fn quotas_credentials_and_subscriptions_are_returned() {
     let entry = |name| quotas::EntryData { entity: vec![user(name)], ops: vec![rate.clone()] };
     let request =
         AlterClientQuotasRequest { entries: vec![entry("alice"), entry("")], validate_only: false };
-    let entries = client.ask(1, &request).await.entries;
+    let entries = client.call(1, &request).await.entries;
     let errors: Vec<i16> = entries.iter().map(|entry| entry.error_code).collect();
     assert_eq!(errors, [0, ErrorCode::INVALID_REQUEST.0]);
-    let found = client.ask(1, &DescribeClientQuotasRequest::default()).await.entries.unwrap();
+    let found = client.call(1, &DescribeClientQuotasRequest::default()).await.entries.unwrap();
     assert_eq!((found.len(), found[0].values[0].value), (1, 1024.0));
 
     let upsertion = ScramCredentialUpsertion {
@@ -266,9 +266,9 @@ async fn quotas_credentials_and_subscriptions_are_returned() {
     };
     let request =
         AlterUserScramCredentialsRequest { upsertions: vec![upsertion], ..Default::default() };
-    assert_eq!(client.ask(0, &request).await.results[0].error_code, 0);
+    assert_eq!(client.call(0, &request).await.results[0].error_code, 0);
     let all = DescribeUserScramCredentialsRequest::default();
-    let found = client.ask(0, &all).await.results.remove(0);
+    let found = client.call(0, &all).await.results.remove(0);
     let info = &found.credential_infos[0];
     assert_eq!((&*found.user, info.mechanism, info.iterations), ("alice", 2, 4096));
 
@@ -276,7 +276,7 @@ async fn quotas_credentials_and_subscriptions_are_returned() {
     assert_eq!(alter(&mut client, vec![interval]).await, [FINE]);
     let mut types = Vec::new();
     for version in 0..=1 {
-        let listed = client.ask(version, &ListConfigResourcesRequest::default()).await;
+        let listed = client.call(version, &ListConfigResourcesRequest::default()).await;
         let found = listed.config_resources.iter().map(|one| one.resource_type);
         types.push(found.collect::<Vec<_>>());
     }

@@ -30,7 +30,7 @@ async fn garbage_ends_its_own_connection() {
         let mut client = connect(&node, BROKER).await;
         client.send(case).await;
         assert!(client.receive().await.is_none(), "{case:?} is answered");
-        other.ask(0, &ApiVersionsRequest::default()).await;
+        other.call(0, &ApiVersionsRequest::default()).await;
     }
     node.stop().await;
 }
@@ -72,9 +72,9 @@ async fn connections_per_host_are_limited() {
     let (_dir, node) = fresh(&[("max.connections.per.ip", "2")]).await;
     let request = ApiVersionsRequest::default();
     let mut first = connect(&node, BROKER).await;
-    first.ask(0, &request).await;
+    first.call(0, &request).await;
     let mut second = connect(&node, BROKER).await;
-    second.ask(0, &request).await;
+    second.call(0, &request).await;
     let mut third = connect(&node, BROKER).await;
     assert!(third.receive().await.is_none());
     drop(first);
@@ -96,9 +96,9 @@ async fn connections_of_clients_do_not_exclude_controllers() {
     let request = ApiVersionsRequest::default();
     let mut clients = [connect(&node, BROKER).await, connect(&node, BROKER).await];
     for client in &mut clients {
-        client.ask(0, &request).await;
+        client.call(0, &request).await;
     }
-    let controller = async { connect(&node, CONTROLLER).await.ask(0, &request).await };
+    let controller = async { connect(&node, CONTROLLER).await.call(0, &request).await };
     let answer = tokio::time::timeout(Duration::from_mins(1), controller).await;
     assert_eq!(answer.expect("an answer").error_code, 0);
     node.stop().await;

@@ -8,60 +8,27 @@ use kraftig_server::Node;
 use kraftig_server::controller::records;
 use kraftig_spec::controller::Record;
 use kraftig_wire::ErrorCode;
-use kraftig_wire::batch::{BatchBuilder, batches};
-use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use kraftig_wire::batch::batches;
 use kraftig_wire::messages::metadata_request::MetadataRequest;
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
 
 use crate::client::Client;
-use crate::topics::create;
+use crate::requests::{self, create};
 use crate::{BROKER, connect, format, start};
 
 const PARTITIONS: i32 = 6;
 
 /// Produces one record to a partition of "t". Returns the error and the offset.
 pub(crate) async fn produce(client: &mut Client, index: i32) -> (ErrorCode, i64) {
-    let mut batch = BatchBuilder::new(0, -1, 0);
-    batch.push(None, Some(b"value"));
-    let data = PartitionProduceData { index, records: Some(batch.build()) };
-    let topic =
-        TopicProduceData { name: "t".into(), partition_data: vec![data], ..Default::default() };
-    let request = ProduceRequest {
-        acks: -1,
-        timeout_ms: 1000,
-        topic_data: vec![topic],
-        ..Default::default()
-    };
-    let response = client.ask(8, &request).await;
+    let request = requests::produce("t", index, -1, requests::batch(b"value"));
+    let response = client.call(8, &request).await;
     let partition = &response.responses[0].partition_responses[0];
     (ErrorCode(partition.error_code), partition.base_offset)
-}
-
-async fn fetch(client: &mut Client, index: i32) -> ErrorCode {
-    let partition = FetchPartition {
-        partition: index,
-        current_leader_epoch: -1,
-        partition_max_bytes: 1000,
-        ..Default::default()
-    };
-    let topic = FetchTopic { topic: "t".into(), partitions: vec![partition], ..Default::default() };
-    let request = FetchRequest {
-        replica_id: -1,
-        max_bytes: 1000,
-        session_epoch: -1,
-        topics: vec![topic],
-        ..Default::default()
-    };
-    let response = client.ask(12, &request).await;
-    ErrorCode(response.responses[0].partitions[0].error_code)
 }
 
 /// Returns the leader of each partition of "t", as seen by clients.
 async fn leaders(client: &mut Client) -> Vec<i32> {
     let topics =
-        client.ask(12, &MetadataRequest { topics: None, ..Default::default() }).await.topics;
+        client.call(12, &MetadataRequest { topics: None, ..Default::default() }).await.topics;
     let topic = topics.into_iter().find(|topic| topic.name.as_deref() == Some("t")).unwrap();
     let mut partitions = topic.partitions;
     partitions.sort_by_key(|partition| partition.partition_index);
@@ -110,7 +77,7 @@ impl Dirs {
         let dirs = Self { _root: root, good, bad, both };
         let node = dirs.start().await;
         let mut client = connect(&node, BROKER).await;
-        assert_eq!(client.ask(7, &create(&["t"], PARTITIONS)).await.topics[0].error_code, 0);
+        assert_eq!(client.call(7, &create(&["t"], PARTITIONS)).await.topics[0].error_code, 0);
         for index in 0..PARTITIONS {
             assert_eq!(produce(&mut client, index).await, (ErrorCode::NONE, 0));
         }
@@ -144,14 +111,17 @@ async fn partitions_in_an_unreadable_directory_are_not_recreated() {
             let produced = produce(&mut client, index).await;
             if is_there {
                 assert_eq!(produced.0, ErrorCode::KAFKA_STORAGE_ERROR, "partition {index}");
-                assert_eq!(fetch(&mut client, index).await, ErrorCode::KAFKA_STORAGE_ERROR);
+                assert_eq!(
+                    client.fetch("t", index, 0).await.error_code,
+                    ErrorCode::KAFKA_STORAGE_ERROR.0
+                );
             } else {
                 assert_eq!(produced, (ErrorCode::NONE, start), "partition {index}");
             }
         }
         // New partitions are created in the readable directory.
         let name = format!("new-{start}");
-        assert_eq!(client.ask(7, &create(&[&name], 2)).await.topics[0].error_code, 0);
+        assert_eq!(client.call(7, &create(&[&name], 2)).await.topics[0].error_code, 0);
         node.stop().await;
         assert_eq!(held(&dirs.good).len(), 3);
     }

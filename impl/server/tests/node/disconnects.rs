@@ -2,20 +2,16 @@
 
 use std::time::Duration;
 
-use kraftig_wire::batch::BatchBuilder;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
-use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
 };
 use kraftig_wire::{Str, encode_request_frame};
 use tokio::time::{sleep, timeout};
 
 use crate::client::Client;
-use crate::topics::create;
+use crate::requests::{self, create};
 use crate::{BROKER, connect, fresh};
 
 const TOPIC: Str = Str::from_static("t");
@@ -24,15 +20,7 @@ const LIMIT: Duration = Duration::from_mins(1);
 
 /// Returns a fetch that is pending for `max_wait_ms`, because the topic is empty.
 fn fetch(max_wait_ms: i32) -> Vec<u8> {
-    let partition = FetchPartition { partition_max_bytes: 1 << 20, ..FetchPartition::default() };
-    let topic = FetchTopic { topic: TOPIC, partitions: vec![partition], ..FetchTopic::default() };
-    let request = FetchRequest {
-        max_wait_ms,
-        min_bytes: 1,
-        max_bytes: 1 << 20,
-        topics: vec![topic],
-        ..FetchRequest::default()
-    };
+    let request = FetchRequest { max_wait_ms, min_bytes: 1, ..requests::fetch(&TOPIC, 0, 0) };
     encode_request_frame(1, None, 4, &request).unwrap().to_vec()
 }
 
@@ -43,17 +31,7 @@ fn api_versions(correlation_id: i32) -> Vec<u8> {
 
 /// Returns a request that produces one record.
 fn produce(acks: i16) -> Vec<u8> {
-    let mut batch = BatchBuilder::new(0, -1, 0);
-    batch.push(None, Some(b"value"));
-    let data = PartitionProduceData { index: 0, records: Some(batch.build()) };
-    let topic =
-        TopicProduceData { name: TOPIC, partition_data: vec![data], ..TopicProduceData::default() };
-    let request = ProduceRequest {
-        acks,
-        timeout_ms: 1000,
-        topic_data: vec![topic],
-        ..ProduceRequest::default()
-    };
+    let request = requests::produce(&TOPIC, 0, acks, requests::batch(b"value"));
     encode_request_frame(2, None, 8, &request).unwrap().to_vec()
 }
 
@@ -67,7 +45,7 @@ async fn end_offset(client: &mut Client) -> i64 {
     let topic = ListOffsetsTopic { name: TOPIC, partitions: vec![partition] };
     let request =
         ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..ListOffsetsRequest::default() };
-    client.ask(5, &request).await.topics[0].partitions[0].offset
+    client.call(5, &request).await.topics[0].partitions[0].offset
 }
 
 /// The client either closes its connection, or resets it.
@@ -75,7 +53,7 @@ async fn end_offset(client: &mut Client) -> i64 {
 async fn records_behind_a_pending_fetch_are_written() {
     let (_dir, node) = fresh(&[]).await;
     let mut other = connect(&node, BROKER).await;
-    other.ask(7, &create(&[&*TOPIC], 1)).await;
+    other.call(7, &create(&[&*TOPIC], 1)).await;
     let unfinished = &produce(1)[..50];
     for (expected, is_reset) in [(3, false), (6, true)] {
         // After a reset the fetch is cancelled, so its timeout has no effect.
@@ -104,7 +82,7 @@ async fn records_behind_a_pending_fetch_are_written() {
 async fn a_client_that_stops_sending_receives_all_responses() {
     let (_dir, node) = fresh(&[]).await;
     let mut client = connect(&node, BROKER).await;
-    client.ask(7, &create(&[&*TOPIC], 1)).await;
+    client.call(7, &create(&[&*TOPIC], 1)).await;
     client.send(&[fetch(500), api_versions(2), api_versions(3)].concat()).await;
     client.finish_sending().await;
     for id in 1..=3i32 {
@@ -126,7 +104,7 @@ async fn a_pending_fetch_ends_when_its_client_resets_the_connection() {
             return client;
         }
     };
-    connect().await.ask(7, &create(&[&*TOPIC], 1)).await;
+    connect().await.call(7, &create(&[&*TOPIC], 1)).await;
     for behind in [Vec::new(), api_versions(2)] {
         let mut client = timeout(LIMIT, connect()).await.expect("the fetch has ended");
         client.send(&[fetch(i32::MAX), behind].concat()).await;

@@ -1,11 +1,62 @@
-//! Compares the documented effects of configuration keys with the source text of the code that reads them. There is no other way to
-//! determine which keys have an effect.
+//! Compares the documentation with the source text: the functions that it names, and the keys that have an effect.
 
+use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use kraftig_server::config::definitions::{self, Effect};
 
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// Returns the text of a file, or of all files below a directory.
+fn text_below(path: &Path) -> String {
+    let Ok(entries) = fs::read_dir(path) else { return fs::read_to_string(path).unwrap() };
+    entries.map(|entry| text_below(&entry.unwrap().path())).collect()
+}
+
+fn defines(source: &str, function: &str) -> bool {
+    ['(', '<'].iter().any(|next| source.contains(&format!("fn {function}{next}")))
+}
+
+/// Checks the steps in `ARCHITECTURE.md`. Each begins with its number, a file and a function.
+#[test]
+fn architecture_names_existing_functions() {
+    let page = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
+    let mut steps = 0;
+    for line in page.lines() {
+        let parts: Vec<&str> = line.split('`').collect();
+        let [number, file, " ", function, ..] = parts[..] else { continue };
+        if !number.ends_with(". ") {
+            continue;
+        }
+        let source = fs::read_to_string(root().join(file));
+        let source = source.unwrap_or_else(|error| panic!("{file}: {error}"));
+        assert!(defines(&source, function), "{file} has no function {function}");
+        steps += 1;
+    }
+    assert!(steps >= 15, "found only {steps} steps");
+}
+
+/// Checks the tables in `docs/quorum.md`. Known bugs and settings have hyphens and dots, so all other names are functions.
+#[test]
+fn rules_of_the_quorum_name_existing_functions() {
+    let core = text_below(&root().join("spec/src/quorum"));
+    let page = fs::read_to_string(root().join("docs/quorum.md")).unwrap();
+    let names = page
+        .lines()
+        .filter(|line| line.starts_with('|'))
+        .flat_map(|row| row.split('`').skip(1).step_by(2));
+    let functions: BTreeSet<&str> =
+        names.filter(|name| name.chars().all(|c| c.is_ascii_lowercase() || c == '_')).collect();
+    assert!(functions.len() >= 30, "found only {functions:?}");
+    for function in functions {
+        assert!(defines(&core, function), "spec/src/quorum has no function {function}");
+    }
+}
+
+/// Only the source text shows which keys have an effect.
 #[test]
 fn documentation_states_which_keys_have_an_effect() {
     let sources = Sources::new();
@@ -36,12 +87,11 @@ struct Sources {
 
 impl Sources {
     fn new() -> Self {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
         let mut sources = Self::default();
         for directory in
             ["impl/server/src", "impl/security/src", "impl/tools/src", "spec/src/controller"]
         {
-            sources.add(&root.join(directory));
+            sources.add(&root().join(directory));
         }
         sources
     }

@@ -25,9 +25,9 @@ async fn only_early_listeners_respond_before_the_acls_are_loaded() {
     let mut late = connect(&node, CONTROLLER).await;
     late.send(&encode_request_frame(0, None, 0, &ApiVersionsRequest::default()).unwrap()).await;
     let mut early = connect(&node, "EARLY").await;
-    early.ask(0, &ApiVersionsRequest::default()).await;
+    early.call(0, &ApiVersionsRequest::default()).await;
     let describe = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
-    let refused = early.ask(1, &describe).await;
+    let refused = early.call(1, &describe).await;
     assert_eq!(refused.error_code, ErrorCode::UNKNOWN_SERVER_ERROR.0);
     node.stop().await;
     assert!(late.receive().await.is_none());

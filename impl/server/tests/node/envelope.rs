@@ -14,13 +14,14 @@ use kraftig_wire::messages::renew_delegation_token_response::RenewDelegationToke
 use kraftig_wire::messages::response_header::ResponseHeader;
 use kraftig_wire::{ErrorCode, Message, Reader, Request, Str, Uuid, encode_request_frame};
 
-use crate::separate::{Cluster, of_controllers};
-use crate::topics::create;
+use crate::Cluster;
+use crate::requests::create;
+use crate::separate::of_controllers;
 use crate::{BROKER, CONTROLLER, connect, fresh};
 
 const ID: i32 = 77;
 
-/// Wraps a request like a stock broker.
+/// Wraps a request like a Kafka broker.
 fn envelope<R: Request>(version: i16, request: &R) -> EnvelopeRequest {
     let frame = encode_request_frame(ID, Some("client"), version, request).unwrap();
     EnvelopeRequest {
@@ -34,17 +35,17 @@ fn envelope<R: Request>(version: i16, request: &R) -> EnvelopeRequest {
 async fn an_envelope_is_answered_with_an_envelope() {
     let (_dir, node) = fresh(&[]).await;
     let mut peer = connect(&node, CONTROLLER).await;
-    let response = peer.ask(0, &envelope(7, &create(&["t"], 1))).await;
+    let response = peer.call(0, &envelope(7, &create(&["t"], 1))).await;
     assert_eq!(response.error_code, 0);
     let mut reader = Reader::new(response.response_data.unwrap());
     assert_eq!(ResponseHeader::decode(&mut reader, 1).unwrap().correlation_id, ID);
     let created = CreateTopicsResponse::decode(&mut reader, 7).unwrap();
     reader.finish().unwrap();
     assert_eq!((&*created.topics[0].name, created.topics[0].error_code), ("t", 0));
-    let described = peer.ask(0, &envelope(2, &DescribeQuorumRequest::default())).await;
+    let described = peer.call(0, &envelope(2, &DescribeQuorumRequest::default())).await;
     assert!(described.error_code == 0 && described.response_data.is_some());
-    // Stock brokers wrap the requests of authenticated clients.
-    let renewed = peer.ask(0, &envelope(2, &RenewDelegationTokenRequest::default())).await;
+    // Kafka brokers wrap the requests of authenticated clients.
+    let renewed = peer.call(0, &envelope(2, &RenewDelegationTokenRequest::default())).await;
     let mut reader = Reader::new(renewed.response_data.unwrap());
     ResponseHeader::decode(&mut reader, 1).unwrap();
     let renewed = RenewDelegationTokenResponse::decode(&mut reader, 2).unwrap();
@@ -70,7 +71,7 @@ async fn an_envelope_is_answered_with_an_envelope() {
             ErrorCode::INVALID_REQUEST,
         ),
     ] {
-        let response = peer.ask(0, &wrong).await;
+        let response = peer.call(0, &wrong).await;
         assert_eq!(response.error_code, error.0, "{what}");
         assert_eq!(response.response_data, None, "{what}");
     }
@@ -87,19 +88,19 @@ async fn inactive_controllers_refuse_requests() {
     // There is no leader, because the other voters are not running.
     let node = cluster.start(1).await;
     let mut peer = connect(&node, CONTROLLER).await;
-    assert_eq!(peer.ask(2, &of_controllers()).await.controller_id, -1);
+    assert_eq!(peer.call(2, &of_controllers()).await.controller_id, -1);
     let registration = BrokerRegistrationRequest {
         cluster_id: Str::from_static("any"),
         incarnation_id: Uuid([1; 16]),
         ..BrokerRegistrationRequest::default()
     };
     let errors = [
-        peer.ask(7, &create(&["t"], 1)).await.topics[0].error_code,
-        peer.ask(0, &envelope(7, &create(&["t"], 1))).await.error_code,
-        peer.ask(4, &registration).await.error_code,
-        peer.ask(1, &BrokerHeartbeatRequest::default()).await.error_code,
-        peer.ask(0, &AllocateProducerIdsRequest::default()).await.error_code,
-        peer.ask(0, &ControllerRegistrationRequest::default()).await.error_code,
+        peer.call(7, &create(&["t"], 1)).await.topics[0].error_code,
+        peer.call(0, &envelope(7, &create(&["t"], 1))).await.error_code,
+        peer.call(4, &registration).await.error_code,
+        peer.call(1, &BrokerHeartbeatRequest::default()).await.error_code,
+        peer.call(0, &AllocateProducerIdsRequest::default()).await.error_code,
+        peer.call(0, &ControllerRegistrationRequest::default()).await.error_code,
     ];
     assert_eq!(errors, [ErrorCode::NOT_CONTROLLER.0; 6]);
     node.stop().await;

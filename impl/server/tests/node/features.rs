@@ -15,7 +15,7 @@ async fn finalized(node: &Node, listener: &str) -> (Vec<(String, i16)>, i64) {
         client_software_name: Str::from_static("test"),
         client_software_version: Str::from_static("1"),
     };
-    let answer = connect(node, listener).await.ask(4, &request).await;
+    let answer = connect(node, listener).await.call(4, &request).await;
     let level = |it: &_| {
         let kraftig_wire::messages::api_versions_response::FinalizedFeatureKey {
             name,
@@ -57,7 +57,7 @@ async fn levels_change_in_each_version_of_the_request() {
 
     let group = vec![update("group.version", 1), update("share.version", 1)];
     let dry_run = UpdateFeaturesRequest { validate_only: true, ..request(group.clone()) };
-    assert_eq!(client.ask(2, &dry_run).await.error_code, 0);
+    assert_eq!(client.call(2, &dry_run).await.error_code, 0);
     assert_eq!(finalized(&node, CONTROLLER).await.0, before);
 
     // Since version 2 there is one result for all features, before that one for each.
@@ -66,7 +66,7 @@ async fn levels_change_in_each_version_of_the_request() {
         (1, vec!["group.version", "share.version"]),
         (2, vec![]),
     ] {
-        let answer = client.ask(api_version, &request(group.clone())).await;
+        let answer = client.call(api_version, &request(group.clone())).await;
         assert_eq!((answer.error_code, &answer.error_message), (0, &None), "{api_version}");
         assert_eq!(named(&answer), names);
     }
@@ -77,15 +77,15 @@ async fn levels_change_in_each_version_of_the_request() {
 
     // Version 0 has a flag that permits downgrades. Later versions have the type of the update.
     let lower = FeatureUpdateKey { allow_downgrade: true, ..update("group.version", 0) };
-    assert_eq!(client.ask(0, &request(vec![lower])).await.error_code, 0);
+    assert_eq!(client.call(0, &request(vec![lower])).await.error_code, 0);
     let lower = FeatureUpdateKey { upgrade_type: 2, ..update("share.version", 0) };
-    assert_eq!(client.ask(1, &request(vec![lower.clone()])).await.error_code, 0);
+    assert_eq!(client.call(1, &request(vec![lower.clone()])).await.error_code, 0);
     let (levels, after) = finalized(&node, CONTROLLER).await;
     assert_eq!(levels, before);
     assert!(after > epoch);
 
     let unknown = FeatureUpdateKey { upgrade_type: 7, ..lower };
-    let answer = client.ask(2, &request(vec![update("group.version", 1), unknown])).await;
+    let answer = client.call(2, &request(vec![update("group.version", 1), unknown])).await;
     assert_eq!(answer.error_code, ErrorCode::INVALID_UPDATE_VERSION.0);
     assert_eq!(
         answer.error_message.as_deref(),
@@ -110,7 +110,7 @@ async fn a_cluster_of_3_6_gets_all_at_once() {
         update("kraft.version", 1),
         update("eligible.leader.replicas.version", 1),
     ];
-    let answer = connect(&node, CONTROLLER).await.ask(2, &request(all)).await;
+    let answer = connect(&node, CONTROLLER).await.call(2, &request(all)).await;
     assert_eq!((answer.error_code, answer.error_message), (0, None));
     let (levels, _) = finalized(&node, BROKER).await;
     let expected = [

@@ -42,7 +42,7 @@ impl Member {
 
     async fn try_join(&mut self) -> JoinGroupResponse {
         let request = self.join_request();
-        self.client.ask(9, &request).await
+        self.client.call(9, &request).await
     }
 
     fn join_request(&self) -> JoinGroupRequest {
@@ -99,7 +99,7 @@ impl Member {
             assignments: members.iter().map(assignment).collect(),
             ..SyncGroupRequest::default()
         };
-        let synced = self.client.ask(5, &request).await;
+        let synced = self.client.call(5, &request).await;
         match ErrorCode(synced.error_code) {
             ErrorCode::NONE => Ok(synced.assignment.to_vec()),
             error => Err(error),
@@ -113,7 +113,7 @@ impl Member {
             member_id: self.id.clone(),
             group_instance_id: None,
         };
-        ErrorCode(self.client.ask(4, &request).await.error_code)
+        ErrorCode(self.client.call(4, &request).await.error_code)
     }
 }
 
@@ -127,7 +127,7 @@ pub(crate) async fn find(node: &Node) {
                 coordinator_keys: if version < 4 { Vec::new() } else { vec![GROUP] },
                 ..FindCoordinatorRequest::default()
             };
-            let found = client.ask(version, &request).await;
+            let found = client.call(version, &request).await;
             let (error, id, port) = match found.coordinators.first() {
                 Some(found) => (found.error_code, found.node_id, found.port),
                 None => (found.error_code, found.node_id, found.port),
@@ -179,7 +179,7 @@ async fn two_members_share_and_go_on_after_a_restart() {
     first.generation -= 1;
     assert_eq!(first.heartbeat().await, ErrorCode::ILLEGAL_GENERATION);
 
-    let listed = second.client.ask(5, &ListGroupsRequest::default()).await;
+    let listed = second.client.call(5, &ListGroupsRequest::default()).await;
     let [group] = &listed.groups[..] else { panic!("{listed:?}") };
     assert_eq!(
         (&*group.group_id, &*group.group_state, &*group.group_type),
@@ -192,7 +192,7 @@ async fn two_members_share_and_go_on_after_a_restart() {
         members: vec![leaving],
         ..LeaveGroupRequest::default()
     };
-    let left = second.client.ask(5, &leave).await;
+    let left = second.client.call(5, &leave).await;
     assert_eq!((left.error_code, left.members[0].error_code), (0, 0));
     assert_eq!(first.heartbeat().await, ErrorCode::UNKNOWN_MEMBER_ID);
     node.stop().await;
@@ -204,7 +204,7 @@ async fn invalid_requests_are_refused_without_a_coordinator() {
     let mut client = connect(&node, BROKER).await;
     for (version, protocol) in [(6, Some(Str::default())), (7, None)] {
         let joined = client
-            .ask(version, &JoinGroupRequest { group_id: GROUP, ..JoinGroupRequest::default() })
+            .call(version, &JoinGroupRequest { group_id: GROUP, ..JoinGroupRequest::default() })
             .await;
         assert_eq!(ErrorCode(joined.error_code), ErrorCode::INVALID_SESSION_TIMEOUT);
         assert_eq!(joined.protocol_name, protocol);
@@ -228,7 +228,7 @@ async fn each_protocol_of_a_member_is_read_once() {
         protocols: (0..150_000).map(protocol).collect(),
         ..JoinGroupRequest::default()
     };
-    let joined = connect(&node, BROKER).await.ask(3, &request).await;
+    let joined = connect(&node, BROKER).await.call(3, &request).await;
     assert_eq!((joined.error_code, joined.members.len()), (0, 1));
     node.stop().await;
 }
@@ -313,14 +313,14 @@ async fn a_member_leaves_and_disconnects_while_its_join_is_pending() {
 /// Returns the number of members of the group.
 async fn count_members(client: &mut Client) -> usize {
     let request = DescribeGroupsRequest { groups: vec![GROUP], ..DescribeGroupsRequest::default() };
-    client.ask(5, &request).await.groups[0].members.len()
+    client.call(5, &request).await.groups[0].members.len()
 }
 
 /// Returns the state of each group as soon as its coordinator has loaded it.
 pub(crate) async fn states(client: &mut Client, groups: &[Str]) -> Vec<String> {
     let request = DescribeGroupsRequest { groups: groups.to_vec(), ..Default::default() };
     loop {
-        let described = client.ask(5, &request).await.groups;
+        let described = client.call(5, &request).await.groups;
         if described.iter().all(|group| group.error_code == 0) {
             return described.into_iter().map(|group| group.group_state.into()).collect();
         }

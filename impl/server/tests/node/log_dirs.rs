@@ -7,11 +7,8 @@ use kraftig_wire::messages::describe_log_dirs_request::{
     DescribableLogDirTopic, DescribeLogDirsRequest,
 };
 use kraftig_wire::messages::describe_log_dirs_response::DescribeLogDirsResult;
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
 
-use crate::topics::create;
+use crate::requests::{self, create};
 use crate::{BROKER, connect, fresh};
 
 /// Returns topic, partition, size and whether it is a future replica.
@@ -36,21 +33,9 @@ fn records() -> Bytes {
 async fn sizes_and_disk_space() {
     let (dir, node) = fresh(&[]).await;
     let mut client = connect(&node, BROKER).await;
-    client.ask(7, &create(&["a", "b"], 2)).await;
+    client.call(7, &create(&["a", "b"], 2)).await;
     let size = records().len() as i64;
-    let partition_data = vec![PartitionProduceData { index: 1, records: Some(records()) }];
-    let topic = TopicProduceData {
-        name: Str::from_static("a"),
-        partition_data,
-        ..TopicProduceData::default()
-    };
-    let produce = ProduceRequest {
-        acks: 1,
-        timeout_ms: 1000,
-        topic_data: vec![topic],
-        ..ProduceRequest::default()
-    };
-    client.ask(12, &produce).await;
+    client.call(12, &requests::produce("a", 1, 1, records())).await;
     // A move that another process has started.
     let future = dir.path().join("b-0.0123456789abcdef0123456789abcdef-future");
     std::fs::create_dir(&future).unwrap();
@@ -59,7 +44,7 @@ async fn sizes_and_disk_space() {
 
     let all = DescribeLogDirsRequest { topics: None };
     for version in 1..=4 {
-        let response = client.ask(version, &all).await;
+        let response = client.call(version, &all).await;
         let [result] = &response.results[..] else { panic!("{response:?}") };
         assert_eq!((response.error_code, result.error_code), (0, 0));
         assert_eq!(result.log_dir, *dir.path().to_str().unwrap());
@@ -84,7 +69,7 @@ async fn sizes_and_disk_space() {
         partitions: partitions.to_vec(),
     };
     let some = vec![asked("a", &[1, 7]), asked("b", &[]), asked("unknown", &[0])];
-    let response = client.ask(4, &DescribeLogDirsRequest { topics: Some(some) }).await;
+    let response = client.call(4, &DescribeLogDirsRequest { topics: Some(some) }).await;
     assert_eq!(replicas(&response.results[0]), [("a", 1, size, false)]);
     node.stop().await;
 }

@@ -12,22 +12,17 @@ use kraftig_wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopicConfig,
 };
 use kraftig_wire::messages::delete_topics_request::DeleteTopicsRequest;
-use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::replication::produce;
-use crate::separate::Cluster;
-use crate::topics::create;
+use crate::Cluster;
+use crate::requests::{self, create};
 use crate::{BROKER, connect, fresh, try_start};
 
 const KEY: &str = "kraftig.metrics.listener";
 
 /// Returns the first line of a response, and its body.
-async fn ask(address: SocketAddr, request: &str) -> (String, String) {
+async fn http(address: SocketAddr, request: &str) -> (String, String) {
     let mut stream = TcpStream::connect(address).await.unwrap();
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut answer = String::new();
@@ -37,7 +32,7 @@ async fn ask(address: SocketAddr, request: &str) -> (String, String) {
 }
 
 async fn get(address: SocketAddr, path: &str) -> (String, String) {
-    ask(address, &format!("GET {path} HTTP/1.1\r\nHost: x\r\n\r\n")).await
+    http(address, &format!("GET {path} HTTP/1.1\r\nHost: x\r\n\r\n")).await
 }
 
 /// Returns each sample with its labels.
@@ -59,42 +54,19 @@ async fn metrics_count_client_traffic() {
     assert_eq!(get(address, "/ready").await, ("HTTP/1.1 200 OK".into(), "ready\n".into()));
 
     let mut client = connect(&node, BROKER).await;
-    let topic_id = client.ask(7, &create(&["t", "other"], 2)).await.topics[0].topic_id;
+    let topic_id = client.call(7, &create(&["t", "other"], 2)).await.topics[0].topic_id;
     let mut batch = BatchBuilder::new(0, 0, 0);
     for _ in 0..3 {
         batch.push(None, Some(b"value"));
     }
     let records = batch.build();
     let size = records.len();
-    let partition = PartitionProduceData { index: 1, records: Some(records) };
-    let topic = TopicProduceData {
-        name: "t".into(),
-        partition_data: vec![partition],
-        ..TopicProduceData::default()
-    };
-    let request = ProduceRequest {
-        acks: 1,
-        timeout_ms: 30_000,
-        topic_data: vec![topic],
-        ..ProduceRequest::default()
-    };
-    assert_eq!(client.ask(9, &request).await.responses[0].partition_responses[0].error_code, 0);
-    let partition = FetchPartition {
-        partition: 1,
-        current_leader_epoch: -1,
-        partition_max_bytes: 1 << 20,
-        ..FetchPartition::default()
-    };
-    let topic = FetchTopic { topic_id, partitions: vec![partition], ..FetchTopic::default() };
-    let request = FetchRequest {
-        replica_id: -1,
-        max_bytes: 1 << 20,
-        session_epoch: -1,
-        topics: vec![topic],
-        ..FetchRequest::default()
-    };
+    let request = requests::produce("t", 1, 1, records);
+    assert_eq!(client.call(9, &request).await.responses[0].partition_responses[0].error_code, 0);
+    let mut request = requests::fetch("", 1, 0);
+    request.topics[0].topic_id = topic_id;
     for _ in 0..2 {
-        assert_eq!(client.ask(16, &request).await.responses[0].partitions[0].error_code, 0);
+        assert_eq!(client.call(16, &request).await.responses[0].partitions[0].error_code, 0);
     }
 
     let samples = samples(address).await;
@@ -156,7 +128,7 @@ async fn metrics_count_client_traffic() {
         timeout_ms: 30_000,
         ..DeleteTopicsRequest::default()
     };
-    assert_eq!(client.ask(5, &delete).await.responses[0].error_code, 0);
+    assert_eq!(client.call(5, &delete).await.responses[0].error_code, 0);
     let after = self::samples(address).await;
     assert_eq!(after.get("kafka_server_brokertopicmetrics_messagesin_total"), Some(&3.0));
     assert!(!after.contains_key("kafka_server_brokertopicmetrics_messagesin_total{topic=\"t\"}"));
@@ -203,7 +175,7 @@ async fn metrics_show_the_state_of_replicas() {
         let value = Some(value.into());
         topic.configs = vec![CreatableTopicConfig { name: config.into(), value }];
     }
-    let created = client.ask(7, &request).await;
+    let created = client.call(7, &request).await;
     assert!(created.topics.iter().all(|topic| topic.error_code == 0), "{created:?}");
 
     // A broker that applies the creation of a topic together with a later change does not count the change.
@@ -226,7 +198,7 @@ async fn metrics_show_the_state_of_replicas() {
         ],
     )
     .await;
-    assert_eq!(produce(&mut client, "safe", b"x").await.0, ErrorCode::NOT_ENOUGH_REPLICAS.0);
+    assert_eq!(client.produce("safe", 0, b"x").await.0, ErrorCode::NOT_ENOUGH_REPLICAS.0);
     let failed = "kafka_server_brokertopicmetrics_failedproducerequests_total{topic=\"safe\"}";
     until(&one, &[(failed, 1.0)]).await;
 
@@ -290,16 +262,16 @@ async fn metrics_are_served_only_if_configured() {
     let address = node.address("http").unwrap();
     assert_eq!(get(address, "/").await.0, "HTTP/1.1 404 Not Found");
     assert_eq!(
-        ask(address, "POST /metrics HTTP/1.1\r\n\r\n").await.0,
+        http(address, "POST /metrics HTTP/1.1\r\n\r\n").await.0,
         "HTTP/1.1 405 Method Not Allowed"
     );
     // More sequential requests than can be processed concurrently.
     for _ in 0..4 {
         assert_eq!(
-            ask(address, "HEAD /metrics HTTP/1.1\r\n\r\n").await,
+            http(address, "HEAD /metrics HTTP/1.1\r\n\r\n").await,
             ("HTTP/1.1 200 OK".into(), String::new())
         );
     }
-    assert_eq!(ask(address, "\0\r\n\r\n").await.0, "HTTP/1.1 405 Method Not Allowed");
+    assert_eq!(http(address, "\0\r\n\r\n").await.0, "HTTP/1.1 405 Method Not Allowed");
     node.stop().await;
 }

@@ -15,7 +15,7 @@ use kraftig_wire::{ErrorCode, Str, Uuid};
 
 use crate::client::Client;
 use crate::groups::{ALONE, GROUP, find, states};
-use crate::{BROKER, connect, fresh, start, topics};
+use crate::{BROKER, connect, fresh, requests, start};
 
 const TOPIC: Str = Str::from_static("t");
 /// The first version that identifies topics by id.
@@ -46,7 +46,7 @@ async fn commit(
         topics: vec![topic],
         ..OffsetCommitRequest::default()
     };
-    let answer = client.ask(version, &request).await;
+    let answer = client.call(version, &request).await;
     let [topic] = &answer.topics[..] else { panic!("{answer:?}") };
     let [known, unknown] = &topic.partitions[..] else { panic!("{answer:?}") };
     assert_eq!((known.partition_index, unknown.partition_index), (0, 9));
@@ -70,7 +70,7 @@ async fn fetch(client: &mut Client, version: i16, id: Uuid, all: bool) -> Vec<(i
         };
         request.groups = vec![group(GROUP), group(Str::from_static("another"))];
     }
-    let answer = client.ask(version, &request).await;
+    let answer = client.call(version, &request).await;
     if version < 8 {
         assert_eq!(answer.error_code, 0);
         let partitions = answer.topics.into_iter().flat_map(|topic| topic.partitions);
@@ -90,7 +90,7 @@ async fn fetch(client: &mut Client, version: i16, id: Uuid, all: bool) -> Vec<(i
 
 /// Creates the topic and returns its id.
 async fn create(node: &Node) -> Uuid {
-    let created = connect(node, BROKER).await.ask(7, &topics::create(&["t"], 1)).await;
+    let created = connect(node, BROKER).await.call(7, &requests::create(&["t"], 1)).await;
     assert_eq!(created.topics[0].error_code, 0, "{created:?}");
     created.topics[0].topic_id
 }
@@ -129,7 +129,7 @@ async fn an_offset_is_committed_and_fetched_in_each_version() {
         ..OffsetFetchRequestGroup::default()
     };
     let request = OffsetFetchRequest { groups: vec![group], ..OffsetFetchRequest::default() };
-    let answer = client.ask(IDS_SINCE, &request).await;
+    let answer = client.call(IDS_SINCE, &request).await;
     let ids = answer.groups[0].topics.iter().map(|topic| topic.topic_id);
     assert!(ids.eq([id, Uuid([7; 16])]), "those that are not known come last: {answer:?}");
     // The group has no such member.
@@ -164,7 +164,7 @@ async fn a_partition_that_is_named_thousands_of_times_is_committed_once() {
         ..OffsetCommitRequest::default()
     };
     let answer = loop {
-        let answer = client.ask(9, &request).await;
+        let answer = client.call(9, &request).await;
         // The groups of the partition may not be loaded yet.
         if ErrorCode(answer.topics[0].partitions[0].error_code) != ErrorCode::NOT_COORDINATOR {
             break answer;
@@ -176,7 +176,7 @@ async fn a_partition_that_is_named_thousands_of_times_is_committed_once() {
     let topic = OffsetFetchRequestTopic { name: TOPIC, partition_indexes: vec![0] };
     let request =
         OffsetFetchRequest { group_id, topics: Some(vec![topic]), ..OffsetFetchRequest::default() };
-    let fetched = client.ask(7, &request).await;
+    let fetched = client.call(7, &request).await;
     assert_eq!(fetched.topics[0].partitions[0].committed_offset, 3300);
     node.stop().await;
 }
@@ -193,10 +193,10 @@ async fn offsets_are_deleted_by_request_and_with_their_topic() {
         let topic = OffsetDeleteRequestTopic { name: TOPIC, partitions };
         OffsetDeleteRequest { group_id: GROUP, topics: vec![topic] }
     };
-    let answer = client.ask(0, &delete(&[0])).await;
+    let answer = client.call(0, &delete(&[0])).await;
     assert_eq!(ErrorCode(answer.error_code), ErrorCode::GROUP_ID_NOT_FOUND);
     commit(&mut client, 9, id, 4, -1).await;
-    let answer = client.ask(0, &delete(&[9, 0])).await;
+    let answer = client.call(0, &delete(&[9, 0])).await;
     assert_eq!(answer.error_code, 0);
     let errors = answer.topics[0].partitions.iter().map(|one| ErrorCode(one.error_code));
     assert!(errors.eq([ErrorCode::UNKNOWN_TOPIC_OR_PARTITION, ErrorCode::NONE]));
@@ -208,7 +208,7 @@ async fn offsets_are_deleted_by_request_and_with_their_topic() {
         timeout_ms: 10_000,
         ..DeleteTopicsRequest::default()
     };
-    assert_eq!(client.ask(5, &request).await.responses[0].error_code, 0);
+    assert_eq!(client.call(5, &request).await.responses[0].error_code, 0);
     let id = create(&node).await;
     assert_eq!(fetch(&mut client, 9, id, false).await, [(-1, Str::default(), 0)]);
     assert_eq!(fetch(&mut client, 9, id, true).await, []);

@@ -12,8 +12,8 @@ use kraftig_wire::{
     encode_response_frame,
 };
 
+use crate::Cluster;
 use crate::relay::{self, Relay};
-use crate::separate::Cluster;
 use crate::{BROKER, CONTROLLER, connect};
 
 /// The last version of `UpdateFeatures` in Kafka 3.9.
@@ -87,13 +87,13 @@ async fn versions_are_limited_to_those_of_the_controller() {
         // A controller does not forward requests.
         (&controller, CONTROLLER, UpdateFeaturesRequest::MAX_VERSION),
     ] {
-        let served = connect(node, listener).await.ask(3, &versions).await.api_keys;
+        let served = connect(node, listener).await.call(3, &versions).await.api_keys;
         let features = served.iter().find(|api| api.api_key == UpdateFeaturesRequest::KEY);
         assert_eq!(features.unwrap().max_version, last, "{listener}");
     }
     let request = UpdateFeaturesRequest { timeout_ms: 60_000, ..UpdateFeaturesRequest::default() };
     let mut client = connect(&broker, BROKER).await;
-    assert_eq!(client.ask(LAST, &request).await.error_code, 0);
+    assert_eq!(client.call(LAST, &request).await.error_code, 0);
     // A client that requested the versions while another controller was active has to request them again.
     client.send(&encode_request_frame(9, None, LAST + 1, &request).unwrap()).await;
     assert_eq!(client.receive().await, None);

@@ -50,17 +50,17 @@ async fn a_request_names_the_cluster_and_the_log() {
         (partition, ErrorCode::INVALID_REQUEST),
     ] {
         for version in 0..=1 {
-            let response = peer.ask(version, &request).await;
+            let response = peer.call(version, &request).await;
             assert_eq!((response.error_code, response.topics.len()), (error.0, 0), "{request:?}");
         }
     }
     let mut begin = begin_request(1, 1);
     begin.cluster_id = Some(Str::from_static("another"));
-    let response = peer.ask(1, &begin).await;
+    let response = peer.call(1, &begin).await;
     assert_eq!(response.error_code, ErrorCode::INCONSISTENT_CLUSTER_ID.0);
     begin.cluster_id = None;
     begin.topics.clear();
-    assert_eq!(peer.ask(0, &begin).await.error_code, ErrorCode::INVALID_REQUEST.0);
+    assert_eq!(peer.call(0, &begin).await.error_code, ErrorCode::INVALID_REQUEST.0);
     node.stop().await;
 }
 
@@ -80,14 +80,14 @@ async fn an_answer_names_epoch_and_leader() {
             ErrorCode::INVALID_VOTER_KEY,
         ),
     ] {
-        let response = peer.ask(1, &begin).await;
+        let response = peer.call(1, &begin).await;
         let partition = &response.topics[0].partitions[0];
-        let said = (partition.error_code, partition.leader_id, partition.leader_epoch);
-        assert_eq!(said, (error.0, 1, 1), "{begin:?}");
+        let returned = (partition.error_code, partition.leader_id, partition.leader_epoch);
+        assert_eq!(returned, (error.0, 1, 1), "{begin:?}");
         assert_eq!(response.node_endpoints[0].port, port);
-        assert!(peer.ask(0, &begin).await.node_endpoints.is_empty());
+        assert!(peer.call(0, &begin).await.node_endpoints.is_empty());
     }
-    let response = peer.ask(1, &vote_request(CLUSTER_ID, stale)).await;
+    let response = peer.call(1, &vote_request(CLUSTER_ID, stale)).await;
     let partition = &response.topics[0].partitions[0];
     assert!(!partition.vote_granted);
     assert_eq!((partition.leader_id, partition.leader_epoch), (1, 1));
@@ -137,7 +137,7 @@ async fn the_metadata_log_can_be_followed() {
     next.max_wait_ms = 500;
     let mut batches_seen = 0;
     while batches_seen < 5 {
-        let response = peer.ask(17, &next).await;
+        let response = peer.call(17, &next).await;
         let [partition] = &response.responses[0].partitions[..] else {
             panic!("{response:?}");
         };
@@ -156,7 +156,7 @@ async fn the_metadata_log_can_be_followed() {
         assert!(partition.high_watermark <= asked.fetch_offset);
     }
     // The response of this version has no endpoints.
-    assert!(peer.ask(16, &next).await.node_endpoints.is_empty());
+    assert!(peer.call(16, &next).await.node_endpoints.is_empty());
     node.stop().await;
 }
 
@@ -166,13 +166,13 @@ async fn a_refused_fetch_has_an_error() {
     let mut peer = connect(&node, CONTROLLER).await;
     let other =
         FetchRequest { cluster_id: Some(Str::from_static("another")), ..fetch_request(0, 0) };
-    assert_eq!(peer.ask(17, &other).await.error_code, ErrorCode::INCONSISTENT_CLUSTER_ID.0);
+    assert_eq!(peer.call(17, &other).await.error_code, ErrorCode::INCONSISTENT_CLUSTER_ID.0);
     let nothing = FetchRequest { topics: Vec::new(), ..fetch_request(0, 0) };
-    assert_eq!(peer.ask(17, &nothing).await.error_code, ErrorCode::INVALID_REQUEST.0);
+    assert_eq!(peer.call(17, &nothing).await.error_code, ErrorCode::INVALID_REQUEST.0);
     // Before version 13 topics are identified by name, and this request has only the id.
     let by_name =
         FetchRequest { replica_state: fetch::ReplicaState::default(), ..fetch_request(0, 0) };
-    assert_eq!(peer.ask(12, &by_name).await.error_code, ErrorCode::INVALID_REQUEST.0);
+    assert_eq!(peer.call(12, &by_name).await.error_code, ErrorCode::INVALID_REQUEST.0);
     let with_epoch = |epoch| {
         let mut request = fetch_request(0, 0);
         request.topics[0].partitions[0].current_leader_epoch = epoch;
@@ -184,7 +184,7 @@ async fn a_refused_fetch_has_an_error() {
         (with_epoch(2), ErrorCode::UNKNOWN_LEADER_EPOCH),
         (fetch_request(1 << 40, 1), ErrorCode::NONE),
     ] {
-        let response = peer.ask(17, &request).await;
+        let response = peer.call(17, &request).await;
         let partition = &response.responses[0].partitions[0];
         assert_eq!(partition.error_code, error.0, "{request:?}");
         assert!(partition.records.as_ref().unwrap().is_empty());
@@ -206,9 +206,9 @@ async fn no_epoch_ends_but_by_its_leader() {
     };
     let foreign =
         EndQuorumEpochRequest { cluster_id: Some(Str::from_static("another")), ..request(2, 1) };
-    let error = peer.ask(1, &foreign).await.error_code;
+    let error = peer.call(1, &foreign).await.error_code;
     assert_eq!(error, ErrorCode::INCONSISTENT_CLUSTER_ID.0);
-    let error = peer.ask(0, &EndQuorumEpochRequest::default()).await.error_code;
+    let error = peer.call(0, &EndQuorumEpochRequest::default()).await.error_code;
     assert_eq!(error, ErrorCode::INVALID_REQUEST.0);
     for (end, error) in [
         (request(2, 0), ErrorCode::FENCED_LEADER_EPOCH),
@@ -218,10 +218,10 @@ async fn no_epoch_ends_but_by_its_leader() {
         (request(1, 7), ErrorCode::INVALID_REQUEST),
     ] {
         for version in 0..=1 {
-            let response = peer.ask(version, &end).await;
+            let response = peer.call(version, &end).await;
             let partition = &response.topics[0].partitions[0];
-            let said = (partition.error_code, partition.leader_id, partition.leader_epoch);
-            assert_eq!(said, (error.0, 1, 1), "{end:?}");
+            let returned = (partition.error_code, partition.leader_id, partition.leader_epoch);
+            assert_eq!(returned, (error.0, 1, 1), "{end:?}");
             assert_eq!(response.node_endpoints.len(), usize::from(version > 0));
         }
     }
@@ -234,7 +234,7 @@ async fn no_epoch_ends_but_by_its_leader() {
         pre_vote: true,
         ..Default::default()
     };
-    let response = peer.ask(2, &vote_request(CLUSTER_ID, vote)).await;
+    let response = peer.call(2, &vote_request(CLUSTER_ID, vote)).await;
     assert!(!response.topics[0].partitions[0].vote_granted);
     node.stop().await;
 }
@@ -261,7 +261,7 @@ async fn a_voter_can_update_its_endpoints() {
             ErrorCode::INVALID_REQUEST,
         ),
     ] {
-        let response = peer.ask(0, &update).await;
+        let response = peer.call(0, &update).await;
         assert_eq!(response.error_code, error.0, "{update:?}");
         let leader = response.current_leader;
         assert_eq!((leader.leader_id, leader.leader_epoch), (1, 1));
@@ -269,12 +269,12 @@ async fn a_voter_can_update_its_endpoints() {
     }
     let another = Some(Str::from_static("another"));
     let foreign = UpdateRaftVoterRequest { cluster_id: another, ..request(1, 1) };
-    let error = peer.ask(0, &foreign).await.error_code;
+    let error = peer.call(0, &foreign).await.error_code;
     assert_eq!(error, ErrorCode::INCONSISTENT_CLUSTER_ID.0);
     node.stop().await;
 }
 
-/// The messages are those of stock Kafka with static voters.
+/// The messages are those of Kafka with static voters.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn static_voters_stay_as_they_are() {
     let (_dir, node) = fresh(&[]).await;
@@ -312,7 +312,7 @@ async fn static_voters_stay_as_they_are() {
             "Add voter request didn't include the endpoint (Endpoints(endpoints={ListenerName(OTHER)=/<unresolved>:0})) for the default listener ListenerName(CONTROLLER)",
         ),
     ] {
-        let response = peer.ask(1, &add).await;
+        let response = peer.call(1, &add).await;
         assert_eq!(response.error_code, error.0, "{add:?}");
         assert_eq!(response.error_message.as_deref(), Some(message));
     }
@@ -338,7 +338,7 @@ async fn static_voters_stay_as_they_are() {
             "Remove voter request didn't include a valid voter",
         ),
     ] {
-        let response = peer.ask(0, &remove).await;
+        let response = peer.call(0, &remove).await;
         assert_eq!(response.error_code, error.0, "{remove:?}");
         assert_eq!(response.error_message.as_deref(), Some(message));
     }
@@ -351,7 +351,7 @@ async fn the_quorum_is_described_to_brokers_and_controllers() {
     let mut peer = connect(&node, CONTROLLER).await;
     let mut fetch = fetch_request(0, 0);
     fetch.topics[0].partitions[0].replica_directory_id = Uuid([7; 16]);
-    peer.ask(17, &fetch).await;
+    peer.call(17, &fetch).await;
     let request = |topic: Str, partitions: &[i32]| {
         let partition = |index: &i32| describe::PartitionData { partition_index: *index };
         let partitions = partitions.iter().map(partition).collect();
@@ -362,7 +362,7 @@ async fn the_quorum_is_described_to_brokers_and_controllers() {
     for listener in [CONTROLLER, BROKER] {
         let mut client = connect(&node, listener).await;
         for version in 0..=2 {
-            let response = client.ask(version, &request(TOPIC, &[0])).await;
+            let response = client.call(version, &request(TOPIC, &[0])).await;
             let log = &response.topics[0].partitions[0];
             assert_eq!((log.error_code, log.leader_id, log.leader_epoch), (0, 1, 1), "{listener}");
             let ([voter], [observer]) = (&log.current_voters[..], &log.observers[..]) else {
@@ -381,7 +381,7 @@ async fn the_quorum_is_described_to_brokers_and_controllers() {
             for (topic, partitions) in
                 [(Str::from_static("t"), &[0][..]), (TOPIC, &[1]), (TOPIC, &[0, 0])]
             {
-                let response = client.ask(version, &request(topic.clone(), partitions)).await;
+                let response = client.call(version, &request(topic.clone(), partitions)).await;
                 assert_eq!((response.error_code, response.nodes.len()), (0, 0));
                 assert_eq!(response.topics[0].topic_name, topic);
                 for partition in &response.topics[0].partitions {

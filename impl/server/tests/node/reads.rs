@@ -9,13 +9,13 @@ use kraftig_wire::messages::metadata_request::MetadataRequest;
 
 use crate::client::Client;
 use crate::directories::produce;
-use crate::topics::create;
+use crate::requests::create;
 use crate::{BROKER, connect, fresh, start};
 
 /// Returns the leader epoch of the first partition of the only topic.
 async fn leader_epoch(client: &mut Client) -> i32 {
     let all = MetadataRequest { topics: None, ..MetadataRequest::default() };
-    client.ask(13, &all).await.topics[0].partitions[0].leader_epoch
+    client.call(13, &all).await.topics[0].partitions[0].leader_epoch
 }
 
 /// With the same epoch, consumers would mistake the new records for those that they have read.
@@ -23,7 +23,7 @@ async fn leader_epoch(client: &mut Client) -> i32 {
 async fn a_removed_log_is_recreated_in_a_new_epoch() {
     let (dir, mut node) = fresh(&[]).await;
     let mut client = connect(&node, BROKER).await;
-    client.ask(7, &create(&["t"], 1)).await;
+    client.call(7, &create(&["t"], 1)).await;
     assert_eq!(produce(&mut client, 0).await, (ErrorCode::NONE, 0));
     let mut epochs = vec![leader_epoch(&mut client).await];
     for is_removed in [false, true] {
@@ -42,7 +42,7 @@ async fn a_removed_log_is_recreated_in_a_new_epoch() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_fenced_consumer_immediately_receives_the_leader() {
     let (dir, node) = fresh(&[]).await;
-    let created = connect(&node, BROKER).await.ask(7, &create(&["t"], 2)).await;
+    let created = connect(&node, BROKER).await.call(7, &create(&["t"], 2)).await;
     // After an apparent crash, the leader epoch increases.
     node.stop().await;
     std::fs::remove_file(dir.path().join(CLEAN_SHUTDOWN)).unwrap();
@@ -71,7 +71,7 @@ async fn a_fenced_consumer_immediately_receives_the_leader() {
         ..FetchRequest::default()
     };
     let asked = Instant::now();
-    let response = client.ask(16, &request).await;
+    let response = client.call(16, &request).await;
     assert!(asked.elapsed() < wait);
     let fenced = &response.responses[0].partitions[1];
     assert_eq!(fenced.error_code, ErrorCode::FENCED_LEADER_EPOCH.0);

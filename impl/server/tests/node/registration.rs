@@ -9,9 +9,9 @@ use kraftig_wire::messages::broker_registration_response::BrokerRegistrationResp
 use kraftig_wire::messages::metadata_request::MetadataRequest;
 use kraftig_wire::{ErrorCode, Reader, Request, decode_request_header, encode_response_frame};
 
+use crate::Cluster;
 use crate::ports::free_port;
 use crate::relay::{self, Relay};
-use crate::separate::Cluster;
 use crate::{BROKER, connect};
 
 /// Refuses registrations while the port accepts connections, as a controller does that probes it.
@@ -50,7 +50,7 @@ async fn a_broker_does_not_accept_the_probes_for_its_previous_process() {
     let config =
         cluster.config(11, &[("controller.quorum.voters", &voters), ("listeners", &listeners)]);
     let broker = Node::start(config, ServerOptions::default()).await.unwrap();
-    let metadata = connect(&broker, BROKER).await.ask(4, &MetadataRequest::default()).await;
+    let metadata = connect(&broker, BROKER).await.call(4, &MetadataRequest::default()).await;
     assert_eq!(metadata.brokers[0].port, i32::from(port));
     broker.stop().await;
     relays.abort();

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use kraftig_log::meta_properties::random_uuid;
-use kraftig_wire::batch::BatchBuilder;
 use kraftig_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use kraftig_wire::messages::broker_registration_request::{
     self as broker_registration, BrokerRegistrationRequest,
@@ -15,90 +14,25 @@ use kraftig_wire::messages::create_topics_request::{
 use kraftig_wire::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
-use kraftig_wire::messages::fetch_request::{self as fetch, FetchRequest};
-use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
-use kraftig_wire::messages::metadata_response::MetadataResponsePartition;
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
+use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::{ErrorCode, Request, Str};
 use tokio::net::TcpListener;
 
+use crate::Cluster;
 use crate::client::Client;
 use crate::relay::framed;
-use crate::separate::Cluster;
-use crate::topics::create;
+use crate::requests::create;
 use crate::{BROKER, CLUSTER_ID, CONTROLLER, connect, fresh};
-
-/// Returns the only partition of a topic as soon as it satisfies `look`.
-async fn partition(
-    client: &mut Client,
-    topic: &str,
-    look: impl Fn(&MetadataResponsePartition) -> bool,
-) -> MetadataResponsePartition {
-    let topic = MetadataRequestTopic { name: Some(Str::from(topic)), ..Default::default() };
-    let request = MetadataRequest { topics: Some(vec![topic]), ..MetadataRequest::default() };
-    loop {
-        let mut response = client.ask(12, &request).await;
-        let partition = response.topics.remove(0).partitions.pop();
-        if let Some(partition) = partition.filter(|partition| look(partition)) {
-            return partition;
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-}
-
-pub(crate) async fn produce(client: &mut Client, topic: &str, value: &[u8]) -> (i16, i64) {
-    let mut batch = BatchBuilder::new(0, 0, 0);
-    batch.push(None, Some(value));
-    let partition = PartitionProduceData { records: Some(batch.build()), ..Default::default() };
-    let request = ProduceRequest {
-        acks: -1,
-        timeout_ms: 60_000,
-        topic_data: vec![TopicProduceData {
-            name: Str::from(topic),
-            partition_data: vec![partition],
-            ..Default::default()
-        }],
-        ..ProduceRequest::default()
-    };
-    let response = client.ask(9, &request).await;
-    let partition = &response.responses[0].partition_responses[0];
-    (partition.error_code, partition.base_offset)
-}
 
 /// Produces to the expected leader as soon as it has its new role. Returns the offset.
 async fn produced(client: &mut Client, topic: &str, value: &[u8]) -> i64 {
     let not_yet = [ErrorCode::NOT_LEADER_OR_FOLLOWER, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION];
     loop {
-        match produce(client, topic, value).await {
+        match client.produce(topic, 0, value).await {
             (0, offset) => return offset,
             (error, _) => assert!(not_yet.contains(&ErrorCode(error)), "{error}"),
         }
     }
-}
-
-/// Returns the error, the log start offset and the high watermark.
-async fn fetched(client: &mut Client, topic: &str, offset: i64) -> (i16, i64, i64) {
-    let partition = fetch::FetchPartition {
-        fetch_offset: offset,
-        partition_max_bytes: 1 << 20,
-        ..Default::default()
-    };
-    let topic = fetch::FetchTopic {
-        topic: Str::from(topic),
-        partitions: vec![partition],
-        ..Default::default()
-    };
-    let request = FetchRequest {
-        max_wait_ms: 0,
-        max_bytes: 1 << 20,
-        topics: vec![topic],
-        ..Default::default()
-    };
-    let response = client.ask(12, &request).await;
-    let partition = &response.responses[0].partitions[0];
-    (partition.error_code, partition.log_start_offset, partition.high_watermark)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -111,13 +45,13 @@ async fn the_next_leader_has_all_acknowledged_records() {
     request.topics[0].replication_factor = 3;
     loop {
         // All three nodes have to be registered. A retry by the broker may find the topic that its first attempt created.
-        let created = ErrorCode(client.ask(7, &request).await.topics[0].error_code);
+        let created = ErrorCode(client.call(7, &request).await.topics[0].error_code);
         if [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS].contains(&created) {
             break;
         }
         assert_eq!(created, ErrorCode::INVALID_REPLICATION_FACTOR);
     }
-    let before = partition(&mut client, "t", |it| it.isr_nodes.len() == 3).await;
+    let before = client.partition("t", |it| it.isr_nodes.len() == 3).await;
     let place = nodes.iter().position(|(id, _)| *id == before.leader_id).unwrap();
     let mut leader = connect(&nodes[place].1, BROKER).await;
     for offset in 0..5 {
@@ -130,22 +64,23 @@ async fn the_next_leader_has_all_acknowledged_records() {
         }],
         timeout_ms: 60_000,
     };
-    let deleted = &leader.ask(2, &deletion).await.topics[0].partitions[0];
+    let deleted = &leader.call(2, &deletion).await.topics[0].partitions[0];
     assert_eq!((deleted.error_code, deleted.low_watermark), (0, 2));
 
     let (stopped, node) = nodes.remove(place);
     node.stop().await;
     let mut client = connect(&nodes[0].1, BROKER).await;
-    let next = partition(&mut client, "t", |it| ![-1, stopped].contains(&it.leader_id)).await;
+    let next = client.partition("t", |it| ![-1, stopped].contains(&it.leader_id)).await;
     assert!(next.leader_epoch > before.leader_epoch);
     let node = &nodes.iter().find(|(id, _)| *id == next.leader_id).unwrap().1;
     let mut leader = connect(node, BROKER).await;
     assert_eq!(produced(&mut leader, "t", b"value").await, 5);
-    assert_eq!(fetched(&mut leader, "t", 2).await, (0, 2, 6));
+    let fetched = leader.fetch("t", 0, 2).await;
+    assert_eq!((fetched.error_code, fetched.log_start_offset, fetched.high_watermark), (0, 2, 6));
 
     // A restarted broker catches up and rejoins the ISR.
     nodes.push((stopped, cluster.start(stopped).await));
-    partition(&mut client, "t", |it| it.isr_nodes.len() == 3).await;
+    client.partition("t", |it| it.isr_nodes.len() == 3).await;
     assert_eq!(produced(&mut leader, "t", b"value").await, 6);
     // Without a majority, the last nodes have no controlled shutdown.
     let stops = nodes.into_iter().map(|(_, node)| tokio::spawn(node.stop()));
@@ -178,7 +113,7 @@ async fn register(controller: &mut Client, id: i32, address: SocketAddr) -> i64 
         previous_broker_epoch: -1,
         ..BrokerRegistrationRequest::default()
     };
-    let registered = controller.ask(4, &registration).await;
+    let registered = controller.call(4, &registration).await;
     assert_eq!(registered.error_code, 0);
     registered.broker_epoch
 }
@@ -197,13 +132,13 @@ async fn a_follower_does_not_wait_for_a_fenced_leader() {
         current_metadata_offset: i64::MAX,
         ..BrokerHeartbeatRequest::default()
     };
-    assert!(!controller.ask(1, &heartbeat).await.is_fenced);
+    assert!(!controller.call(1, &heartbeat).await.is_fenced);
     let mut request = create(&["t"], -1);
     let broker_ids = vec![2, 1];
     request.topics[0].assignments =
         vec![CreatableReplicaAssignment { partition_index: 0, broker_ids }];
     request.topics[0].replication_factor = -1;
-    assert_eq!(client.ask(7, &request).await.topics[0].error_code, 0);
+    assert_eq!(client.call(7, &request).await.topics[0].error_code, 0);
 
     // The leader responds to ApiVersions, but not to the fetch.
     let (mut follower, versions) = loop {
@@ -218,7 +153,7 @@ async fn a_follower_does_not_wait_for_a_fenced_leader() {
     let fetch = follower.receive().await.unwrap();
     assert_eq!(fetch[..2], FetchRequest::KEY.to_be_bytes());
     heartbeat.want_fence = true;
-    assert!(controller.ask(1, &heartbeat).await.is_fenced);
+    assert!(controller.call(1, &heartbeat).await.is_fenced);
     let ended = tokio::time::timeout(Duration::from_mins(1), follower.receive()).await;
     assert_eq!(ended, Ok(None));
     node.stop().await;

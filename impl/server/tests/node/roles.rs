@@ -9,7 +9,7 @@ use kraftig_wire::batch::{BatchBuilder, batches};
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 
 use crate::ports::free_port;
-use crate::topics::create;
+use crate::requests::create;
 use crate::{CONTROLLER, connect, format, start, try_start};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -21,9 +21,9 @@ async fn a_controller_alone_is_no_broker() {
         let node = start(dir.path(), &alone).await;
         let mut client = connect(&node, CONTROLLER).await;
         let request = DescribeClusterRequest { endpoint_type: 2, ..Default::default() };
-        let cluster = client.ask(2, &request).await;
+        let cluster = client.call(2, &request).await;
         assert_eq!((cluster.controller_id, cluster.brokers.len()), (1, 1));
-        let created = client.ask(7, &create(&["topic"], 1)).await;
+        let created = client.call(7, &create(&["topic"], 1)).await;
         assert_eq!(created.topics[0].error_code, ErrorCode::INVALID_REPLICATION_FACTOR.0);
         assert_eq!(
             created.topics[0].error_message.as_deref(),

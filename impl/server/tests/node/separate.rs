@@ -1,13 +1,10 @@
 //! Clusters with separate controllers and brokers.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::time::Duration;
 
 use kraftig_log::checkpoint::CLEAN_SHUTDOWN;
-use kraftig_server::config::Config;
 use kraftig_server::{Node, NodeError, ServerOptions};
-use kraftig_wire::batch::BatchBuilder;
 use kraftig_wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreateTopicsRequest,
 };
@@ -16,83 +13,16 @@ use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,
 };
-use kraftig_wire::messages::fetch_request::{self as fetch, FetchRequest};
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
 use kraftig_wire::{ErrorCode, Str, encode_request_frame};
-use tempfile::TempDir;
 
 use crate::client::Client;
-use crate::ports::free_port;
-use crate::topics::create;
-use crate::{BROKER, CONTROLLER, config, connect, format_as};
-
-/// Controllers 1, 2, ... and brokers 11, 12, ..., each with its own directory.
-pub(crate) struct Cluster {
-    /// `process.roles` of the controllers.
-    roles: &'static str,
-    voters: String,
-    ports: Vec<u16>,
-    dirs: Vec<(i32, TempDir)>,
-}
-
-impl Cluster {
-    pub(crate) fn new(controllers: i32, brokers: i32) -> Self {
-        let ports: Vec<u16> = (0..controllers).map(|_| free_port()).collect();
-        let voter = |(index, port): (usize, &u16)| format!("{}@127.0.0.1:{port}", index + 1);
-        let voters: Vec<String> = ports.iter().enumerate().map(voter).collect();
-        let ids = (1..=controllers).chain((1..=brokers).map(|broker| 10 + broker));
-        let dirs = ids.map(|id| {
-            let dir = tempfile::tempdir().unwrap();
-            format_as(dir.path(), id);
-            (id, dir)
-        });
-        Self { roles: "controller", voters: voters.join(","), dirs: dirs.collect(), ports }
-    }
-
-    /// Creates nodes 1, 2, ... that are both broker and controller.
-    pub(crate) fn combined(nodes: i32) -> Self {
-        Self { roles: "broker,controller", ..Self::new(nodes, 0) }
-    }
-
-    fn dir(&self, id: i32) -> &Path {
-        self.dirs.iter().find(|(of, _)| *of == id).unwrap().1.path()
-    }
-
-    pub(crate) async fn start(&self, id: i32) -> Node {
-        Node::start(self.config(id, &[]), ServerOptions::default()).await.unwrap()
-    }
-
-    pub(crate) fn config(&self, id: i32, more: &[(&str, &str)]) -> Config {
-        let is_controller = id <= 10;
-        let node_id = id.to_string();
-        let roles = if is_controller { self.roles } else { "broker" };
-        let mut listeners = Vec::new();
-        if roles.contains("controller") {
-            listeners.push(format!("CONTROLLER://127.0.0.1:{}", self.ports[(id - 1) as usize]));
-        }
-        if roles.contains("broker") {
-            listeners.push("PLAINTEXT://127.0.0.1:0".to_owned());
-        }
-        let listeners = listeners.join(",");
-        let keys = [
-            ("process.roles", roles),
-            ("node.id", &node_id),
-            ("listeners", &listeners),
-            ("controller.quorum.voters", &self.voters),
-            // Long enough that running brokers are not fenced on a busy machine.
-            ("broker.session.timeout.ms", "10000"),
-            ("broker.heartbeat.interval.ms", "200"),
-        ];
-        config(self.dir(id), &[&keys[..], more].concat())
-    }
-}
+use crate::requests::create;
+use crate::{BROKER, CONTROLLER, Cluster, connect};
 
 async fn created(client: &mut Client, name: &str) -> ErrorCode {
-    let response = client.ask(7, &create(&[name], 1)).await;
+    let response = client.call(7, &create(&[name], 1)).await;
     ErrorCode(response.topics[0].error_code)
 }
 
@@ -108,7 +38,7 @@ async fn leader(client: &mut Client, name: &str) -> i32 {
     let topic = MetadataRequestTopic { name: Some(Str::from(name)), ..Default::default() };
     let request = MetadataRequest { topics: Some(vec![topic]), ..MetadataRequest::default() };
     loop {
-        let response = client.ask(12, &request).await;
+        let response = client.call(12, &request).await;
         let topic = &response.topics[0];
         if topic.error_code == 0 {
             return topic.partitions[0].leader_id;
@@ -118,41 +48,8 @@ async fn leader(client: &mut Client, name: &str) -> i32 {
     }
 }
 
-async fn produce(client: &mut Client, topic: &str, value: &[u8]) -> (i16, i64) {
-    let mut batch = BatchBuilder::new(0, 0, 0);
-    batch.push(None, Some(value));
-    let partition = PartitionProduceData { records: Some(batch.build()), ..Default::default() };
-    let request = ProduceRequest {
-        acks: -1,
-        timeout_ms: 10_000,
-        topic_data: vec![TopicProduceData {
-            name: Str::from(topic),
-            partition_data: vec![partition],
-            ..Default::default()
-        }],
-        ..ProduceRequest::default()
-    };
-    let response = client.ask(9, &request).await;
-    let partition = &response.responses[0].partition_responses[0];
-    (partition.error_code, partition.base_offset)
-}
-
 async fn fetched(client: &mut Client, topic: &str) -> i64 {
-    let request = FetchRequest {
-        max_wait_ms: 0,
-        max_bytes: 1 << 20,
-        topics: vec![fetch::FetchTopic {
-            topic: Str::from(topic),
-            partitions: vec![fetch::FetchPartition {
-                partition_max_bytes: 1 << 20,
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        ..FetchRequest::default()
-    };
-    let response = client.ask(12, &request).await;
-    let partition = &response.responses[0].partitions[0];
+    let partition = client.fetch(topic, 0, 0).await;
     assert_eq!(partition.error_code, 0);
     partition.high_watermark
 }
@@ -163,17 +60,17 @@ async fn a_broker_and_its_controller() {
     let controller = cluster.start(1).await;
     let broker = cluster.start(11).await;
     let mut client = connect(&broker, BROKER).await;
-    let nodes = client.ask(2, &DescribeClusterRequest::default()).await;
+    let nodes = client.call(2, &DescribeClusterRequest::default()).await;
     assert_eq!((nodes.controller_id, nodes.brokers.len()), (11, 1));
     assert_eq!(nodes.brokers[0].broker_id, 11);
 
     assert_eq!(created(&mut client, "one").await, ErrorCode::NONE);
     assert_eq!(created(&mut client, "one").await, ErrorCode::TOPIC_ALREADY_EXISTS);
     assert_eq!(leader(&mut client, "one").await, 11);
-    assert_eq!(produce(&mut client, "one", b"a").await, (0, 0));
+    assert_eq!(client.produce("one", 0, b"a").await, (0, 0));
     assert_eq!(fetched(&mut client, "one").await, 1);
     let no_transactions = InitProducerIdRequest { transactional_id: None, ..Default::default() };
-    let id = client.ask(4, &no_transactions).await;
+    let id = client.call(4, &no_transactions).await;
     assert_eq!((id.error_code, id.producer_id), (0, 0));
     // A request for a missing topic creates it.
     assert_eq!(leader(&mut client, "asked-for").await, 11);
@@ -184,25 +81,25 @@ async fn a_broker_and_its_controller() {
 async fn node_goes_on(cluster: &Cluster, controller: Node, broker: Node) {
     let mut client = connect(&broker, BROKER).await;
     controller.stop().await;
-    assert_eq!(produce(&mut client, "one", b"b").await, (0, 1));
+    assert_eq!(client.produce("one", 0, b"b").await, (0, 1));
     // Requests during the restart are completed after it.
     let ((), controller) = tokio::join!(create_meanwhile(&mut client, "two"), cluster.start(1));
     assert_eq!(leader(&mut client, "two").await, 11);
 
     broker.stop().await;
     let mut direct = connect(&controller, CONTROLLER).await;
-    let refused = direct.ask(7, &create(&["three"], 1)).await;
+    let refused = direct.call(7, &create(&["three"], 1)).await;
     assert_eq!(refused.topics[0].error_code, ErrorCode::INVALID_REPLICATION_FACTOR.0, "fenced");
     let broker = cluster.start(11).await;
     let mut client = connect(&broker, BROKER).await;
     assert_eq!(fetched(&mut client, "one").await, 2);
-    assert_eq!(produce(&mut client, "one", b"c").await, (0, 2));
+    assert_eq!(client.produce("one", 0, b"c").await, (0, 2));
     let deletion = DeleteTopicsRequest {
         topics: vec![DeleteTopicState { name: Some(Str::from("two")), ..Default::default() }],
         timeout_ms: 10_000,
         ..DeleteTopicsRequest::default()
     };
-    let deleted = client.ask(6, &deletion).await;
+    let deleted = client.call(6, &deletion).await;
     assert_eq!(deleted.responses[0].error_code, 0);
     broker.stop().await;
     controller.stop().await;
@@ -231,7 +128,7 @@ async fn automatic_creation_uses_the_defaults_of_the_broker() {
             ..MetadataRequest::default()
         };
         let partitions = loop {
-            let mut topics = client.ask(12, &request).await.topics;
+            let mut topics = client.call(12, &request).await.topics;
             let topic = topics.remove(0);
             if topic.error_code == 0 {
                 break topic.partitions;
@@ -241,7 +138,7 @@ async fn automatic_creation_uses_the_defaults_of_the_broker() {
         assert_eq!((partitions.len(), partitions[0].replica_nodes.len()), expected, "{name}");
     }
     // The controller provides the defaults for values that the client omits.
-    let answer = client.ask(7, &create(&["created"], -1)).await;
+    let answer = client.call(7, &create(&["created"], -1)).await;
     assert_eq!(answer.topics[0].num_partitions, 7);
     let resource = DescribeConfigsResource {
         resource_type: 2,
@@ -249,7 +146,7 @@ async fn automatic_creation_uses_the_defaults_of_the_broker() {
         configuration_keys: Some(vec![Str::from("segment.bytes"), Str::from("cleanup.policy")]),
     };
     let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
-    let mut values: Vec<_> = client.ask(4, &request).await.results.remove(0).configs;
+    let mut values: Vec<_> = client.call(4, &request).await.results.remove(0).configs;
     values.sort_by(|a, b| a.name.cmp(&b.name));
     let values: Vec<_> = values.iter().map(|config| config.value.as_deref()).collect();
     assert_eq!(values, [Some("compact"), Some("1234567")]);
@@ -277,7 +174,7 @@ async fn a_controlled_shutdown_does_not_wait_for_periodic_heartbeats() {
     request.topics[0].assignments =
         vec![CreatableReplicaAssignment { partition_index: 0, broker_ids }];
     request.topics[0].replication_factor = -1;
-    assert_eq!(client.ask(7, &request).await.topics[0].error_code, 0);
+    assert_eq!(client.call(7, &request).await.topics[0].error_code, 0);
     // The broker stops only after the other one has become the leader.
     let stopped = tokio::time::timeout(Duration::from_mins(1), broker.stop()).await;
     stopped.expect("an hour is not over");
@@ -341,7 +238,7 @@ async fn requests_that_wait_for_the_controller_do_not_delay_others() {
         let topics = Some(names.iter().map(topic).collect());
         let request = MetadataRequest { topics, ..MetadataRequest::default() };
         let mut client = connect(&broker, BROKER).await;
-        assert_eq!(client.ask(12, &request).await.topics.len(), 3000);
+        assert_eq!(client.call(12, &request).await.topics.len(), 3000);
         // A producer is soon asked to retry.
         let request = InitProducerIdRequest {
             transactional_id: None,
@@ -349,7 +246,7 @@ async fn requests_that_wait_for_the_controller_do_not_delay_others() {
             producer_epoch: -1,
             ..InitProducerIdRequest::default()
         };
-        client.ask(4, &request).await.error_code
+        client.call(4, &request).await.error_code
     };
     let error = tokio::time::timeout(Duration::from_mins(1), answers).await;
     assert_eq!(error.expect("answers"), ErrorCode::COORDINATOR_LOAD_IN_PROGRESS.0);
@@ -395,7 +292,7 @@ async fn controllers_are_restarted_while_topics_are_created() {
     }
     // All three controllers are registered, regardless of which ones were active.
     let mut direct = connect(controllers.values().next().unwrap(), CONTROLLER).await;
-    let nodes = direct.ask(2, &of_controllers()).await;
+    let nodes = direct.call(2, &of_controllers()).await;
     assert_eq!(nodes.brokers.len(), 3);
     for broker in brokers {
         broker.stop().await;
@@ -413,7 +310,7 @@ pub(crate) fn of_controllers() -> DescribeClusterRequest {
 async fn active(controller: &Node) -> i32 {
     let mut client = connect(controller, CONTROLLER).await;
     loop {
-        let leader = client.ask(2, &of_controllers()).await.controller_id;
+        let leader = client.call(2, &of_controllers()).await.controller_id;
         if leader >= 0 {
             return leader;
         }

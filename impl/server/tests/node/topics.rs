@@ -1,9 +1,7 @@
 //! Topics: creation, description and deletion, also after a restart.
 
 use kraftig_server::Node;
-use kraftig_wire::messages::create_topics_request::{
-    CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
-};
+use kraftig_wire::messages::create_topics_request::CreatableTopicConfig;
 use kraftig_wire::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
 use kraftig_wire::messages::describe_topic_partitions_request::{
     Cursor, DescribeTopicPartitionsRequest, TopicRequest,
@@ -13,23 +11,10 @@ use kraftig_wire::messages::metadata_response::MetadataResponseTopic;
 use kraftig_wire::{ErrorCode, Str, Uuid};
 
 use crate::client::Client;
+use crate::requests::create;
 use crate::{BROKER, CONTROLLER, connect, fresh, start};
 
 /// Returns a request that creates topics with one replica.
-pub(crate) fn create(names: &[&str], partitions: i32) -> CreateTopicsRequest {
-    let topic = |name: &&str| CreatableTopic {
-        name: Str::from(*name),
-        num_partitions: partitions,
-        replication_factor: 1,
-        ..CreatableTopic::default()
-    };
-    CreateTopicsRequest {
-        topics: names.iter().map(topic).collect(),
-        timeout_ms: 30_000,
-        ..CreateTopicsRequest::default()
-    }
-}
-
 fn by_name(name: &str) -> MetadataRequestTopic {
     MetadataRequestTopic { name: Some(Str::from(name)), ..MetadataRequestTopic::default() }
 }
@@ -41,7 +26,7 @@ async fn describe(
 ) -> Vec<MetadataResponseTopic> {
     let request =
         MetadataRequest { topics, allow_auto_topic_creation, ..MetadataRequest::default() };
-    client.ask(13, &request).await.topics
+    client.call(13, &request).await.topics
 }
 
 /// Returns the name, the error and the number of partitions that this node leads for each topic.
@@ -65,7 +50,7 @@ async fn a_created_topic_survives_a_restart() {
     let mut client = connect(&node, BROKER).await;
     for version in 2..=7 {
         let name = format!("t{version}");
-        let response = client.ask(version, &create(&[&name], 2)).await;
+        let response = client.call(version, &create(&[&name], 2)).await;
         assert_eq!(response.topics[0].error_code, 0, "version {version}");
         // The topic is available as soon as the request is acknowledged.
         let topics = describe(&mut client, Some(vec![by_name(&name)]), false).await;
@@ -83,7 +68,7 @@ async fn a_created_topic_survives_a_restart() {
         value: Some(Str::from("pear")),
     }];
     let mut errors: Vec<(Str, i16)> = client
-        .ask(7, &request)
+        .call(7, &request)
         .await
         .topics
         .into_iter()
@@ -99,7 +84,7 @@ async fn a_created_topic_survives_a_restart() {
     assert_eq!(errors, expected.map(|(name, error)| (Str::from(name), error.0)));
     let mut checked = create(&["checked"], 1);
     checked.validate_only = true;
-    assert_eq!(client.ask(7, &checked).await.topics[0].error_code, 0);
+    assert_eq!(client.call(7, &checked).await.topics[0].error_code, 0);
 
     let before = all_topics(&node).await;
     let expected: Vec<(String, i16, usize)> = (2..=7).map(|n| (format!("t{n}"), 0, 2)).collect();
@@ -115,7 +100,7 @@ async fn a_created_topic_survives_a_restart() {
 async fn partitions_are_described_page_by_page() {
     let (_dir, node) = fresh(&[("max.request.partition.size.limit", "2")]).await;
     let mut client = connect(&node, BROKER).await;
-    client.ask(7, &create(&["a", "b"], 3)).await;
+    client.call(7, &create(&["a", "b"], 3)).await;
     let topic = |name| TopicRequest { name: Str::from_static(name) };
     let mut request = DescribeTopicPartitionsRequest {
         topics: vec![topic("a"), topic("b")],
@@ -124,7 +109,7 @@ async fn partitions_are_described_page_by_page() {
     };
     let mut seen = Vec::new();
     loop {
-        let response = client.ask(0, &request).await;
+        let response = client.call(0, &request).await;
         let partitions = response.topics.iter().flat_map(|topic| {
             let name = topic.name.as_deref().unwrap();
             topic.partitions.iter().map(move |one| format!("{name}-{}", one.partition_index))
@@ -139,7 +124,7 @@ async fn partitions_are_described_page_by_page() {
     for (topic_name, partition_index) in [("a", -1), ("c", 0)] {
         let topic_name = Str::from_static(topic_name);
         request.cursor = Some(Cursor { topic_name, partition_index });
-        let refused = client.ask(0, &request).await.topics;
+        let refused = client.call(0, &request).await.topics;
         let errors: Vec<i16> = refused.iter().map(|topic| topic.error_code).collect();
         assert_eq!(errors, [ErrorCode::INVALID_REQUEST.0; 2]);
     }
@@ -150,7 +135,7 @@ async fn partitions_are_described_page_by_page() {
 async fn a_deleted_topic_is_gone() {
     let (_dir, node) = fresh(&[]).await;
     let mut client = connect(&node, BROKER).await;
-    client.ask(7, &create(&["one", "two", "three"], 1)).await;
+    client.call(7, &create(&["one", "two", "three"], 1)).await;
     let topics = describe(&mut client, None, false).await;
     let id = |name: &str| {
         let topic = topics.iter().find(|topic| topic.name.as_deref() == Some(name));
@@ -162,7 +147,7 @@ async fn a_deleted_topic_is_gone() {
         ..DeleteTopicsRequest::default()
     };
     for (version, errors) in [(1, [0, 3]), (5, [3, 3])] {
-        let mut response = client.ask(version, &delete).await.responses;
+        let mut response = client.call(version, &delete).await.responses;
         response.sort_by(|a, b| b.name.as_deref().cmp(&a.name.as_deref()));
         let found: Vec<i16> = response.iter().map(|topic| topic.error_code).collect();
         assert_eq!(found, errors, "version {version}");
@@ -174,7 +159,7 @@ async fn a_deleted_topic_is_gone() {
         ..DeleteTopicsRequest::default()
     };
     // The controller's listener accepts the request, too.
-    let response = connect(&node, CONTROLLER).await.ask(6, &by_id).await.responses;
+    let response = connect(&node, CONTROLLER).await.call(6, &by_id).await.responses;
     assert_eq!((response[0].name.as_deref(), response[0].error_code), (Some("two"), 0));
 
     assert_eq!(all_topics(&node).await, [("three".to_owned(), 0, 1)]);
@@ -210,7 +195,7 @@ async fn a_requested_topic_is_created() {
     let mut client = connect(&node, BROKER).await;
     describe(&mut client, ask("asked"), true).await;
     // Requests to the controller are processed in order, so an automatic creation would have been completed.
-    client.ask(7, &create(&["made"], 1)).await;
+    client.call(7, &create(&["made"], 1)).await;
     assert_eq!(all_topics(&node).await, [("made".to_owned(), 0, 1)]);
     node.stop().await;
 }

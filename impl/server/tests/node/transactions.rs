@@ -13,15 +13,13 @@ use kraftig_wire::messages::delete_groups_request::DeleteGroupsRequest;
 use kraftig_wire::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
 use kraftig_wire::messages::describe_transactions_request::DescribeTransactionsRequest;
 use kraftig_wire::messages::end_txn_request::EndTxnRequest;
-use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::fetch_response::PartitionData;
 use kraftig_wire::messages::find_coordinator_request::FindCoordinatorRequest;
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::list_transactions_request::ListTransactionsRequest;
 use kraftig_wire::messages::list_transactions_response::ListTransactionsResponse;
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
+use kraftig_wire::messages::produce_request::ProduceRequest;
 use kraftig_wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
@@ -32,7 +30,7 @@ use kraftig_wire::{ErrorCode, Str};
 
 use crate::client::Client;
 use crate::groups::{self, GROUP};
-use crate::topics::create;
+use crate::requests::{self, create};
 use crate::{BROKER, connect, format, fresh, start};
 
 /// Settings for transactions on a single broker.
@@ -73,7 +71,7 @@ impl Producer {
             ..FindCoordinatorRequest::default()
         };
         until_it_is_served(async || {
-            ErrorCode(client.ask(4, &find).await.coordinators[0].error_code)
+            ErrorCode(client.call(4, &find).await.coordinators[0].error_code)
         })
         .await;
         Self { client, release, id, number: (-1, -1), sequence: 0 }
@@ -88,7 +86,7 @@ impl Producer {
             ..InitProducerIdRequest::default()
         };
         let error = until_it_is_served(async || {
-            let answer = new.client.ask(4, &init).await;
+            let answer = new.client.call(4, &init).await;
             new.number = (answer.producer_id, answer.producer_epoch);
             ErrorCode(answer.error_code)
         });
@@ -108,7 +106,7 @@ impl Producer {
                 ..AddPartitionsToTxnRequest::default()
             };
             let error = until_it_is_served(async || {
-                let topics = self.client.ask(3, &add).await.results_by_topic_v3_and_below;
+                let topics = self.client.call(3, &add).await.results_by_topic_v3_and_below;
                 ErrorCode(topics[0].results_by_partition[0].partition_error_code)
             });
             match error.await {
@@ -116,23 +114,20 @@ impl Producer {
                 error => return error,
             }
         }
-        let data = PartitionProduceData { index: 0, records: Some(self.batch().into()) };
-        let topic =
-            TopicProduceData { name: TOPIC, partition_data: vec![data], ..Default::default() };
-        let request = ProduceRequest {
-            transactional_id: Some(self.id.clone()),
-            acks: -1,
-            timeout_ms: MINUTE,
-            topic_data: vec![topic],
-        };
+        let request = self.produce_request(&TOPIC);
         let version = if self.release == Release::Old { 11 } else { 12 };
         let error = until_it_is_served(async || {
-            let answer = self.client.ask(version, &request).await;
+            let answer = self.client.call(version, &request).await;
             ErrorCode(answer.responses[0].partition_responses[0].error_code)
         });
         let error = error.await;
         self.sequence += 3;
         error
+    }
+
+    fn produce_request(&self, topic: &str) -> ProduceRequest {
+        let request = requests::produce(topic, 0, -1, self.batch().into());
+        ProduceRequest { transactional_id: Some(self.id.clone()), ..request }
     }
 
     fn batch(&self) -> Vec<u8> {
@@ -162,7 +157,7 @@ impl Producer {
         };
         let version = if self.release == Release::Old { 4 } else { 5 };
         let error = until_it_is_served(async || {
-            let answer = self.client.ask(version, &end).await;
+            let answer = self.client.call(version, &end).await;
             if self.release == Release::New && answer.error_code == 0 {
                 assert!(answer.producer_epoch > self.number.1);
                 self.number = (answer.producer_id, answer.producer_epoch);
@@ -193,21 +188,8 @@ async fn until_it_is_served(mut ask: impl AsyncFnMut() -> ErrorCode) -> ErrorCod
 
 /// Fetches "t" as a `read_committed` consumer.
 async fn fetch(client: &mut Client) -> PartitionData {
-    let partition = FetchPartition {
-        current_leader_epoch: -1,
-        partition_max_bytes: 10_000,
-        ..FetchPartition::default()
-    };
-    let topic = FetchTopic { topic: TOPIC, partitions: vec![partition], ..FetchTopic::default() };
-    let request = FetchRequest {
-        replica_id: -1,
-        max_bytes: 10_000,
-        isolation_level: 1,
-        session_epoch: -1,
-        topics: vec![topic],
-        ..FetchRequest::default()
-    };
-    client.ask(12, &request).await.responses.remove(0).partitions.remove(0)
+    let request = FetchRequest { isolation_level: 1, ..requests::fetch(&TOPIC, 0, 0) };
+    client.call(12, &request).await.responses.remove(0).partitions.remove(0)
 }
 
 /// Waits until all transactions before `end` have ended. Returns the first offset of each aborted one.
@@ -229,7 +211,7 @@ async fn read(node: &Node, end: i64) -> Vec<i64> {
 async fn is_in_state(node: &Node, id: &str, state: &str) {
     let request = DescribeTransactionsRequest { transactional_ids: vec![Str::from(id)] };
     let mut client = connect(node, BROKER).await;
-    while *client.ask(0, &request).await.transaction_states[0].transaction_state != *state {
+    while *client.call(0, &request).await.transaction_states[0].transaction_state != *state {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
@@ -248,27 +230,17 @@ async fn producers_cannot_add_internal_topics_to_a_transaction() {
         v3_and_below_topics: vec![topic],
         ..AddPartitionsToTxnRequest::default()
     };
-    let topics = producer.client.ask(3, &add).await.results_by_topic_v3_and_below;
+    let topics = producer.client.call(3, &add).await.results_by_topic_v3_and_below;
     let error = ErrorCode(topics[0].results_by_partition[0].partition_error_code);
     assert_eq!(error, ErrorCode::TOPIC_AUTHORIZATION_FAILED);
 
     // From version 12 on, the leader adds the partitions of a Produce request.
-    let data = PartitionProduceData { index: 0, records: Some(producer.batch().into()) };
-    let produce = ProduceRequest {
-        transactional_id: Some(producer.id.clone()),
-        acks: -1,
-        timeout_ms: MINUTE,
-        topic_data: vec![TopicProduceData {
-            name,
-            partition_data: vec![data],
-            ..Default::default()
-        }],
-    };
-    let topics = producer.client.ask(12, &produce).await.responses;
+    let produce = producer.produce_request(&name);
+    let topics = producer.client.call(12, &produce).await.responses;
     let error = ErrorCode(topics[0].partition_responses[0].error_code);
     assert_eq!(error, ErrorCode::INVALID_TOPIC_EXCEPTION);
     let describe = DescribeTransactionsRequest { transactional_ids: vec![producer.id.clone()] };
-    let described = producer.client.ask(0, &describe).await.transaction_states;
+    let described = producer.client.call(0, &describe).await.transaction_states;
     assert_eq!(&*described[0].transaction_state, "Empty");
     node.stop().await;
 }
@@ -277,7 +249,7 @@ async fn producers_cannot_add_internal_topics_to_a_transaction() {
 async fn readers_see_what_is_committed() {
     for release in [Release::Old, Release::New] {
         let (_dir, node) = fresh(&ALONE).await;
-        connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+        connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
         let mut producer = Producer::new(&node, release, "id", MINUTE).await;
         assert_eq!(producer.write().await, ErrorCode::NONE);
         assert!(read(&node, 0).await.is_empty());
@@ -295,7 +267,7 @@ async fn readers_see_what_is_committed() {
 async fn a_new_producer_fences_its_predecessor() {
     for release in [Release::Old, Release::New] {
         let (_dir, node) = fresh(&ALONE).await;
-        connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+        connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
         let mut former = Producer::new(&node, release, "id", MINUTE).await;
         assert_eq!(former.write().await, ErrorCode::NONE);
         let mut new = Producer::new(&node, release, "id", MINUTE).await;
@@ -321,7 +293,7 @@ async fn a_new_producer_fences_its_predecessor() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn markers_of_a_former_coordinator_end_nothing() {
     let (dir, node) = fresh(&ALONE).await;
-    connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+    connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
     let mut producer = Producer::new(&node, Release::Old, "id", MINUTE).await;
     assert_eq!(producer.write().await, ErrorCode::NONE);
     assert_eq!(producer.end(true).await, ErrorCode::NONE);
@@ -329,7 +301,7 @@ async fn markers_of_a_former_coordinator_end_nothing() {
     let describe = DescribeProducersRequest {
         topics: vec![TopicRequest { name: TOPIC, partition_indexes: vec![0] }],
     };
-    let described = producer.client.ask(0, &describe).await;
+    let described = producer.client.call(0, &describe).await;
     let former = described.topics[0].partitions[0].active_producers[0].coordinator_epoch;
     node.stop().await;
 
@@ -348,7 +320,7 @@ async fn markers_of_a_former_coordinator_end_nothing() {
         coordinator_epoch: former,
         transaction_version: 0,
     };
-    let answer = producer.client.ask(1, &WriteTxnMarkersRequest { markers: vec![marker] }).await;
+    let answer = producer.client.call(1, &WriteTxnMarkersRequest { markers: vec![marker] }).await;
     let error = answer.markers[0].topics[0].partitions[0].error_code;
     assert_eq!(ErrorCode(error), ErrorCode::TRANSACTION_COORDINATOR_FENCED);
     assert_eq!(fetch(&mut producer.client).await.last_stable_offset, 8);
@@ -359,7 +331,7 @@ async fn markers_of_a_former_coordinator_end_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_repeated_init_ends_the_former_epoch() {
     let (_dir, node) = fresh(&ALONE).await;
-    connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+    connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
     let mut producer = Producer::new(&node, Release::New, "id", MINUTE).await;
     let former = producer.number;
     assert_eq!(producer.write().await, ErrorCode::NONE);
@@ -372,7 +344,7 @@ async fn a_repeated_init_ends_the_former_epoch() {
         producer_epoch: former.1,
     };
     for _ in 0..2 {
-        let answer = producer.client.ask(4, &init).await;
+        let answer = producer.client.call(4, &init).await;
         assert_eq!((answer.producer_id, answer.producer_epoch), producer.number);
         is_in_state(&node, "id", "Empty").await;
     }
@@ -384,7 +356,7 @@ async fn a_repeated_init_ends_the_former_epoch() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_group_with_only_aborted_offsets_exists() {
     let (_dir, node) = fresh(&[&ALONE[..], &groups::ALONE].concat()).await;
-    connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+    connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
     groups::find(&node).await;
     let mut producer = Producer::new(&node, Release::New, "id", MINUTE).await;
     let partition = TxnOffsetCommitRequestPartition { committed_offset: 5, ..Default::default() };
@@ -398,7 +370,7 @@ async fn a_group_with_only_aborted_offsets_exists() {
         ..TxnOffsetCommitRequest::default()
     };
     let error = until_it_is_served(async || {
-        let answer = producer.client.ask(5, &commit).await;
+        let answer = producer.client.call(5, &commit).await;
         ErrorCode(answer.topics[0].partitions[0].error_code)
     });
     assert_eq!(error.await, ErrorCode::NONE);
@@ -407,7 +379,7 @@ async fn a_group_with_only_aborted_offsets_exists() {
     assert_eq!(groups::states(&mut producer.client, &[GROUP]).await, ["Empty"]);
     let delete = DeleteGroupsRequest { groups_names: vec![GROUP] };
     for error in [ErrorCode::NONE, ErrorCode::GROUP_ID_NOT_FOUND] {
-        let answer = producer.client.ask(2, &delete).await;
+        let answer = producer.client.call(2, &delete).await;
         assert_eq!(ErrorCode(answer.results[0].error_code), error);
     }
     node.stop().await;
@@ -416,7 +388,7 @@ async fn a_group_with_only_aborted_offsets_exists() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_expired_transaction_is_aborted() {
     let (dir, node) = fresh(&ALONE).await;
-    connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+    connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
     let mut producer = Producer::new(&node, Release::New, "id", 1).await;
     assert_eq!(producer.write().await, ErrorCode::NONE);
     is_in_state(&node, "id", "CompleteAbort").await;
@@ -439,7 +411,7 @@ async fn transactions_outlive_a_power_loss() {
     format(disk.path());
     let durable = [&ALONE[..], &[("log.flush.interval.messages", "1")]].concat();
     let node = start(disk.path(), &durable).await;
-    connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+    connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
     let mut committed = Producer::new(&node, Release::New, "committed", MINUTE).await;
     let mut open = Producer::new(&node, Release::New, "open", MINUTE).await;
     assert_eq!(committed.write().await, ErrorCode::NONE);
@@ -474,14 +446,14 @@ async fn committed_values(client: &mut Client) -> usize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn transactions_are_listed() {
     let (_dir, node) = fresh(&ALONE).await;
-    connect(&node, BROKER).await.ask(7, &create(&["t"], 1)).await;
+    connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
     let mut open = Producer::new(&node, Release::New, "open", MINUTE).await;
     assert_eq!(open.write().await, ErrorCode::NONE);
     let empty = Producer::new(&node, Release::Old, "empty", MINUTE).await;
     let mut client = connect(&node, BROKER).await;
     let mut list = async |request: ListTransactionsRequest| -> ListTransactionsResponse {
         loop {
-            let answer = client.ask(2, &request).await;
+            let answer = client.call(2, &request).await;
             if answer.error_code != ErrorCode::COORDINATOR_LOAD_IN_PROGRESS.0 {
                 return answer;
             }

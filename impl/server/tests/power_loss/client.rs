@@ -5,55 +5,21 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use kraftig_wire::batch::{BatchBuilder, batches};
 use kraftig_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
 use kraftig_wire::messages::delete_topics_request::DeleteTopicsRequest;
-use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use kraftig_wire::messages::metadata_request::MetadataRequest;
-use kraftig_wire::messages::produce_request::{
-    PartitionProduceData, ProduceRequest, TopicProduceData,
-};
-use kraftig_wire::messages::response_header::ResponseHeader;
-use kraftig_wire::{
-    ErrorCode, Message, Reader, Request, Str, Uuid, encode_request_frame, header_version_response,
-};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use kraftig_wire::{ErrorCode, Str, Uuid};
 use tokio::task::JoinSet;
+
+use crate::common::client::Client;
+use crate::common::requests;
 
 /// The client has received no response, because the node has ended.
 pub(crate) const GONE: &str = "the node is gone";
-
-/// A client whose requests return `None` when the node has ended.
-pub(crate) struct Client {
-    stream: TcpStream,
-    correlation_id: i32,
-}
-
-impl Client {
-    pub(crate) async fn connect(address: SocketAddr) -> Option<Self> {
-        Some(Self { stream: TcpStream::connect(address).await.ok()?, correlation_id: 0 })
-    }
-
-    async fn ask<R: Request>(&mut self, version: i16, request: &R) -> Option<R::Response> {
-        self.correlation_id += 1;
-        let frame =
-            encode_request_frame(self.correlation_id, Some("test"), version, request).unwrap();
-        self.stream.write_all(&frame).await.ok()?;
-        let mut size = [0; 4];
-        self.stream.read_exact(&mut size).await.ok()?;
-        let mut frame = vec![0; (&size[..]).get_i32() as usize];
-        self.stream.read_exact(&mut frame).await.ok()?;
-        let mut reader = Reader::new(frame.into());
-        let header_version = header_version_response(R::KEY, version).unwrap();
-        let header = ResponseHeader::decode(&mut reader, header_version).unwrap();
-        assert_eq!(header.correlation_id, self.correlation_id);
-        Some(R::Response::decode(&mut reader, version).unwrap())
-    }
-}
 
 /// Whether the broker is temporarily fenced because of late heartbeats. In that case the request had no effect and can be retried.
 async fn is_fenced(error: i16) -> bool {
@@ -125,7 +91,7 @@ async fn create(client: &mut Client, history: &Shared, topics: &[(&str, i32)]) -
     };
     history.lock().unwrap().in_doubt.extend(topics.iter().map(|(name, _)| (*name).to_owned()));
     let response = loop {
-        let response = client.ask(7, &request).await?;
+        let response = client.try_call(7, &request).await?;
         if !is_fenced(response.topics[0].error_code).await {
             break response;
         }
@@ -162,7 +128,7 @@ impl Session<'_> {
     ) -> Option<()> {
         let mut clients = JoinSet::new();
         for &name in names {
-            let mut client = Client::connect(self.address).await?;
+            let mut client = Client::try_connect(self.address).await?;
             let history = self.history.clone();
             clients
                 .spawn(async move { create(&mut client, &history, &[(name, partitions)]).await });
@@ -178,7 +144,7 @@ impl Session<'_> {
             ..DeleteTopicsRequest::default()
         };
         self.history.lock().unwrap().in_doubt = vec![name.to_owned()];
-        let response = self.client.ask(5, &request).await?;
+        let response = self.client.try_call(5, &request).await?;
         let mut history = self.history.lock().unwrap();
         if response.responses[0].error_code != 0 {
             return None;
@@ -191,7 +157,7 @@ impl Session<'_> {
     /// Returns the leader of the first partition of each topic, sorted by name, or -1 if there is none.
     pub(crate) async fn leaders(&mut self) -> Option<Vec<i32>> {
         let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
-        let mut topics = self.client.ask(12, &request).await?.topics;
+        let mut topics = self.client.try_call(12, &request).await?.topics;
         topics.sort_by(|a, b| a.name.cmp(&b.name));
         Some(topics.iter().map(|topic| topic.partitions[0].leader_id).collect())
     }
@@ -216,21 +182,9 @@ impl Session<'_> {
             history.sent.push((topic.to_owned(), partition, batch.slice(16..)));
             batch
         };
-        let request = ProduceRequest {
-            acks: -1,
-            timeout_ms: 30_000,
-            topic_data: vec![TopicProduceData {
-                name: Str::from(topic),
-                partition_data: vec![PartitionProduceData {
-                    index: partition as i32,
-                    records: Some(batch),
-                }],
-                ..TopicProduceData::default()
-            }],
-            ..ProduceRequest::default()
-        };
+        let request = requests::produce(topic, partition as i32, -1, batch);
         let answer = loop {
-            let mut response = self.client.ask(9, &request).await?;
+            let mut response = self.client.try_call(9, &request).await?;
             let answer = response.responses.remove(0).partition_responses.remove(0);
             if !is_fenced(answer.error_code).await {
                 break answer;
@@ -251,26 +205,13 @@ impl Session<'_> {
 
     /// Returns all batches of a partition.
     async fn fetch(&mut self, topic: &str, partition: usize) -> Result<Vec<Sent>, String> {
-        let request = FetchRequest {
-            max_bytes: i32::MAX,
-            topics: vec![FetchTopic {
-                topic: Str::from(topic),
-                partitions: vec![FetchPartition {
-                    partition: partition as i32,
-                    current_leader_epoch: -1,
-                    partition_max_bytes: i32::MAX,
-                    ..FetchPartition::default()
-                }],
-                ..FetchTopic::default()
-            }],
-            ..FetchRequest::default()
-        };
+        let request = requests::fetch(topic, partition as i32, 0);
         let mut found = Vec::new();
         loop {
             let mut next = request.clone();
             next.topics[0].partitions[0].fetch_offset =
                 found.last().map_or(0, |(_, next): &(Sent, i64)| *next);
-            let response = self.client.ask(4, &next).await.ok_or(GONE)?;
+            let response = self.client.try_call(4, &next).await.ok_or(GONE)?;
             let answer = &response.responses[0].partitions[0];
             if is_fenced(answer.error_code).await {
                 continue;
@@ -298,7 +239,7 @@ impl Session<'_> {
 /// because consumers that have read it rely on it.
 pub(crate) async fn check(session: &mut Session<'_>) -> Result<(), String> {
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
-    let response = session.client.ask(12, &request).await.ok_or(GONE)?;
+    let response = session.client.try_call(12, &request).await.ok_or(GONE)?;
     let history = session.history.lock().unwrap().clone();
     let mut seen = BTreeMap::new();
     for topic in response.topics {

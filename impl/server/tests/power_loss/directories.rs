@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use kraftig_log::disk::{self, simulated::Disk};
 
-use crate::client::{Client, History, Session, Shared, check};
+use crate::client::{History, Session, Shared, check};
+use crate::common::client::Client;
 use crate::node::{format, start};
 use crate::{PATIENCE, log_dir};
 
@@ -20,21 +21,21 @@ async fn a_directory_whose_disk_fails_acknowledges_nothing() {
         format(dir);
     }
     let history = Shared::new(Mutex::new(History::default()));
-    let life = Box::pin(life(&disks[1], &dirs, &history));
-    tokio::time::timeout(PATIENCE, life).await.expect("nothing hangs");
+    let run = Box::pin(fail_disk(&disks[1], &dirs, &history));
+    tokio::time::timeout(PATIENCE, run).await.expect("nothing hangs");
 
     disks[1].power_on(1);
     let node = start(&dirs).await.unwrap();
     let address = node.address("PLAINTEXT").unwrap();
-    let client = Client::connect(address).await.unwrap();
+    let client = Client::connect(address).await;
     check(&mut Session { address, client, history: &history }).await.unwrap();
     node.stop().await;
 }
 
-async fn life(bad: &Disk, dirs: &[PathBuf], history: &Shared) {
+async fn fail_disk(bad: &Disk, dirs: &[PathBuf], history: &Shared) {
     let node = start(dirs).await.unwrap();
     let address = node.address("PLAINTEXT").unwrap();
-    let client = Client::connect(address).await.unwrap();
+    let client = Client::connect(address).await;
     let mut session = Session { address, client, history };
     for topic in TOPICS {
         session.create(&[(topic, 1)]).await.unwrap();

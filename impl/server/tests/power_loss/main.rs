@@ -2,6 +2,8 @@
 //! acknowledged changes must exist.
 
 mod client;
+#[path = "../common/mod.rs"]
+mod common;
 mod directories;
 mod node;
 
@@ -10,7 +12,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, Once};
 use std::time::Duration;
 
-use client::{Client, GONE, History, Session, Shared, check};
+use client::{GONE, History, Session, Shared, check};
+use common::client::Client;
 use kraftig_log::disk::simulated::{Disk, Fault};
 use node::{format, start};
 
@@ -29,7 +32,7 @@ fn log_dir(disk: &Disk) -> PathBuf {
 }
 
 /// The requests of the client in the node's first run. `None` as soon as one is not acknowledged.
-async fn first_life(session: &mut Session<'_>) -> Option<()> {
+async fn first_run(session: &mut Session<'_>) -> Option<()> {
     session.create(&[("a", 2)]).await?;
     session.produce("a", 0, 20).await?;
     session.produce("a", 1, 700).await?;
@@ -46,7 +49,7 @@ async fn first_life(session: &mut Session<'_>) -> Option<()> {
 }
 
 /// The requests in the second run.
-async fn second_life(session: &mut Session<'_>) -> Option<()> {
+async fn second_run(session: &mut Session<'_>) -> Option<()> {
     session.produce("b", 0, 1000).await?;
     session.produce("a", 1, 1000).await?;
     session.create(&[("e", 1)]).await?;
@@ -57,7 +60,7 @@ async fn second_life(session: &mut Session<'_>) -> Option<()> {
 }
 
 /// The requests after a power loss.
-async fn later_life(session: &mut Session<'_>) -> Option<()> {
+async fn later_run(session: &mut Session<'_>) -> Option<()> {
     session.create(&[("z", 1)]).await?;
     session.produce("z", 0, 800).await?;
     session.produce("z", 0, 10).await
@@ -98,7 +101,7 @@ fn live(
     end: End,
 ) -> Result<(), String> {
     note_panics();
-    let life = async {
+    let run = async {
         let mut node = match start(&[log_dir(disk)]).await {
             Ok(node) => node,
             Err(_) if !disk.is_on() => return Ok(()),
@@ -106,7 +109,7 @@ fn live(
         };
         let address = node.address("PLAINTEXT").expect("a broker listens");
         let lived = async {
-            let connection = Client::connect(address).await.ok_or(GONE)?;
+            let connection = Client::try_connect(address).await.ok_or(GONE)?;
             client(&mut Session { address, client: connection, history }).await
         };
         // The process of a failed node ends and sends no more responses.
@@ -136,7 +139,7 @@ fn live(
         .enable_all()
         .build()
         .unwrap();
-    let ended = runtime.block_on(async { tokio::time::timeout(PATIENCE, life).await });
+    let ended = runtime.block_on(async { tokio::time::timeout(PATIENCE, run).await });
     // This ends all tasks and threads of the node.
     drop(runtime);
     match PANIC.lock().unwrap().clone() {
@@ -148,13 +151,12 @@ fn live(
 /// Runs the first two runs of the node, until the power is cut.
 fn run(disk: &Disk, history: &Shared) -> Result<(), String> {
     let unanswered = || GONE.to_owned();
-    let first = async |session: &mut Session<'_>| first_life(session).await.ok_or_else(unanswered);
+    let first = async |session: &mut Session<'_>| first_run(session).await.ok_or_else(unanswered);
     live(disk, history, first, End::Stop)?;
     if !disk.is_on() {
         return Ok(());
     }
-    let second =
-        async |session: &mut Session<'_>| second_life(session).await.ok_or_else(unanswered);
+    let second = async |session: &mut Session<'_>| second_run(session).await.ok_or_else(unanswered);
     live(disk, history, second, End::Stop)
 }
 
@@ -166,7 +168,7 @@ fn come_back(left: &Disk, history: History, cut: Option<u64>, seed: u64) -> Resu
     }
     let again = async |session: &mut Session<'_>| {
         check(session).await?;
-        later_life(session).await.ok_or_else(|| GONE.to_owned())
+        later_run(session).await.ok_or_else(|| GONE.to_owned())
     };
     live(left, &history, again, End::Kill)?;
     left.power_on(seed);

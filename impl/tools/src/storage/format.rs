@@ -171,7 +171,7 @@ impl Format {
         }))
     }
 
-    /// Returns whether the quorum is dynamic, or `None` for a broker whose configuration does not tell.
+    /// Returns whether the quorum is dynamic, or `None` for a broker whose configuration does not determine it.
     fn dynamic(&self, config: &Config, has_founders: bool) -> Result<Option<bool>, Failure> {
         let controller = config.roles.controller;
         let founds = self.standalone || self.initial_controllers.is_some();

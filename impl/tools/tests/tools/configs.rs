@@ -134,9 +134,9 @@ fn wrong_calls_are_explained() {
     ] {
         let server = ["configs", "--bootstrap-server", &address];
         let output = kraftig(&server, args.split(' '));
-        let said = String::from_utf8(output.stderr).unwrap();
+        let printed = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(1), "{args}");
-        assert!(said.contains(what), "{args}: {said}");
+        assert!(printed.contains(what), "{args}: {printed}");
     }
 }
 

@@ -155,14 +155,17 @@ fn wrong_calls_are_explained() {
     ] {
         let server = ["consumer-groups", "--bootstrap-server", &address];
         let output = kraftig(&server, args.split(' '));
-        let said = String::from_utf8(output.stderr).unwrap();
+        let printed = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(1), "{args}");
-        assert!(said.contains(what), "{args}: {said}");
+        assert!(printed.contains(what), "{args}: {printed}");
     }
     for (regex, result) in [("a.*", "is valid."), ("a(", "is invalid: ")] {
         let output = kraftig(&["consumer-groups", "--validate-regex", regex], []);
-        let said = String::from_utf8(output.stdout).unwrap();
-        assert!(said.starts_with(&format!("The regular expression `{regex}` {result}")), "{said}");
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert!(
+            printed.starts_with(&format!("The regular expression `{regex}` {result}")),
+            "{printed}"
+        );
         assert_eq!(output.status.success(), result == "is valid.");
     }
 }

@@ -103,10 +103,10 @@ fn a_wrong_call_shows_a_right_one() {
         ("--list --describe --bootstrap-server a:1", "cannot be used with", " --list"),
     ] {
         let output = kraftig(&["topics"], args.split(' '));
-        let said = String::from_utf8(output.stderr).unwrap();
-        assert_eq!((output.status.code(), &*output.stdout), (Some(1), &b""[..]), "{said}");
-        let (wrong, right) = said.split_once("Example:\n").unwrap();
-        assert!(wrong.contains(what) && right.contains(example), "{said}");
+        let printed = String::from_utf8(output.stderr).unwrap();
+        assert_eq!((output.status.code(), &*output.stdout), (Some(1), &b""[..]), "{printed}");
+        let (wrong, right) = printed.split_once("Example:\n").unwrap();
+        assert!(wrong.contains(what) && right.contains(example), "{printed}");
     }
 }
 
@@ -119,11 +119,11 @@ fn a_broker_that_does_not_answer_is_one_line() {
     fs::write(&file, "default.api.timeout.ms=200").unwrap();
     let flags = ["--list", "--bootstrap-server", &address, "--command-config"];
     let output = kraftig(&["topics"], flags.into_iter().chain(file.to_str()));
-    let said = String::from_utf8(output.stdout).unwrap();
+    let printed = String::from_utf8(output.stdout).unwrap();
     let start =
         format!("Error while executing topic command : No node could be reached: {address}: ");
-    assert!(said.starts_with(&start), "{said}");
-    assert_eq!((said.lines().count(), output.status.code()), (1, Some(1)));
+    assert!(printed.starts_with(&start), "{printed}");
+    assert_eq!((printed.lines().count(), output.status.code()), (1, Some(1)));
     assert_eq!(String::from_utf8(output.stderr).unwrap(), "");
 }
 

@@ -105,7 +105,7 @@ fn record_enum(name: &str, what: &str, records: &[&Message]) -> Result<String, S
     Ok(format!(
         "/// {what}\n#[derive(Clone, Debug, PartialEq)]\npub enum {name} {{\n{variants}}}\n\n\
          impl {name} {{\n\
-         /// The number that tells this kind of record from the others.\n\
+         /// The number that identifies this kind of record.\n\
          pub fn key(&self) -> i16 {{ match self {{ {keys} }} }}\n\n\
          /// Kafka's name of this kind of record.\n\
          pub fn name(&self) -> &'static str {{ match self {{ {names} }} }}\n\n\

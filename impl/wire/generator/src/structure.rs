@@ -19,6 +19,20 @@ enum Flexible {
     If(String),
 }
 
+/// The parts of the functions `read` and `write` of a struct.
+#[derive(Default)]
+struct Codec {
+    reads: String,
+    /// The match arms for tagged fields.
+    tag_reads: String,
+    /// The fields of the struct that `read` returns.
+    result: String,
+    writes: String,
+    /// The terms whose sum is the number of tagged fields to write.
+    tag_counts: Vec<String>,
+    tag_writes: String,
+}
+
 impl Emitter<'_> {
     /// Returns the fields that exist in at least one valid version, in the order of the schema.
     fn written_fields(&self) -> impl Iterator<Item = &Field> {
@@ -341,73 +355,82 @@ impl Emitter<'_> {
         (call, true)
     }
 
+    /// Adds the code that reads and writes a field.
+    fn add_field(&self, field: &Field, code: &mut Codec) -> Result<(), String> {
+        let Codec { reads, tag_reads, result, writes, tag_counts, tag_writes } = code;
+        let var = snake(&field.name);
+        let kafka = &field.name;
+        let condition = self.condition(field.versions);
+        let read = self.read_field(field)?;
+        let write = self.write_field(field);
+        let at = if write.1 { format!(".at(\"{kafka}\")?;") } else { ";".to_owned() };
+        let own_default = self.default_value(field)?;
+        let default = own_default.clone().unwrap_or_else(|| self.zero(field));
+        let refuse = (!field.ignorable && condition.is_some())
+            .then(|| self.is_set(field))
+            .transpose()?
+            .map(|set| {
+                format!(
+                    "if {set} {{ return Err(crate::EncodeError::not_in_version(\"{kafka}\")); }}"
+                )
+            });
+        if let Some(tag) = field.tag {
+            let carried =
+                condition.as_ref().filter(|_| Some(field.versions) != self.message.flexible);
+            let guard = carried.map(|c| format!(" if {c}")).unwrap_or_default();
+            let _ = writeln!(reads, "let mut {var} = None;");
+            let _ = writeln!(tag_reads, "{tag}{guard} => {{ r.once(&mut {var}, |r| {read})?; }}");
+            let value = if own_default.is_none() {
+                format!("{var}.unwrap_or_default()")
+            } else {
+                format!("{var}.unwrap_or({default})")
+            };
+            let _ = writeln!(result, "{var}: {value},");
+            let set = self.is_set(field)?;
+            let set = condition.as_ref().map_or(set.clone(), |c| format!("{c} && ({set})"));
+            let _ = writeln!(writes, "let tag_{var} = {set};");
+            if let (Some(_), Some(opposite)) = (refuse, self.opposite(field.versions)) {
+                let set = self.is_set(field)?;
+                let _ = writeln!(
+                    writes,
+                    "if {opposite} && ({set}) {{ return Err(crate::EncodeError::not_in_version(\"{kafka}\")); }}"
+                );
+            }
+            tag_counts.push(format!("u32::from(tag_{var})"));
+            let _ = writeln!(
+                tag_writes,
+                "if tag_{var} {{ crate::write::tag(buf, {tag}, |buf| {}).at(\"{kafka}\")?; }}",
+                Self::result(write)
+            );
+            return Ok(());
+        }
+        let _ = writeln!(result, "{var},");
+        let write = write.0;
+        match condition {
+            None => {
+                let _ = writeln!(reads, "let {var} = {read}?;");
+                let _ = writeln!(writes, "{write}{at}");
+            }
+            Some(condition) => {
+                let _ = writeln!(
+                    reads,
+                    "let {var} = if {condition} {{ {read}? }} else {{ {default} }};"
+                );
+                let refuse = refuse.map(|refuse| format!(" else {refuse}")).unwrap_or_default();
+                let _ = writeln!(writes, "if {condition} {{ {write}{at} }}{refuse}");
+            }
+        }
+        Ok(())
+    }
+
     /// Returns the functions `read` and `write`.
     pub(crate) fn codec(&self) -> Result<String, String> {
         let name = &self.structure.name;
-        let (mut reads, mut tag_reads, mut result) = (String::new(), String::new(), String::new());
-        let (mut writes, mut tag_counts, mut tag_writes) =
-            (String::new(), Vec::new(), String::new());
+        let mut code = Codec::default();
         for field in self.fields() {
-            let var = snake(&field.name);
-            let kafka = &field.name;
-            let condition = self.condition(field.versions);
-            let read = self.read_field(field)?;
-            let write = self.write_field(field);
-            let at = if write.1 { format!(".at(\"{kafka}\")?;") } else { ";".to_owned() };
-            let own_default = self.default_value(field)?;
-            let default = own_default.clone().unwrap_or_else(|| self.zero(field));
-            let refuse = (!field.ignorable && condition.is_some())
-                .then(|| self.is_set(field))
-                .transpose()?
-                .map(|set| format!("if {set} {{ return Err(crate::EncodeError::not_in_version(\"{kafka}\")); }}"));
-            if let Some(tag) = field.tag {
-                let carried =
-                    condition.as_ref().filter(|_| Some(field.versions) != self.message.flexible);
-                let guard = carried.map(|c| format!(" if {c}")).unwrap_or_default();
-                let _ = writeln!(reads, "let mut {var} = None;");
-                let _ =
-                    writeln!(tag_reads, "{tag}{guard} => {{ r.once(&mut {var}, |r| {read})?; }}");
-                let value = if own_default.is_none() {
-                    format!("{var}.unwrap_or_default()")
-                } else {
-                    format!("{var}.unwrap_or({default})")
-                };
-                let _ = writeln!(result, "{var}: {value},");
-                let set = self.is_set(field)?;
-                let set = condition.as_ref().map_or(set.clone(), |c| format!("{c} && ({set})"));
-                let _ = writeln!(writes, "let tag_{var} = {set};");
-                if let (Some(_), Some(opposite)) = (refuse, self.opposite(field.versions)) {
-                    let set = self.is_set(field)?;
-                    let _ = writeln!(
-                        writes,
-                        "if {opposite} && ({set}) {{ return Err(crate::EncodeError::not_in_version(\"{kafka}\")); }}"
-                    );
-                }
-                tag_counts.push(format!("u32::from(tag_{var})"));
-                let _ = writeln!(
-                    tag_writes,
-                    "if tag_{var} {{ crate::write::tag(buf, {tag}, |buf| {}).at(\"{kafka}\")?; }}",
-                    Self::result(write)
-                );
-                continue;
-            }
-            let _ = writeln!(result, "{var},");
-            let write = write.0;
-            match condition {
-                None => {
-                    let _ = writeln!(reads, "let {var} = {read}?;");
-                    let _ = writeln!(writes, "{write}{at}");
-                }
-                Some(condition) => {
-                    let _ = writeln!(
-                        reads,
-                        "let {var} = if {condition} {{ {read}? }} else {{ {default} }};"
-                    );
-                    let refuse = refuse.map(|refuse| format!(" else {refuse}")).unwrap_or_default();
-                    let _ = writeln!(writes, "if {condition} {{ {write}{at} }}{refuse}");
-                }
-            }
+            self.add_field(field, &mut code)?;
         }
+        let Codec { mut reads, tag_reads, result, mut writes, tag_counts, tag_writes } = code;
         let tags_read = if tag_reads.is_empty() {
             "r.skip_tags()?;".to_owned()
         } else {

@@ -30,7 +30,7 @@ mod tests {
 
     /// Written by Kafka 4.2.0, as the leader of epoch 3.
     #[test]
-    fn markers_are_written_as_stock_writes_them() {
+    fn markers_are_written_as_by_kafka() {
         let of_both = |crc: &str, kind: &str| {
             format!(
                 "0000000000000000000000420000000302{crc}003000000000000001a2018f6807000001a2018f6807\

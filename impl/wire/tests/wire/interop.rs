@@ -19,18 +19,18 @@ fn what_the_schemas_write_comes_back_byte_for_byte() {
 #[ignore = "needs Java and Kafka's jars: run pytest tests/kafka/apache"]
 fn kafka_agrees() {
     let jars = std::env::var("KAFKA_JARS").expect("KAFKA_JARS: the folder of Kafka's jars");
-    let judge = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/kafka/apache/Codec.java");
+    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/kafka/apache/Codec.java");
     let mut lines = Vec::new();
-    let mut judged = 0;
+    let mut compared = 0;
     each(|message, version, body| {
         let ours = decode_encode(message, body, version).expect("we read it");
         writeln!(lines, "{} {version} {ours:x}", message.name()).expect("memory takes text");
-        judged += 1;
+        compared += 1;
     });
     let mut java = Command::new("java")
         .arg("-cp")
         .arg(format!("{jars}/*"))
-        .arg(judge)
+        .arg(program)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -39,7 +39,10 @@ fn kafka_agrees() {
     let feeder = std::thread::spawn(move || stdin.write_all(&lines));
     let output = java.wait_with_output().expect("java ends");
     feeder.join().expect("the feeder ends").expect("java reads everything");
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{said}");
-    assert_eq!(said, format!("{judged} judged\n"));
+    let printed = String::from_utf8_lossy(&output.stdout);
+    assert!(output.status.success(), "{printed}");
+    assert!(
+        printed.starts_with(&format!("{compared} ")) && printed.lines().count() == 1,
+        "{printed}"
+    );
 }

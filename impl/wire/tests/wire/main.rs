@@ -5,6 +5,7 @@ mod batches;
 mod dispatch;
 mod frames;
 mod golden;
+mod golden_files;
 mod interop;
 mod malformed;
 mod mutations;

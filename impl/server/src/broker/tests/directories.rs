@@ -72,8 +72,8 @@ async fn missing_assignments_are_reported_to_the_controller() {
     put(&mut image, in_directories("t", 1, &[IDS[0], DirectoryId::UNASSIGNED, IDS[1]]));
     replicas.apply(&Image::default(), &image);
     let assignments = soon(replicas.next_assignments(10)).await;
-    let told: Vec<_> = assignments.iter().map(|one| (one.partition, one.directory)).collect();
-    assert_eq!(told, [(1, places(&replicas, "t", 3)[1].unwrap())]);
+    let reported: Vec<_> = assignments.iter().map(|one| (one.partition, one.directory)).collect();
+    assert_eq!(reported, [(1, places(&replicas, "t", 3)[1].unwrap())]);
     // An assignment that the controller has not accepted is sent again, unless the partition was deleted.
     replicas.put_back_assignments(assignments.clone());
     assert_eq!(soon(replicas.next_assignments(10)).await, assignments);

@@ -113,7 +113,7 @@ async fn unknown_partitions_are_renamed() {
         .collect();
     let stray: Vec<_> = names.iter().filter(|name| name.ends_with("-stray")).collect();
     assert_eq!(stray.len(), 1, "{names:?}");
-    // Stock Kafka does not start with preallocated indexes that are larger than its own.
+    // Kafka does not start with preallocated indexes that are larger than its own.
     for file in std::fs::read_dir(directory.path().join(stray[0])).unwrap() {
         let file = file.unwrap();
         assert!(file.metadata().unwrap().len() < 4096, "{:?} is preallocated", file.file_name());

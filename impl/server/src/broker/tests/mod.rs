@@ -246,7 +246,7 @@ impl Node {
         response.responses[0].partitions.remove(0)
     }
 
-    /// Appends a batch directly to the log, such as one that a transaction of stock Kafka has written.
+    /// Appends a batch directly to the log, such as one that a transaction of Kafka has written.
     fn append_to_log(&self, mut batch: Vec<u8>) {
         let partition = self.replicas.find(TopicRef::Name("t"), 0).unwrap();
         let mut log = partition.take_log().unwrap();

@@ -230,8 +230,8 @@ async fn consumers_are_sent_to_the_replica_in_their_rack() {
     for (rack, offset, nearer) in [("rack", 3, 2), ("rack", 4, -1), ("other", 0, -1), ("", 0, -1)] {
         let request = FetchRequest { rack_id: rack.into(), ..request("r", &[(0, offset, 1000)]) };
         let response = node.fetch(request).await;
-        let told = response.responses[0].partitions[0].preferred_read_replica;
-        assert_eq!(told, nearer, "{rack} {offset}");
+        let returned = response.responses[0].partitions[0].preferred_read_replica;
+        assert_eq!(returned, nearer, "{rack} {offset}");
     }
 }
 
@@ -313,8 +313,8 @@ async fn repeated_divergence_is_truncated_repeatedly() {
         let answer =
             fetch::handle(&node.replicas, &node.sessions, node.leaders(), 17, fetch, |_, _| None)
                 .await;
-        let told = &answer.response.responses[0].partitions[0].diverging_epoch;
-        assert_eq!((told.epoch, told.end_offset), agreed);
+        let returned = &answer.response.responses[0].partitions[0].diverging_epoch;
+        assert_eq!((returned.epoch, returned.end_offset), agreed);
         session = (answer.response.session_id, session.1 + 1);
     }
 }

@@ -39,14 +39,14 @@ fn a_leader_that_has_stopped_is_out_of_sync() {
     let ids = vec![NodeId(2)];
     let waits =
         controller::Partition { replicas: ids.clone(), isr: ids, leader: Some(NodeId(2)), ..two };
-    let told = |image: &Image| {
-        let told = described(&view(image, 13), 0, &waits);
-        let last_known = told.last_known_elr.unwrap();
-        (told.leader_id, told.isr_nodes, told.eligible_leader_replicas.unwrap(), last_known)
+    let shown = |image: &Image| {
+        let shown = described(&view(image, 13), 0, &waits);
+        let last_known = shown.last_known_elr.unwrap();
+        (shown.leader_id, shown.isr_nodes, shown.eligible_leader_replicas.unwrap(), last_known)
     };
-    assert_eq!(told(&image), (-1, vec![2], vec![], vec![]));
+    assert_eq!(shown(&image), (-1, vec![2], vec![], vec![]));
     image.features.insert("eligible.leader.replicas.version".into(), 1);
-    assert_eq!(told(&image), (-1, vec![], vec![2], vec![2]));
+    assert_eq!(shown(&image), (-1, vec![], vec![2], vec![2]));
 }
 
 #[test]

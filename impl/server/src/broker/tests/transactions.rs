@@ -325,9 +325,9 @@ async fn the_group_coordinator_is_notified_of_ended_transactions() {
     node.transactions.set_offsets(&offsets);
     assert_eq!(node.end("t", 0, true, (0, 1)).await, 0);
     assert_eq!(node.end(GROUPS_TOPIC, 0, true, (0, 1)).await, 0);
-    let told: Vec<_> =
+    let returned: Vec<_> =
         offsets.0.lock().unwrap().iter().map(|(at, one)| (*at, one.aborts)).collect();
-    assert_eq!(told, [(0, false)]);
+    assert_eq!(returned, [(0, false)]);
 }
 
 /// Returns the next request of type `R` on a connection, and its correlation id.

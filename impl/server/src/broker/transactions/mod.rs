@@ -1,10 +1,10 @@
 //! Verification of transactions: a partition asks the transaction coordinator before it appends the first batch (KIP-890).
 //!
 //! The coordinator is the leader of the transactional id's partition of `__transaction_state`. A remote coordinator has one
-//! connection with one request at a time, which contains all verifications since the previous one ([`line`]). The local
+//! connection with one request at a time, which contains all verifications since the previous one ([`connection`]). The local
 //! [`TransactionCoordinator`] is called directly.
 
-mod line;
+mod connection;
 
 use std::collections::{BTreeMap, HashMap};
 use std::future::Future;
@@ -26,7 +26,7 @@ use tokio::time::{sleep_until, timeout};
 use super::dynamic_config::DynamicConfig;
 use super::{TRANSACTIONS_TOPIC, partition_of};
 use crate::storage::{Partition, now_ms};
-use line::Line;
+use connection::CoordinatorConnection;
 
 /// Maximum time that a Produce request waits for the coordinator. A waiting request occupies memory for its records.
 const MAX_COORDINATOR_WAIT: Duration = Duration::from_secs(5);
@@ -93,7 +93,7 @@ pub(crate) struct Transaction {
 pub struct Transactions {
     config: Arc<DynamicConfig>,
     metadata: Arc<ArcSwap<Image>>,
-    lines: Mutex<HashMap<NodeId, Line>>,
+    connections: Mutex<HashMap<NodeId, CoordinatorConnection>>,
     coordinator: OnceLock<Arc<dyn TransactionCoordinator>>,
     /// Weak, because it holds the broker.
     offsets: OnceLock<Weak<dyn GroupOffsets>>,
@@ -102,8 +102,14 @@ pub struct Transactions {
 impl Transactions {
     /// Creates the state of a node without a local coordinator.
     pub fn new(config: Arc<DynamicConfig>, metadata: Arc<ArcSwap<Image>>) -> Self {
-        let lines = Mutex::default();
-        Self { config, metadata, lines, coordinator: OnceLock::new(), offsets: OnceLock::new() }
+        let connections = Mutex::default();
+        Self {
+            config,
+            metadata,
+            connections,
+            coordinator: OnceLock::new(),
+            offsets: OnceLock::new(),
+        }
     }
 
     /// Sets the local coordinator. Later calls have no effect.
@@ -195,14 +201,14 @@ impl Transactions {
         };
         let answer = Box::pin(async {
             if coordinator != self.config.current().node_id {
-                return self.line(coordinator).add_partitions(to_add).await;
+                return self.connection(coordinator).add_partitions(to_add).await;
             }
             let Some(coordinator) = self.coordinator.get() else {
-                return Err(line::Failure::Error(ErrorCode::COORDINATOR_NOT_AVAILABLE));
+                return Err(connection::Failure::Error(ErrorCode::COORDINATOR_NOT_AVAILABLE));
             };
             let request =
                 AddPartitionsToTxnRequest { transactions: vec![to_add], ..Default::default() };
-            line::results(coordinator.add_partitions(request).await)
+            connection::results(coordinator.add_partitions(request).await)
                 .map(|mut results| results.remove(&transaction.id))
         });
         let Some(results) = self.with_time_limit(&transaction.id, coordinator, answer).await else {
@@ -229,12 +235,12 @@ impl Transactions {
             }
             Ok(None) => Errors::Of(ErrorCode::UNKNOWN_SERVER_ERROR),
             // A coordinator that does not support the request expects no verification.
-            Err(line::Failure::NotServed) => Errors::Of(ErrorCode::NONE),
+            Err(connection::Failure::NotServed) => Errors::Of(ErrorCode::NONE),
             // Clients do not receive authorization errors between brokers.
-            Err(line::Failure::Error(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)) => {
+            Err(connection::Failure::Error(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)) => {
                 Errors::Of(ErrorCode::INVALID_TXN_STATE)
             }
-            Err(line::Failure::Error(error)) => Errors::Of(error),
+            Err(connection::Failure::Error(error)) => Errors::Of(error),
         }
     }
 
@@ -266,10 +272,10 @@ impl Transactions {
         image.brokers.get(&leader).is_some_and(|broker| !broker.fenced).then_some(leader)
     }
 
-    fn line(&self, to: NodeId) -> Line {
-        let mut lines = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        let open = || Line::open(to, self.config.clone(), self.metadata.clone());
-        lines.entry(to).or_insert_with(open).clone()
+    fn connection(&self, to: NodeId) -> CoordinatorConnection {
+        let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let open = || CoordinatorConnection::open(to, self.config.clone(), self.metadata.clone());
+        connections.entry(to).or_insert_with(open).clone()
     }
 }
 

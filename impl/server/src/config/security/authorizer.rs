@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kraftig_spec::authorizer::Rules;
 
 use super::super::values::{Values, trim};
-use super::super::{ConfigError, Properties};
+use super::super::{ConfigError, Properties, config_error};
 use super::names;
 
 const CLASS: &str = "authorizer.class.name";
@@ -41,14 +41,14 @@ pub(super) fn rules(
         former if FORMER.contains(&former) => {
             let rule = format!("Kafka 4.0 removed {former}, which stored ACLs in ZooKeeper.");
             let way_out = format!("Set {CLASS}={STANDARD}.");
-            return Err(ConfigError::new(CLASS, Some(class), rule, way_out));
+            return Err(config_error(CLASS, Some(class), rule, way_out));
         }
         _ => {
             let rule = format!(
                 "Unsupported value for configuration {CLASS}: This node does not load Java classes."
             );
             let way_out = format!("Set {CLASS}={STANDARD}, or remove it.");
-            return Err(ConfigError::new(CLASS, Some(class), rule, way_out));
+            return Err(config_error(CLASS, Some(class), rule, way_out));
         }
     }
     let text = properties.get(SUPER_USERS).map(String::as_str).unwrap_or_default();
@@ -63,7 +63,7 @@ pub(super) fn rules(
             let way_out = format!(
                 "Write the type of each principal, and separate them by semicolons: {SUPER_USERS}=User:{user}"
             );
-            return Err(ConfigError::new(SUPER_USERS, Some(text), rule, way_out));
+            return Err(config_error(SUPER_USERS, Some(text), rule, way_out));
         }
         let name = user.split_once(':').map_or("", |(_, name)| name);
         if !has_mapping_rules && let Some(corrected) = names::corrected(name) {

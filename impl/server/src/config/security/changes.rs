@@ -6,7 +6,7 @@ use kraftig_spec::sasl::{Login, Mechanism};
 
 use super::super::by_listener::PREFIX;
 use super::super::definitions;
-use super::super::{Config, ConfigError};
+use super::super::{Config, ConfigError, config_error};
 use super::ListenerSecurity;
 
 const MODULE: &str = "sasl.jaas.config";
@@ -78,7 +78,7 @@ impl Config {
         if listeners.is_empty() {
             let keys: Vec<_> = with_tls().map(|(listener, _)| own_key(listener)).collect();
             let rule = format!("{key} has no effect: it names no listener with TLS in lower case.");
-            return Err(ConfigError::new(key, None, rule, format!("Set {}.", keys.join(" or "))));
+            return Err(config_error(key, None, rule, format!("Set {}.", keys.join(" or "))));
         }
         Ok(listeners)
     }
@@ -100,7 +100,7 @@ impl Config {
             let rule = format!(
                 "Cannot apply {key}: of SASL, only the users of PLAIN can change while the node runs."
             );
-            return Err(ConfigError::new(
+            return Err(config_error(
                 key,
                 None,
                 rule,
@@ -112,7 +112,7 @@ impl Config {
             let rule =
                 format!("Cannot apply {key}: the nodes could no longer log in to each other.");
             let way_out = "Keep the option user_NAME for the username and password of the module.";
-            return Err(ConfigError::new(key, None, rule, way_out));
+            return Err(config_error(key, None, rule, way_out));
         }
         let keys = listeners.iter().flat_map(|(listener, one)| {
             let mechanisms = one.sasl.iter().flat_map(|sasl| sasl.mechanisms.keys().copied());
@@ -124,7 +124,7 @@ impl Config {
         if name == MODULE && !keys.is_empty() && !keys.iter().any(|one| one == key) {
             let rule =
                 format!("{key} has no effect: it names no listener and mechanism in lower case.");
-            return Err(ConfigError::new(key, None, rule, format!("Set {}.", keys.join(" or "))));
+            return Err(config_error(key, None, rule, format!("Set {}.", keys.join(" or "))));
         }
         Ok(())
     }

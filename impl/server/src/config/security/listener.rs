@@ -8,7 +8,7 @@ use kraftig_security::{MappingRules, Settings, classes, jaas};
 use kraftig_spec::sasl::{Login, Mechanism};
 
 use super::super::values::Values;
-use super::super::{ConfigError, Listeners, Properties, SecurityProtocol};
+use super::super::{ConfigError, Listeners, Properties, SecurityProtocol, config_error};
 use super::login_modules::LoginModules;
 use super::scope::Scope;
 use super::{ListenerSecurity, MechanismConfig, SaslConfig, names};
@@ -264,7 +264,7 @@ impl Listener<'_> {
         };
         let source = scope.own_key("sasl.jaas.config");
         let login = jaas::login(mechanism, &module).map_err(|rule| {
-            ConfigError::new(&source, None, rule, "Correct the options of the login module.")
+            config_error(&source, None, rule, "Correct the options of the login module.")
         })?;
         let is_oauth = mechanism == Mechanism::OauthBearer;
         let handler = scope.values.text(LOGIN_HANDLER).unwrap_or_default();
@@ -284,7 +284,7 @@ impl Listener<'_> {
             if key == TO_CONTROLLERS {
                 let rule =
                     format!("{what}, which connects to controllers by listener {}.", self.name);
-                return Err(ConfigError::new(
+                return Err(config_error(
                     &source,
                     None,
                     rule,

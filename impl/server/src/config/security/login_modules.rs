@@ -8,7 +8,7 @@ use kraftig_security::{JavaOptions, SettingError};
 use kraftig_spec::sasl::Mechanism;
 
 use super::super::values::Values;
-use super::super::{ConfigError, Properties};
+use super::super::{ConfigError, Properties, config_error};
 use super::scope::Scope;
 
 /// The key with the text of a JAAS file.
@@ -31,13 +31,13 @@ pub(in super::super) fn read_jaas_file(
     if !protocols.any(|text| text.to_uppercase().contains("SASL")) {
         return Ok(());
     }
-    let text =
-        match properties.get(JAAS_FILE) {
-            Some(text) => Some(jaas::expand(text, &java()?).map_err(|(rule, way_out)| {
-                ConfigError::new(JAAS_FILE, Some(text), rule, way_out)
-            })?),
-            None => jaas::read_file(&java()?)?,
-        };
+    let text = match properties.get(JAAS_FILE) {
+        Some(text) => Some(
+            jaas::expand(text, &java()?)
+                .map_err(|(rule, way_out)| config_error(JAAS_FILE, Some(text), rule, way_out))?,
+        ),
+        None => jaas::read_file(&java()?)?,
+    };
     properties.extend(text.map(|text| (JAAS_FILE.to_owned(), text)));
     Ok(())
 }
@@ -53,7 +53,7 @@ impl LoginModules {
     pub(super) fn new(values: &Values) -> Result<Self, ConfigError> {
         let text = values.text(JAAS_FILE).unwrap_or_default();
         let blocks = jaas::parse_file(text).map_err(|error| {
-            ConfigError::new(JAAS_FILE, Some(text), error.to_string(), error.way_out)
+            config_error(JAAS_FILE, Some(text), error.to_string(), error.way_out)
         })?;
         Ok(Self { blocks, missing: OnceCell::new() })
     }
@@ -71,12 +71,12 @@ impl LoginModules {
         if scope.has_own(MODULE) {
             let text = scope.values.text(MODULE).unwrap_or_default();
             let module = jaas::parse_module(text).map_err(|error| {
-                ConfigError::new(&key, Some(text), error.to_string(), error.way_out)
+                config_error(&key, Some(text), error.to_string(), error.way_out)
             })?;
             if module.class != class {
                 let rule = format!("The login module is not that of {}.", mechanism.name());
                 let way_out = format!("Write {example}");
-                return Err(ConfigError::new(&key, Some(text), rule, way_out));
+                return Err(config_error(&key, Some(text), rule, way_out));
             }
             return Ok(Some(module));
         }
@@ -95,7 +95,7 @@ impl LoginModules {
                     "Write {example} Or name a JAAS file with such an entry by -D{FILE_PROPERTY}=FILE in the variable KAFKA_OPTS."
                 )
             };
-            self.missing.get_or_init(|| ConfigError::new(&key, None, rule, way_out));
+            self.missing.get_or_init(|| config_error(&key, None, rule, way_out));
             return Ok(None);
         };
         let mut options = BTreeMap::new();
@@ -112,7 +112,7 @@ impl LoginModules {
             );
             let way_out =
                 format!("Add {class} to the block {block} of the file, or write {example}");
-            return Err(ConfigError::new(&key, None, rule, way_out));
+            return Err(config_error(&key, None, rule, way_out));
         }
         Ok(Some(LoginModule { class: class.to_owned(), options }))
     }

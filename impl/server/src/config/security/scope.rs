@@ -1,11 +1,11 @@
 //! The security keys that apply to one listener, or to one mechanism on it.
 
-use kraftig_security::{SettingError, Settings};
+use kraftig_security::Settings;
 
 use super::super::by_listener::PREFIX;
 use super::super::definitions::Definition;
 use super::super::values::Values;
-use super::super::{ConfigError, Properties, definitions};
+use super::super::{ConfigError, Properties, config_error, definitions};
 
 /// The security keys that apply to one listener, or to one mechanism on it. The key with the longest prefix counts.
 pub(super) struct Scope<'a> {
@@ -78,7 +78,7 @@ impl<'a> Scope<'a> {
         rule: impl Into<String>,
         way_out: impl Into<String>,
     ) -> ConfigError {
-        ConfigError::new(&self.source(key), self.values.show(key).as_deref(), rule, way_out)
+        config_error(&self.source(key), self.values.show(key).as_deref(), rule, way_out)
     }
 
     /// Returns the keys with the prefix that are set.
@@ -91,12 +91,5 @@ impl<'a> Scope<'a> {
             }
         }
         settings
-    }
-}
-
-impl From<SettingError> for ConfigError {
-    fn from(error: SettingError) -> Self {
-        let SettingError { key, value, rule, way_out } = error;
-        Self { key, value, rule, way_out }
     }
 }

@@ -315,11 +315,11 @@ fn each_refusal_names_the_key_and_a_way_out_that_works() {
         let error = edited(lines, "").expect_err(lines);
         assert_eq!(error.key, key, "{lines}");
         assert!(error.rule.starts_with(words), "{lines}: {}", error.rule);
-        let said = error.to_string();
-        assert!(said.contains(&error.way_out), "{lines}");
+        let message = error.to_string();
+        assert!(message.contains(&error.way_out), "{lines}");
         let keys = advice.lines().filter_map(|edit| edit.trim_start_matches('-').split('=').next());
         let next = edited(lines, advice).err();
-        if next.is_some() || !keys.clone().all(|key| said.contains(key)) {
+        if next.is_some() || !keys.clone().all(|key| message.contains(key)) {
             dead_ends.push(format!("{lines}\n{error}\n{advice}\n{next:?}"));
         }
     }

@@ -107,6 +107,7 @@ fn the_jaas_file_applies_to_listeners_without_a_login_module() {
 
 /// Lines with an error, the key in the error, a part of the rule, and the edits that the advice suggests.
 #[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn invalid_security_is_refused_with_a_solution() {
     let jaas = "listener.name.in.plain.sasl.jaas.config";
     let good = format!("{PLAIN} required username=a password=b;");

@@ -17,10 +17,10 @@ fn what_is_written_is_read() {
         assert_eq!(decode(&bytes).unwrap(), record);
     }
     // The expected bytes are from Apache Kafka 4.2.0.
-    let stock = |record: &Record| encode(record, MetadataVersion::LATEST).unwrap();
-    assert_eq!(stock(&Record::NoOp)[..], [1, 0x14, 0, 0]);
+    let encoded = |record: &Record| encode(record, MetadataVersion::LATEST).unwrap();
+    assert_eq!(encoded(&Record::NoOp)[..], [1, 0x14, 0, 0]);
     assert_eq!(
-        stock(&Record::FeatureLevel { name: "metadata.version".into(), feature_level: 29 })[..],
+        encoded(&Record::FeatureLevel { name: "metadata.version".into(), feature_level: 29 })[..],
         *b"\x01\x0c\x00\x11metadata.version\x00\x1d\x00"
     );
 }
@@ -43,6 +43,7 @@ fn a_snapshot_is_written_at_every_level() {
     }
 }
 
+#[expect(clippy::too_many_lines, reason = "a table of all records")]
 fn every_kind() -> Vec<Record> {
     let id = TopicId(Uuid([7; 16]));
     vec![

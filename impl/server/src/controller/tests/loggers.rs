@@ -10,7 +10,7 @@ use super::*;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn levels_need_no_active_controller() {
     let dir = tempfile::tempdir().unwrap();
-    let (node, _events) = told(dir.path(), &[BROKER, NodeId(2)]);
+    let (node, _events) = with_simulated_quorum(dir.path(), &[BROKER, NodeId(2)]);
     let config = AlterableConfig {
         name: Str::from("root"),
         config_operation: 0,

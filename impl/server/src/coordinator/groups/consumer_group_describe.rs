@@ -10,7 +10,7 @@ use kraftig_wire::messages::consumer_group_describe_response::{
 };
 use kraftig_wire::{ErrorCode, Str};
 
-use super::world::World;
+use super::image::GroupsImage;
 use super::{Coordinator, GROUP_OPERATIONS};
 
 /// The protocol of a member.
@@ -22,7 +22,7 @@ pub fn handle(
     coordinator: &Coordinator,
     request: &ConsumerGroupDescribeRequest,
 ) -> ConsumerGroupDescribeResponse {
-    let world = coordinator.world();
+    let image = coordinator.image();
     let describe = |id: &Str| {
         let refused = |error: ErrorCode, message: Option<Str>| DescribedGroup {
             group_id: id.clone(),
@@ -37,7 +37,7 @@ pub fn handle(
             return refused(ErrorCode::INVALID_GROUP_ID, None);
         }
         let result = coordinator.read(id, |group| match group.map(|group| &group.kind) {
-            Some(Kind::Consumer(consumer)) => Ok(consumer.describe(world.config(id))),
+            Some(Kind::Consumer(consumer)) => Ok(consumer.describe(image.config(id))),
             Some(_) => Err("is not a consumer group"),
             None => Err("not found"),
         });
@@ -48,7 +48,7 @@ pub fn handle(
                 } else {
                     i32::MIN
                 },
-                ..described(id, group, &world)
+                ..described(id, group, &image)
             },
             Ok(Err(what)) => {
                 let message = Str::from(format!("Group {id} {what}."));
@@ -69,19 +69,19 @@ pub fn handle(
     }
 }
 
-fn described(id: &Str, group: Description, world: &World) -> DescribedGroup {
+fn described(id: &Str, group: Description, image: &GroupsImage) -> DescribedGroup {
     DescribedGroup {
         group_id: id.clone(),
         group_state: Str::from(group.state.to_string()),
         group_epoch: group.epoch,
         assignment_epoch: group.target_epoch,
         assignor_name: Str::from_static(group.assignor.name()),
-        members: group.members.into_iter().map(|one| member(&one, world)).collect(),
+        members: group.members.into_iter().map(|one| member(&one, image)).collect(),
         ..DescribedGroup::default()
     }
 }
 
-fn member(described: &MemberDescription, world: &World) -> Member {
+fn member(described: &MemberDescription, image: &GroupsImage) -> Member {
     let (about, current) = (&described.member.about, &described.member.current);
     Member {
         member_id: Str::from(&*described.id),
@@ -92,18 +92,18 @@ fn member(described: &MemberDescription, world: &World) -> Member {
         client_host: Str::from(&*about.client.host),
         subscribed_topic_names: about.topics.iter().map(|topic| Str::from(&**topic)).collect(),
         subscribed_topic_regex: about.regex.as_deref().map(Str::from),
-        assignment: assignment(&current.assigned, world),
-        target_assignment: assignment(&described.target, world),
+        assignment: assignment(&current.assigned, image),
+        target_assignment: assignment(&described.target, image),
         member_type: if about.classic.is_some() { CLASSIC } else { CONSUMER },
     }
 }
 
 /// Returns the partitions whose topics still exist.
-fn assignment(partitions: &Partitions, world: &World) -> Assignment {
+fn assignment(partitions: &Partitions, image: &GroupsImage) -> Assignment {
     let topics = partitions.iter().filter_map(|(topic, partitions)| {
         Some(TopicPartitions {
             topic_id: topic.0,
-            topic_name: Str::from(&*world.name(*topic)?),
+            topic_name: Str::from(&*image.name(*topic)?),
             partitions: partitions.iter().copied().collect(),
         })
     });

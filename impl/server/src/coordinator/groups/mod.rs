@@ -11,6 +11,7 @@ pub mod describe_groups;
 mod embedded;
 mod errors;
 pub mod heartbeat;
+mod image;
 pub mod join_group;
 pub mod leave_group;
 pub mod list_groups;
@@ -26,7 +27,6 @@ pub mod sync_group;
 #[cfg(test)]
 mod tests;
 pub mod txn_offset_commit;
-mod world;
 
 use std::future::pending;
 use std::sync::Arc;
@@ -44,10 +44,10 @@ use crate::broker::Broker;
 use crate::broker::transactions::{GroupOffsets, Transaction};
 use crate::config::GroupsConfig;
 use crate::net::ConnectionContext;
+use image::GroupsImage;
 use pending_offsets::Writer;
 use search::Searcher;
 use state::{GroupMap, Groups};
-use world::World;
 
 /// All operations on a group as a bit field (KIP-430). With an authorizer, its rules remove those that the client lacks.
 const GROUP_OPERATIONS: i32 = 0b1101_0100_1000;
@@ -68,14 +68,14 @@ pub struct Coordinator {
 /// What all partitions share.
 struct Shared {
     config: GroupsConfig,
-    world: ArcSwap<World>,
+    image: ArcSwap<GroupsImage>,
     searches: Semaphore,
 }
 
 impl Shared {
     fn new(config: GroupsConfig) -> Self {
-        let world = ArcSwap::from_pointee(World::new(config.groups.clone()));
-        Self { config, world, searches: Semaphore::new(MAX_SEARCHES) }
+        let image = ArcSwap::from_pointee(GroupsImage::new(config.groups.clone()));
+        Self { config, image, searches: Semaphore::new(MAX_SEARCHES) }
     }
 }
 
@@ -188,9 +188,9 @@ impl Coordinator {
     }
 
     /// Returns the current metadata that groups use.
-    fn world(&self) -> Arc<World> {
+    fn image(&self) -> Arc<GroupsImage> {
         self.partitions.apply_metadata();
-        self.shared.world.load_full()
+        self.shared.image.load_full()
     }
 
     /// Returns whether the consumer protocol is enabled (KIP-848).

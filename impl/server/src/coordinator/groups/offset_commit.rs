@@ -27,7 +27,7 @@ pub async fn handle(
     request: OffsetCommitRequest,
 ) -> OffsetCommitResponse {
     let mut offsets = Vec::new();
-    let image = coordinator.world().image.clone();
+    let image = coordinator.image().metadata.clone();
     let topics = request.topics.into_iter().map(|requested| {
         let (topic, unknown) = if version < IDS_SINCE {
             (image.topic(&requested.name), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)

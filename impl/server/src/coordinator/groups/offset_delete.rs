@@ -19,7 +19,7 @@ pub async fn handle(
     if request.group_id.is_empty() {
         return refused(ErrorCode::INVALID_GROUP_ID);
     }
-    let image = coordinator.world().image.clone();
+    let image = coordinator.image().metadata.clone();
     let mut known = Vec::new();
     let topics = request.topics.iter().map(|requested| {
         let topic = image.topic(&requested.name);

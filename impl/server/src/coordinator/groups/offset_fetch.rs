@@ -83,22 +83,23 @@ async fn fetch(
         topic.partition_indexes.retain(|index| seen.insert((name.clone(), id, *index)));
     }
     let is_written = if stable { written(coordinator, &request.group_id).await } else { Ok(()) };
-    let world = coordinator.world();
+    let image = coordinator.image();
     let read = |group: Option<&Group>| {
         let absent = Group::default();
         let group = group.unwrap_or(&absent);
         group.may_fetch(request.member_id.as_deref(), request.member_epoch)?;
         Ok(match &request.topics {
             Some(topics) => {
-                let fetch = |topic| some(&group.offsets, &world.image, version, topic, stable);
+                let fetch = |topic| some(&group.offsets, &image.metadata, version, topic, stable);
                 // Unknown topics come last, as in Kafka.
                 let is_known = |topic: &&OffsetFetchRequestTopics| {
-                    version < IDS_SINCE || world.image.topics.contains_key(&TopicId(topic.topic_id))
+                    version < IDS_SINCE
+                        || image.metadata.topics.contains_key(&TopicId(topic.topic_id))
                 };
                 let (known, unknown): (Vec<_>, Vec<_>) = topics.iter().partition(is_known);
                 known.into_iter().chain(unknown).map(fetch).collect()
             }
-            None => all(&group.offsets, &world.image, version, stable),
+            None => all(&group.offsets, &image.metadata, version, stable),
         })
     };
     let error = match is_written.and_then(|()| coordinator.read(&request.group_id, read)) {

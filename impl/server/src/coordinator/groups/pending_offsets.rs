@@ -90,8 +90,8 @@ impl Groups {
         }
         let max_step_bytes = output.journal.max_step_bytes();
         let fits = |records: &[Record]| records::size_of_all(&id, records) <= max_step_bytes;
-        let world = self.shared.world.load();
-        let context = world.context(&id, output.now_ms, &fits);
+        let image = self.shared.image.load();
+        let context = image.context(&id, output.now_ms, &fits);
         let absent = Group::default();
         let group = self.by_id.get(&id).unwrap_or(&absent);
         let (answer, records) = group::commit_in_transaction(group, context, commit);

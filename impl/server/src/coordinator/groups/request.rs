@@ -37,7 +37,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn member_ids_are_as_stock_makes_them_and_fit_into_a_record() {
+    fn member_ids_have_kafkas_format_and_fit_into_a_record() {
         let id = member_id("rdkafka").unwrap();
         let uuid = id.strip_prefix("rdkafka-").unwrap();
         assert_eq!(uuid.split('-').map(str::len).collect::<Vec<_>>(), [8, 4, 4, 4, 12]);

@@ -53,16 +53,16 @@ pub(super) async fn search(
     steps: mpsc::UnboundedSender<Step<Groups>>,
 ) {
     let _permit = shared.searches.acquire().await;
-    let world = shared.world.load_full();
-    let version = world.version();
+    let image = shared.image.load_full();
+    let version = image.version();
     let found = tokio::task::spawn_blocking(move || {
         let topics = |regex: Text| {
             let compiled = compile(&regex).ok();
             let is_visible = |name: &Text| {
-                searcher.as_ref().is_none_or(|member| member.may_describe(&world.image, name))
+                searcher.as_ref().is_none_or(|member| member.may_describe(&image.metadata, name))
             };
             // Kafka's internal topics are matched like all others.
-            let names = world.image.topic_ids.keys();
+            let names = image.metadata.topic_ids.keys();
             let matches = compiled.map(|compiled| {
                 names.filter(|name| compiled.is_match(name) && is_visible(name)).cloned().collect()
             });

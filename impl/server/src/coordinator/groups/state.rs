@@ -64,14 +64,15 @@ impl StateMachine for Groups {
     type Timer = (Text, Timer);
 
     fn update(shared: &Shared, image: &Arc<Image>) -> Option<Arc<SharedStep<Self>>> {
-        let before = shared.world.load_full();
-        shared.world.store(Arc::new(before.after(image.clone())));
-        let deleted = before.image.topics.diff(&image.topics).filter_map(|change| match change {
-            DiffItem::Remove(id, topic) => {
-                Some(Event::TopicDeleted { name: topic.name.clone(), id: *id })
-            }
-            _ => None,
-        });
+        let before = shared.image.load_full();
+        shared.image.store(Arc::new(before.after(image.clone())));
+        let deleted =
+            before.metadata.topics.diff(&image.topics).filter_map(|change| match change {
+                DiffItem::Remove(id, topic) => {
+                    Some(Event::TopicDeleted { name: topic.name.clone(), id: *id })
+                }
+                _ => None,
+            });
         let deleted: Vec<_> = deleted.collect();
         if deleted.is_empty() {
             return None;
@@ -120,13 +121,13 @@ impl StateMachine for Groups {
             return;
         }
         let shared = self.shared.clone();
-        let world = shared.world.load();
-        self.broadcast = world.deleted_topics(&self.by_id);
+        let image = shared.image.load();
+        self.broadcast = image.deleted_topics(&self.by_id);
         let max_step_bytes = output.journal.max_step_bytes();
         let mut started = Vec::new();
         for (id, group) in &mut self.by_id {
             let fits = |records: &[Record]| records::size_of_all(id, records) <= max_step_bytes;
-            let effects = group::start(group, world.context(id, output.now_ms, &fits));
+            let effects = group::start(group, image.context(id, output.now_ms, &fits));
             if !effects.is_empty() {
                 started.push((id.clone(), effects));
             }
@@ -202,8 +203,8 @@ impl Groups {
         let state_before = if is_logged { state(&self.by_id) } else { None };
         let max_step_bytes = output.journal.max_step_bytes();
         let fits = |records: &[Record]| records::size_of_all(id, records) <= max_step_bytes;
-        let world = self.shared.world.load();
-        let context = world.context(id, output.now_ms, &fits);
+        let image = self.shared.image.load();
+        let context = image.context(id, output.now_ms, &fits);
         let mut new = Group::default();
         let known = self.by_id.get_mut(id);
         let is_known = known.is_some();

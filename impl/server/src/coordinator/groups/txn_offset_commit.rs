@@ -22,7 +22,7 @@ pub async fn handle(
     version: i16,
     request: TxnOffsetCommitRequest,
 ) -> TxnOffsetCommitResponse {
-    let image = coordinator.world().image.clone();
+    let image = coordinator.image().metadata.clone();
     let mut offsets = Vec::new();
     let topics = request.topics.into_iter().map(|requested| {
         let topic = image.topic(&requested.name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);

@@ -9,7 +9,7 @@ use kraftig_spec::sasl::{ScramHash, Secret};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 
-/// The number of iterations, as in stock brokers.
+/// The number of iterations, as in Kafka.
 const ITERATIONS: u32 = 4096;
 /// Maximum number of credentials. Above, all are derived again.
 const MAX_CREDENTIALS: usize = 10_000;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use kraftig_log::disk::{self, DiskError};
 use kraftig_spec::quorum::Event;
 
-use super::{Driver, QuorumError, World};
+use super::{Driver, Environment, QuorumError};
 
 /// Interval between checks while nothing is written. Each write is preceded by a check.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -63,10 +63,10 @@ impl DiskSpace {
     }
 }
 
-impl<W: World> Driver<W> {
+impl<E: Environment> Driver<E> {
     /// Checks whether `bytes` can be written, and notifies the protocol of a change.
     pub(super) fn has_space_for(&mut self, bytes: usize) -> Result<bool, QuorumError> {
-        if let Some(full) = self.disk_space.look(self.world.now(), bytes as u64)? {
+        if let Some(full) = self.disk_space.look(self.env.now(), bytes as u64)? {
             self.step(Event::DiskFull { full })?;
         }
         Ok(self.disk_space.lacking.is_none())

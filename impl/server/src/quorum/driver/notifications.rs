@@ -8,18 +8,18 @@ use kraftig_spec::types::{Offset, SnapshotId};
 
 use super::super::replicas::{QuorumDescription, ReplicaDescription};
 use super::super::{CommittedBatch, role_name};
-use super::{Driver, QuorumError, QuorumEvent, QuorumStatus, World};
+use super::{Driver, Environment, QuorumError, QuorumEvent, QuorumStatus};
 
 /// Approximate maximum size of the batches in one event.
 const COMMITTED_BYTES: usize = 1 << 20;
 
-impl<W: World> Driver<W> {
+impl<E: Environment> Driver<E> {
     /// Returns the state of all replicas if this node is the leader.
     pub fn describe(&mut self) -> Option<QuorumDescription> {
         if !self.state.is_leader() {
             return None;
         }
-        let now_ms = self.world.unix_ms();
+        let now_ms = self.env.unix_ms();
         let local = self.state.config().local;
         let itself = ReplicaDescription {
             replica: local,
@@ -63,7 +63,7 @@ impl<W: World> Driver<W> {
     ) -> Result<(), QuorumError> {
         let file = self.snapshots.open(id)?;
         self.delivered = id.end;
-        self.world.notify_controller(QuorumEvent::Snapshot { id, file, at_start });
+        self.env.notify_controller(QuorumEvent::Snapshot { id, file, at_start });
         Ok(())
     }
 
@@ -79,7 +79,7 @@ impl<W: World> Driver<W> {
             let batches = self.storage.committed(self.delivered, to, COMMITTED_BYTES)?;
             let Some(last) = batches.last() else { break };
             self.delivered = last.last_offset.plus(1);
-            self.world.notify_controller(QuorumEvent::Committed(batches));
+            self.env.notify_controller(QuorumEvent::Committed(batches));
         }
         Ok(())
     }
@@ -89,7 +89,7 @@ impl<W: World> Driver<W> {
         let voters = self.storage.voters();
         if !self.shown_voters.as_ref().is_some_and(|shown| Arc::ptr_eq(shown, voters)) {
             let voters = voters.clone();
-            self.world.voters(&voters);
+            self.env.voters(&voters);
             self.shown_voters = Some(voters);
         }
     }
@@ -97,7 +97,7 @@ impl<W: World> Driver<W> {
     /// Publishes the status.
     pub(super) fn publish_status(&mut self) {
         let state = &self.state;
-        self.world.status(QuorumStatus {
+        self.env.status(QuorumStatus {
             epoch: state.election().epoch,
             leader: state.election().leader,
             high_watermark: state.high_watermark(),

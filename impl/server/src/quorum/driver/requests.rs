@@ -7,7 +7,7 @@ use kraftig_spec::quorum::{
     self, Answer, Error, Event, Fetch, FetchAnswer, ReadFrom, Request, Response,
 };
 
-use super::{Driver, QuorumError, World};
+use super::{Driver, Environment, QuorumError};
 
 /// Maximum time that a fetch waits for new records. The sender then repeats it.
 const MAX_FETCH_WAIT: Duration = Duration::from_millis(500);
@@ -21,13 +21,13 @@ pub(super) struct Parked<R> {
     pub(super) reply: R,
 }
 
-impl<W: World> Driver<W> {
+impl<E: Environment> Driver<E> {
     /// Handles a request of another node. The response to a fetch can be delayed by up to half a second.
     pub fn request(
         &mut self,
         request: Request,
         wait: Duration,
-        reply: W::Reply,
+        reply: E::Reply,
     ) -> Result<(), QuorumError> {
         match request {
             Request::FetchSnapshot(fetch) => self.fetch_snapshot(fetch, usize::MAX, reply),
@@ -39,7 +39,7 @@ impl<W: World> Driver<W> {
         &mut self,
         mut request: Request,
         wait: Duration,
-        reply: W::Reply,
+        reply: E::Reply,
     ) -> Result<(), QuorumError> {
         if let Request::Fetch(fetch) = &mut request {
             fetch.may_park &= self.parked.len() < MAX_PARKED;
@@ -50,15 +50,15 @@ impl<W: World> Driver<W> {
             && let before = self.replicas.get(fetch.replica)
             && let Some(progress) = quorum::fetched(&self.state, before, fetch)
         {
-            self.replicas.fetched(fetch.replica, progress, self.world.unix_ms());
+            self.replicas.fetched(fetch.replica, progress, self.env.unix_ms());
         }
         match (outcome.response, request) {
             (Some(response), _) => {
                 let response = self.with_records(&response)?;
-                self.world.answer(reply, response, Bytes::new());
+                self.env.answer(reply, response, Bytes::new());
             }
             (None, Request::Fetch(fetch)) if outcome.parked => {
-                let until = self.world.now() + wait;
+                let until = self.env.now() + wait;
                 self.parked.push_back(Parked { fetch, until, reply });
             }
             // The protocol responds to every request or parks it. A dropped reply would close the connection.
@@ -83,7 +83,7 @@ impl<W: World> Driver<W> {
 
     pub(super) fn wake(&mut self) -> Result<(), QuorumError> {
         for parked in std::mem::take(&mut self.parked) {
-            let left = parked.until.saturating_sub(self.world.now());
+            let left = parked.until.saturating_sub(self.env.now());
             self.step_request(Request::Fetch(parked.fetch), left, parked.reply)?;
         }
         Ok(())

@@ -12,21 +12,21 @@ use kraftig_spec::quorum::{
 use kraftig_spec::types::NodeId;
 
 use super::super::voters::named_by;
-use super::{Driver, QuorumError, Retention, World};
+use super::{Driver, Environment, QuorumError, Retention};
 
-impl<W: World> Driver<W> {
+impl<E: Environment> Driver<E> {
     /// Handles the request of another node for a chunk of a snapshot. The response contains at most `max_bytes` bytes.
     pub fn fetch_snapshot(
         &mut self,
         fetch: FetchSnapshot,
         max_bytes: usize,
-        reply: W::Reply,
+        reply: E::Reply,
     ) -> Result<(), QuorumError> {
         let request = Request::FetchSnapshot(fetch);
         let outcome = self.step_alone(Event::Requested { request })?;
         if let Some(mut response) = outcome.response {
             let chunk = self.with_chunk(&mut response, max_bytes)?;
-            self.world.answer(reply, response.map(|_| Bytes::new()), chunk);
+            self.env.answer(reply, response.map(|_| Bytes::new()), chunk);
         }
         if outcome.wake { self.wake() } else { Ok(()) }
     }
@@ -48,7 +48,7 @@ impl<W: World> Driver<W> {
             return Ok(());
         }
         let Retention { bytes, ms } = self.retention;
-        let now_ms = self.world.unix_ms();
+        let now_ms = self.env.unix_ms();
         let mut all = match self.snapshots.all() {
             Ok(all) => VecDeque::from(all),
             // Continue with the old snapshots. Deletion only saves disk space.
@@ -138,6 +138,6 @@ impl<W: World> Driver<W> {
     /// to start an election.
     pub(super) fn back_off_after_damaged_end(&mut self, leader: NodeId) {
         let half = Duration::from_millis(self.state.config().timeouts.fetch_ms / 2);
-        self.peers.back_off_until(leader, self.world.now() + half);
+        self.peers.back_off_until(leader, self.env.now() + half);
     }
 }

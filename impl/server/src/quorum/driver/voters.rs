@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::super::voters::MAX_VOTERS_BYTES;
 use super::super::{Acknowledge, ChangeError, ChangeVoters};
-use super::{Driver, QuorumError, World};
+use super::{Driver, Environment, QuorumError};
 
 /// Receives the result of a change.
 pub(in super::super) type ChangeReply = oneshot::Sender<Result<(), ChangeError>>;
@@ -20,7 +20,7 @@ pub(super) struct Change {
     reply: ChangeReply,
 }
 
-impl<W: World> Driver<W> {
+impl<E: Environment> Driver<E> {
     /// Changes a voter if this node is the leader and the protocol permits it. Returns the new log end offset.
     pub(in super::super) fn change_voters(
         &mut self,

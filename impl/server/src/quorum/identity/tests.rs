@@ -84,7 +84,7 @@ async fn stops_for(directories: &[u8], cluster_id: &str) -> Option<DirectoryId> 
         resets: false,
         security: SharedSecurity::default(),
     };
-    let (commands, told) = mpsc::sync_channel(1);
+    let (commands, received) = mpsc::sync_channel(1);
     let commands = Arc::new(commands);
     let local = ReplicaKey { id: NodeId(1), directory: directory(OWN) };
     let retry = Duration::from_millis(1);
@@ -101,7 +101,7 @@ async fn stops_for(directories: &[u8], cluster_id: &str) -> Option<DirectoryId> 
         () = watch => {}
         () = answer => {}
     }
-    match told.try_recv().ok()? {
+    match received.try_recv().ok()? {
         Command::Fail(QuorumError::SameNodeId { id, directory: own, other, .. }) => {
             assert_eq!((id, own), (local.id, local.directory));
             Some(other)

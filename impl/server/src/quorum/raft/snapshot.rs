@@ -4,12 +4,11 @@ use bytes::Bytes;
 use kraftig_spec::controller::record::Endpoint;
 use kraftig_spec::quorum::{Answer, Chunk, FetchSnapshot, Response, SnapshotAnswer};
 use kraftig_spec::types::{Epoch, NodeId, Offset, SnapshotId};
-use kraftig_wire::messages::{
-    fetch_snapshot_request as request, fetch_snapshot_response as response,
-};
+use kraftig_wire::messages::fetch_snapshot_request as request;
+use kraftig_wire::messages::fetch_snapshot_response::{self as response, FetchSnapshotResponse};
 use kraftig_wire::{ErrorCode, Str};
 
-use super::{PARTITION, Peers, TOPIC, code, known_leader, leader_id, only, replica};
+use super::{PARTITION, Peers, STOPPED, TOPIC, code, leader_address, leader_id, only, replica};
 
 impl Peers {
     /// Handles `FetchSnapshot`. Errors of the partition are in its part of the response, as KIP-630 specifies (Kafka 4.2.0 fails to
@@ -19,20 +18,11 @@ impl Peers {
         version: i16,
         request: &request::FetchSnapshotRequest,
         endpoint: impl Fn(NodeId) -> Option<Endpoint>,
-    ) -> response::FetchSnapshotResponse {
-        use response::{FetchSnapshotResponse, NodeEndpoint};
-        let refused = |error: ErrorCode| FetchSnapshotResponse {
-            error_code: error.0,
-            ..FetchSnapshotResponse::default()
-        };
-        if !self.is_cluster(request.cluster_id.as_ref()) {
-            return refused(ErrorCode::INCONSISTENT_CLUSTER_ID);
-        }
-        let requested =
-            only(&request.topics).and_then(|topic| Some((topic, only(&topic.partitions)?)));
-        let Some((topic, requested)) = requested else {
-            return refused(ErrorCode::INVALID_REQUEST);
-        };
+    ) -> FetchSnapshotResponse {
+        let requested = self.requested(request.cluster_id.as_ref(), &request.topics, |topic| {
+            Some((topic, only(&topic.partitions)?))
+        });
+        let (topic, requested) = or_refuse!(FetchSnapshotResponse, requested);
         if *topic.name != *TOPIC || requested.partition != PARTITION {
             let unknown = response::PartitionSnapshot {
                 index: requested.partition,
@@ -51,15 +41,11 @@ impl Peers {
             position: requested.position,
         };
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default();
-        let Some((response, bytes)) = self.read_snapshot(fetch, max_bytes).await else {
-            return refused(ErrorCode::BROKER_NOT_AVAILABLE);
-        };
-        let node_endpoint = |id: NodeId| {
-            let Endpoint { host, port, .. } = endpoint(id)?;
-            Some(NodeEndpoint { node_id: id.0, host: Str::from(host), port })
-        };
-        let node_endpoints =
-            known_leader(version, &response).and_then(node_endpoint).into_iter().collect();
+        let read = self.read_snapshot(fetch, max_bytes).await;
+        let (response, bytes) = or_refuse!(FetchSnapshotResponse, read.ok_or(STOPPED));
+        let leader = leader_address(version, &response, endpoint)
+            .map(|(node_id, host, port)| response::NodeEndpoint { node_id, host, port });
+        let node_endpoints = leader.into_iter().collect();
         let part = partition(requested, &response, bytes);
         FetchSnapshotResponse { node_endpoints, ..about(Str::from_static(TOPIC), part) }
     }
@@ -75,10 +61,10 @@ impl Peers {
     }
 }
 
-fn about(name: Str, part: response::PartitionSnapshot) -> response::FetchSnapshotResponse {
-    response::FetchSnapshotResponse {
+fn about(name: Str, part: response::PartitionSnapshot) -> FetchSnapshotResponse {
+    FetchSnapshotResponse {
         topics: vec![response::TopicSnapshot { name, partitions: vec![part] }],
-        ..response::FetchSnapshotResponse::default()
+        ..FetchSnapshotResponse::default()
     }
 }
 

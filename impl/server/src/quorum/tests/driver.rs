@@ -4,7 +4,6 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use kraftig_log::LogConfig;
 use kraftig_log::disk::simulated::Disk;
 use kraftig_spec::quorum::{
     Answer, BeginQuorumEpoch, Config, Diverging, Error, FetchAnswer, Request, Response, Timeouts,
@@ -13,53 +12,15 @@ use kraftig_spec::quorum::{
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey};
 use kraftig_wire::batch::{batches, set_base_offset_and_epoch};
 
+use super::super::Driver;
 use super::super::storage::data_batch;
-use super::super::{Driver, DriverOptions, QuorumEvent, QuorumStatus, Retention, World};
-
-/// The simulated clock, and the last outputs of the driver.
-#[derive(Default)]
-struct Test {
-    now: Duration,
-    sent: Vec<(NodeId, u32, Request)>,
-    answers: Vec<Response<Bytes>>,
-    status: QuorumStatus,
-}
-
-impl World for Test {
-    type Reply = ();
-
-    fn now(&self) -> Duration {
-        self.now
-    }
-
-    fn unix_ms(&self) -> i64 {
-        1_000
-    }
-
-    fn random_below(&mut self, _bound: u64) -> u64 {
-        0
-    }
-
-    fn send(&mut self, to: NodeId, correlation: u32, request: Request) {
-        self.sent.push((to, correlation, request));
-    }
-
-    fn answer(&mut self, (): (), response: Response<Bytes>, _chunk: Bytes) {
-        self.answers.push(response);
-    }
-
-    fn notify_controller(&mut self, _event: QuorumEvent) {}
-
-    fn status(&mut self, status: QuorumStatus) {
-        self.status = status;
-    }
-}
+use super::recorder::{Recorder, start};
 
 const EPOCH: Epoch = Epoch(1);
 const LEADER: NodeId = NodeId(2);
 
 /// Returns a follower of [`LEADER`], and the correlation id of its first fetch.
-fn follower(directory: &Path) -> (Driver<Test>, u32) {
+fn follower(directory: &Path) -> (Driver<Recorder>, u32) {
     let config = Config {
         local: replica(1),
         voters: [1, 2, 3].map(NodeId).into(),
@@ -78,26 +39,10 @@ fn replica(id: i32) -> ReplicaKey {
     ReplicaKey { id: NodeId(id), directory: DirectoryId::ABSENT }
 }
 
-fn start(directory: &Path, config: Config) -> Driver<Test> {
-    let options = DriverOptions {
-        config,
-        directory: directory.join("__cluster_metadata-0"),
-        log: LogConfig::metadata(1 << 20, i64::MAX),
-        retention: Retention::default(),
-        request_timeout: Duration::from_secs(2),
-        retry_backoff: Duration::from_millis(20),
-        fetch_bytes: 1 << 20,
-        trace: None,
-    };
-    let mut driver = Driver::recover(options, Test::default()).unwrap();
-    driver.begin().unwrap();
-    driver
-}
-
 /// Returns the correlation id of the driver's next fetch.
-fn fetch(driver: &mut Driver<Test>, from: Offset) -> u32 {
+fn fetch(driver: &mut Driver<Recorder>, from: Offset) -> u32 {
     driver.settle().unwrap();
-    match driver.world().sent.drain(..).collect::<Vec<_>>()[..] {
+    match driver.env().sent.drain(..).collect::<Vec<_>>()[..] {
         [(LEADER, correlation, Request::Fetch(ref fetch))] if fetch.offset == from => correlation,
         ref other => panic!("{other:?}"),
     }
@@ -144,18 +89,18 @@ fn invalid_batches_are_rejected_and_fetched_again() {
         driver
             .answered(LEADER, correlation, &answer(Some(bytes.into()), None), Bytes::new())
             .unwrap();
-        let status = driver.world().status;
+        let status = driver.env().status;
         assert_eq!((status.refused, status.end), (count, Offset::ZERO));
         // There is a delay before the next request.
         driver.settle().unwrap();
-        assert!(driver.world().sent.is_empty());
-        driver.world().now += Duration::from_millis(20);
+        assert!(driver.env().sent.is_empty());
+        driver.env().now += Duration::from_millis(20);
         correlation = fetch(&mut driver, Offset::ZERO);
     }
     // An incomplete last batch is ignored, because a leader may send one.
     let cut = Bytes::copy_from_slice(&whole[..whole.len() - 1]);
     driver.answered(LEADER, correlation, &answer(Some(cut), None), Bytes::new()).unwrap();
-    assert_eq!(driver.world().status.end, Offset(2));
+    assert_eq!(driver.env().status.end, Offset(2));
     fetch(&mut driver, Offset(2));
 }
 
@@ -165,14 +110,14 @@ fn a_stale_answer_is_dropped() {
     let (mut driver, first) = follower(directory.path());
     let records = Bytes::from(records());
     // This response arrives after the timeout of the first request.
-    driver.world().now = Duration::from_millis(1_999);
+    driver.env().now = Duration::from_millis(1_999);
     driver.fire().unwrap();
     driver.answered(NodeId(3), first, &answer(Some(records.clone()), None), Bytes::new()).unwrap();
-    assert_eq!(driver.world().status.end, Offset::ZERO, "from a node that was not asked");
+    assert_eq!(driver.env().status.end, Offset::ZERO, "from a node that was not asked");
     driver.answered(LEADER, first, &answer(Some(records.clone()), None), Bytes::new()).unwrap();
-    assert_eq!(driver.world().status.end, Offset(4));
+    assert_eq!(driver.env().status.end, Offset(4));
     driver.answered(LEADER, first, &answer(Some(records), None), Bytes::new()).unwrap();
-    let status = driver.world().status;
+    let status = driver.env().status;
     assert_eq!((status.refused, status.end), (0, Offset(4)), "a second time");
     fetch(&mut driver, Offset(4));
 }
@@ -186,16 +131,16 @@ fn a_log_is_cut_between_batches_only() {
     for (end, refused, left) in [(3, 1, 4), (1, 2, 4), (2, 2, 2)] {
         let diverging = Diverging { epoch: EPOCH, end: Offset(end) };
         driver.answered(LEADER, correlation, &answer(None, Some(diverging)), Bytes::new()).unwrap();
-        let status = driver.world().status;
+        let status = driver.env().status;
         assert_eq!((status.refused, status.end), (refused, Offset(left)), "cut at {end}");
-        driver.world().now += Duration::from_millis(20);
+        driver.env().now += Duration::from_millis(20);
         correlation = fetch(&mut driver, Offset(left));
     }
 }
 
 /// Makes the follower the leader of the next epoch by the vote of node 3. Returns the epoch.
-fn elect(driver: &mut Driver<Test>) -> Epoch {
-    driver.world().now = Duration::from_secs(4);
+fn elect(driver: &mut Driver<Recorder>) -> Epoch {
+    driver.env().now = Duration::from_secs(4);
     driver.fire().unwrap();
     driver.settle().unwrap();
     let granted = Answer::Vote(kraftig_spec::quorum::VoteAnswer { granted: true });
@@ -209,7 +154,7 @@ fn elect(driver: &mut Driver<Test>) -> Epoch {
             _ => None,
         };
         let correlation;
-        (correlation, epoch) = driver.world().sent.drain(..).find_map(asks).expect("it campaigns");
+        (correlation, epoch) = driver.env().sent.drain(..).find_map(asks).expect("it campaigns");
         let vote = Response { epoch, leader: None, error: Error::None, answer: granted.clone() };
         driver.answered(NodeId(3), correlation, &vote, Bytes::new()).unwrap();
         driver.settle().unwrap();
@@ -236,12 +181,10 @@ fn a_fetch_is_answered_with_whole_batches() {
     driver.answered(LEADER, first, &answer(Some(records().into()), None), Bytes::new()).unwrap();
     driver.settle().unwrap();
     let epoch = elect(&mut driver);
-    driver.world().answers.clear();
+    driver.env().answers.clear();
     let fetch = fetch_of_three(epoch, Offset(2), EPOCH);
     driver.request(fetch, Duration::MAX, ()).unwrap();
-    let Answer::Fetch(fetched) = driver.world().answers.remove(0).answer else {
-        panic!("no fetch")
-    };
+    let Answer::Fetch(fetched) = driver.env().answers.remove(0).answer else { panic!("no fetch") };
     let read: Vec<(i64, i64, i32)> = batches(fetched.records.expect("there are"))
         .map(|batch| *batch.unwrap().header())
         .map(|header| (header.base_offset, header.last_offset(), header.leader_epoch))
@@ -256,17 +199,17 @@ fn a_fetch_waits_as_long_as_it_says_and_half_a_second_at_most() {
     driver.answered(LEADER, first, &answer(Some(records().into()), None), Bytes::new()).unwrap();
     driver.settle().unwrap();
     let epoch = elect(&mut driver);
-    driver.world().answers.clear();
+    driver.env().answers.clear();
     for (wait, waits) in [(Duration::from_millis(20), 20), (Duration::MAX, 500)] {
-        let began = driver.world().now;
+        let began = driver.env().now;
         driver.request(fetch_of_three(epoch, Offset(5), epoch), wait, ()).unwrap();
         let until = began + Duration::from_millis(waits);
-        driver.world().now = until.saturating_sub(Duration::from_millis(1));
+        driver.env().now = until.saturating_sub(Duration::from_millis(1));
         driver.fire().unwrap();
-        assert!(driver.world().answers.is_empty(), "{wait:?}");
-        driver.world().now = until;
+        assert!(driver.env().answers.is_empty(), "{wait:?}");
+        driver.env().now = until;
         driver.fire().unwrap();
-        assert_eq!(driver.world().answers.drain(..).count(), 1, "{wait:?}");
+        assert_eq!(driver.env().answers.drain(..).count(), 1, "{wait:?}");
     }
 }
 
@@ -279,9 +222,9 @@ fn resigned_leader_waits_for_voters_or_a_successor() {
     let epoch = elect(&mut driver);
     assert_eq!(driver.describe().map(|quorum| quorum.epoch), Some(epoch));
     // Node 3 responds to the resignation, node 2 does not.
-    let to_three = |driver: &mut Driver<Test>| {
+    let to_three = |driver: &mut Driver<Recorder>| {
         driver.settle().unwrap();
-        let sent = driver.world().sent.drain(..);
+        let sent = driver.env().sent.drain(..);
         let sent = sent.rev().find(|(to, ..)| *to == NodeId(3)).expect("there is news");
         let answer = match sent.2 {
             Request::BeginQuorumEpoch(_) => Answer::BeginQuorumEpoch,
@@ -309,11 +252,11 @@ fn failed_request_is_retried_after_the_backoff() {
     let (mut driver, first) = follower(directory.path());
     driver.failed(LEADER, first.wrapping_add(1));
     driver.settle().unwrap();
-    assert!(driver.world().sent.is_empty(), "another request failed");
+    assert!(driver.env().sent.is_empty(), "another request failed");
     driver.failed(LEADER, first);
     driver.settle().unwrap();
-    assert!(driver.world().sent.is_empty(), "not at once");
-    driver.world().now += Duration::from_millis(20);
+    assert!(driver.env().sent.is_empty(), "not at once");
+    driver.env().now += Duration::from_millis(20);
     fetch(&mut driver, Offset::ZERO);
 }
 
@@ -326,7 +269,7 @@ fn follower_with_a_full_disk_writes_only_votes() {
     let brought = answer(Some(records().into()), None);
     driver.answered(LEADER, correlation, &brought, Bytes::new()).unwrap();
     driver.settle().unwrap();
-    let Test { status, sent, .. } = driver.world();
+    let Recorder { status, sent, .. } = driver.env();
     assert_eq!((status.end, status.refused, sent.len()), (Offset::ZERO, 0, 0));
 
     // Operations that other nodes depend on continue without disk space, if they only overwrite existing data.
@@ -337,34 +280,34 @@ fn follower_with_a_full_disk_writes_only_votes() {
         let pre_vote = false;
         Request::Vote(Vote { pre_vote, epoch, candidate, voter, last_epoch, last_end })
     };
-    driver.world().answers.clear();
+    driver.env().answers.clear();
     driver.request(vote(2), Duration::ZERO, ()).unwrap();
     let granted = Answer::Vote(kraftig_spec::quorum::VoteAnswer { granted: true });
-    assert_eq!(driver.world().answers[0].answer, granted);
-    assert_eq!(driver.world().status.voted, Some(candidate));
+    assert_eq!(driver.env().answers[0].answer, granted);
+    assert_eq!(driver.env().status.voted, Some(candidate));
     // It never starts a campaign.
     for second in 1..60 {
-        driver.world().now = Duration::from_secs(second);
+        driver.env().now = Duration::from_secs(second);
         driver.fire().unwrap();
         driver.settle().unwrap();
-        assert!(driver.world().sent.is_empty());
+        assert!(driver.env().sent.is_empty());
     }
-    assert_eq!(driver.world().status.epoch, Epoch(2));
+    assert_eq!(driver.env().status.epoch, Epoch(2));
 
     // A small increase is not sufficient.
     let begin = BeginQuorumEpoch { epoch: Epoch(2), leader: LEADER, voter };
     driver.request(Request::BeginQuorumEpoch(begin), Duration::ZERO, ()).unwrap();
     for (room, asks) in [((32 << 20) - 1, false), (64 << 20, true)] {
         disk.set_room(room);
-        driver.world().now += Duration::from_secs(1);
+        driver.env().now += Duration::from_secs(1);
         driver.fire().unwrap();
         driver.settle().unwrap();
-        assert_eq!(!driver.world().sent.is_empty(), asks, "{room}");
+        assert_eq!(!driver.env().sent.is_empty(), asks, "{room}");
     }
-    correlation = driver.world().sent[0].1;
+    correlation = driver.env().sent[0].1;
     let brought = Response { epoch: Epoch(2), ..brought };
     driver.answered(LEADER, correlation, &brought, Bytes::new()).unwrap();
-    assert_eq!(driver.world().status.end, Offset(4));
+    assert_eq!(driver.env().status.end, Offset(4));
 }
 
 #[test]
@@ -379,16 +322,16 @@ fn leader_with_a_full_disk_resigns_and_is_elected_again() {
     };
     let mut driver = start(disk.path(), alone);
     driver.settle().unwrap();
-    let leads = |driver: &mut Driver<Test>| driver.describe().map(|quorum| quorum.epoch);
+    let leads = |driver: &mut Driver<Recorder>| driver.describe().map(|quorum| quorum.epoch);
     let epoch = leads(&mut driver).unwrap();
     let batch = [vec![Bytes::from(vec![7; 1 << 19])]];
     driver.append(epoch, &batch).unwrap().unwrap();
     driver.settle().unwrap();
-    let end = driver.world().status.end;
+    let end = driver.env().status.end;
     disk.set_room((16 << 20) + (1 << 19));
     driver.append(epoch, &batch).unwrap().unwrap_err();
     assert_eq!(leads(&mut driver), None);
-    assert_eq!(driver.world().status.end, end);
+    assert_eq!(driver.env().status.end, end);
 
     // Without writes, it detects the change within a second.
     for (room, expected) in
@@ -396,7 +339,7 @@ fn leader_with_a_full_disk_resigns_and_is_elected_again() {
     {
         disk.set_room(room);
         for _ in 0..4 {
-            driver.world().now += Duration::from_secs(1);
+            driver.env().now += Duration::from_secs(1);
             driver.fire().unwrap();
             driver.settle().unwrap();
         }

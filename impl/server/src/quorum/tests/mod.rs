@@ -2,6 +2,7 @@
 
 mod driver;
 mod network;
+mod recorder;
 mod snapshots;
 mod voters;
 

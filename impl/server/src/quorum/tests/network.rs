@@ -22,7 +22,7 @@ use super::*;
 use crate::quorum::raft::Peers;
 use crate::quorum::{Peer, QuorumStatus};
 
-#[path = "../../../tests/node/ports.rs"]
+#[path = "../../../tests/common/ports.rs"]
 mod ports;
 use ports::free_port;
 
@@ -39,7 +39,7 @@ struct Running {
     handle: QuorumHandle,
     status: tokio::sync::watch::Receiver<QuorumStatus>,
     /// Collects the committed batches, and the error of the thread.
-    told: JoinHandle<(Vec<CommittedBatch>, Option<QuorumError>)>,
+    outcome: JoinHandle<(Vec<CommittedBatch>, Option<QuorumError>)>,
     listener: JoinHandle<()>,
 }
 
@@ -84,7 +84,7 @@ impl Quorum {
             Some(port) => tokio::spawn(serve(listen(*port).await, Arc::new(peers))),
             None => tokio::spawn(std::future::pending()),
         };
-        let told = tokio::spawn(async move {
+        let outcome = tokio::spawn(async move {
             let mut committed = Vec::new();
             while let Some(event) = events.recv().await {
                 match event {
@@ -98,7 +98,7 @@ impl Quorum {
             (committed, None)
         });
         let status = handle.watch();
-        self.nodes.insert(id, Running { handle, status, told, listener });
+        self.nodes.insert(id, Running { handle, status, outcome, listener });
     }
 
     /// Waits until all running nodes follow the same running leader.
@@ -141,11 +141,11 @@ impl Quorum {
 
     /// Stops a node like `kill -9`: without a resignation, and with all connections closed.
     async fn kill(&mut self, id: i32) -> Vec<CommittedBatch> {
-        let Running { handle, status, told, listener } = self.nodes.remove(&id).unwrap();
+        let Running { handle, status, outcome, listener } = self.nodes.remove(&id).unwrap();
         listener.abort();
         let _ = listener.await;
         drop((handle, status));
-        told.await.unwrap().0
+        outcome.await.unwrap().0
     }
 
     /// Commits a value on all running nodes.
@@ -237,7 +237,11 @@ async fn another_leads_when_the_leader_is_killed() {
         for id in quorum.nodes.keys().copied().collect::<Vec<_>>() {
             let node = quorum.nodes.remove(&id).unwrap();
             node.handle.stop().await;
-            assert_eq!(values(&node.told.await.unwrap().0), ["one", "two", "three"], "node {id}");
+            assert_eq!(
+                values(&node.outcome.await.unwrap().0),
+                ["one", "two", "three"],
+                "node {id}"
+            );
         }
     }
 }
@@ -286,7 +290,7 @@ async fn node_of_another_cluster_stops() {
         quorum.start(id, cluster_id).await;
     }
     let stranger = quorum.nodes.remove(&3).unwrap();
-    let error = stranger.told.await.unwrap().1.expect("it stops by itself");
+    let error = stranger.outcome.await.unwrap().1.expect("it stops by itself");
     let QuorumError::ForeignCluster { cluster_id, .. } = &error else { panic!("{error}") };
     assert_eq!(cluster_id, "another");
     stranger.listener.abort();

@@ -1,7 +1,6 @@
 //! Tests of dynamic voters: in the directory, the log and snapshots, and in the records of a leader.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use kraftig_log::snapshot::{SnapshotHeader, SnapshotWriter};
 use kraftig_spec::controller::record::Endpoint;
@@ -13,58 +12,10 @@ use tokio::sync::oneshot;
 
 use super::super::voters::{KRAFT_VERSIONS, named_in};
 use super::super::{
-    Acknowledge, ChangeError, ChangeVoters, Driver, DriverOptions, QuorumStatus, Voter,
-    VoterChangeError, Voters, World,
+    Acknowledge, ChangeError, ChangeVoters, Driver, Voter, VoterChangeError, Voters,
 };
+use super::recorder::{self, Recorder};
 use super::*;
-
-/// The simulated clock, and the last outputs of the driver.
-#[derive(Default)]
-struct Around {
-    sent: Vec<(NodeId, u32, Request)>,
-    answers: Vec<Response<Bytes>>,
-    committed: Vec<CommittedBatch>,
-    status: QuorumStatus,
-    voters: Arc<Voters>,
-}
-
-impl World for Around {
-    type Reply = ();
-
-    fn now(&self) -> Duration {
-        Duration::ZERO
-    }
-
-    fn unix_ms(&self) -> i64 {
-        1_000
-    }
-
-    fn random_below(&mut self, _bound: u64) -> u64 {
-        0
-    }
-
-    fn send(&mut self, to: NodeId, correlation: u32, request: Request) {
-        self.sent.push((to, correlation, request));
-    }
-
-    fn answer(&mut self, (): (), response: Response<Bytes>, _chunk: Bytes) {
-        self.answers.push(response);
-    }
-
-    fn notify_controller(&mut self, event: QuorumEvent) {
-        if let QuorumEvent::Committed(batches) = event {
-            self.committed.extend(batches);
-        }
-    }
-
-    fn status(&mut self, status: QuorumStatus) {
-        self.status = status;
-    }
-
-    fn voters(&mut self, voters: &Arc<Voters>) {
-        self.voters = voters.clone();
-    }
-}
 
 fn key(id: i32) -> ReplicaKey {
     ReplicaKey { id: NodeId(id), directory: DirectoryId(Uuid([id as u8; 16])) }
@@ -103,30 +54,20 @@ fn snapshot(directory: &Path, end: i64, epoch: i32, voters: Option<&Voters>) {
 }
 
 /// Starts node 1 without static voters.
-fn started(directory: &Path) -> Driver<Around> {
+fn started(directory: &Path) -> Driver<Recorder> {
     started_with(directory, [].into())
 }
 
 /// Starts node 1 with static voters.
-fn started_with(directory: &Path, voters: VoterSet) -> Driver<Around> {
-    let options = DriverOptions {
-        config: Config {
-            local: key(1),
-            voters,
-            bootstrap: vec![NodeId(-2)],
-            outside: Vec::new(),
-            timeouts: Timeouts::default(),
-        },
-        directory: log_directory(directory),
-        log: LogConfig::metadata(1 << 20, i64::MAX),
-        retention: Retention::default(),
-        request_timeout: Duration::from_secs(2),
-        retry_backoff: Duration::from_millis(20),
-        fetch_bytes: 1 << 20,
-        trace: None,
+fn started_with(directory: &Path, voters: VoterSet) -> Driver<Recorder> {
+    let config = Config {
+        local: key(1),
+        voters,
+        bootstrap: vec![NodeId(-2)],
+        outside: Vec::new(),
+        timeouts: Timeouts::default(),
     };
-    let mut driver = Driver::recover(options, Around::default()).unwrap();
-    driver.begin().unwrap();
+    let mut driver = recorder::start(directory, config);
     driver.settle().unwrap();
     driver
 }
@@ -147,7 +88,7 @@ fn controls(directory: &Path) -> Vec<Vec<ControlRecord>> {
 }
 
 fn change(
-    driver: &mut Driver<Around>,
+    driver: &mut Driver<Recorder>,
     change: ChangeVoters,
 ) -> oneshot::Receiver<Result<(), ChangeError>> {
     let (reply, answer) = oneshot::channel();
@@ -155,8 +96,8 @@ fn change(
     answer
 }
 
-fn fetch(driver: &mut Driver<Around>, replica: ReplicaKey, offset: i64) {
-    let Around { status, .. } = driver.world();
+fn fetch(driver: &mut Driver<Recorder>, replica: ReplicaKey, offset: i64) {
+    let Recorder { status, .. } = driver.env();
     let fetch = Fetch {
         epoch: status.epoch,
         replica,
@@ -174,8 +115,8 @@ fn first_leader_writes_the_formatted_voters() {
     let directory = tempfile::tempdir().unwrap();
     snapshot(directory.path(), 0, 0, Some(&voters([1])));
     let mut driver = started(directory.path());
-    assert_eq!(*driver.world().voters, voters([1]));
-    assert_eq!(driver.world().status.role, "Leader");
+    assert_eq!(*driver.env().voters, voters([1]));
+    assert_eq!(driver.env().status.role, "Leader");
     let written = controls(directory.path());
     let [ControlRecord::LeaderChange(_), ControlRecord::KRaftVersion(version), named] =
         &written[0][..]
@@ -184,7 +125,7 @@ fn first_leader_writes_the_formatted_voters() {
     };
     assert_eq!(version.kraft_version, 1);
     assert_eq!(*named, ControlRecord::Voters(voters([1]).to_record()));
-    assert_eq!(driver.world().committed[0].voters, Some(voters([1])));
+    assert_eq!(driver.env().committed[0].voters, Some(voters([1])));
     let state = log_directory(directory.path()).join("quorum-state");
     let state = std::fs::read_to_string(state).unwrap();
     assert!(state.ends_with(r#""votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}"#));
@@ -192,8 +133,8 @@ fn first_leader_writes_the_formatted_voters() {
     // The next leader need not write them again, and the directory is marked as a former voter.
     driver.close().unwrap();
     let mut driver = started(directory.path());
-    assert_eq!(*driver.world().voters, voters([1]));
-    assert!(driver.world().status.was_voter);
+    assert_eq!(*driver.env().voters, voters([1]));
+    assert!(driver.env().status.was_voter);
     assert_eq!(controls(directory.path())[1].len(), 1);
 }
 
@@ -215,7 +156,7 @@ fn a_change_is_answered_when_it_is_committed_by_the_new_voters() {
     fetch(&mut driver, key(2), 3);
     let mut added = change(&mut driver, add());
     driver.settle().unwrap();
-    assert_eq!(*driver.world().voters, voters([1, 2]), "a change counts as soon as it is appended");
+    assert_eq!(*driver.env().voters, voters([1, 2]), "a change counts as soon as it is appended");
     assert!(added.try_recv().is_err(), "one of two is no majority");
     assert_eq!(driver.may_change_voters(&add()), Err(VoterChangeError::ChangeUncommitted.into()));
     fetch(&mut driver, key(2), 4);
@@ -231,20 +172,20 @@ fn a_change_is_answered_when_it_is_committed_by_the_new_voters() {
     fetch(&mut driver, key(2), 5);
     assert_eq!(updated.try_recv().unwrap(), Ok(()));
     let now = Voters { kraft_version: 1, voters: vec![voter(1, 9001), moved] };
-    assert_eq!(*driver.world().voters, now);
+    assert_eq!(*driver.env().voters, now);
 
     // An update without changes is not appended.
-    let end = driver.world().status.end;
+    let end = driver.env().status.end;
     let mut same = now.voters[1].clone();
     same.endpoints.reverse();
     assert_eq!(change(&mut driver, ChangeVoters::Update(same)).try_recv().unwrap(), Ok(()));
-    assert_eq!(driver.world().status.end, end);
+    assert_eq!(driver.env().status.end, end);
     let mut other = Voter { kraft_versions: (0, 2), ..now.voters[1].clone() };
     let mut updated = change(&mut driver, ChangeVoters::Update(other.clone()));
     driver.settle().unwrap();
     fetch(&mut driver, key(2), 6);
     assert_eq!(updated.try_recv().unwrap(), Ok(()));
-    assert_eq!(driver.world().status.end, end.plus(1));
+    assert_eq!(driver.env().status.end, end.plus(1));
     other.replica = key(3);
     let unknown = change(&mut driver, ChangeVoters::Update(other)).try_recv().unwrap();
     assert_eq!(unknown, Err(VoterChangeError::VoterNotFound.into()));
@@ -255,17 +196,17 @@ fn a_change_is_answered_when_it_is_committed_by_the_new_voters() {
     assert!(removed.try_recv().is_err(), "it does not count itself");
     fetch(&mut driver, key(2), 7);
     assert_eq!(removed.try_recv().unwrap(), Ok(()));
-    assert_eq!(driver.world().status.role, "Resigned");
+    assert_eq!(driver.env().status.role, "Resigned");
 }
 
 #[test]
 fn an_upgrade_counts_when_it_is_committed() {
     let directory = tempfile::tempdir().unwrap();
     let mut driver = started_with(directory.path(), [NodeId(1)].into());
-    let names_voters = |driver: &mut Driver<Around>| driver.describe().unwrap().names_voters;
+    let names_voters = |driver: &mut Driver<Recorder>| driver.describe().unwrap().names_voters;
     assert!(!names_voters(&mut driver), "only the configuration does");
     let mut upgraded = change(&mut driver, ChangeVoters::Upgrade(vec![voter(1, 9001)]));
-    assert_eq!(driver.world().voters.kraft_version, 1);
+    assert_eq!(driver.env().voters.kraft_version, 1);
     assert!(!names_voters(&mut driver), "nothing is flushed");
     driver.settle().unwrap();
     assert!(names_voters(&mut driver));
@@ -278,7 +219,7 @@ fn change_with_an_oversized_record_is_rejected() {
     snapshot(directory.path(), 0, 0, Some(&voters([1])));
     let mut driver = started(directory.path());
     fetch(&mut driver, key(2), 3);
-    let end = driver.world().status.end;
+    let end = driver.env().status.end;
     let listens = |id, count: usize, host: usize| {
         let mut voter = voter(id, 9000);
         voter.endpoints[0].host = "h".repeat(host);
@@ -296,14 +237,14 @@ fn change_with_an_oversized_record_is_rejected() {
             assert_eq!(refused, Err(ChangeError::TooLarge));
         }
     }
-    assert_eq!((driver.world().status.end, &*driver.world().voters), (end, &voters([1])));
+    assert_eq!((driver.env().status.end, &*driver.env().voters), (end, &voters([1])));
     // The largest permitted record can be read by all nodes.
     let wide = listens(1, 32, 255);
     let updated = change(&mut driver, ChangeVoters::Update(wide.clone())).try_recv();
     assert!(updated.is_err(), "it is not flushed yet");
     driver.settle().unwrap();
     driver.close().unwrap();
-    assert_eq!(started(directory.path()).world().voters.voters, [wide]);
+    assert_eq!(started(directory.path()).env().voters.voters, [wide]);
 }
 
 #[test]
@@ -325,8 +266,8 @@ fn naming(base: i64, epoch: i32, named: &Voters) -> Bytes {
     batch.build()
 }
 
-fn fetched(driver: &mut Driver<Around>, answer: FetchAnswer<Bytes>) {
-    let (_, correlation, asked) = driver.world().sent.pop().unwrap();
+fn fetched(driver: &mut Driver<Recorder>, answer: FetchAnswer<Bytes>) {
+    let (_, correlation, asked) = driver.env().sent.pop().unwrap();
     let Request::Fetch(fetch) = asked else { panic!("{asked:?}") };
     let leader = Some(NodeId(2));
     let answer = Answer::Fetch(answer);
@@ -335,9 +276,9 @@ fn fetched(driver: &mut Driver<Around>, answer: FetchAnswer<Bytes>) {
     driver.settle().unwrap();
 }
 
-fn follow(driver: &mut Driver<Around>, epoch: i32) {
+fn follow(driver: &mut Driver<Recorder>, epoch: i32) {
     let begin = BeginQuorumEpoch { epoch: Epoch(epoch), leader: NodeId(2), voter: key(1) };
-    driver.world().sent.clear();
+    driver.env().sent.clear();
     driver.request(Request::BeginQuorumEpoch(begin), Duration::ZERO, ()).unwrap();
     driver.settle().unwrap();
 }
@@ -354,18 +295,18 @@ fn a_follower_takes_voters_from_its_leader_and_back_where_the_log_is_cut() {
     let mut records = naming(0, 1, &voters([1, 2, 3])).to_vec();
     records.extend(naming(1, 1, &voters([1, 2, 3, 4])));
     fetched(&mut driver, FetchAnswer { records: Some(records.into()), ..NOTHING });
-    assert_eq!(*driver.world().voters, voters([1, 2, 3, 4]));
+    assert_eq!(*driver.env().voters, voters([1, 2, 3, 4]));
     driver.close().unwrap();
     let mut driver = started(directory.path());
-    assert_eq!(*driver.world().voters, voters([1, 2, 3, 4]), "so it is after a restart");
-    assert!(!driver.world().status.was_voter, "nothing is known to be committed");
+    assert_eq!(*driver.env().voters, voters([1, 2, 3, 4]), "so it is after a restart");
+    assert!(!driver.env().status.was_voter, "nothing is known to be committed");
 
     let diverging = Some(Diverging { epoch: Epoch(1), end: Offset(1) });
     fetched(&mut driver, FetchAnswer { diverging, ..NOTHING });
-    assert_eq!(*driver.world().voters, voters([1, 2, 3]));
+    assert_eq!(*driver.env().voters, voters([1, 2, 3]));
     let high_watermark = Some(Offset(1));
     fetched(&mut driver, FetchAnswer { high_watermark, ..NOTHING });
-    assert!(driver.world().status.was_voter);
+    assert!(driver.env().status.was_voter);
 }
 
 #[test]
@@ -380,7 +321,7 @@ fn invalid_voters_are_rejected() {
         let mut driver = started(directory.path());
         follow(&mut driver, 1);
         fetched(&mut driver, FetchAnswer { records: Some(naming(0, 1, &wrong)), ..NOTHING });
-        let around = driver.world();
+        let around = driver.env();
         assert_eq!((around.status.end, around.status.refused), (Offset(0), 1), "{wrong:?}");
     }
     let batch = kraftig_wire::batch::Batch::parse(&naming(0, 1, &voters([7]))).unwrap();
@@ -392,7 +333,7 @@ fn voters_are_restored_from_a_snapshot() {
     let directory = tempfile::tempdir().unwrap();
     snapshot(directory.path(), 7, 2, Some(&voters([2, 3])));
     let mut driver = started(directory.path());
-    let around = driver.world();
+    let around = driver.env();
     assert_eq!((around.status.start, &*around.voters), (Offset(7), &voters([2, 3])));
     assert!(!around.status.was_voter);
     // It is not a voter, so it searches for the leader without a campaign.
@@ -421,7 +362,7 @@ fn vote_for_a_directory_survives_a_restart() {
     let wiped = ReplicaKey { directory: DirectoryId(Uuid([9; 16])), ..key(2) };
     for (candidate, granted) in [(wiped, false), (key(2), true)] {
         driver.request(vote(candidate), Duration::ZERO, ()).unwrap();
-        let answer = driver.world().answers.pop().unwrap().answer;
+        let answer = driver.env().answers.pop().unwrap().answer;
         assert_eq!(answer, Answer::Vote(VoteAnswer { granted }), "{candidate:?}");
     }
 }

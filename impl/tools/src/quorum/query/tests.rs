@@ -89,8 +89,8 @@ fn two_controllers_of_one_id_that_lead() {
         let role = Some("Leader".to_owned());
         says(at, Answer { directory, role, voters, leader: Some(1), ..answer("X", 1, 1) })
     };
-    let said = reason(&survey(vec![alone(1), alone(2)])).sentence;
-    assert!(said.starts_with("Cluster X has 2 quorums"), "{said}");
+    let sentence = reason(&survey(vec![alone(1), alone(2)])).sentence;
+    assert!(sentence.starts_with("Cluster X has 2 quorums"), "{sentence}");
 }
 
 /// A broker's addresses of its controllers may lead to another cluster when used from here.
@@ -125,29 +125,29 @@ fn a_voter_by_another_address() {
     let found: Vec<_> = controllers.iter().map(|it| (it.id, it.answer().is_some())).collect();
     assert_eq!(found, [(Some(1), false), (Some(2), true), (Some(3), false)]);
     // The node is reachable at both addresses, and does not report its id.
-    let stock = || {
+    let kafka = || {
         Outcome::Answer(Box::new(Answer {
             cluster_id: "X".to_owned(),
             registered: vec![vote(2)],
             ..Answer::default()
         }))
     };
-    let alias = Place { at: HostPort { host: "alias".to_owned(), port: 1 }, ..place(2, stock()) };
-    let survey = survey(vec![alias, place(2, stock())]);
+    let alias = Place { at: HostPort { host: "alias".to_owned(), port: 1 }, ..place(2, kafka()) };
+    let survey = survey(vec![alias, place(2, kafka())]);
     assert_eq!((survey.voter_source, survey.controllers.len()), (VoterSource::Registered, 1));
     assert!(survey.controllers[0].answer().is_some());
 }
 
 #[test]
 fn voters_take_precedence_over_registered_controllers() {
-    let stock = Answer {
+    let kafka = Answer {
         voters: Vec::new(),
         registered: vec![vote(1), vote(2), vote(3), vote(4)],
         ..answer("X", 2, 9)
     };
-    let both = [says(2, stock.clone()), says(1, answer("X", 1, 4))];
+    let both = [says(2, kafka.clone()), says(1, answer("X", 1, 4))];
     assert_eq!(voters(&both), (VoterSource::Voters, vec![vote(1), vote(2), vote(3)]));
-    assert_eq!(voters(&[says(2, stock.clone())]), (VoterSource::Registered, stock.registered));
+    assert_eq!(voters(&[says(2, kafka.clone())]), (VoterSource::Registered, kafka.registered));
 }
 
 #[test]

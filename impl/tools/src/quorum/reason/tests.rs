@@ -316,9 +316,9 @@ fn controllers_with_full_disks_cannot_lead() {
     );
     // The lag is not reported in addition.
     let followers = BTreeMap::from([(1, follower(250, 2500, 2500))]);
-    let tells = says(2, Answer { followers, ..answer("Leader", 4, Some(2)) });
+    let reporting = says(2, Answer { followers, ..answer("Leader", 4, Some(2)) });
     leads(
-        &[follows(1, true), tells, follows(3, false)],
+        &[follows(1, true), reporting, follows(3, false)],
         (2, 4),
         "Node 2 leads epoch 4; the disk of 1 is full.",
     );
@@ -339,29 +339,29 @@ fn controllers_with_full_disks_cannot_lead() {
 #[test]
 fn nodes_that_do_not_say_what_they_are() {
     // Followers of Apache Kafka report the epoch and its leader, and its leader reports the followers.
-    let stock = |id, leader| {
+    let kafka = |id, leader| {
         let epoch = Some(7);
         let outcome = Answer { cluster_id: "A".to_owned(), epoch, leader, ..Answer::default() };
         voter(id, Outcome::Answer(Box::new(outcome)))
     };
     leads(
-        &[stock(1, Some(2)), says(2, answer("Leader", 7, Some(2))), stock(3, Some(2))],
+        &[kafka(1, Some(2)), says(2, answer("Leader", 7, Some(2))), kafka(3, Some(2))],
         (2, 7),
         "Node 2 leads epoch 7, and all 3 voters are with it.",
     );
     without_leader(
-        &[stock(1, Some(2)), voter(2, Outcome::Refused), stock(3, Some(2))],
+        &[kafka(1, Some(2)), voter(2, Outcome::Refused), kafka(3, Some(2))],
         "No leader: node 2, which led epoch 7, refuses connections; 1, 3 are a majority and elect another.",
     );
     without_leader(
-        &[stock(1, None), stock(2, None), voter(3, Outcome::Refused)],
+        &[kafka(1, None), kafka(2, None), voter(3, Outcome::Refused)],
         "No leader: 1, 2 are a majority without a leader in epoch 7, so an election is due.",
     );
 }
 
 #[test]
 fn unknown_voters() {
-    let stock = |id, leader| {
+    let kafka = |id, leader| {
         let epoch = Some(7);
         let outcome = Answer { cluster_id: "A".to_owned(), epoch, leader, ..Answer::default() };
         voter(id, Outcome::Answer(Box::new(outcome)))
@@ -372,20 +372,20 @@ fn unknown_voters() {
     // 3 may be an observer. Then 2 and 3 are no majority.
     without_known_voters(
         VoterSource::Registered,
-        &[voter(1, Outcome::Refused), stock(2, Some(1)), stock(3, Some(1))],
+        &[voter(1, Outcome::Refused), kafka(2, Some(1)), kafka(3, Some(1))],
         "No leader can be seen: node 1, which led epoch 7, refuses connections; 2 of 3 registered controllers can be reached (1 refuses connections), and it is unknown which of them are voters.",
     );
     without_known_voters(
         VoterSource::Registered,
-        &[stock(1, None), voter(2, Outcome::Refused), voter(3, Outcome::Silent)],
+        &[kafka(1, None), voter(2, Outcome::Refused), voter(3, Outcome::Silent)],
         "No leader of epoch 7 is reported by 1; 1 of 3 registered controllers can be reached (2 refuses connections, 3 does not answer), and it is unknown which of them are voters.",
     );
     without_known_voters(
         VoterSource::Registered,
-        &[stock(1, Some(1)), stock(2, Some(1))],
+        &[kafka(1, Some(1)), kafka(2, Some(1))],
         "No leader can be seen: node 1, which led epoch 7, does not report that it leads; 2 of 2 registered controllers can be reached, and it is unknown which of them are voters.",
     );
-    let queried = |id, leader| Controller { id: None, ..stock(id, leader) };
+    let queried = |id, leader| Controller { id: None, ..kafka(id, leader) };
     without_known_voters(
         VoterSource::Neither,
         &[queried(1, Some(9)), queried(2, Some(9))],

@@ -91,7 +91,7 @@ impl Cluster {
         Some(frame.slice(frame.len() - reader.remaining()..))
     }
 
-    async fn ask<R: Request>(&self, version: i16, request: &R) -> R::Response {
+    async fn call<R: Request>(&self, version: i16, request: &R) -> R::Response {
         self.ask_as("admin", false, version, request).await
     }
 
@@ -119,12 +119,12 @@ impl Cluster {
         };
         let create =
             CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000, validate_only: false };
-        assert_eq!(self.ask(7, &create).await.topics[0].error_code, 0);
+        assert_eq!(self.call(7, &create).await.topics[0].error_code, 0);
         for key_type in [0, 1] {
             // Creates the internal topic.
             let coordinator_keys = vec![name.clone()];
             let find = FindCoordinatorRequest { key_type, coordinator_keys, ..Default::default() };
-            self.until_ready(async || self.ask(4, &find).await.coordinators[0].error_code).await;
+            self.until_ready(async || self.call(4, &find).await.coordinators[0].error_code).await;
         }
         let partition = OffsetCommitRequestPartition {
             committed_metadata: Some(Str::default()),
@@ -139,14 +139,14 @@ impl Cluster {
             }],
             ..OffsetCommitRequest::default()
         };
-        self.until_ready(async || self.ask(9, &commit).await.topics[0].partitions[0].error_code)
+        self.until_ready(async || self.call(9, &commit).await.topics[0].partitions[0].error_code)
             .await;
         let init = InitProducerIdRequest {
             transactional_id: Some(name),
             transaction_timeout_ms: 60_000,
             ..InitProducerIdRequest::default()
         };
-        self.until_ready(async || self.ask(4, &init).await.error_code).await;
+        self.until_ready(async || self.call(4, &init).await.error_code).await;
     }
 
     /// Repeats a request while its coordinator is loading, or has no topic yet.
@@ -226,7 +226,7 @@ async fn responses_do_not_depend_on_resources_that_the_client_may_not_describe()
     cluster.create(SEEN).await;
     let creations = [(2, 8), (2, 10), (3, 8), (5, 8)];
     let creations = creations.map(|(kind, operation)| allow(kind, operation)).to_vec();
-    let created = cluster.ask(3, &CreateAclsRequest { creations }).await;
+    let created = cluster.call(3, &CreateAclsRequest { creations }).await;
     assert!(created.results.iter().all(|result| result.error_code == 0), "{created:?}");
     let texts = [SEEN, HIDDEN, "absent", ""];
     let before = cluster.probe(EVE, &texts).await;

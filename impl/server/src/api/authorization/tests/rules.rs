@@ -27,7 +27,7 @@ impl Cluster {
     async fn grant(&self, resource_type: ResourceType, name: &str, operation: Operation) {
         let acl = allow(resource_type as i8, operation as i8);
         let creations = vec![AclCreation { resource_name: name.into(), ..acl }];
-        assert_eq!(self.ask(3, &CreateAclsRequest { creations }).await.results[0].error_code, 0);
+        assert_eq!(self.call(3, &CreateAclsRequest { creations }).await.results[0].error_code, 0);
     }
 
     fn services(&self) -> Arc<Services> {
@@ -127,7 +127,7 @@ async fn only_nodes_send_the_requests_of_nodes_without_a_quota() {
         ops: vec![OpData { key: "request_percentage".into(), value: 50.0, remove: false }],
     };
     let quota = AlterClientQuotasRequest { entries: vec![entry], validate_only: false };
-    assert_eq!(cluster.ask(1, &quota).await.entries[0].error_code, 0);
+    assert_eq!(cluster.call(1, &quota).await.entries[0].error_code, 0);
     let is_counted = || {
         let header =
             RequestHeader { request_api_key: WriteTxnMarkersRequest::KEY, ..Default::default() };

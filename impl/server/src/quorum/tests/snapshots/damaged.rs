@@ -37,13 +37,13 @@ fn end_here(response: &mut Response<Bytes>) {
 
 #[test]
 fn incomplete_snapshot_is_fetched_again_from_any_leader() {
-    for leader_told in [None, Some(LEADER), Some(OBSERVER), Some(NodeId(9))] {
+    for named_leader in [None, Some(LEADER), Some(OBSERVER), Some(NodeId(9))] {
         for chunks in 0..3 {
             let [leads, follows] = [0, 1].map(|_| tempfile::tempdir().unwrap());
             let (mut leader, mut observer) = half_loaded(leads.path(), follows.path(), chunks);
             let (correlation, mut response, chunk) = answer(&mut leader, &mut observer);
             end_here(&mut response);
-            response.leader = leader_told;
+            response.leader = named_leader;
             observer.driver.answered(LEADER, correlation, &response, chunk).unwrap();
 
             // There is a delay before the next request.

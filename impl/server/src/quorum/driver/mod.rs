@@ -1,0 +1,453 @@
+//! The protocol's state machine with its log, timers and pending requests, without the thread.
+
+mod disk_space;
+mod notifications;
+mod requests;
+mod snapshots;
+mod voters;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use kraftig_log::LogConfig;
+use kraftig_spec::quorum::{
+    self, Answer, Batch, Config, Effect, Error, Event, Fetch, FetchAnswer, NewBatch, ReadFrom,
+    Request, Response, Role, State, Timer, VoterChangeError,
+};
+use kraftig_spec::types::{Epoch, NodeId, Offset};
+
+use super::peers::Peers;
+use super::replicas::Replicas;
+use super::snapshots::{Retention, Snapshots};
+use super::storage::{Storage, data_batch};
+use super::tracer::Tracer;
+use super::{NotLeader, QuorumError, QuorumEvent, QuorumStatus, Voters, lost_voters};
+use disk_space::DiskSpace;
+use requests::Parked;
+use voters::Change;
+
+/// Interval at which the log and its snapshots are checked against the retention limits, as in Kafka.
+const CLEAN_INTERVAL: Duration = Duration::from_mins(1);
+
+/// The environment of a [`Driver`], except for its disk: clocks, random numbers and connections.
+pub trait Environment {
+    /// Identifies the sender of a request for the response.
+    type Reply;
+
+    /// Returns the time of a monotonic clock with any start.
+    fn now(&self) -> Duration;
+
+    /// Returns the milliseconds since 1970, for the timestamps of batches.
+    fn unix_ms(&self) -> i64;
+
+    /// Returns a random number below `bound`, or 0 if none is available.
+    fn random_below(&mut self, bound: u64) -> u64;
+
+    /// Sends a request to another voter. The response, if any, arrives by [`Driver::answered`] with the same correlation id.
+    fn send(&mut self, to: NodeId, correlation: u32, request: Request);
+
+    /// Sends a response. Its records are whole batches. `chunk` contains the bytes of a snapshot, and is empty in other responses.
+    fn answer(&mut self, reply: Self::Reply, response: Response<Bytes>, chunk: Bytes);
+
+    /// Sends an event to the controller.
+    fn notify_controller(&mut self, event: QuorumEvent);
+
+    /// Publishes the status of the quorum.
+    fn status(&mut self, status: QuorumStatus);
+
+    /// Publishes the voters. Needed only if their addresses are used.
+    fn voters(&mut self, _voters: &Arc<Voters>) {}
+}
+
+/// The options of a [`Driver`]. See [`QuorumOptions`](super::QuorumOptions).
+pub struct DriverOptions {
+    /// The id of this node and the voters.
+    pub config: Config,
+    /// The directory of the metadata log.
+    pub directory: PathBuf,
+    /// The options of the log's segments.
+    pub log: LogConfig,
+    /// The retention limits of the log and its snapshots.
+    pub retention: Retention,
+    /// The timeout of a request to another voter.
+    pub request_timeout: Duration,
+    /// Delay before a failed request is retried.
+    pub retry_backoff: Duration,
+    /// Approximate maximum size of the records or the snapshot chunk in a fetch response. A single batch may exceed it.
+    pub fetch_bytes: usize,
+    /// The trace of all events and effects.
+    pub trace: Option<Tracer>,
+}
+
+/// A node of the quorum with its disk. It blocks only on the disk and on [`Environment`]. The owner calls [`settle`](Self::settle) after a group
+/// of events, and [`fire`](Self::fire) at the [`deadline`](Self::deadline). After an error it must be dropped, because the content of the
+/// disk is unknown.
+pub struct Driver<E: Environment> {
+    env: E,
+    state: State,
+    /// Effects of the start, which [`begin`](Self::begin) carries out.
+    first: Vec<Effect<Bytes>>,
+    storage: Storage,
+    snapshots: Snapshots,
+    disk_space: DiskSpace,
+    /// The bytes of a snapshot in the response that is being handled.
+    chunk: Bytes,
+    retention: Retention,
+    clean_at: Duration,
+    tracer: Option<Tracer>,
+    timers: BTreeMap<Timer, Duration>,
+    parked: VecDeque<Parked<E::Reply>>,
+    peers: Peers,
+    replicas: Replicas,
+    /// Uncommitted changes of the voters.
+    changes: Vec<Change>,
+    shown_voters: Option<Arc<Voters>>,
+    fetch_bytes: usize,
+    /// Whether appended records are not flushed.
+    flush: bool,
+    /// Start offset of the next [`QuorumEvent::Committed`].
+    delivered: Offset,
+    refused: u64,
+}
+
+/// The result of a step.
+#[derive(Default)]
+struct Outcome {
+    response: Option<Response<ReadFrom>>,
+    parked: bool,
+    appended: Option<Offset>,
+    wake: bool,
+    refused: bool,
+    voters_refused: Option<VoterChangeError>,
+}
+
+impl<E: Environment> Driver<E> {
+    /// Recovers the metadata log. The node sends nothing before [`begin`](Self::begin).
+    pub fn recover(options: DriverOptions, env: E) -> Result<Self, QuorumError> {
+        let DriverOptions { config, directory, log, retention, trace, .. } = options;
+        let fixed = Voters::fixed(&config.voters);
+        let voters = (config.local, fixed);
+        let (storage, restored) = Storage::open(&directory, log, voters, env.unix_ms())?;
+        let mut tracer = trace;
+        if let Some(tracer) = &mut tracer {
+            tracer.start(&config, &restored);
+        }
+        let (state, first) = quorum::start(config, restored)?;
+        if quorum::is_interrupted(&state) {
+            return Err(QuorumError::Interrupted(directory));
+        }
+        let clean_at = env.now() + CLEAN_INTERVAL;
+        Ok(Self {
+            env,
+            state,
+            first,
+            storage,
+            snapshots: Snapshots::new(&directory),
+            disk_space: DiskSpace::new(&directory),
+            chunk: Bytes::new(),
+            retention,
+            clean_at,
+            tracer,
+            timers: BTreeMap::new(),
+            parked: VecDeque::new(),
+            peers: Peers::new(options.request_timeout, options.retry_backoff),
+            replicas: Replicas::default(),
+            changes: Vec::new(),
+            shown_voters: None,
+            fetch_bytes: options.fetch_bytes,
+            flush: false,
+            delivered: Offset::ZERO,
+            refused: 0,
+        })
+    }
+
+    /// Carries out the effects of the start. Must be called first.
+    pub fn begin(&mut self) -> Result<(), QuorumError> {
+        let latest = self.state.log().latest;
+        if !latest.is_none() {
+            self.send_snapshot(latest, true)?;
+        }
+        let effects = std::mem::take(&mut self.first);
+        self.carry_out(effects)?;
+        self.has_space_for(0)?;
+        Ok(())
+    }
+
+    /// Returns the environment.
+    pub fn env(&mut self) -> &mut E {
+        &mut self.env
+    }
+
+    /// Appends batches of framed metadata records as leader of `epoch`. Returns the base offset of the first.
+    pub fn append(
+        &mut self,
+        epoch: Epoch,
+        batches: &[Vec<Bytes>],
+    ) -> Result<Result<Offset, NotLeader>, QuorumError> {
+        let now = self.env.unix_ms();
+        let new = |records: &Vec<Bytes>| NewBatch {
+            records: records.len() as u32,
+            payload: data_batch(records, now),
+        };
+        let batches: Vec<_> = batches.iter().map(new).collect();
+        // Without enough disk space, the leader resigns here and the protocol rejects the append.
+        self.has_space_for(batches.iter().map(|batch| batch.payload.len()).sum())?;
+        let event = Event::Append { epoch, batches };
+        Ok(self.step(event)?.appended.ok_or(NotLeader))
+    }
+
+    /// Handles the response of another voter, with the bytes of a snapshot, if any. Ignores it if the request is no longer pending.
+    pub fn answered(
+        &mut self,
+        from: NodeId,
+        correlation: u32,
+        response: &Response<Bytes>,
+        chunk: Bytes,
+    ) -> Result<(), QuorumError> {
+        let Some(request) = self.peers.answered(from, correlation) else { return Ok(()) };
+        let received_bytes = match &response.answer {
+            Answer::Fetch(FetchAnswer { records: Some(records), .. }) => records.len(),
+            _ => chunk.len(),
+        };
+        let mut failed = response.error != Error::None;
+        let mut is_damaged = false;
+        if received_bytes > 0 && !self.has_space_for(received_bytes)? {
+            failed = true;
+        } else if let Some(mut response) = self.checked(response)? {
+            is_damaged = self.is_damaged_end(from, &request, &mut response, &chunk)?;
+            self.chunk = chunk;
+            let event = Event::Answered { from, request, response };
+            failed |= self.step(event)?.refused;
+            self.chunk = Bytes::new();
+        } else {
+            tracing::warn!("Rejected an impossible part of the log from node {from}");
+            self.refused += 1;
+            failed = true;
+            self.publish_status();
+        }
+        if is_damaged {
+            self.back_off_after_damaged_end(from);
+        } else if failed {
+            self.peers.back_off(from, self.env.now());
+        }
+        Ok(())
+    }
+
+    /// Handles the failure of a request. Ignores it if the request is no longer pending.
+    pub fn failed(&mut self, to: NodeId, correlation: u32) {
+        if self.peers.answered(to, correlation).is_some() {
+            self.peers.back_off(to, self.env.now());
+        }
+    }
+
+    /// Handles a closed connection to a node that cannot be connected again.
+    pub fn unreachable(&mut self, node: NodeId) -> Result<(), QuorumError> {
+        self.step(Event::Unreachable { node })?;
+        Ok(())
+    }
+
+    /// Resigns the leadership.
+    pub fn resign(&mut self) -> Result<(), QuorumError> {
+        self.step(Event::Resign)?;
+        Ok(())
+    }
+
+    /// Whether this node has resigned and has to notify other voters.
+    pub fn is_leaving(&self) -> bool {
+        matches!(self.state.role(), Role::Resigned { .. })
+            && !quorum::requests(&self.state).is_empty()
+    }
+
+    /// Flushes the appended records with a single flush, then sends the pending requests to other voters.
+    pub fn settle(&mut self) -> Result<(), QuorumError> {
+        while std::mem::take(&mut self.flush) {
+            let end = self.storage.flush(self.env.unix_ms())?;
+            self.step(Event::Flushed { end })?;
+        }
+        let now = self.env.now();
+        let requests = self.peers.send(now, quorum::requests(&self.state));
+        if !requests.is_empty()
+            && let Some(tracer) = &mut self.tracer
+        {
+            // An event without effects may cause a request. Write it to the trace before the request is sent.
+            tracer.write()?;
+        }
+        for (to, correlation, request) in requests {
+            self.env.send(to, correlation, request);
+        }
+        Ok(())
+    }
+
+    /// Returns the time of the next call of [`fire`](Self::fire).
+    pub fn deadline(&self) -> Option<Duration> {
+        let parked = self.parked.iter().map(|parked| parked.until);
+        let peers = self.peers.deadline(&quorum::requests(&self.state));
+        self.timers
+            .values()
+            .copied()
+            .chain(parked)
+            .chain(peers)
+            .chain([self.clean_at, self.disk_space.deadline()])
+            .min()
+    }
+
+    /// Handles expired timers, parked fetches and requests.
+    pub fn fire(&mut self) -> Result<(), QuorumError> {
+        let now = self.env.now();
+        while let Some(timer) =
+            self.timers.iter().find(|(_, at)| **at <= now).map(|(timer, _)| *timer)
+        {
+            self.timers.remove(&timer);
+            self.step(Event::TimerFired { timer })?;
+        }
+        for parked in std::mem::take(&mut self.parked) {
+            if parked.until > now {
+                self.parked.push_back(parked);
+            } else {
+                let fetch = Fetch { may_park: false, ..parked.fetch };
+                self.step_request(Request::Fetch(fetch), Duration::ZERO, parked.reply)?;
+            }
+        }
+        self.peers.expire(now);
+        if self.disk_space.deadline() <= now {
+            self.has_space_for(0)?;
+        }
+        if self.clean_at <= now {
+            self.clean_at = now + CLEAN_INTERVAL;
+            self.clean()?;
+        }
+        Ok(())
+    }
+
+    /// Flushes and closes the log.
+    pub fn close(mut self) -> Result<(), QuorumError> {
+        if let Some(tracer) = &mut self.tracer {
+            tracer.write()?;
+        }
+        self.storage.close(self.env.unix_ms())
+    }
+
+    /// Splits the records of a response into batches. Returns `None` if they are invalid, or if the diverging offset is inside a batch.
+    fn checked(
+        &mut self,
+        response: &Response<Bytes>,
+    ) -> Result<Option<Response<Vec<Batch<Bytes>>>>, QuorumError> {
+        let mut batches = Vec::new();
+        if let Answer::Fetch(FetchAnswer { diverging, records, .. }) = &response.answer {
+            if let Some(diverging) = diverging
+                && self.storage.is_split_by(*diverging)?
+            {
+                return Ok(None);
+            }
+            if let Some(records) = records {
+                let Some(found) = self.storage.batches_in(records) else { return Ok(None) };
+                batches = found;
+            }
+        }
+        Ok(Some(response.map(|_| batches)))
+    }
+
+    /// Runs a step, then the parked fetches that it woke.
+    fn step(&mut self, event: Event<Bytes>) -> Result<Outcome, QuorumError> {
+        let outcome = self.step_alone(event)?;
+        if outcome.wake {
+            self.wake()?;
+        }
+        Ok(outcome)
+    }
+
+    fn step_alone(&mut self, event: Event<Bytes>) -> Result<Outcome, QuorumError> {
+        if let Some(tracer) = &mut self.tracer {
+            tracer.event(&event);
+        }
+        let effects = quorum::step(&mut self.state, event);
+        self.carry_out(effects)
+    }
+
+    fn carry_out(&mut self, effects: Vec<Effect<Bytes>>) -> Result<Outcome, QuorumError> {
+        let mut outcome = Outcome::default();
+        for effect in effects {
+            if let Some(tracer) = &mut self.tracer {
+                tracer.effect(&effect);
+                tracer.write()?;
+            }
+            match effect {
+                Effect::WriteElectionState { state } => {
+                    tracing::debug!("Writing the election state {state:?}");
+                    self.storage.write_election_state(state)?;
+                }
+                Effect::Truncate { to } => self.storage.truncate(to, self.env.unix_ms())?,
+                Effect::Append { batches } => {
+                    self.storage.append(&batches, self.env.unix_ms())?;
+                    outcome.appended = batches.first().map(|batch| batch.base_offset);
+                }
+                Effect::KeepChunk { snapshot, position } => {
+                    self.snapshots.keep(snapshot, position.unsigned_abs(), &self.chunk)?;
+                }
+                Effect::InstallSnapshot { snapshot } => {
+                    self.snapshots.install(snapshot)?;
+                    tracing::info!("Loaded the metadata snapshot {snapshot}");
+                }
+                Effect::ReplaceLog { snapshot } => {
+                    self.storage.restart_after(snapshot, self.env.unix_ms())?;
+                    self.snapshots.remove_before(snapshot)?;
+                }
+                Effect::CleanLog { to } => {
+                    self.storage.clean_to(to)?;
+                    self.snapshots.remove_before(to)?;
+                    tracing::info!("The metadata log now starts at the snapshot {to}");
+                }
+                Effect::Flush => self.flush = true,
+                Effect::SetTimer { timer, min_ms, max_ms } => {
+                    let delay = min_ms + self.env.random_below(max_ms - min_ms + 1);
+                    self.timers.insert(timer, self.env.now() + Duration::from_millis(delay));
+                }
+                Effect::CancelTimer { timer } => {
+                    self.timers.remove(&timer);
+                }
+                Effect::BecameLeader { epoch, epoch_start } => {
+                    self.replicas.clear();
+                    tracing::info!("Leading the quorum in epoch {epoch} from offset {epoch_start}");
+                    self.env.notify_controller(QuorumEvent::BecameLeader { epoch, epoch_start });
+                }
+                Effect::LostLeader { epoch } => {
+                    self.fail_changes();
+                    tracing::info!("No longer leading the quorum in epoch {epoch}");
+                    self.env.notify_controller(QuorumEvent::LostLeader { epoch });
+                }
+                Effect::AdvanceHighWatermark { to } => {
+                    self.storage.mark_former_voter(to)?;
+                    self.answer_changes(to);
+                    self.send_committed(to)?;
+                }
+                Effect::WakeParked => outcome.wake = true,
+                Effect::Respond { response } => outcome.response = Some(response),
+                Effect::Park => outcome.parked = true,
+                Effect::RefuseVoters { error } => outcome.voters_refused = Some(error),
+                Effect::Refuse { refusal } => {
+                    outcome.refused = true;
+                    self.refused += 1;
+                    // Many such messages must not flood the node's log output.
+                    if self.refused.is_power_of_two() {
+                        let count = self.refused;
+                        tracing::warn!(
+                            "Rejected a message to the quorum: {} ({count} so far)",
+                            lost_voters::refusal_text(refusal)
+                        );
+                    }
+                }
+            }
+        }
+        let download = match self.state.role() {
+            Role::Follower { download: Some(download), .. } => Some(download.snapshot),
+            _ => None,
+        };
+        self.snapshots.only(download);
+        self.publish_voters();
+        self.publish_status();
+        Ok(outcome)
+    }
+}
