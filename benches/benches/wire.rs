@@ -52,6 +52,7 @@ fn message<M: Message + PartialEq + Debug>(c: &mut Criterion, what: &str, messag
     });
 }
 
+#[expect(clippy::too_many_lines, reason = "a table of messages")]
 fn messages(c: &mut Criterion) {
     let batch = records::batch(100, 100);
     let produced = PartitionProduceData { index: 0, records: Some(batch.clone()) };

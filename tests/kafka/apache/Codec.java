@@ -38,7 +38,7 @@ public class Codec {
                 System.out.println(String.join(" ", words) + ": " + e);
             }
         }
-        System.out.println(compared + " judged");
+        System.out.println(compared + " compared");
         System.exit(wrong == 0 ? 0 : 1);
     }
 

@@ -1,6 +1,6 @@
 //! Tests golden files from Kafka: our codec must decode the same values and encode them to the same bytes.
 //!
-//! `tests/kafka/golden/make` writes the files with Kafka's own classes, and checks them with these.
+//! `tests/kafka/golden/generate.py` writes the files with Kafka's own classes, and checks them with these.
 
 use std::path::Path;
 
