@@ -42,6 +42,7 @@ def save(file: Path | None, figures: object) -> None:
 def attempt(name: str, failures: list[str]) -> Iterator[None]:
     """Runs one measurement and ends its processes. An error is printed and added to `failures`, so that the other measurements still run."""
     print(time.strftime("%T"), name, file=sys.stderr)
+    os.sync()  # earlier nodes were killed, and the kernel would write their data during this measurement
     try:
         with cleanup.scope():
             yield
