@@ -1,4 +1,4 @@
-"""Clusters in which every node has a different configuration, to detect values that are accepted from the wrong node.
+"""Clusters in which every node has a different configuration, to detect values that are taken from the wrong node.
 
 A controller and three brokers have different defaults for topics, limits, listeners, racks and log directories. The responses of each broker, and the
 configuration of each topic, must be the same as in a cluster of Kafka with the same files, which are recorded in uneven_cluster.json.

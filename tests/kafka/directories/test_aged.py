@@ -66,15 +66,21 @@ def read(node, want=None, limit_s=LIMIT_S):
     return found, (time.monotonic() - began, reader.seconds_alone("segments") if "segments" in found else 0)
 
 
+def run_and_stop(node, seed, backup):
+    """The workload exists until the node has stopped, as one of its producers has an open transaction."""
+    start(node, "kafka")
+    workload = Workload(node, seed)
+    workload.first_run()
+    files.copy(node.metadata_log.parent, backup)
+    node.stop()
+
+
 def age(base, config, with_security):
     """Runs Kafka twice. The option --seeds replaces the seed of the workloads."""
     seed = int((config.getoption("seeds") or "1").partition("-")[0])
     node = Node("kafka", base / "killed", dirs=DIRS)
     node.format()
-    start(node, "kafka")
-    Workload(node, seed).first_run()
-    files.copy(node.metadata_log.parent, base / "backup")
-    node.stop()
+    run_and_stop(node, seed, base / "backup")
     files.put_old_formats(node)
     files.copy_partitions(node, "interrupted-*", base / "before")
     files.copy(node.base, base / "stopped")

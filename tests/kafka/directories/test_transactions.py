@@ -206,6 +206,7 @@ def test_detects_lost_decisions(server, tmp_path):
     directories = Directories(tmp_path, 2, "killed", loses_decisions=True)
     directories.create()
     directories.leave()
+    directories.start(server)  # a failed start must not count as a detection
     with pytest.raises(AssertionError):
         directories.end(server)
         directories.read()
