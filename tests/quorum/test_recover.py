@@ -273,7 +273,7 @@ def offline_directory_is_not_recovered(quorum, one, second):
     off = Node("kraftig", quorum.base / "off", second)
     off.properties = {**quorum[second].properties, "log.dirs": quorum.base / f"old-{second}"}
     off.configure()
-    for args, words in (([], ("A quorum of this cluster lives", " leads of nodes ")),
+    for args, words in (([], ("A quorum of this cluster is running", " leads of nodes ")),
                         (["--compare", quorum.base / "recovered"], ("recovered itself", f"node {one} is its only voter"))):
         def refused(_, args=args, words=words):
             r = run(KRAFTIG, "quorum", "recover", "--config", off.file, *args, ok=False)

@@ -399,7 +399,7 @@ impl VoterChanges {
             }
             VoterChangeError::RequestTimedOut => TIMED_OUT.to_owned(),
             VoterChangeError::DirectoriesUnknown => {
-                "Not all voters have told their directories yet".to_owned()
+                "Not all voters have reported their directories yet".to_owned()
             }
             VoterChangeError::UnsupportedVersion => format!(
                 "Cluster doesn't support {doing} voter because the {KRAFT_VERSION} feature is 0"

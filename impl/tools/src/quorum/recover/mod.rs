@@ -164,7 +164,7 @@ fn refused(
     let living = queried.living(&set, cluster_id).join("; ");
     if !living.is_empty() {
         return Some(format!(
-            "A quorum of this cluster lives, or did when this controller was off already: {living}. Let this controller join it: start it, or format it again and start it. If that is just what is left of an old quorum, stop it for good, and run this again."
+            "A quorum of this cluster is running, or was after this controller had stopped: {living}. Let this controller join it: start it, or format it again and start it. If that is just what is left of an old quorum, stop it for good, and run this again."
         ));
     }
     let unclear = queried.unclear(local.id, cluster_id).join(", ");

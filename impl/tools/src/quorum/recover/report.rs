@@ -103,7 +103,7 @@ impl Report<'_> {
             None => "What was committed and".to_owned(),
         };
         format!(
-            "{sure} only the lost voters held may be lost: this log cannot tell whether there was any. All that it holds, up to offset {}, stays, and counts as committed from now on. Compare every directory that is left of another controller (--compare): the more, the less can be lost. What was decided in the lost part is lost too: a partition's leader epoch may be given twice, so stop all brokers first and compare the replicas of what was written to last; a producer's id may be given twice; topics that were made there are stray on the brokers.",
+            "{sure} only the lost voters held may be lost: this log does not show whether there was any. All that it holds, up to offset {}, stays, and counts as committed from now on. Compare every directory that is left of another controller (--compare): the more, the less can be lost. What was decided in the lost part is lost too: a partition's leader epoch may be given twice, so stop all brokers first and compare the replicas of what was written to last; a producer's id may be given twice; topics that were made there are stray on the brokers.",
             self.log().end
         )
     }
