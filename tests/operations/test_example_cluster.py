@@ -99,7 +99,7 @@ def static(example):
     example.start()
 
 
-def made_dynamic(example):
+def upgrade_voters(example):
     """The error message of the tool contains the required steps."""
     leader = example.nodes["controller-1"]
     add = (KRAFTIG, "metadata-quorum", "--bootstrap-controller", example.controllers(), "--command-config", leader.file, "add-controller")
@@ -119,6 +119,6 @@ def test_dynamic_voters(tmp_path, step):
 def test_static_voters_of_an_earlier_release(tmp_path, step):
     example = Example(tmp_path)
     if step("start", static, example):
-        step("let the log name the voters", made_dynamic, example)
+        step("upgrade to dynamic voters", upgrade_voters, example)
         step("one more controller", one_more, example)
         step("stop", example.stop)

@@ -24,14 +24,14 @@ TOOLS = {"kafka": KAFKA, "ours": KRAFTIG}
 BROKER = 10
 # No node is killed, so elections are only needed after a leader was removed or stopped. Long timeouts prevent other elections on a busy machine, and
 # leave enough time for changes.
-PATIENT: dict = {"controller_quorum_fetch_timeout_ms": 30_000, "controller_quorum_request_timeout_ms": 10_000}
+LONG_TIMEOUTS: dict = {"controller_quorum_fetch_timeout_ms": 30_000, "controller_quorum_request_timeout_ms": 10_000}
 
 
 class Quorum(Cluster):
     """One controller that is a voter, three that are not, of which the last one does not run, and a broker."""
 
     def __init__(self, base, letter):
-        super().__init__(base, controllers=letter * 4, brokers=letter, ids=(1, 2, 3, 4, BROKER), voters=[1], **PATIENT)
+        super().__init__(base, controllers=letter * 4, brokers=letter, ids=(1, 2, 3, 4, BROKER), voters=[1], **LONG_TIMEOUTS)
         self.kind, self.printed = KINDS[letter], {}
 
     def command(self, at):

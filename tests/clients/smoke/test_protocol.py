@@ -8,6 +8,7 @@ import pytest
 from tests.clients.smoke.clients import TIMEOUT_S
 from tests.harness.codec import decode_response, encode, framed
 from tests.harness.connection import Connection, send
+from tests.harness.node_client import produce_fields
 from tests.harness.records import CRC_START, batch
 
 CORRUPT_MESSAGE, UNSUPPORTED_VERSION, OUT_OF_ORDER_SEQUENCE_NUMBER, DUPLICATE_SEQUENCE_NUMBER, INVALID_RECORD = 2, 35, 45, 46, 87
@@ -15,7 +16,7 @@ CORRUPT_MESSAGE, UNSUPPORTED_VERSION, OUT_OF_ORDER_SEQUENCE_NUMBER, DUPLICATE_SE
 
 def produce(node, topic, records):
     """Returns the error code and the base offset."""
-    response = send(node.port, "Produce", 3, Acks=-1, TopicData=[{"Name": topic, "PartitionData": [{"Index": 0, "Records": records}]}])
+    response = send(node.port, "Produce", 3, **produce_fields(topic, records))
     (partition,) = response["Responses"][0]["PartitionResponses"]
     return partition["ErrorCode"], partition["BaseOffset"]
 
