@@ -166,7 +166,7 @@ def cycles(by: dict) -> Found:
 
 
 def interleaved(by: dict) -> int:
-    """Returns committed often two transactions wrote to two partitions in different orders."""
+    """Returns how often two transactions wrote to two partitions in different orders."""
     first = defaultdict(dict)  # by partition: the first offset of each transaction
     for op, offset, value in polled(by):
         if op["client"] == FINAL:
