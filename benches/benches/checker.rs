@@ -10,7 +10,8 @@ use kraftig_spec_instrumented::model::kraft_tla::{self, KraftTla};
 use kraftig_spec_instrumented::model::quorum::{self, QuorumModel};
 
 const SAMPLES: usize = 1000;
-/// The number of states that are in the visited set before the measurement: more than fit into the caches of a processor.
+/// The number of states that are in the visited set before the measurement: more than fit into the
+/// caches of a processor.
 const SEEN: u64 = 1 << 20;
 
 /// Returns different states and their encodings.

@@ -1,4 +1,5 @@
-//! Benchmarks for a log on a disk: append, flush, read. Each batch contains 100 records of 100 B. Reads are served from the page cache.
+//! Benchmarks for a log on a disk: append, flush, read. Each batch contains 100 records of 100 B.
+//! Reads are served from the page cache.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

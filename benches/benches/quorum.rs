@@ -1,4 +1,5 @@
-//! Benchmarks for `quorum::step`, one for each kind of event. They measure only the step itself, without I/O.
+//! Benchmarks for `quorum::step`, one for each kind of event. They measure only the step itself,
+//! without I/O.
 
 use std::hint::black_box;
 
@@ -131,7 +132,8 @@ fn quorum(c: &mut Criterion) {
     let granted = answered(&candidate, Answer::Vote(VoteAnswer { granted: true }));
     let leader = after(candidate.clone(), [granted.clone()]);
     let flushed = |state: &State| Event::Flushed { end: state.log().end };
-    // The `LeaderChange` record is flushed on this node. The benchmarks differ in which nodes have the batch after it.
+    // The `LeaderChange` record is flushed on this node. The benchmarks differ in which nodes have
+    // the batch after it.
     let appended = after(leader.clone(), [flushed(&leader), append()]);
     let end = appended.log().end;
     let on_leader = after(appended.clone(), [flushed(&appended)]);

@@ -6,7 +6,8 @@ use kraftig_wire::batch::BatchBuilder;
 /// The timestamp of every record, in ms.
 pub(crate) const TIME: i64 = 1_700_000_000_000;
 
-/// Returns an uncompressed batch of `count` records at offset 0. Each has a value of `size` bytes and no key.
+/// Returns an uncompressed batch of `count` records at offset 0. Each has a value of `size` bytes
+/// and no key.
 pub(crate) fn batch(count: usize, size: usize) -> Bytes {
     let mut random = 1_u64;
     let mut builder = BatchBuilder::new(0, 0, TIME);

@@ -1,5 +1,6 @@
-//! Benchmarks for the cost of tracing (`kraftig server start --trace`) per commit of the metadata log: the steps of the commit, the lines
-//! that they write, and the flush that each commit waits for.
+//! Benchmarks for the cost of tracing (`kraftig server start --trace`) per commit of the metadata
+//! log: the steps of the commit, the lines that they write, and the flush that each commit waits
+//! for.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -49,7 +50,8 @@ fn commit(state: &mut State, payload: &Bytes) -> Vec<(Event<Bytes>, Vec<Effect<B
     vec![(append, appended), (flushed, committed)]
 }
 
-/// Writes the lines of a commit as the server does: each effect is written to the file before it is executed.
+/// Writes the lines of a commit as the server does: each effect is written to the file before it is
+/// executed.
 fn write(file: &mut impl Write, lines: &mut Vec<u8>, steps: &[(Event<Bytes>, Vec<Effect<Bytes>>)]) {
     let digest = |batch: &Bytes| BatchHeader::parse(batch).map_or(0, |header| header.crc);
     let line = |lines: &mut Vec<u8>, record: TraceRecord<u32>| {

@@ -1,4 +1,5 @@
-//! Benchmarks for the codec: messages in their latest version, and the validation of batches by a broker.
+//! Benchmarks for the codec: messages in their latest version, and the validation of batches by a
+//! broker.
 
 use std::fmt::Debug;
 use std::hint::black_box;
@@ -196,8 +197,8 @@ fn compressed(batch: &[u8], codec: Compression) -> Bytes {
     bytes.freeze()
 }
 
-/// Checks the checksum and the length of every record, as a broker does before it appends a batch. The throughput in MiB/s refers to the
-/// decompressed records.
+/// Checks the checksum and the length of every record, as a broker does before it appends a batch.
+/// The throughput in MiB/s refers to the decompressed records.
 fn validation(c: &mut Criterion) {
     let mut group = c.benchmark_group("validate");
     for (count, size, what) in [(100, 100, "100 x 100 B"), (16, 1024, "16 x 1 KiB")] {

@@ -1,4 +1,5 @@
-//! Explores a model within small bounds and prints how many states each has: `checker/coverage` counts which lines of the core that runs.
+//! Explores a model within small bounds and prints how many states each has: `checker/coverage`
+//! counts which lines of the core that runs.
 //!
 //!     cargo run --release -p kraftig-checker --example reach -- quorum
 
@@ -124,7 +125,8 @@ fn transaction() {
     for (protocol, producers, epochs, late, is_exhausted) in [
         (Protocol::Current, 2, 3, 1, false),
         (Protocol::Current, 1, 4, 1, true),
-        // With a late request, the older protocol has too many states after it has violated a property.
+        // With a late request, the older protocol has too many states after it has violated a
+        // property.
         (Protocol::Older, 1, 2, 0, false),
     ] {
         let faults = None;

@@ -66,7 +66,8 @@ pub(crate) fn with_models(
     command.subcommands(subcommands).subcommand_required(true).arg_required_else_help(true)
 }
 
-/// Returns the model that a subcommand of [`with_models`] selects, its `--mutant` and `--without`, and all its arguments.
+/// Returns the model that a subcommand of [`with_models`] selects, its `--mutant` and `--without`,
+/// and all its arguments.
 pub(crate) fn selected_model(matches: &ArgMatches) -> (&'static Model, Changes, &ArgMatches) {
     let (name, matches) = matches.subcommand().expect("a subcommand is required");
     let values = |flag| {
@@ -140,8 +141,8 @@ pub(crate) fn size(text: &str) -> Result<usize, String> {
     }
 }
 
-/// Moves the name of a model in front of the flags that precede it: each model has its own flags, so clap must know it first. `live --json
-/// quorum` becomes `live quorum --json`.
+/// Moves the name of a model in front of the flags that precede it: each model has its own flags,
+/// so clap must know it first. `live --json quorum` becomes `live quorum --json`.
 pub(crate) fn model_first(cli: &Command, mut arguments: Vec<OsString>) -> Vec<OsString> {
     let Some(command) = arguments.get(1).and_then(|name| cli.find_subcommand(name)) else {
         return arguments;

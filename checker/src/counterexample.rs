@@ -16,8 +16,8 @@ pub(crate) struct Counterexample {
     pub(crate) why: String,
     /// The initial state and each step.
     pub(crate) path: Path,
-    /// For an infinite behaviour, the step after which its loop begins: the last step leads back to there. If this is the last step, the
-    /// behaviour ends there.
+    /// For an infinite behaviour, the step after which its loop begins: the last step leads back to
+    /// there. If this is the last step, the behaviour ends there.
     pub(crate) begins: Option<usize>,
 }
 
@@ -28,7 +28,8 @@ impl Counterexample {
         Self { title, why, path, begins: None }
     }
 
-    /// Creates a counterexample for a liveness property from a path whose loop begins after step `begins`.
+    /// Creates a counterexample for a liveness property from a path whose loop begins after step
+    /// `begins`.
     pub(crate) fn lasso(property: &str, path: Path, begins: usize) -> Self {
         let then = match path.steps.len() - 1 - begins {
             0 => "then nothing happens any more".to_owned(),
@@ -87,7 +88,8 @@ pub(crate) fn explained(meaning: &str, violators: Option<String>) -> String {
     sentences.collect::<Vec<_>>().join(" ")
 }
 
-/// Names the steps of the proved protocol that the steps of a path consist of, and the rule that one of them breaks.
+/// Names the steps of the proved protocol that the steps of a path consist of, and the rule that
+/// one of them breaks.
 pub(crate) fn in_proof(property: &str, explanations: &[Explanation]) -> String {
     let numbered = || explanations.iter().enumerate().map(|(at, it)| (at + 1, it));
     let steps: Vec<_> = numbered()

@@ -1,6 +1,7 @@
 //! Models without their types.
 //!
-//! Only this file and the inner loops of the engine are compiled for each model. A search is a single dynamic call, so it loses no speed.
+//! Only this file and the inner loops of the engine are compiled for each model. A search is a
+//! single dynamic call, so it loses no speed.
 
 #[cfg(test)]
 mod tests;
@@ -140,7 +141,8 @@ pub(crate) struct Position {
     step: Box<dyn AnyStep>,
 }
 
-/// Restores the state of a position, without the step that led to it. Unlike a position, it is compact and can be sent to other threads.
+/// Restores the state of a position, without the step that led to it. Unlike a position, it is
+/// compact and can be sent to other threads.
 pub(crate) type SavedPosition = Arc<dyn Fn() -> Position + Send + Sync>;
 
 impl Position {

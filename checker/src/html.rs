@@ -1,7 +1,7 @@
 //! The report as a single HTML page that loads no other resources.
 //!
-//! All content is static HTML. The script only selects the steps of a counterexample. The page can therefore also be read without scripts,
-//! and printed.
+//! All content is static HTML. The script only selects the steps of a counterexample. The page can
+//! therefore also be read without scripts, and printed.
 
 mod diagram;
 mod plot;
@@ -154,7 +154,8 @@ fn seen(complete: bool) -> &'static str {
     if complete { "all within the bounds" } else { "not all there are" }
 }
 
-/// Returns the counts, each with its name and unit, followed by the resources used and the rate per second.
+/// Returns the counts, each with its name and unit, followed by the resources used and the rate per
+/// second.
 fn figures(
     counts: &[(&str, String, &str)],
     (what, count): (&str, u64),
@@ -259,7 +260,8 @@ fn counterexamples(all: &[Counterexample]) -> String {
     (1..).zip(all).map(|(number, it)| counterexample(number, it, it.last().min(1))).collect()
 }
 
-/// Returns the steps as a diagram, and beside it the details of the step that the slider selects, initially `shown`.
+/// Returns the steps as a diagram, and beside it the details of the step that the slider selects,
+/// initially `shown`.
 fn counterexample(number: usize, it: &Counterexample, shown: usize) -> String {
     let (path, last) = (&it.path, it.last());
     let wide = if path.lanes.len() > diagram::MAX_LANES { " wide" } else { "" };
@@ -411,7 +413,8 @@ mod tests {
         })
     }
 
-    /// Returns a page for a liveness property with a counterexample of three steps, whose loop begins after step `begins`.
+    /// Returns a page for a liveness property with a counterexample of three steps, whose loop
+    /// begins after step `begins`.
     fn live(begins: usize) -> String {
         let broken = Counterexample { begins: Some(begins), ..counterexample(HOSTILE) };
         of_live(&LiveReport {

@@ -1,4 +1,5 @@
-//! The expected results in the tables of known bugs, `spec/src/*/known_bugs.txt`. `spec/mutable` describes their notation.
+//! The expected results in the tables of known bugs, `spec/src/*/known_bugs.txt`. `spec/mutable`
+//! describes their notation.
 
 #[cfg(test)]
 mod docs;
@@ -46,7 +47,8 @@ pub(crate) enum Expected {
     Found(&'static str, usize),
     /// The same as [`Self::Found`], but no other property is ever violated.
     FoundOnlyBy(&'static str, usize),
-    /// The property is violated if it is the only one that is checked, but not with the first of the mutants alone.
+    /// The property is violated if it is the only one that is checked, but not with the first of
+    /// the mutants alone.
     FoundWithAnother(&'static str, usize),
     /// No property is violated, for this reason.
     Survives(&'static str),
@@ -67,7 +69,8 @@ enum Sentence {
 }
 
 impl Sentence {
-    /// Splits a line such as `found by ElectionSafety in 8 steps with check quorum --epochs 1` into the result and the command.
+    /// Splits a line such as `found by ElectionSafety in 8 steps with check quorum --epochs
+    /// 1` into the result and the command.
     fn parse(line: &'static str) -> Option<(Self, &'static str)> {
         if let Some(survives) = line.strip_prefix("survives ") {
             let (command, reason) = survives.split_once(" because ")?;

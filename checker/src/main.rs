@@ -1,7 +1,8 @@
-//! `kraftig-check`: explores the models of the server's protocols, and compares traces of a running server with them.
+//! `kraftig-check`: explores the models of the server's protocols, and compares traces of a running
+//! server with them.
 //!
-//! [`models`] has the table of models, and [`commands`] a module for each command. The commands do not depend on the types of a model:
-//! they use the interface in [`erased`].
+//! [`models`] has the table of models, and [`commands`] a module for each command. The commands do
+//! not depend on the types of a model: they use the interface in [`erased`].
 
 mod arguments;
 mod commands;
@@ -22,8 +23,9 @@ use commands::Command;
 
 /// Model checker of kraftig.
 ///
-/// It explores the same functions that the server runs. A model embeds them in an environment in which messages are lost, disks lose
-/// unflushed data and nodes crash at any time, and explores all possible behaviours within bounds.
+/// It explores the same functions that the server runs. A model embeds them in an environment in
+/// which messages are lost, disks lose unflushed data and nodes crash at any time, and explores all
+/// possible behaviours within bounds.
 #[derive(Parser)]
 #[command(version, name = "kraftig-check", after_help = EXAMPLES)]
 struct Cli {

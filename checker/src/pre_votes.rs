@@ -1,7 +1,8 @@
 //! Corrects the description of the last pre-vote that a node needs.
 //!
-//! In the model with atomic RPCs, the last pre-vote counts as soon as the voter grants it, and its response arrives in a separate step. The
-//! model does not store the sender of that response, and describes the first step as one without a response.
+//! In the model with atomic RPCs, the last pre-vote counts as soon as the voter grants it, and its
+//! response arrives in a separate step. The model does not store the sender of that response, and
+//! describes the first step as one without a response.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +28,8 @@ impl PreVotes {
         known
     }
 
-    /// Corrects a step if only the previous state is known. Then the sender of the last response is unknown.
+    /// Corrects a step if only the previous state is known. Then the sender of the last response is
+    /// unknown.
     pub(crate) fn alone(before: &PathStep, step: &mut PathStep) {
         Self::default().step(before, step);
         if let Some((from, to)) = step.message
@@ -72,7 +74,8 @@ mod tests {
 
     use super::*;
 
-    /// Node 1 requests a pre-vote from node 2, which results in a majority of three, and receives the response.
+    /// Node 1 requests a pre-vote from node 2, which results in a majority of three, and receives
+    /// the response.
     #[test]
     fn response_names_the_voter_that_received_the_request() {
         let model = QuorumModel::new(Bounds::of((3, 1, 0), None)).unwrap();

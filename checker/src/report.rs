@@ -187,8 +187,8 @@ impl Subject {
     }
 }
 
-/// Replaces `1 epochs, 2 values` by `1 epoch, 2 values`. This is only for the output, because a checkpoint identifies its search by the
-/// original text.
+/// Replaces `1 epochs, 2 values` by `1 epoch, 2 values`. This is only for the output, because a
+/// checkpoint identifies its search by the original text.
 pub(crate) fn singular(text: &str) -> String {
     let mut before = "";
     let word = |word| {

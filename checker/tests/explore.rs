@@ -159,7 +159,8 @@ fn programs_follow_a_discovery() {
     }
 }
 
-/// Stateright's explorer must show the same steps, and its search must find the same violated property.
+/// Stateright's explorer must show the same steps, and its search must find the same violated
+/// property.
 #[test]
 fn staterights_explorer_is_served() {
     let explorer = Explorer::start(&format!("{QUORUM} --stateright"));

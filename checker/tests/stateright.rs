@@ -1,8 +1,9 @@
-//! Documents errors in Stateright 0.31.0 with small models for which this engine returns the correct result. Each test checks both results.
-//! It therefore fails once Stateright is fixed, so that the reason for not relying on it can be reconsidered.
+//! Documents errors in Stateright 0.31.0 with small models for which this engine returns the
+//! correct result. Each test checks both results. It therefore fails once Stateright is fixed, so
+//! that the reason for not relying on it can be reconsidered.
 //!
-//! `eventually` is not included, because liveness has its own tests. The symmetry of the explorer is not included either, because it
-//! provides no count to compare.
+//! `eventually` is not included, because liveness has its own tests. The symmetry of the explorer
+//! is not included either, because it provides no count to compare.
 
 use std::fmt::Debug;
 use std::hash::Hash;
@@ -121,8 +122,8 @@ where
     assert!(theirs.discoveries().is_empty());
 }
 
-/// `HashableHashSet` and `HashableHashMap` hash their items without their number. `({1}, {})` and `({}, {1})` therefore have the same
-/// fingerprint, and only the first of them is explored.
+/// `HashableHashSet` and `HashableHashMap` hash their items without their number. `({1}, {})` and
+/// `({}, {1})` therefore have the same fingerprint, and only the first of them is explored.
 #[test]
 fn sets_and_maps_collide() {
     missed_by_theirs(HashableHashSet::<u8>::new(), HashableHashSet::from_iter([1]));
@@ -146,7 +147,8 @@ fn counterexamples_are_not_the_shortest() {
     assert_eq!(theirs.discovery("below 3").unwrap().into_actions().len(), 10);
 }
 
-/// A state that was first reached at the maximum depth is not explored again when it is reached in fewer steps.
+/// A state that was first reached at the maximum depth is not explored again when it is reached in
+/// fewer steps.
 #[test]
 fn a_bounded_search_in_depth_misses_what_is_near() {
     // The long path to 4 is explored first: 0, 2, 3, 4. The short one is 0, 1, 4.
@@ -239,9 +241,10 @@ fn a_search_in_breadth_ignores_symmetry() {
 
 static TIME_IS_UP: AtomicBool = AtomicBool::new(false);
 
-/// The timeout of a search is only checked when a thread requests work. With one thread, which is the default, this only happens when there
-/// is none left. This engine has no such option: a search that was killed continues from its checkpoint, and a search with a maximum depth
-/// ends exactly there, with any number of threads.
+/// The timeout of a search is only checked when a thread requests work. With one thread, which is
+/// the default, this only happens when there is none left. This engine has no such option: a search
+/// that was killed continues from its checkpoint, and a search with a maximum depth ends exactly
+/// there, with any number of threads.
 #[test]
 fn one_thread_takes_all_the_time_it_wants() {
     let fan = || Graph {

@@ -1,5 +1,5 @@
-//! Fuzzes record batches, compressed and uncompressed. Each input gets a valid checksum first, because the other code would not be reached
-//! otherwise.
+//! Fuzzes record batches, compressed and uncompressed. Each input gets a valid checksum first,
+//! because the other code would not be reached otherwise.
 //!
 //! `cargo +nightly fuzz run batches`.
 

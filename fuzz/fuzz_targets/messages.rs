@@ -1,7 +1,8 @@
-//! Fuzzes requests and responses. Every input that can be decoded is encoded and decoded again, which must result in the same message.
+//! Fuzzes requests and responses. Every input that can be decoded is encoded and decoded again,
+//! which must result in the same message.
 //!
-//! `cargo +nightly fuzz run messages`. The input is a frame without its length; the first bit of the
-//! correlation id chooses the response.
+//! `cargo +nightly fuzz run messages`. The input is a frame without its length; the first bit of
+//! the correlation id chooses the response.
 
 #![no_main]
 

@@ -1,7 +1,8 @@
-//! Fuzzes metadata records and control records. Every input that can be decoded is encoded and decoded again, which must result in the same
-//! record.
+//! Fuzzes metadata records and control records. Every input that can be decoded is encoded and
+//! decoded again, which must result in the same record.
 //!
-//! `cargo +nightly fuzz run records`. The first byte is the length of the key; 0 stands for a metadata record.
+//! `cargo +nightly fuzz run records`. The first byte is the length of the key; 0 stands for a
+//! metadata record.
 
 #![no_main]
 

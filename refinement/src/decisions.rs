@@ -1,7 +1,8 @@
 //! Replays the decisions of controllers ([`kraftig_spec::controller::trace`]).
 //!
-//! Each decision must result in the same records as the model for the same request and metadata. If there are traces of several
-//! controllers, each must start with the metadata that the previous ones have committed.
+//! Each decision must result in the same records as the model for the same request and metadata. If
+//! there are traces of several controllers, each must start with the metadata that the previous
+//! ones have committed.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -22,12 +23,13 @@ const START: &str = r#"{"controller":"#;
 pub struct Replayed {
     /// How often a controller became active.
     pub terms: u64,
-    /// How often a controller started with the committed metadata of the previous one, if both are in the traces.
+    /// How often a controller started with the committed metadata of the previous one, if both are
+    /// in the traces.
     pub handovers: u64,
     /// The number of replayed decisions.
     pub decisions: u64,
-    /// The number of decisions whose requests are not in the trace, so that their records cannot be checked. The first decision of a
-    /// cluster is one, and there are more in traces of format 1.
+    /// The number of decisions whose requests are not in the trace, so that their records cannot be
+    /// checked. The first decision of a cluster is one, and there are more in traces of format 1.
     pub believed: u64,
     /// The number of records.
     pub records: u64,
@@ -200,8 +202,9 @@ fn is_stored(record: Option<&Record>, bytes: &Stored, image: &Image) -> bool {
     stored.is_some_and(|stored| stored.is_ok_and(|stored| *stored == *bytes.0))
 }
 
-/// Checks that each controller starts with the committed metadata of the previous one. If there are more records between them than those
-/// that open the epochs, a controller in between is not in the traces.
+/// Checks that each controller starts with the committed metadata of the previous one. If there are
+/// more records between them than those that open the epochs, a controller in between is not in the
+/// traces.
 fn handovers(terms: &BTreeMap<Epoch, Term>) -> Result<u64, ReplayError> {
     let mut count = 0;
     for ((former, before), (epoch, term)) in terms.iter().zip(terms.iter().skip(1)) {

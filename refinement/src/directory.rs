@@ -43,8 +43,8 @@ pub struct Compared {
     pub end: Offset,
 }
 
-/// Compares the directory with the expected state after a trace. It must match one of `disks`, because it is unknown whether the last
-/// effect was executed.
+/// Compares the directory with the expected state after a trace. It must match one of `disks`,
+/// because it is unknown whether the last effect was executed.
 pub fn compare(directory: &Path, disks: &[Disk]) -> Result<Compared, DirectoryError> {
     let (base, log) = read_log(directory)?;
     let election = QuorumState::read(directory)?;
@@ -126,7 +126,8 @@ struct Found {
 }
 
 impl Found {
-    /// Returns whether the batch is the traced one. A follower's trace contains only the CRC of each batch.
+    /// Returns whether the batch is the traced one. A follower's trace contains only the CRC of
+    /// each batch.
     fn is(&self, traced: &Entry<Content>) -> bool {
         let fetched =
             Entry { value: Content::Records(self.crc), leader: None, ..self.entry.clone() };
@@ -134,7 +135,8 @@ impl Found {
     }
 }
 
-/// Reads the log and checks every CRC. Returns the position at which the files begin, and the batches.
+/// Reads the log and checks every CRC. Returns the position at which the files begin, and the
+/// batches.
 fn read_log(directory: &Path) -> Result<(Offset, Vec<Found>), DirectoryError> {
     let mut log: Vec<Found> = Vec::new();
     let mut base = None;

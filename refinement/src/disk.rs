@@ -67,7 +67,8 @@ impl Disk {
         unknown.last().map_or(Offset::ZERO, |entry| entry.end)
     }
 
-    /// Applies an effect to the disk. `committed` contains the content of snapshots from other nodes.
+    /// Applies an effect to the disk. `committed` contains the content of snapshots from other
+    /// nodes.
     pub fn carry_out(&mut self, effect: &Effect<u32>, committed: &[Entry<Content>]) {
         match effect {
             Effect::WriteElectionState { state } => self.election = *state,
@@ -107,8 +108,8 @@ impl Disk {
         snapshot.is_none() || self.log.iter().any(ends)
     }
 
-    /// Returns why the state at a start cannot result from a crash of this disk, or `None` if it can. Flushed batches must exist. Of the
-    /// others, any number of complete batches may exist.
+    /// Returns why the state at a start cannot result from a crash of this disk, or `None` if it
+    /// can. Flushed batches must exist. Of the others, any number of complete batches may exist.
     pub fn cannot_leave(&self, found: &Restored) -> Option<String> {
         if found.election != self.election && found.election != without_directory(self.election) {
             let (found, held) = (found.election, self.election);
@@ -189,7 +190,8 @@ fn unknown(SnapshotId { end, epoch }: SnapshotId) -> Entry<Content> {
     Entry { end, epoch, value: Content::Unknown, leader: None }
 }
 
-/// With static voters (kraft.version 0) the file has version 0, which cannot store the directory id of a vote.
+/// With static voters (kraft.version 0) the file has version 0, which cannot store the directory id
+/// of a vote.
 fn without_directory(state: ElectionState) -> ElectionState {
     let voted = state.voted.map(|voted| ReplicaKey { directory: DirectoryId::ABSENT, ..voted });
     ElectionState { voted, ..state }

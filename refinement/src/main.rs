@@ -14,10 +14,11 @@ use serde_json::json;
 
 /// Simulator of kraftig's quorum.
 ///
-/// Runs several instances of the server's quorum driver in one process, on a simulated network and simulated disks. Messages are lost,
-/// duplicated and delayed; nodes are disconnected, killed, and lose power in the middle of a system call. Then all faults end, and the
-/// quorum must recover. Committed records must remain, and the traces of all nodes, replayed together, must match the model. The same seed
-/// always results in exactly the same run.
+/// Runs several instances of the server's quorum driver in one process, on a simulated network and
+/// simulated disks. Messages are lost, duplicated and delayed; nodes are disconnected, killed, and
+/// lose power in the middle of a system call. Then all faults end, and the quorum must recover.
+/// Committed records must remain, and the traces of all nodes, replayed together, must match the
+/// model. The same seed always results in exactly the same run.
 #[derive(Parser)]
 #[command(version, name = "kraftig-simulate", after_help = EXAMPLES)]
 struct Cli {
@@ -30,8 +31,9 @@ struct Cli {
     /// Number of voters, 1 to 9.
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=9))]
     nodes: u64,
-    /// Inject a fault that must be detected: flush-does-nothing, directory-sync-left-out, forged-messages, or a known bug of the protocol
-    /// (`kraftig-check mutants quorum --list`). The verdict must differ.
+    /// Inject a fault that must be detected: flush-does-nothing, directory-sync-left-out,
+    /// forged-messages, or a known bug of the protocol (`kraftig-check mutants quorum --list`). The
+    /// verdict must differ.
     #[arg(long, value_name = "NAME", value_parser = fault)]
     fault: Option<Fault>,
     /// Write the traces of a failed seed, or of the only seed, to this directory.

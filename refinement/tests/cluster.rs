@@ -153,7 +153,8 @@ async fn create_topic(node: &Node, leader: i32) {
     }
 }
 
-/// Writes records with `acks=all`. Tries one node after the other, because only the leader accepts them.
+/// Writes records with `acks=all`. Tries one node after the other, because only the leader accepts
+/// them.
 async fn produce(nodes: &BTreeMap<i32, Node>) {
     let mut acknowledged = 0;
     for node in nodes.values().cycle() {

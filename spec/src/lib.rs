@@ -1,8 +1,9 @@
 //! The protocols of a Kafka cluster as pure functions.
 //!
-//! Each protocol consists of a state, its events and its effects: `step(&mut State, Event) -> Effects`. A step is deterministic and uses
-//! no clock, randomness, I/O or wire format. The server carries the effects out, and the model checker explores reordering, message loss
-//! and crashes. Both run the same functions.
+//! Each protocol consists of a state, its events and its effects:
+//! `step(&mut State, Event) -> Effects`. A step is deterministic and uses no clock, randomness, I/O
+//! or wire format. The server carries the effects out, and the model checker explores reordering,
+//! message loss and crashes. Both run the same functions.
 //!
 //! # Compatibility
 //!

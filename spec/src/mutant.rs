@@ -1,7 +1,8 @@
 //! Known bugs of the protocols, which show that the model checker finds such bugs.
 //!
-//! Each protocol lists its bugs in `known_bugs.txt`, with the expressions that they replace and the expected results of the checker. Only
-//! builds with the feature `mutants` contain them. Each protocol has its own enum, and the names are unique across protocols.
+//! Each protocol lists its bugs in `known_bugs.txt`, with the expressions that they replace and the
+//! expected results of the checker. Only builds with the feature `mutants` contain them. Each
+//! protocol has its own enum, and the names are unique across protocols.
 
 /// The mutants of every protocol.
 #[cfg(feature = "mutants")]
@@ -19,8 +20,8 @@ pub(crate) mod names {
     pub(crate) use crate::transaction::mutant::Mutant::*;
 }
 
-/// `mutants! { Name = "name": "description" ["expected result", ...], ... }` defines a protocol's enum `Mutant`, and the functions that
-/// enable its variants.
+/// `mutants! { Name = "name": "description" ["expected result", ...], ...
+/// }` defines a protocol's enum `Mutant`, and the functions that enable its variants.
 #[cfg(feature = "mutants")]
 macro_rules! mutants {
     ($($mutant:ident = $name:literal: $bug:literal [$($expected:literal),*],)+) => {
@@ -39,7 +40,8 @@ macro_rules! mutants {
                 }
             }
 
-            /// The expected results of the checker, such as `found by ElectionSafety in 8 steps with check quorum --epochs 1`.
+            /// The expected results of the checker, such as
+            /// `found by ElectionSafety in 8 steps with check quorum --epochs 1`.
             pub fn expected(self) -> &'static [&'static str] {
                 match self {
                     $(Self::$mutant => &[$($expected),*],)+

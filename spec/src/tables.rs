@@ -84,7 +84,8 @@ macro_rules! impl_named {
 /// }
 /// ```
 ///
-/// Only builds with the feature `model` contain the checks. Without `checks`, the entries are names.
+/// Only builds with the feature `model` contain the checks. Without `checks`, the entries are
+/// names.
 macro_rules! properties {
     (
         $(#[$attribute:meta])*

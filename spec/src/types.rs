@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 #[serde(transparent)]
 pub struct NodeId(pub i32);
 
-/// An epoch of a replicated log, in which at most one node leads. Epoch 0 has neither a leader nor records.
+/// An epoch of a replicated log, in which at most one node leads. Epoch 0 has neither a leader nor
+/// records.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -130,8 +131,9 @@ impl Uuid {
         u128::from_be_bytes(self.0) < 100
     }
 
-    /// Creates an id from random bytes. Returns `None` for ids that Kafka does not generate: reserved ones, and those whose text
-    /// begins with `-`, which looks like a flag on a command line.
+    /// Creates an id from random bytes. Returns `None` for ids that Kafka does not generate:
+    /// reserved ones, and those whose text begins with `-`, which looks like a flag on a command
+    /// line.
     pub fn from_random(bytes: [u8; 16]) -> Option<Self> {
         // Version 4, IETF variant, as `java.util.UUID.randomUUID` marks them.
         let mut bytes = bytes;
@@ -202,7 +204,8 @@ impl<'de> Deserialize<'de> for Uuid {
     }
 }
 
-/// The id of one log directory of one node, `directory.id` of its `meta.properties` (KIP-858, KIP-853).
+/// The id of one log directory of one node, `directory.id` of its `meta.properties` (KIP-858,
+/// KIP-853).
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -242,7 +245,8 @@ impl fmt::Display for TopicId {
     }
 }
 
-/// A replica of the metadata log: a node and its log directory. A node with a new disk is a different replica (KIP-853).
+/// A replica of the metadata log: a node and its log directory. A node with a new disk is a
+/// different replica (KIP-853).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ReplicaKey {
     /// The node.

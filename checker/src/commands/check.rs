@@ -22,7 +22,8 @@ use crate::report::{
 enum Engine {
     /// kraftig's own engine.
     Kraftig,
-    /// Stateright's breadth-first search, for a comparison: 64-bit fingerprints, no checkpoint, no coverage.
+    /// Stateright's breadth-first search, for a comparison: 64-bit fingerprints, no checkpoint, no
+    /// coverage.
     Stateright,
 }
 
@@ -32,21 +33,25 @@ pub(crate) struct CheckArgs {
     /// Number of threads. The result does not depend on it.
     #[arg(long, value_name = "N", value_parser = threads, default_value_t = cores())]
     threads: usize,
-    /// Maximum number of steps from the initial state. The verdict is then partial, unless all states were reached.
+    /// Maximum number of steps from the initial state. The verdict is then partial, unless all
+    /// states were reached.
     #[arg(long, value_name = "N")]
     pub(crate) max_depth: Option<usize>,
-    /// Memory limit for visited and waiting states, such as 8GiB; three quarters of the free memory by default. Beyond it, waiting states
-    /// are written to a file in TMPDIR. If the visited states alone need more, the verdict is partial. Free memory may be used to cache
-    /// steps, which is faster.
+    /// Memory limit for visited and waiting states, such as 8GiB; three quarters of the free memory
+    /// by default. Beyond it, waiting states are written to a file in TMPDIR. If the visited states
+    /// alone need more, the verdict is partial. Free memory may be used to cache steps, which is
+    /// faster.
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<usize>,
-    /// Write checkpoints to this directory, and continue from an existing one. A search can thus be killed and resumed.
+    /// Write checkpoints to this directory, and continue from an existing one. A search can thus be
+    /// killed and resumed.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["swarm", "engine"])]
     checkpoint: Option<PathBuf>,
     /// Minimum time between two checkpoints, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 30.0, requires = "checkpoint")]
     checkpoint_every: f64,
-    /// Run a random walk for each seed FIRST..END instead of a complete search, for bounds that are too large for one.
+    /// Run a random walk for each seed FIRST..END instead of a complete search, for bounds that are
+    /// too large for one.
     #[arg(long, value_name = "FIRST..END", value_parser = seeds, conflicts_with_all = ["max_depth", "engine"])]
     swarm: Option<Range<u64>>,
     /// Maximum number of steps in a walk.
@@ -291,7 +296,8 @@ mod tests {
     fn a_search_without_required_witnesses_is_vacuous() {
         assert_eq!(verdict("--epochs 1 --crashes 0", None).0.name, "clean");
         assert_eq!(verdict("--epochs 1 --crashes 0", Some(3)).0.name, "partial");
-        // Without an epoch no leader can be elected, so the properties are vacuously true. Some require pre-votes.
+        // Without an epoch no leader can be elected, so the properties are vacuously true. Some
+        // require pre-votes.
         let (verdict, states) = verdict("--epochs 0 --crashes 0", None);
         assert_eq!((verdict.name, states), ("vacuous", 10));
     }

@@ -1,7 +1,8 @@
 //! `crosscheck`: compares the reduced form of a model with the full ones.
 //!
-//! Each reduction of a model relies on facts about the protocol that may change. Therefore each full form must reach the same states as the
-//! reduced one, apart from details that only the full form contains. This is a test, not a proof.
+//! Each reduction of a model relies on facts about the protocol that may change. Therefore each
+//! full form must reach the same states as the reduced one, apart from details that only the full
+//! form contains. This is a test, not a proof.
 
 use std::hash::Hash;
 use std::sync::{Mutex, PoisonError};
@@ -24,7 +25,8 @@ pub(crate) struct CrosscheckArgs {
     /// The rows to run. Those of partitions and brokers are all quick.
     #[arg(long, value_enum, default_value = "all")]
     pub(crate) rows: Rows,
-    /// Inject this bug into the nodes. If it invalidates an assumption of the model, a difference is reported.
+    /// Inject this bug into the nodes. If it invalidates an assumption of the model, a difference
+    /// is reported.
     #[arg(long, value_name = "NAME")]
     mutant: Vec<String>,
     /// Number of threads.
@@ -84,7 +86,8 @@ pub(crate) struct Reached<S> {
     pub(crate) seconds: f64,
 }
 
-/// Explores a form. `strip` removes the details of a state, or returns `None` if the reduced form has no corresponding state.
+/// Explores a form. `strip` removes the details of a state, or returns `None` if the reduced form
+/// has no corresponding state.
 pub(crate) fn reach<M: Explorable<State: Hash>>(
     model: &M,
     threads: usize,

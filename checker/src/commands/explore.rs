@@ -1,8 +1,9 @@
 //! `explore`: serves a model for exploration in a browser.
 //!
-//! A page shows a state and all possible next steps. Its address is the path from the initial state: `/0/3` is the first possible step,
-//! followed by the fourth one. The search of `check` runs at the same time, and its counterexamples are such paths, too. `--stateright`
-//! serves Stateright's explorer instead.
+//! A page shows a state and all possible next steps. Its address is the path from the initial
+//! state: `/0/3` is the first possible step, followed by the fourth one. The search of `check` runs
+//! at the same time, and its counterexamples are such paths, too. `--stateright` serves
+//! Stateright's explorer instead.
 
 mod http;
 mod json;
@@ -41,7 +42,8 @@ pub(crate) struct ExploreArgs {
     /// Number of threads that search for counterexamples in the background.
     #[arg(long, value_name = "N", value_parser = threads, default_value_t = cores())]
     threads: usize,
-    /// Memory limit for the states of that search, such as 8GiB; three quarters of the free memory by default.
+    /// Memory limit for the states of that search, such as 8GiB; three quarters of the free memory
+    /// by default.
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<usize>,
 }
@@ -52,7 +54,8 @@ pub(crate) struct SearchStatus {
     pub(crate) verdict: Verdict,
     is_done: bool,
     pub(crate) complete: bool,
-    /// The number of generated states, including duplicates. These are only counted at the end of the search.
+    /// The number of generated states, including duplicates. These are only counted at the end of
+    /// the search.
     generated: u64,
     /// The number of different states.
     unique: u64,
@@ -183,8 +186,8 @@ impl Explorer {
             return Some(Page { kind: "application/json", text, refresh: None });
         }
         let indices = indices(address)?;
-        // The first page shows the progress of the search. It is refreshed less and less often, because a search that is not complete soon
-        // takes long.
+        // The first page shows the progress of the search. It is refreshed less and less often,
+        // because a search that is not complete soon takes long.
         let shows_progress = indices.is_empty() && !search.is_done;
         let refresh = shows_progress.then(|| started.elapsed().as_secs().clamp(1, 60));
         let positions = self.follow(&indices)?;

@@ -19,11 +19,12 @@ use crate::report::{Cost, grouped};
 
 #[derive(Args)]
 struct LiveArgs {
-    /// Inject known bugs, one at a time, and show that each violates a liveness property that holds without it.
+    /// Inject known bugs, one at a time, and show that each violates a liveness property that holds
+    /// without it.
     #[arg(long, conflicts_with = "mutant")]
     mutants: bool,
-    /// Memory limit for the state graph, such as 8GiB; three quarters of the free memory by default. If the graph is larger, nothing is
-    /// checked.
+    /// Memory limit for the state graph, such as 8GiB; three quarters of the free memory by
+    /// default. If the graph is larger, nothing is checked.
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<usize>,
     /// Number of threads. The result does not depend on it.
@@ -94,7 +95,8 @@ pub(super) fn run(LiveCommand { model, live, flags, changes, args }: &LiveComman
     Ok(report.verdict.status)
 }
 
-/// Checks the model with each known bug that violates liveness properties, and without it in the same bounds.
+/// Checks the model with each known bug that violates liveness properties, and without it in the
+/// same bounds.
 fn run_known_bugs(model: &Model, args: &LiveArgs, memory: usize) -> Status {
     let (rows, started) = (Rows::of(model)?.live, Instant::now());
     let heading =

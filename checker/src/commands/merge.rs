@@ -110,7 +110,8 @@ fn merge(reports: &[Read<'_>]) -> Result<Value, String> {
     Ok(joined(&reports))
 }
 
-/// Returns the report of an equivalent single run. Seconds are added. For threads and memory the maximum is used.
+/// Returns the report of an equivalent single run. Seconds are added. For threads and memory the
+/// maximum is used.
 fn joined(reports: &[&Value]) -> Value {
     let each = |at: &'static str| {
         let found = move |report: &&Value| report.pointer(at).map_or(0, number);
@@ -153,8 +154,8 @@ fn joined(reports: &[&Value]) -> Value {
     all
 }
 
-/// Returns the shortest counterexample of each property, or the one with the lowest seed, as (steps, seed, property, counterexample) in
-/// this order.
+/// Returns the shortest counterexample of each property, or the one with the lowest seed, as
+/// (steps, seed, property, counterexample) in this order.
 fn shortest<'a>(reports: &[&'a Value]) -> Vec<(usize, u64, &'a Value, &'a Value)> {
     let mut all = Vec::new();
     for report in reports {

@@ -25,23 +25,26 @@ pub(crate) enum Command {
     List,
     /// Explore all possible behaviours within the bounds, and check the properties.
     Check(Selection<check::CheckArgs>),
-    /// Merge the reports of all shares of a sample (`check ... --swarm SEEDS --shard I/N --json`). The result equals that of a single run
-    /// with all seeds.
+    /// Merge the reports of all shares of a sample (`check ... --swarm SEEDS --shard I/N --json`).
+    /// The result equals that of a single run with all seeds.
     Merge(merge::MergeArgs),
-    /// Inject known bugs, one at a time, and show that a property detects each. Then omit each property, and show that a bug remains
-    /// undetected without it.
+    /// Inject known bugs, one at a time, and show that a property detects each. Then omit each
+    /// property, and show that a bug remains undetected without it.
     Mutants(mutants::MutantsArgs),
-    /// Check liveness properties: what must eventually happen after the last fault, in all fair behaviours.
+    /// Check liveness properties: what must eventually happen after the last fault, in all fair
+    /// behaviours.
     Live(live::LiveCommand),
-    /// Explore the full forms of a model, such as networks with individual messages, and compare the node states with those of the form
-    /// that `check` uses. Both sets must be equal in every row.
+    /// Explore the full forms of a model, such as networks with individual messages, and compare
+    /// the node states with those of the form that `check` uses. Both sets must be equal in every
+    /// row.
     Crosscheck(crosscheck::CrosscheckArgs),
     /// Explore the states in a browser.
     Explore(Selection<explore::ExploreArgs>),
     /// Replay traces (`kraftig server start --trace-dir DIR`) with the functions of the model.
     ///
-    /// The traces are those of one node or of all voters. With all voters, every received message must have been sent, and the properties
-    /// are checked across all nodes. Traces of partitions can be from any nodes.
+    /// The traces are those of one node or of all voters. With all voters, every received message
+    /// must have been sent, and the properties are checked across all nodes. Traces of partitions
+    /// can be from any nodes.
     #[cfg(feature = "replay")]
     Replay(replay::ReplayArgs),
 }

@@ -20,7 +20,8 @@ pub(crate) struct MutantsArgs {
     /// Run only this bug. May be repeated.
     #[arg(long, value_name = "NAME")]
     mutant: Vec<String>,
-    /// Treat this property as always true. Bugs that only this property detects are then missed, and the run fails.
+    /// Treat this property as always true. Bugs that only this property detects are then missed,
+    /// and the run fails.
     #[arg(long, value_name = "PROPERTY")]
     without: Option<String>,
     /// List the bugs without running them.
@@ -111,7 +112,8 @@ fn list(model: &Model) -> Status {
 /// The result of a search: a violated property and the number of steps, or nothing.
 type Outcome = Option<(&'static str, usize)>;
 
-/// If several properties are violated at the same depth, the expected one is selected if it is one of them.
+/// If several properties are violated at the same depth, the expected one is selected if it is one
+/// of them.
 fn outcome(found: &Found, expected: Outcome) -> Outcome {
     let mut violations = found.violations.iter();
     let wanted =
@@ -132,7 +134,8 @@ struct Run {
 }
 
 impl Run {
-    /// Runs a search within the bounds of a row, with the properties for which `is_enabled` is true.
+    /// Runs a search within the bounds of a row, with the properties for which `is_enabled` is
+    /// true.
     fn search(
         &self,
         row: &Row,

@@ -31,7 +31,8 @@ type Outcome = Result<(String, serde_json::Value), String>;
 /// The files that `kraftig server start --trace-dir` writes.
 const TRACES: [&str; 3] = ["quorum.jsonl", "controller.jsonl", "partitions.jsonl"];
 
-/// Replays traces and reports the result. Unreadable traces are a usage error, rejected ones are a verdict.
+/// Replays traces and reports the result. Unreadable traces are a usage error, rejected ones are a
+/// verdict.
 pub(super) fn run(args: &ReplayArgs) -> Status {
     let dir = args.dir.as_deref();
     let [mut of_quorum, mut of_controllers, mut of_partitions] = [const { Vec::new() }; 3];
@@ -182,7 +183,8 @@ fn together(nodes: &[Vec<PathBuf>], dir: Option<&Path>) -> Result<Outcome, Strin
     outcome_of(traces.and_then(replay_together))
 }
 
-/// Returns the result for the report. Unreadable traces and missing traces of voters are a usage error.
+/// Returns the result for the report. Unreadable traces and missing traces of voters are a usage
+/// error.
 fn outcome_of(outcome: Result<Together, ReplayError>) -> Result<Outcome, String> {
     match outcome {
         Err(error @ (ReplayError::Read(..) | ReplayError::Voters { .. })) => Err(error.to_string()),

@@ -1,9 +1,11 @@
-//! Checkpoints, from which a search continues after a kill with the same result as without an interruption.
+//! Checkpoints, from which a search continues after a kill with the same result as without an
+//! interruption.
 //!
-//! A checkpoint directory contains the states of all completed levels (`seen`, which only grows), the states of the next level and the
-//! waiting ones (`waiting-N`), and `state.json`, which contains the valid lengths and checksums of both. `state.json` is written last,
-//! flushed and renamed, so that after a kill either the previous or the new checkpoint is valid. Damaged files are detected by their
-//! checksums.
+//! A checkpoint directory contains the states of all completed levels (`seen`, which only grows),
+//! the states of the next level and the waiting ones (`waiting-N`), and `state.json`, which
+//! contains the valid lengths and checksums of both. `state.json` is written last, flushed and
+//! renamed, so that after a kill either the previous or the new checkpoint is valid. Damaged files
+//! are detected by their checksums.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
@@ -40,7 +42,8 @@ pub enum CheckpointError {
         /// The requested search.
         wanted: String,
     },
-    /// The checkpoint was written by another version of the program, which may explore other states.
+    /// The checkpoint was written by another version of the program, which may explore other
+    /// states.
     #[error(
         "--checkpoint {0}: was written by another build of this program; give another directory, or remove it"
     )]
@@ -218,7 +221,8 @@ impl Checkpoint {
         Ok(())
     }
 
-    /// Reads the states of the next level and the waiting ones. Chunks stay on the disk until they are explored.
+    /// Reads the states of the next level and the waiting ones. Chunks stay on the disk until they
+    /// are explored.
     fn restore_waiting(&self, sum: &Value, tally: &mut SearchState) -> Result<(), CheckpointError> {
         let path = self.waiting(self.number);
         let failed = |error| CheckpointError::Io(path.clone(), error);

@@ -35,7 +35,8 @@ pub(super) struct Part {
     starts: [usize; SHARDS + 1],
     pub(super) generated: u64,
     pub(super) covered: Vec<u64>,
-    /// Violated properties of steps: the index of the property, the state before and after the step, and the number of faults on the path.
+    /// Violated properties of steps: the index of the property, the state before and after the
+    /// step, and the number of faults on the path.
     pub(super) broken_steps: Vec<(usize, Id, Fingerprint, u8)>,
 }
 
@@ -88,8 +89,8 @@ impl Part {
         self.fresh.is_empty()
     }
 
-    /// Adds those of `waiting` that were not visited, or only on paths with more faults. All entries are prefetched before the first one is
-    /// read, to hide the latency of the memory.
+    /// Adds those of `waiting` that were not visited, or only on paths with more faults. All
+    /// entries are prefetched before the first one is read, to hide the latency of the memory.
     fn look_up(
         &mut self,
         visited: &Visited,
@@ -142,7 +143,8 @@ impl Part {
     }
 }
 
-/// A cache of recently visited or found states. Most successors of a state are also successors of similar states.
+/// A cache of recently visited or found states. Most successors of a state are also successors of
+/// similar states.
 struct RecentStates {
     slots: Box<[Fingerprint]>,
     /// The number of faults on the path to each state.

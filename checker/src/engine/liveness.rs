@@ -1,10 +1,13 @@
-//! Checks liveness properties under weak fairness with the strongly connected components of the state graph.
+//! Checks liveness properties under weak fairness with the strongly connected components of the
+//! state graph.
 //!
-//! The graph is in memory: the complete encodings of the states, and the edges with the groups of their actions. A liveness property is
-//! violated if a fair behaviour stays forever in states in which its goal is pending. The states that a behaviour visits infinitely often
-//! belong to one component of that part of the graph. A fair behaviour exists in a component if each group has an edge in it, or is
-//! disabled in one of its states. Additional states and edges can only help, so it is sufficient to check complete components. This
-//! includes a single state in which all groups are disabled, where a behaviour may end.
+//! The graph is in memory: the complete encodings of the states, and the edges with the groups of
+//! their actions. A liveness property is violated if a fair behaviour stays forever in states in
+//! which its goal is pending. The states that a behaviour visits infinitely often belong to one
+//! component of that part of the graph. A fair behaviour exists in a component if each group has an
+//! edge in it, or is disabled in one of its states. Additional states and edges can only help, so
+//! it is sufficient to check complete components. This includes a single state in which all groups
+//! are disabled, where a behaviour may end.
 
 use std::collections::VecDeque;
 use std::hash::BuildHasher;
@@ -43,7 +46,8 @@ pub struct Results<V> {
 pub struct Outcome<V> {
     /// The name of the property.
     pub name: &'static str,
-    /// The number of states in which its goal is pending. If there are none, the property is vacuous.
+    /// The number of states in which its goal is pending. If there are none, the property is
+    /// vacuous.
     pub pending: u64,
     /// A fair behaviour that violates it.
     pub violation: Option<V>,
@@ -53,7 +57,8 @@ pub struct Outcome<V> {
 pub struct Lasso<M: Live> {
     /// The initial state, and each step up to the start of the loop.
     pub stem: Vec<(Option<M::Action>, M::State)>,
-    /// The steps of the loop. The last one leads back to its start. Empty if the behaviour ends there.
+    /// The steps of the loop. The last one leads back to its start. Empty if the behaviour ends
+    /// there.
     pub around: Vec<(M::Action, M::State)>,
 }
 
@@ -146,7 +151,8 @@ impl Graph {
     }
 }
 
-/// Checks the liveness properties of a model. `memory` limits the size of its graph in bytes. `describe` converts each counterexample.
+/// Checks the liveness properties of a model. `memory` limits the size of its graph in bytes.
+/// `describe` converts each counterexample.
 pub fn check_liveness<M: Live, V>(
     model: &M,
     threads: usize,
@@ -186,7 +192,8 @@ fn facts<M: Live>(model: &M, properties: &[LivenessProperty<M>], state: &M::Stat
     })
 }
 
-/// The successors of a state: the groups of each action, the encoded next state, and its conditions.
+/// The successors of a state: the groups of each action, the encoded next state, and its
+/// conditions.
 type Next = Vec<(u64, Vec<u8>, u64)>;
 
 /// Explores all states, or as many as fit into the memory.
@@ -245,7 +252,8 @@ struct Pending<'a> {
     here: Vec<bool>,
     /// For each of these states, whether it is one that a violating loop must visit.
     wanted: Vec<bool>,
-    /// The previous state on the path, or the state itself if the goal becomes pending there. `NONE` if it is not pending.
+    /// The previous state on the path, or the state itself if the goal becomes pending there.
+    /// `NONE` if it is not pending.
     from: Vec<u32>,
     /// The number of steps from the initial state on that path.
     steps: Vec<u32>,
@@ -258,7 +266,8 @@ struct Path {
 }
 
 impl<'a> Pending<'a> {
-    /// Returns the states for the property with this index. With `always`, its goal must hold forever once it is reached.
+    /// Returns the states for the property with this index. With `always`, its goal must hold
+    /// forever once it is reached.
     fn of(graph: &'a Graph, index: usize, always: bool) -> Self {
         let fact = |id: usize, which: usize| graph.facts[id] >> (2 * index + which) & 1 == 1;
         let all = 0..graph.len();
@@ -268,8 +277,8 @@ impl<'a> Pending<'a> {
         let mut sources: VecDeque<u32> = begins.collect();
         let (from, steps) = (vec![NONE; here.len()], graph.depths.clone());
         let mut pending = Self { graph, here, wanted, from, steps };
-        // A breadth-first search from several sources: those at a distance of `steps` from the initial state are added when the search
-        // reaches that distance.
+        // A breadth-first search from several sources: those at a distance of `steps` from the
+        // initial state are added when the search reaches that distance.
         let mut queue = VecDeque::new();
         loop {
             let next = match (queue.front(), sources.front()) {
@@ -320,14 +329,15 @@ impl<'a> Pending<'a> {
         self.graph.edges(id).iter().copied().filter(|edge| self.here[edge.to as usize])
     }
 
-    /// Returns the fair behaviour with the shortest stem that stays in states with a pending goal, if there is one.
+    /// Returns the fair behaviour with the shortest stem that stays in states with a pending goal,
+    /// if there is one.
     fn violation(&self, groups: u64) -> Option<Path> {
         let graph = self.graph;
         let of =
             components(graph.len(), |id| self.reached(id), |id| self.inside(id).map(|it| it.to));
         let count = of.iter().filter(|it| **it != NONE).max().map_or(0, |last| *last as usize + 1);
-        // For each component, the groups that have an edge in it or are disabled in one of its states, and whether it contains a state that
-        // the loop must visit.
+        // For each component, the groups that have an edge in it or are disabled in one of its
+        // states, and whether it contains a state that the loop must visit.
         let mut kept = vec![(0_u64, false); count];
         let members = (0..graph.len() as u32).filter(|id| of[*id as usize] != NONE);
         for id in members.clone() {
@@ -361,7 +371,8 @@ impl<'a> Pending<'a> {
         stem
     }
 
-    /// Returns a fair loop in the component: always to the nearest state that adds a missing group, and finally back.
+    /// Returns a fair loop in the component: always to the nearest state that adds a missing group,
+    /// and finally back.
     fn around(&self, entry: u32, of: &[u32], groups: u64) -> Vec<Edge> {
         let graph = self.graph;
         let (mut missing, mut wanting) = (groups, true);

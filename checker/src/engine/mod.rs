@@ -1,13 +1,16 @@
 //! The engine: a breadth-first search, level by level, over encoded states.
 //!
-//! * **Deterministic**: counterexamples have the minimum length, a depth limit is exact, and the counts, the depth and the counterexamples
-//!   do not depend on the number of threads, the memory limit, or the number of interruptions.
-//! * A visited state is identified by a 128-bit fingerprint, and takes at most 31 bytes of memory including its parent. A path is therefore
-//!   reconstructed by repeating its steps from the initial state and comparing fingerprints.
-//! * Among the shortest paths to a state, the engine selects one with the fewest faults, and the first of these. A counterexample therefore
-//!   contains no unnecessary crashes.
-//! * A level is explored in blocks. In the first phase of a block, the threads compute successors and drop visited ones. In the second
-//!   phase, each thread adds the new states to its own shards, in the order of the level.
+//! * **Deterministic**: counterexamples have the minimum length, a depth limit is exact, and the
+//!   counts, the depth and the counterexamples do not depend on the number of threads, the memory
+//!   limit, or the number of interruptions.
+//! * A visited state is identified by a 128-bit fingerprint, and takes at most 31 bytes of memory
+//!   including its parent. A path is therefore reconstructed by repeating its steps from the
+//!   initial state and comparing fingerprints.
+//! * Among the shortest paths to a state, the engine selects one with the fewest faults, and the
+//!   first of these. A counterexample therefore contains no unnecessary crashes.
+//! * A level is explored in blocks. In the first phase of a block, the threads compute successors
+//!   and drop visited ones. In the second phase, each thread adds the new states to its own shards,
+//!   in the order of the level.
 
 mod checkpoint;
 mod expand;
@@ -39,7 +42,8 @@ use visited::{SHARDS, Shard};
 /// Number of states that are explored in a block.
 const BLOCK: usize = 16 * 1024;
 
-/// Explores all states within the limits. Ends with the first level in which a property is violated.
+/// Explores all states within the limits. Ends with the first level in which a property is
+/// violated.
 pub fn search<M: Explorable>(
     model: &M,
     limits: &Limits,
@@ -48,7 +52,8 @@ pub fn search<M: Explorable>(
     search_each(model, limits, &mut progress, &|_| {})
 }
 
-/// The same as [`search`], but calls `each` once for every state, in any order and from several threads.
+/// The same as [`search`], but calls `each` once for every state, in any order and from several
+/// threads.
 pub fn search_each<M: Explorable>(
     model: &M,
     limits: &Limits,
@@ -292,7 +297,8 @@ impl<'a, M: Explorable> Search<'a, M> {
         self.state.seen_bytes = self.state.seen_bytes.max(self.state.visited.bytes());
     }
 
-    /// Returns whether there are states beyond this level, or steps from it that violate a property.
+    /// Returns whether there are states beyond this level, or steps from it that violate a
+    /// property.
     fn has_next_level(&mut self) -> Result<bool, SearchError> {
         while self.state.now.states() > 0 {
             let is_new = |part: &Part| !part.is_empty() || !part.broken_steps.is_empty();
@@ -303,7 +309,8 @@ impl<'a, M: Explorable> Search<'a, M> {
         Ok(false)
     }
 
-    /// Moves waiting states to the disk if the memory limit is exceeded. The model may use the remaining memory.
+    /// Moves waiting states to the disk if the memory limit is exceeded. The model may use the
+    /// remaining memory.
     fn reserve_memory(&mut self) -> Result<(), SearchError> {
         let SearchState { visited, now, next, spilled, .. } = &mut self.state;
         let waiting = now.bytes() + next.iter().map(Queue::bytes).sum::<usize>();
@@ -323,7 +330,8 @@ impl<'a, M: Explorable> Search<'a, M> {
         Ok(())
     }
 
-    /// Returns the path with the fewest faults for each violated property, in the order in which they were found.
+    /// Returns the path with the fewest faults for each violated property, in the order in which
+    /// they were found.
     fn violations(&self) -> Vec<Violation> {
         let SearchState { visited, broken, .. } = &self.state;
         let names: Vec<_> = self.names().collect();

@@ -3,10 +3,12 @@
 use super::pages::Pages;
 use super::visited::{Fingerprint, SHARD_BITS};
 
-/// A slot contains the position plus 1, and as many bits of the fingerprint as fit, which avoids most comparisons with the list. 0 marks a
-/// free slot. Collisions are resolved by linear probing, starting from the slot that the other bits of the fingerprint select.
+/// A slot contains the position plus 1, and as many bits of the fingerprint as fit, which avoids
+/// most comparisons with the list. 0 marks a free slot. Collisions are resolved by linear probing,
+/// starting from the slot that the other bits of the fingerprint select.
 ///
-/// At most three quarters of the slots are used, and the table grows by half: 5.3 to 8 bytes per entry.
+/// At most three quarters of the slots are used, and the table grows by half: 5.3 to 8 bytes per
+/// entry.
 #[derive(Debug, Default)]
 pub(super) struct Places {
     slots: Vec<u32>,
@@ -59,7 +61,8 @@ impl Places {
         slots.into_iter().find(alike).map(|slot| (slot & PLACE) as usize - 1)
     }
 
-    /// Returns the slot at which the search for a fingerprint begins: its high bits, scaled to the number of slots.
+    /// Returns the slot at which the search for a fingerprint begins: its high bits, scaled to the
+    /// number of slots.
     fn first(&self, fingerprint: Fingerprint) -> usize {
         ((u128::from(fingerprint as u64) * self.slots.len() as u128) >> 64) as usize
     }

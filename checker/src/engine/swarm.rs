@@ -1,4 +1,5 @@
-//! Random walks, for bounds that are too large for a complete search. A violation that they find is real, but they may miss others.
+//! Random walks, for bounds that are too large for a complete search. A violation that they find is
+//! real, but they may miss others.
 
 use fastrand::Rng;
 use kraftig_spec::model::{Explorable, StepProperty};
@@ -16,12 +17,13 @@ pub struct Walked {
     pub longest: usize,
     /// How often each witness of the model was reached, in its order.
     pub covered: Vec<u64>,
-    /// The shortest walk that violates each property, or the one with the lowest seed, and its seed. Sorted by length.
+    /// The shortest walk that violates each property, or the one with the lowest seed, and its
+    /// seed. Sorted by length.
     pub violations: Vec<(u64, Violation)>,
 }
 
-/// Runs a walk for each seed. A walk ends after `depth` steps, or when no action is enabled or a property is violated. It depends only on
-/// its seed.
+/// Runs a walk for each seed. A walk ends after `depth` steps, or when no action is enabled or a
+/// property is violated. It depends only on its seed.
 pub fn swarm<M: Explorable>(
     model: &M,
     threads: usize,

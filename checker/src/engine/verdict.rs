@@ -13,8 +13,8 @@ pub struct Limits {
     pub threads: usize,
     /// The maximum number of steps from the initial state.
     pub max_depth: Option<usize>,
-    /// The memory limit for visited and waiting states in bytes. Beyond it, waiting states are written to a disk. A search ends if its
-    /// visited states alone need more.
+    /// The memory limit for visited and waiting states in bytes. Beyond it, waiting states are
+    /// written to a disk. A search ends if its visited states alone need more.
     pub memory: usize,
     /// The checkpoint to write and to continue from.
     pub checkpoint: Option<CheckpointAt>,
@@ -32,7 +32,8 @@ pub struct CheckpointAt {
 }
 
 impl Limits {
-    /// Returns limits for a complete search with this number of threads and three quarters of the free memory.
+    /// Returns limits for a complete search with this number of threads and three quarters of the
+    /// free memory.
     pub fn of(threads: usize) -> Self {
         Self { threads, max_depth: None, memory: free_memory() / 4 * 3, checkpoint: None }
     }
@@ -94,9 +95,11 @@ pub struct Found {
     pub seen_bytes: usize,
     /// The number of bytes written to a disk because of the memory limit.
     pub spilled: u64,
-    /// How often the search was resumed from a checkpoint. Runs that were killed before their first checkpoint do not count.
+    /// How often the search was resumed from a checkpoint. Runs that were killed before their first
+    /// checkpoint do not count.
     pub resumed: u64,
-    /// The duration of the search up to the last checkpoint from which it was resumed. Later work was repeated.
+    /// The duration of the search up to the last checkpoint from which it was resumed. Later work
+    /// was repeated.
     pub before: Duration,
 }
 
@@ -106,8 +109,8 @@ impl Found {
         self.levels.len().saturating_sub(1)
     }
 
-    /// Returns the probability that two different states of this search have the same fingerprint, if fingerprints are uniformly
-    /// distributed.
+    /// Returns the probability that two different states of this search have the same fingerprint,
+    /// if fingerprints are uniformly distributed.
     pub fn odds_of_collision(&self) -> f64 {
         odds_of_collision(self.unique)
     }

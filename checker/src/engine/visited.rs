@@ -11,7 +11,8 @@ pub fn fingerprint(bytes: &[u8]) -> Fingerprint {
     xxhash_rust::xxh3::xxh3_128(bytes)
 }
 
-/// Returns the probability that two of `states` different states have the same fingerprint, if fingerprints are uniformly distributed.
+/// Returns the probability that two of `states` different states have the same fingerprint, if
+/// fingerprints are uniformly distributed.
 #[expect(clippy::cast_precision_loss, reason = "the result is printed with one digit")]
 pub(super) fn odds_of_collision(unique: u64) -> f64 {
     let unique = unique as f64;
@@ -19,8 +20,9 @@ pub(super) fn odds_of_collision(unique: u64) -> f64 {
 }
 
 pub(super) const SHARD_BITS: u32 = 4;
-/// The number of shards over which the states are distributed by fingerprint. It is constant, because it determines the order in which
-/// states are found, and therefore the results of a search.
+/// The number of shards over which the states are distributed by fingerprint. It is constant,
+/// because it determines the order in which states are found, and therefore the results of a
+/// search.
 pub(super) const SHARDS: usize = 1 << SHARD_BITS;
 /// Maximum number of states per shard.
 const MAX_SIZE: usize = (1 << (32 - SHARD_BITS)) - 1;
@@ -59,7 +61,8 @@ pub(super) struct Shard {
     parents: Pages<u32>,
     /// The minimum number of faults on a shortest path to each state, at most 255.
     faults: Pages<u8>,
-    /// The position at which the level begins that is being found. The parents of its states may change.
+    /// The position at which the level begins that is being found. The parents of its states may
+    /// change.
     level: usize,
 }
 
@@ -80,15 +83,15 @@ impl Shard {
         self.places.find(fingerprint, &self.fingerprints).is_ok()
     }
 
-    /// Returns whether another path with this number of faults can be ignored: the state was visited, and the known path has no more
-    /// faults.
+    /// Returns whether another path with this number of faults can be ignored: the state was
+    /// visited, and the known path has no more faults.
     fn is_settled(&self, fingerprint: Fingerprint, faults: u8) -> bool {
         let place = self.places.find(fingerprint, &self.fingerprints);
         place.is_ok_and(|place| place < self.level || self.faults.get(place) <= faults)
     }
 
-    /// Returns the new state's id, or `None` if it was visited before. An initial state has no parent. A state of the same level is moved
-    /// to this parent if that path has fewer faults.
+    /// Returns the new state's id, or `None` if it was visited before. An initial state has no
+    /// parent. A state of the same level is moved to this parent if that path has fewer faults.
     pub(super) fn insert(
         &mut self,
         fingerprint: Fingerprint,
@@ -128,7 +131,8 @@ impl Shard {
         self.level
     }
 
-    /// Returns the fingerprint and the parent of the state at `place`, and the number of faults on the path.
+    /// Returns the fingerprint and the parent of the state at `place`, and the number of faults on
+    /// the path.
     pub(super) fn get(&self, place: usize) -> (Fingerprint, Id, u8) {
         (self.fingerprints.get(place), Id(self.parents.get(place)), self.faults.get(place))
     }
@@ -175,8 +179,8 @@ impl Visited {
         }
     }
 
-    /// Prefetches the memory that [`Self::contains`] will read. The reads are independent, so that a processor executes many of them in
-    /// parallel.
+    /// Prefetches the memory that [`Self::contains`] will read. The reads are independent, so that
+    /// a processor executes many of them in parallel.
     pub(super) fn prefetch(&self, prints: impl Iterator<Item = Fingerprint> + Clone) {
         let places = |print| &self.shards[shard_of(print)].places;
         let slots = prints.clone().map(|print| places(print).slot(print));
@@ -188,7 +192,8 @@ impl Visited {
         std::hint::black_box(lists.fold(0, |all, print| all ^ print));
     }
 
-    /// Adds a state with its parent, or without one for an initial state. Returns its id, or `None` if it was visited before.
+    /// Adds a state with its parent, or without one for an initial state. Returns its id, or `None`
+    /// if it was visited before.
     pub fn insert(&mut self, fingerprint: Fingerprint, parent: Option<Id>) -> Option<Id> {
         self.shards[shard_of(fingerprint)].insert(fingerprint, parent, 0)
     }

@@ -1,8 +1,9 @@
 //! Draws a path as a sequence diagram: a lane for each node, with the time from top to bottom.
 //!
-//! Some information is derived from the texts of the steps: `answer lost`, `answered` and `brings` mark a request with its response in the
-//! same step, `its answer` or a name that ends in `Response` marks a response, `is sent` and `is lost` mark messages that do not arrive in
-//! the step, and `N crashes` marks a crash.
+//! Some information is derived from the texts of the steps: `answer lost`, `answered` and `brings`
+//! mark a request with its response in the same step, `its answer` or a name that ends in
+//! `Response` marks a response, `is sent` and `is lost` mark messages that do not arrive in the
+//! step, and `N crashes` marks a crash.
 
 use std::fmt::Write as _;
 
@@ -109,7 +110,8 @@ fn middle(lane: usize) -> usize {
     TEXT + LANE * lane + LANE / 2
 }
 
-/// Draws a step below `top`, and returns its lower edge. If it `ends` the path, it is marked as the violation.
+/// Draws a step below `top`, and returns its lower edge. If it `ends` the path, it is marked as the
+/// violation.
 fn draw(svg: &mut String, path: &Path, step: usize, top: usize, width: usize, ends: bool) -> usize {
     let current = &path.steps[step];
     let clauses = current.action.split_inclusive(';');
@@ -166,7 +168,8 @@ fn message(
         svg.push_str(&arrow(end, start, y + 16, true, answer_lost, answer_lost));
     }
     for lane in crashed {
-        // A crash is drawn beside the lane: of the receiver at the request, of the sender at the response.
+        // A crash is drawn beside the lane: of the receiver at the request, of the sender at the
+        // response.
         let outside: isize = if (*lane == to) == (end > start) { 12 } else { -12 };
         let x = middle(*lane).saturating_add_signed(outside);
         svg.push_str(&bolt(x, if *lane == from && replies { y + 16 } else { y }));
@@ -174,7 +177,8 @@ fn message(
     (svg, if replies { 42 } else { 26 })
 }
 
-/// Returns the label of a message: the word before `1 -> 2`, or else the first word that is not a node.
+/// Returns the label of a message: the word before `1 -> 2`, or else the first word that is not a
+/// node.
 fn kind(action: &str) -> &str {
     let before = action.split_once(" -> ").and_then(|(before, _)| before.rsplit(' ').nth(1));
     let first = || action.split(' ').find(|word| word.parse::<u64>().is_err());

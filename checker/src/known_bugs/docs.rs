@@ -9,7 +9,8 @@ use crate::models::{self, Model};
 
 const PAGES: [&str; 4] = ["models.md", "quorum.md", "group-protocol.md", "transactions.md"];
 
-/// The lines around the tables of a model. The first one continues with the name of the model and ` -->`.
+/// The lines around the tables of a model. The first one continues with the name of the model and
+/// ` -->`.
 const BEGIN: &str = "<!-- Known bugs: ";
 const END: &str = "<!-- End of known bugs -->";
 

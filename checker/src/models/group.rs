@@ -46,7 +46,8 @@ struct MembersFlags {
     /// Number of partitions of the topic that they read.
     #[arg(long, value_name = "N", default_value_t = 2)]
     partitions: u8,
-    /// Maximum number of ids of one member that the coordinator knows at a time; 1 by default, 2 with --static.
+    /// Maximum number of ids of one member that the coordinator knows at a time; 1 by default, 2
+    /// with --static.
     #[arg(long, value_name = "N")]
     ids: Option<u8>,
     /// Maximum number of requests at a time that may be delayed or duplicated.
@@ -70,8 +71,8 @@ struct GroupFlags {
 struct LiveGroupFlags {
     #[command(flatten)]
     common: MembersFlags,
-    /// Maximum number of faults of all kinds: a member crashes, leaves or times out, a response is lost, a request is delayed, a timer
-    /// expires too early, a coordinator fails.
+    /// Maximum number of faults of all kinds: a member crashes, leaves or times out, a response is
+    /// lost, a request is delayed, a timer expires too early, a coordinator fails.
     #[arg(long, value_name = "N", default_value_t = 1)]
     faults: u8,
 }

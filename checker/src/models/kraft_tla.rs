@@ -1,4 +1,5 @@
-//! The model that validates the engine: it has the semantics of a public TLA+ specification, and TLC counts the same states.
+//! The model that validates the engine: it has the semantics of a public TLA+ specification, and
+//! TLC counts the same states.
 
 use kraftig_spec::model::kraft_tla::{Bounds, KraftTla};
 use serde_json::json;
@@ -31,7 +32,8 @@ struct KraftTlaFlags {
     /// Treat states that differ only in the names of servers as equal.
     #[arg(long)]
     symmetry: bool,
-    /// Check `NoIllegalState`, too: with a restart, the specification violates it, but Kafka does not.
+    /// Check `NoIllegalState`, too: with a restart, the specification violates it, but Kafka does
+    /// not.
     #[arg(long)]
     check_illegal_state: bool,
 }

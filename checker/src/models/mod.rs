@@ -1,8 +1,9 @@
 //! The table of models.
 //!
-//! To add a model: implement `System` in a folder of `spec/src/model`, create a file here with its flags and its `MODEL`, and add the module
-//! and a row to [`ALL`]. `quota.rs` is the shortest example, and `broker.rs` also has liveness properties and full forms. Nothing else is
-//! needed for `check`, `explore`, `mutants` and `list`. `docs/try-your-own-change.md` shows each step.
+//! To add a model: implement `System` in a folder of `spec/src/model`, create a file here with its
+//! flags and its `MODEL`, and add the module and a row to [`ALL`]. `quota.rs` is the shortest
+//! example, and `broker.rs` also has liveness properties and full forms. Nothing else is needed for
+//! `check`, `explore`, `mutants` and `list`. `docs/try-your-own-change.md` shows each step.
 
 mod authorizer;
 mod broker;
@@ -54,7 +55,8 @@ pub(crate) struct Model {
     pub(crate) switches: Names,
     /// The values of `--without`.
     pub(crate) properties: Names,
-    /// Properties that only detect bugs earlier: without them, other properties detect each bug a few steps later.
+    /// Properties that only detect bugs earlier: without them, other properties detect each bug a
+    /// few steps later.
     early_properties: Names,
     pub(crate) known_bugs: fn() -> Vec<Bug>,
     /// The heading for [`Flags::to_cell`].
@@ -69,7 +71,8 @@ pub(crate) struct Model {
 pub(crate) trait Flags {
     /// Creates the model within these bounds.
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String>;
-    /// Formats the flags for the command lines of known bugs. A model without known bugs needs none.
+    /// Formats the flags for the command lines of known bugs. A model without known bugs needs
+    /// none.
     fn to_line(&self) -> String {
         String::new()
     }
@@ -91,11 +94,13 @@ pub(crate) struct Live {
 pub(crate) trait LiveFlags {
     /// Creates the model within these bounds.
     fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String>;
-    /// Formats the flags for the command lines of known bugs. Empty if all of these have the default bounds.
+    /// Formats the flags for the command lines of known bugs. Empty if all of these have the
+    /// default bounds.
     fn to_line(&self) -> String {
         String::new()
     }
-    /// Returns the name, width and value of each column that shows the bounds in the table of `live --mutants`.
+    /// Returns the name, width and value of each column that shows the bounds in the table of
+    /// `live --mutants`.
     fn columns(&self) -> Vec<(&'static str, usize, Value)> {
         Vec::new()
     }
@@ -248,7 +253,8 @@ impl Changes {
         Ok(values(&self.without).into_iter().fold(model, Checked::without))
     }
 
-    /// Creates the instance of a system. The omitted properties of `subject` are those that the bounds switch off.
+    /// Creates the instance of a system. The omitted properties of `subject` are those that the
+    /// bounds switch off.
     fn instance<S: System>(&self, bounds: S::Bounds, subject: Subject) -> Result<Instance, String> {
         let mut left_out = names(S::Property::ALL);
         left_out.retain(|name| self.without.contains(name) || subject.left_out.contains(name));

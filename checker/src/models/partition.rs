@@ -47,8 +47,9 @@ struct PartitionFlags {
     /// `min.insync.replicas`.
     #[arg(long, value_name = "N", default_value_t = 2)]
     min_insync: u8,
-    /// The data that restarts may lose: nothing (kills); records, while fewer than min.insync.replicas brokers were killed or lost power
-    /// (unclean); records of fewer brokers than that, with any number of kills (lossy); or any records (any).
+    /// The data that restarts may lose: nothing (kills); records, while fewer than
+    /// min.insync.replicas brokers were killed or lost power (unclean); records of fewer brokers
+    /// than that, with any number of kills (lossy); or any records (any).
     #[arg(long, value_name = "FAULTS", default_value = "unclean", value_parser = faults)]
     faults: Faults,
     /// Additional events and variations; `kraftig-check list` shows all.

@@ -18,7 +18,8 @@ struct SenderFlags {
     /// Number of records, in batches of one or two.
     #[arg(long, value_name = "N", default_value_t = 4)]
     records: u8,
-    /// Number of faults: failed, lost and late requests, expired batches, changes of the leader's log or limit.
+    /// Number of faults: failed, lost and late requests, expired batches, changes of the leader's
+    /// log or limit.
     #[arg(long, value_name = "N", default_value_t = 3)]
     faults: u8,
     /// The producer's `retries`.

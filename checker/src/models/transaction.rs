@@ -12,9 +12,10 @@ pub(super) const MODEL: Model = Model {
     about: "Transactions: fencing of producers, and committed transactions (KIP-98, KIP-890)",
     title: "transaction (KIP-98, KIP-890)",
     guide: GUIDE,
-    // Without the first property, two producers that write in the same epoch are detected because their batches are confused. Without the
-    // second, `any-epoch-ends` is detected by the first. Whether `former-producer-aborts` requires the second is unknown, because that
-    // search takes too long.
+    // Without the first property, two producers that write in the same epoch are detected because
+    // their batches are confused. Without the second, `any-epoch-ends` is detected by the first.
+    // Whether `former-producer-aborts` requires the second is unknown, because that search takes
+    // too long.
     early_properties: || names(&[Property::OneWriter, Property::FormerChangesNothing]),
     live: Some(Live::of::<LivenessProperty, LiveTransactionFlags>()),
     ..Model::of::<Transactions, TransactionFlags>()
@@ -26,7 +27,8 @@ enum Version {
     /// The protocol before KIP-890. It has known bugs, which occur with late requests.
     #[value(name = "1")]
     Older = 1,
-    /// The protocol of KIP-890: each transaction has its own epoch, and leaders verify it with the coordinator.
+    /// The protocol of KIP-890: each transaction has its own epoch, and leaders verify it with the
+    /// coordinator.
     #[value(name = "2")]
     Current = 2,
 }
@@ -61,8 +63,8 @@ struct TransactionFlags {
 struct LiveTransactionFlags {
     #[command(flatten)]
     common: ProducersFlags,
-    /// Maximum number of faults of all kinds: a producer crashes, a response is lost, a request is delayed, a timer expires too early, a
-    /// coordinator fails.
+    /// Maximum number of faults of all kinds: a producer crashes, a response is lost, a request is
+    /// delayed, a timer expires too early, a coordinator fails.
     #[arg(long, value_name = "N", default_value_t = 1)]
     faults: u8,
 }

@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use super::{Cost, Subject, Verdict, grouped, line, milliseconds};
 use crate::counterexample::Counterexample;
 
-/// The status of all properties if the graph is incomplete. JSON has its own word for it, on which programs may depend.
+/// The status of all properties if the graph is incomplete. JSON has its own word for it, on which
+/// programs may depend.
 const NOT_CHECKED: &str = "not checked";
 const NOT_CHECKED_IN_JSON: &str = "not judged";
 
@@ -47,8 +48,8 @@ pub(crate) struct LivenessResult {
 }
 
 impl LivenessResult {
-    /// Returns the number of states in which the goal is pending, as text. Without any, the property is vacuous. The text is empty if it
-    /// was not checked.
+    /// Returns the number of states in which the goal is pending, as text. Without any, the
+    /// property is vacuous. The text is empty if it was not checked.
     pub(crate) fn pending_text(&self) -> String {
         match (self.status, self.pending) {
             ("kept" | "broken", 0) => "never owed within these bounds".to_owned(),

@@ -51,7 +51,8 @@ impl<'a> Attempts<'a> {
         timeout.min(self.deadline.saturating_duration_since(Instant::now()))
     }
 
-    /// Waits until the next attempt is due. Returns false if the number of attempts or their time is used up.
+    /// Waits until the next attempt is due. Returns false if the number of attempts or their time
+    /// is used up.
     pub(crate) async fn next(&mut self, error: Option<&Error>) -> bool {
         if !self.has_next() {
             return false;

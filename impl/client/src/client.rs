@@ -50,7 +50,8 @@ impl Bootstrap {
 pub enum To<'a> {
     /// Any node.
     Any,
-    /// The active controller. If the client knows brokers, any of them: brokers forward the request.
+    /// The active controller. If the client knows brokers, any of them: brokers forward the
+    /// request.
     Controller,
     /// The node with this id.
     Node(i32),
@@ -60,7 +61,8 @@ pub enum To<'a> {
     Transaction(&'a str),
 }
 
-/// Connections to the nodes of a cluster. They are opened when they are first needed. Tasks can share a client.
+/// Connections to the nodes of a cluster. They are opened when they are first needed. Tasks can
+/// share a client.
 #[derive(Debug)]
 pub struct Client {
     bootstrap: Bootstrap,
@@ -99,9 +101,10 @@ impl Client {
 
     /// Sends a request and returns its response.
     ///
-    /// `error_code` returns the error code of a response, or 0. If the error is that of a node that has not executed the request and is no
-    /// longer the right one, or not yet ready, the request is repeated. So are requests without a response: a change may be executed twice.
-    /// When the time is used up, the last response or error is returned.
+    /// `error_code` returns the error code of a response, or 0. If the error is that of a node that
+    /// has not executed the request and is no longer the right one, or not yet ready, the request
+    /// is repeated. So are requests without a response: a change may be executed twice. When the
+    /// time is used up, the last response or error is returned.
     pub async fn send<R: Request>(
         &self,
         to: To<'_>,
@@ -132,7 +135,8 @@ impl Client {
         }
     }
 
-    /// Returns the nodes of the cluster: brokers, or controllers if the client was created with their addresses.
+    /// Returns the nodes of the cluster: brokers, or controllers if the client was created with
+    /// their addresses.
     pub async fn cluster(&self) -> Result<DescribeClusterResponse, Error> {
         let request = self.cluster_request();
         self.learn(self.send(To::Any, &request, |response| response.error_code).await?)

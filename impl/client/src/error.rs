@@ -92,7 +92,8 @@ impl Error {
         }
     }
 
-    /// Returns whether no node serves the request: its API is missing, or a field is missing in the supported version.
+    /// Returns whether no node serves the request: its API is missing, or a field is missing in the
+    /// supported version.
     pub fn is_unsupported(&self) -> bool {
         let by_connection = matches!(self, Self::Connection { source, .. } if !breaks(source));
         by_connection || self.code() == Some(ErrorCode::UNSUPPORTED_VERSION)
@@ -136,7 +137,8 @@ pub(crate) fn may_connect_later(error: &ClientError) -> bool {
     )
 }
 
-/// Returns whether a node with this error has not executed the request, and it or another node soon will.
+/// Returns whether a node with this error has not executed the request, and it or another node soon
+/// will.
 pub(crate) fn is_transient(code: ErrorCode) -> bool {
     matches!(
         code,

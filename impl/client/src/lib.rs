@@ -1,4 +1,5 @@
-//! A Kafka client. It finds the node that serves a request, and repeats requests that fail for a moment.
+//! A Kafka client. It finds the node that serves a request, and repeats requests that fail for a
+//! moment.
 //!
 //! ```text
 //! let brokers = Bootstrap::Brokers(vec![HostPort { host: "localhost".into(), port: 9092 }]);
@@ -13,7 +14,8 @@
 //! * [`report_delays`] shows the user why a client waits. Without it, clients print nothing.
 //! * [`check`] turns the error in a response into an [`Error`].
 //!
-//! Connections are those between kraftig's nodes ([`Connection`]), also with TLS and SASL. Brokers must be of Kafka 3.0 or later.
+//! Connections are those between kraftig's nodes ([`Connection`]), also with TLS and SASL. Brokers
+//! must be of Kafka 3.0 or later.
 
 mod attempts;
 mod client;

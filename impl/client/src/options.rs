@@ -28,7 +28,8 @@ pub struct Options {
     pub max_response_bytes: usize,
     /// TLS and SASL: `security.protocol`, `ssl.*`, `sasl.*`.
     pub security: SharedSecurity,
-    /// Is called when a request is repeated for the first time, with the error and the remaining time.
+    /// Is called when a request is repeated for the first time, with the error and the remaining
+    /// time.
     pub on_retry: Option<fn(&Error, Duration)>,
 }
 
@@ -68,8 +69,8 @@ pub enum InvalidOption {
 }
 
 impl Options {
-    /// Reads the keys of a client's properties file. Other keys are ignored. As in Java, the options in
-    /// `KAFKA_OPTS` and similar variables can name a JAAS file and a trust store.
+    /// Reads the keys of a client's properties file. Other keys are ignored. As in Java, the
+    /// options in `KAFKA_OPTS` and similar variables can name a JAAS file and a trust store.
     pub fn from_properties(properties: &Properties) -> Result<Self, InvalidOption> {
         let mut options = Self::default();
         if let Some(client_id) = properties.get("client.id") {

@@ -18,8 +18,9 @@ pub type Results<T> = BTreeMap<Partition, Result<T, Error>>;
 impl Client {
     /// Sends a request for partitions to their leaders, and returns the result for each partition.
     ///
-    /// `request` creates the request for the partitions of one leader, and `results` returns the results in its response. If a partition has
-    /// moved, or has no leader at the moment, the request is repeated for this partition.
+    /// `request` creates the request for the partitions of one leader, and `results` returns the
+    /// results in its response. If a partition has moved, or has no leader at the moment, the
+    /// request is repeated for this partition.
     pub async fn send_to_leaders<R: Request, T>(
         &self,
         partitions: impl IntoIterator<Item = Partition>,

@@ -30,7 +30,8 @@ pub(crate) struct Topic {
 }
 
 impl Client {
-    /// Returns topics. Those that do not exist have an error. The cluster creates missing topics if `auto.create.topics.enable` is set.
+    /// Returns topics. Those that do not exist have an error. The cluster creates missing topics if
+    /// `auto.create.topics.enable` is set.
     pub(crate) async fn topics(&self, topics: Topics<'_>) -> Result<Vec<Topic>, Error> {
         let by_name =
             |name: &Str| MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone()) };

@@ -81,7 +81,8 @@ async fn requests_reach_the_nodes_that_serve_them() {
         groups: vec![Str::from_static("readers")],
         ..DescribeGroupsRequest::default()
     };
-    // The first use creates the topic of the groups, whose coordinator is not available at first. The second one knows the coordinator.
+    // The first use creates the topic of the groups, whose coordinator is not available at first.
+    // The second one knows the coordinator.
     for _ in 0..2 {
         let group = client.send(To::Group("readers"), &request, |it| it.groups[0].error_code).await;
         assert_eq!(&*group.unwrap().groups[0].group_id, "readers");

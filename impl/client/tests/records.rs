@@ -23,7 +23,8 @@ fn bootstrap(address: &str) -> Bootstrap {
     Bootstrap::Brokers(vec![HostPort { host: host.to_owned(), port: port.parse().unwrap() }])
 }
 
-/// Forwards connections, and closes each one after `max_bytes` from the node. Returns the number of connections.
+/// Forwards connections, and closes each one after `max_bytes` from the node. Returns the number of
+/// connections.
 fn forward(
     listener: TcpListener,
     node: SocketAddr,
@@ -60,7 +61,8 @@ fn forward(
     count
 }
 
-/// Writes the numbers below `count`. Returns whether each was delivered, in the order of the reports.
+/// Writes the numbers below `count`. Returns whether each was delivered, in the order of the
+/// reports.
 async fn write_numbers(address: &str, options: ProducerOptions, count: usize) -> Vec<bool> {
     let backoff = Duration::from_millis(5);
     let client = Options { backoff, max_backoff: backoff, ..Options::default() };

@@ -38,7 +38,8 @@ pub struct ConfigError {
     pub way_out: String,
 }
 
-/// Keys whose values errors do not show: the passwords of a node, and the keys that only clients have.
+/// Keys whose values errors do not show: the passwords of a node, and the keys that only clients
+/// have.
 const HIDDEN_KEYS: [&str; 14] = [
     "delegation.token.secret.key",
     "kraftig.jaas.file",

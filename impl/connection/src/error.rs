@@ -48,7 +48,8 @@ pub enum ClientError {
     /// The connection failed.
     #[error("the connection failed: {0}")]
     Broken(Arc<io::Error>),
-    /// The size of a response is negative or above [`ClientOptions::max_response_bytes`](super::ClientOptions::max_response_bytes).
+    /// The size of a response is negative or above
+    /// [`ClientOptions::max_response_bytes`](super::ClientOptions::max_response_bytes).
     #[error("{}", refused_response(*.size, *.limit))]
     Size {
         /// The size in the response.
@@ -78,8 +79,8 @@ pub enum ClientError {
 impl From<io::Error> for ClientError {
     fn from(error: io::Error) -> Self {
         match error.kind() {
-            // If a process is killed while received data is unread, its system resets the connection. With TLS, a missing `close_notify`
-            // is reported as an unexpected end.
+            // If a process is killed while received data is unread, its system resets the
+            // connection. With TLS, a missing `close_notify` is reported as an unexpected end.
             io::ErrorKind::ConnectionReset
             | io::ErrorKind::BrokenPipe
             | io::ErrorKind::UnexpectedEof => Self::Closed,

@@ -1,8 +1,10 @@
-//! Detects other protocols than Kafka's. Their first bytes, read as the size of a message, are a large number.
+//! Detects other protocols than Kafka's. Their first bytes, read as the size of a message, are a
+//! large number.
 
 fn other_protocol(size: i32) -> Option<&'static str> {
     match &size.to_be_bytes() {
-        // The record type of a handshake, or of an alert from a peer that has received something other than TLS.
+        // The record type of a handshake, or of an alert from a peer that has received something
+        // other than TLS.
         [0x15 | 0x16, 3, 0..=4, _] => Some("TLS"),
         b"GET " | b"HEAD" | b"POST" | b"PUT " | b"PATC" | b"DELE" | b"OPTI" | b"CONN" | b"PRI "
         | b"HTTP" => Some("HTTP"),

@@ -19,9 +19,11 @@ pub struct ClientOptions {
     pub client_id: String,
     /// Timeout for connecting, for the authentication, and for receiving the peer's API versions.
     pub connect_timeout: Duration,
-    /// Maximum size of a response in bytes. A larger one closes the connection before memory is allocated for it.
+    /// Maximum size of a response in bytes. A larger one closes the connection before memory is
+    /// allocated for it.
     pub max_response_bytes: usize,
-    /// Whether unsent data is dropped when the connection is closed. Otherwise the system may send it minutes later.
+    /// Whether unsent data is dropped when the connection is closed. Otherwise the system may send
+    /// it minutes later.
     pub resets: bool,
     /// TLS and SASL, as the peer's listener requires them.
     pub security: SharedSecurity,
@@ -49,7 +51,8 @@ impl From<ClientSecurity> for SharedSecurity {
 }
 
 impl SharedSecurity {
-    /// Creates the security of connections. With `tokens`, each authentication uses a current token.
+    /// Creates the security of connections. With `tokens`, each authentication uses a current
+    /// token.
     pub fn new(security: ClientSecurity, tokens: Option<TokenSource>) -> Self {
         let tokens = tokens.map(|tokens| Arc::new(Mutex::new(tokens)));
         Self { current: Arc::new(ArcSwap::from_pointee(security)), tokens }

@@ -9,8 +9,8 @@ pub fn end_of_batches(batches: &[u8]) -> Option<i64> {
     headers(batches).map_while(Result::ok).last().map(|(_, header)| header.next_offset())
 }
 
-/// Returns the batches before the first one of a leader epoch later than `epoch`. A leader that is deposed while it sends records may send
-/// records of the next leader, which have replaced its own.
+/// Returns the batches before the first one of a leader epoch later than `epoch`. A leader that is
+/// deposed while it sends records may send records of the next leader, which have replaced its own.
 pub fn before_later_epochs(batches: &[u8], epoch: i32) -> &[u8] {
     let mut known = headers(batches).map_while(Result::ok);
     let later =
@@ -18,7 +18,8 @@ pub fn before_later_epochs(batches: &[u8], epoch: i32) -> &[u8] {
     &batches[..later.map_or(batches.len(), |(position, _)| position)]
 }
 
-/// Returns the offset of a batch's first record according to its header. Messages of magic 0 and 1 only store their last offset.
+/// Returns the offset of a batch's first record according to its header. Messages of magic 0 and 1
+/// only store their last offset.
 pub(crate) fn first_offset_of(header: &StoredHeader) -> i64 {
     header.batch().map_or(header.last_offset(), |batch| batch.base_offset)
 }

@@ -1,5 +1,6 @@
-//! `bootstrap.checkpoint`: the initial records of a metadata log (KIP-778), written when a directory is formatted. It has the format of a
-//! snapshot (KIP-630): a control batch with the header, the records, a control batch with the footer.
+//! `bootstrap.checkpoint`: the initial records of a metadata log (KIP-778), written when a
+//! directory is formatted. It has the format of a snapshot (KIP-630): a control batch with the
+//! header, the records, a control batch with the footer.
 
 use std::path::Path;
 
@@ -35,8 +36,8 @@ pub enum BootstrapError {
     Encode(#[from] EncodeError),
 }
 
-/// Returns the records for a cluster with these finalized features: `metadata.version` first, then the others by name. Features at level 0
-/// are omitted.
+/// Returns the records for a cluster with these finalized features: `metadata.version` first, then
+/// the others by name. Features at level 0 are omitted.
 pub fn feature_records<'a>(
     levels: impl IntoIterator<Item = (&'a str, i16)>,
 ) -> Vec<MetadataRecord> {
@@ -48,7 +49,8 @@ pub fn feature_records<'a>(
     levels.into_iter().map(record).collect()
 }
 
-/// Writes the file to a log directory, durably. All `records` are written in version 0 with the timestamp `now` (ms).
+/// Writes the file to a log directory, durably. All `records` are written in version 0 with the
+/// timestamp `now` (ms).
 pub fn write(directory: &Path, records: &[MetadataRecord], now: i64) -> Result<(), BootstrapError> {
     Ok(disk::replace(&directory.join(FILE_NAME), &encode(records, [now; 3])?)?)
 }
@@ -150,7 +152,8 @@ mod tests {
         for at in 0..golden.len() {
             let mut flipped = golden.to_vec();
             flipped[at] ^= 1;
-            // The checksum does not cover the offsets and the leader epoch, which precede the magic. They are not used.
+            // The checksum does not cover the offsets and the leader epoch, which precede the
+            // magic. They are not used.
             let uncovered = [0, 83, 336].iter().any(|base| {
                 (*base..*base + 8).contains(&at) || (*base + 12..*base + 16).contains(&at)
             });

@@ -22,8 +22,8 @@ pub struct TimestampedOffset {
     pub leader_epoch: i32,
 }
 
-/// A search for a record by its timestamp, which may read much of the log. It needs no lock on the log. Its result is valid if the log has
-/// not [changed](Log::has_changed_since) in the meantime.
+/// A search for a record by its timestamp, which may read much of the log. It needs no lock on the
+/// log. Its result is valid if the log has not [changed](Log::has_changed_since) in the meantime.
 #[derive(Debug)]
 pub struct TimeSearch {
     directory: PathBuf,
@@ -31,8 +31,8 @@ pub struct TimeSearch {
     start: i64,
     /// The search looks for the first record with this timestamp or a later one.
     timestamp: i64,
-    /// Whether the first place may have a larger timestamp, which is then the one to find. Its largest known timestamp belongs to a deleted
-    /// record.
+    /// Whether the first place may have a larger timestamp, which is then the one to find. Its
+    /// largest known timestamp belongs to a deleted record.
     may_have_larger: bool,
     places: Vec<Place>,
     changes: u64,
@@ -48,7 +48,8 @@ enum Place {
 }
 
 impl Place {
-    /// Returns the batches from `start` on. Some batches whose timestamps are all before `timestamp` are skipped.
+    /// Returns the batches from `start` on. Some batches whose timestamps are all before
+    /// `timestamp` are skipped.
     fn slice(
         &mut self,
         directory: &Path,
@@ -110,7 +111,8 @@ impl TimeSearch {
     }
 }
 
-/// Returns the first record of the batch at `position` that has an offset of at least `start` and a timestamp of at least `timestamp`.
+/// Returns the first record of the batch at `position` that has an offset of at least `start` and a
+/// timestamp of at least `timestamp`.
 fn find_record(
     slice: &ReadSlice,
     position: u64,
@@ -135,8 +137,8 @@ fn find_record(
 }
 
 impl Log {
-    /// Starts a search for the first record with `timestamp` or a later one, or with the largest timestamp if that is `None`. Does not read
-    /// complete segments.
+    /// Starts a search for the first record with `timestamp` or a later one, or with the largest
+    /// timestamp if that is `None`. Does not read complete segments.
     pub fn search_by_time(&mut self, timestamp: Option<i64>) -> Result<TimeSearch, LogError> {
         let first = self.segment_at(self.start);
         let (timestamp, may_have_larger) =
@@ -165,8 +167,8 @@ impl Log {
         })
     }
 
-    /// Returns the largest known timestamp of the segments from `first` on, and whether the first segment may have a larger one: its
-    /// largest known timestamp may belong to a deleted record.
+    /// Returns the largest known timestamp of the segments from `first` on, and whether the first
+    /// segment may have a larger one: its largest known timestamp may belong to a deleted record.
     fn largest_timestamp(&self, first: usize) -> (i64, bool) {
         let largest = self.segments[first..].iter().filter_map(|segment| segment.largest);
         let left = largest.filter(|(_, offset)| *offset >= self.start);

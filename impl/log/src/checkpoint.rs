@@ -1,5 +1,5 @@
-//! Kafka's small text files: offset checkpoints, `leader-epoch-checkpoint`, `partition.metadata` and `.kafka_cleanshutdown`. Each is
-//! replaced atomically and durably.
+//! Kafka's small text files: offset checkpoints, `leader-epoch-checkpoint`, `partition.metadata`
+//! and `.kafka_cleanshutdown`. Each is replaced atomically and durably.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -45,7 +45,8 @@ fn malformed(path: &Path, problem: impl Into<String>) -> CheckpointError {
     CheckpointError::Malformed { file: path.display().to_string(), problem: problem.into() }
 }
 
-/// Reads the entries of a checkpoint: a version line (0), a count line, then one entry per line. A missing or empty file has no entries.
+/// Reads the entries of a checkpoint: a version line (0), a count line, then one entry per line. A
+/// missing or empty file has no entries.
 fn read_entries<T>(
     path: &Path,
     parse: impl Fn(&str) -> Option<T>,
@@ -158,14 +159,15 @@ struct CleanShutdown {
     broker_epoch: i64,
 }
 
-/// Marks a log directory as cleanly shut down by the broker with this epoch, or -1 if it never had one.
+/// Marks a log directory as cleanly shut down by the broker with this epoch, or -1 if it never had
+/// one.
 pub fn write_clean_shutdown(log_dir: &Path, broker_epoch: i64) -> Result<(), DiskError> {
     let text = format!("{{\"version\":0,\"brokerEpoch\":{broker_epoch}}}");
     disk::replace(&log_dir.join(CLEAN_SHUTDOWN), text.as_bytes())
 }
 
-/// Removes the marker of a clean shutdown. Returns its broker epoch (-1 if the file has none), or `None` after a crash. The removal is
-/// durable, so that a later crash is detected.
+/// Removes the marker of a clean shutdown. Returns its broker epoch (-1 if the file has none), or
+/// `None` after a crash. The removal is durable, so that a later crash is detected.
 pub fn take_clean_shutdown(log_dir: &Path) -> Result<Option<i64>, DiskError> {
     let path = log_dir.join(CLEAN_SHUTDOWN);
     let bytes = match disk::read(&path) {

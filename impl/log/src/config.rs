@@ -5,7 +5,8 @@
 pub struct LogConfig {
     /// `segment.bytes`: a segment that would grow past this is rolled.
     pub segment_bytes: u32,
-    /// `segment.ms`: maximum time between the first and the next batch of a segment. A later batch rolls it.
+    /// `segment.ms`: maximum time between the first and the next batch of a segment. A later batch
+    /// rolls it.
     pub segment_ms: i64,
     /// `segment.index.bytes`: maximum size of an index file.
     pub index_bytes: u32,
@@ -17,7 +18,8 @@ pub struct LogConfig {
     pub flush_ms: i64,
     /// `retention.ms`: segments older than this are deleted; -1 for no limit.
     pub retention_ms: i64,
-    /// `retention.bytes`: the oldest segments are deleted while the log is larger than this; -1 for no limit.
+    /// `retention.bytes`: the oldest segments are deleted while the log is larger than this; -1 for
+    /// no limit.
     pub retention_bytes: i64,
 }
 

@@ -17,7 +17,8 @@ pub(crate) struct Epochs {
 }
 
 impl Epochs {
-    /// Creates the epochs from the entries of a checkpoint. Returns the first entry that does not ascend as an error.
+    /// Creates the epochs from the entries of a checkpoint. Returns the first entry that does not
+    /// ascend as an error.
     pub(crate) fn from_entries(entries: Vec<(i32, i64)>) -> Result<Self, (i32, i64)> {
         for pair in entries.windows(2) {
             if pair[1].0 <= pair[0].0 || pair[1].1 <= pair[0].1 {
@@ -41,8 +42,9 @@ impl Epochs {
         after.checked_sub(1).map(|index| self.entries[index].0)
     }
 
-    /// Returns the last epoch that is not after `epoch`, and its end offset, in a log that ends at `end`. An epoch before the first one
-    /// ends at the log start offset. Returns `None` for an epoch after the last one.
+    /// Returns the last epoch that is not after `epoch`, and its end offset, in a log that ends at
+    /// `end`. An epoch before the first one ends at the log start offset. Returns `None` for an
+    /// epoch after the last one.
     fn end_of(&self, epoch: i32, end: i64) -> Option<(i32, i64)> {
         if self.latest() == Some(epoch) {
             return Some((epoch, end));
@@ -53,7 +55,8 @@ impl Epochs {
         Some((last, *next_start))
     }
 
-    /// The same as [`end_of`](Self::end_of) for a log whose leader is in epoch `current`, which may not have any records yet.
+    /// The same as [`end_of`](Self::end_of) for a log whose leader is in epoch `current`, which may
+    /// not have any records yet.
     fn end_of_epoch(&self, end: i64, epoch: i32, current: i32) -> Option<(i32, i64)> {
         if epoch < 0 {
             return None;
@@ -75,8 +78,9 @@ impl Epochs {
         }
     }
 
-    /// Sets the start offset of `epoch` and removes contradicting entries. Epochs may therefore decrease, for example after the metadata
-    /// log was restored from a backup. Returns whether anything changed.
+    /// Sets the start offset of `epoch` and removes contradicting entries. Epochs may therefore
+    /// decrease, for example after the metadata log was restored from a backup. Returns whether
+    /// anything changed.
     pub(crate) fn assign(&mut self, epoch: i32, start: i64) -> bool {
         if epoch < 0 || self.entries.last().is_some_and(|(e, s)| *e == epoch && *s <= start) {
             return false;
@@ -103,7 +107,8 @@ impl Epochs {
         changed
     }
 
-    /// Removes the epochs that end at `start` or before. The epoch that contains `start` then begins there.
+    /// Removes the epochs that end at `start` or before. The epoch that contains `start` then
+    /// begins there.
     pub(crate) fn truncate_from_start(&mut self, start: i64) -> bool {
         let after = self.entries.partition_point(|(_, s)| *s <= start);
         let Some(holding) = after.checked_sub(1) else {
@@ -116,7 +121,8 @@ impl Epochs {
     }
 }
 
-/// Returns what [`Log::end_of_epoch`] returns for a log that ends at `end` and has these [boundaries](Log::epoch_boundaries).
+/// Returns what [`Log::end_of_epoch`] returns for a log that ends at `end` and has these
+/// [boundaries](Log::epoch_boundaries).
 pub fn end_of_epoch(
     boundaries: &[(i32, i64)],
     end: i64,
@@ -137,13 +143,15 @@ impl Log {
         self.epochs.epoch_at(offset)
     }
 
-    /// Returns the last leader epoch that is not after `epoch`, and its end offset (`OffsetForLeaderEpoch`), or `None` if the log does not
-    /// contain it. The leader is in epoch `current`, which may not have any records yet.
+    /// Returns the last leader epoch that is not after `epoch`, and its end offset
+    /// (`OffsetForLeaderEpoch`), or `None` if the log does not contain it. The leader is in epoch
+    /// `current`, which may not have any records yet.
     pub fn end_of_epoch(&self, epoch: i32, current: i32) -> Option<(i32, i64)> {
         self.epochs.end_of_epoch(self.end, epoch, current)
     }
 
-    /// Starts the leader epoch `epoch` at the log end offset, durably. A leader calls this before it appends in a new epoch.
+    /// Starts the leader epoch `epoch` at the log end offset, durably. A leader calls this before
+    /// it appends in a new epoch.
     pub fn assign_epoch(&mut self, epoch: i32) -> Result<(), LogError> {
         self.assign_epoch_at(epoch, self.end)
     }
@@ -162,8 +170,9 @@ impl Log {
         Ok(())
     }
 
-    /// Adds the epoch of a batch that is about to be appended. A message of a format without epochs removes all entries, as in Kafka: a
-    /// follower must not request an epoch that its leader does not know.
+    /// Adds the epoch of a batch that is about to be appended. A message of a format without epochs
+    /// removes all entries, as in Kafka: a follower must not request an epoch that its leader does
+    /// not know.
     pub(crate) fn assign_epoch_of(&mut self, header: &StoredHeader) -> Result<(), LogError> {
         if let Some(batch) = header.batch() {
             return self.assign_epoch_at(batch.leader_epoch, batch.base_offset);
@@ -187,9 +196,10 @@ impl Log {
         Ok(())
     }
 
-    /// Writes the epochs after some were removed. On a full disk this is done later: the file is written before records are appended, so it
-    /// contains all of their epochs. Until the next append, its additional entries are beyond the log end offset or before the log start
-    /// offset, and are removed when the log is opened.
+    /// Writes the epochs after some were removed. On a full disk this is done later: the file is
+    /// written before records are appended, so it contains all of their epochs. Until the next
+    /// append, its additional entries are beyond the log end offset or before the log start offset,
+    /// and are removed when the log is opened.
     pub(crate) fn epochs_dropped(&mut self) -> Result<(), DiskError> {
         let written = self.write_epochs();
         self.epochs_unwritten = written.is_err();

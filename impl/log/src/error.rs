@@ -5,10 +5,12 @@ use std::path::PathBuf;
 use crate::checkpoint::{CLEAN_SHUTDOWN, CheckpointError, RECOVERY_POINT};
 use crate::disk::DiskError;
 
-/// Why an operation on a log failed. The log is unchanged, unless the error is [`Disk`](LogError::Disk).
+/// Why an operation on a log failed. The log is unchanged, unless the error is
+/// [`Disk`](LogError::Disk).
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// A disk operation failed. After a failed write or flush the content of the disk is unknown: stop using the log directory.
+    /// A disk operation failed. After a failed write or flush the content of the disk is unknown:
+    /// stop using the log directory.
     #[error(transparent)]
     Disk(#[from] DiskError),
     /// A checkpoint file is damaged.
@@ -24,7 +26,8 @@ pub enum LogError {
         /// What is wrong with it.
         problem: String,
     },
-    /// The segment begins with a batch of a format before Kafka 0.11. This error is no longer returned.
+    /// The segment begins with a batch of a format before Kafka 0.11. This error is no longer
+    /// returned.
     #[deprecated(note = "message formats 0 and 1 are read")]
     #[error("{} has record batches with magic {magic}", .path.display())]
     OldFormat {
@@ -33,7 +36,8 @@ pub enum LogError {
         /// Its magic, 0 or 1.
         magic: i8,
     },
-    /// Kafka was stopped while it replaced segments by compacted ones, and one of the compacted ones is damaged.
+    /// Kafka was stopped while it replaced segments by compacted ones, and one of the compacted
+    /// ones is damaged.
     #[error(
         "{} is damaged, and the segments that it was compacted from are gone. Restore it; or, to keep what is whole of it, \
          remove .swap from its name.",
@@ -53,7 +57,8 @@ pub enum LogError {
         /// The log end offset.
         end: i64,
     },
-    /// The bytes to append are not complete record batches, or have a format that this log does not accept.
+    /// The bytes to append are not complete record batches, or have a format that this log does not
+    /// accept.
     #[error("not record batches: at byte {position}: {problem}")]
     Malformed {
         /// The position of the expected batch.

@@ -1,7 +1,9 @@
-//! A segment's two sparse indexes: `.index` (offset to position) and `.timeindex` (timestamp to offset).
+//! A segment's two sparse indexes: `.index` (offset to position) and `.timeindex` (timestamp to
+//! offset).
 //!
-//! The indexes of the active segment are in memory. They are written to their files when the segment is rolled or closed, and rebuilt from
-//! the segment after a crash. The indexes of a sealed segment are searched in their files.
+//! The indexes of the active segment are in memory. They are written to their files when the
+//! segment is rolled or closed, and rebuilt from the segment after a crash. The indexes of a sealed
+//! segment are searched in their files.
 
 use std::path::{Path, PathBuf};
 
@@ -46,8 +48,8 @@ impl Indexes {
             || self.times.len() as u64 + 1 >= max_bytes / TIME_ENTRY
     }
 
-    /// Writes the new entries to both files and truncates the files to their entries. Does not flush them. Returns whether there were new
-    /// entries.
+    /// Writes the new entries to both files and truncates the files to their entries. Does not
+    /// flush them. Returns whether there were new entries.
     pub(crate) fn write(&self, paths: &Paths) -> Result<bool, DiskError> {
         let mut bytes = Vec::new();
         for (last, position) in &self.offsets[self.stored.0..] {
@@ -64,7 +66,8 @@ impl Indexes {
         Ok(self.stored != (self.offsets.len(), self.times.len()))
     }
 
-    /// Reads both files of a segment of `size` bytes. Returns `None` if one is missing or is not in the state of a clean shutdown.
+    /// Reads both files of a segment of `size` bytes. Returns `None` if one is missing or is not in
+    /// the state of a clean shutdown.
     pub(crate) fn read(paths: &Paths, size: u32) -> Result<Option<Self>, DiskError> {
         let (Some(offsets), Some(times)) = (read_all(&paths.offsets)?, read_all(&paths.times)?)
         else {
@@ -133,8 +136,8 @@ impl Paths {
         disk::open_or_create(&self.times)?.set_len(max_bytes / TIME_ENTRY * TIME_ENTRY)
     }
 
-    /// Searches a sealed segment's `.index`: returns the relative last offset and the position of the last indexed batch whose last offset
-    /// is at most `relative`, or `None` if there is none.
+    /// Searches a sealed segment's `.index`: returns the relative last offset and the position of
+    /// the last indexed batch whose last offset is at most `relative`, or `None` if there is none.
     pub(crate) fn entry_up_to(&self, relative: u32) -> Result<Option<(u32, u32)>, DiskError> {
         let file = disk::open(&self.offsets)?;
         let entry = |index: u64| {
@@ -146,7 +149,8 @@ impl Paths {
         after.checked_sub(1).map(entry).transpose()
     }
 
-    /// Searches a sealed segment's `.index`: returns the relative last offset of the first indexed batch at `position` or after.
+    /// Searches a sealed segment's `.index`: returns the relative last offset of the first indexed
+    /// batch at `position` or after.
     pub(crate) fn offset_from(&self, position: u32) -> Result<Option<u32>, DiskError> {
         let file = disk::open(&self.offsets)?;
         let entry = |index: u64| {
@@ -159,7 +163,8 @@ impl Paths {
         if index < count { Ok(Some(entry(index)?.0)) } else { Ok(None) }
     }
 
-    /// Searches a sealed segment's `.timeindex`: returns the relative offset of its last entry below `timestamp`, or 0 if there is none.
+    /// Searches a sealed segment's `.timeindex`: returns the relative offset of its last entry
+    /// below `timestamp`, or 0 if there is none.
     pub(crate) fn offset_before(&self, timestamp: i64) -> Result<u32, DiskError> {
         let file = disk::open(&self.times)?;
         let entry = |index: u64| {
@@ -171,8 +176,9 @@ impl Paths {
         after.checked_sub(1).map_or(Ok(0), |i| Ok(entry(i)?.1))
     }
 
-    /// Returns the largest timestamp of a sealed segment of `size` bytes (-1 if no batch has one) and the relative offset of its batch.
-    /// Returns `None` if a file is missing or cannot belong to a sealed segment.
+    /// Returns the largest timestamp of a sealed segment of `size` bytes (-1 if no batch has one)
+    /// and the relative offset of its batch. Returns `None` if a file is missing or cannot belong
+    /// to a sealed segment.
     pub(crate) fn check_sealed(&self, size: u32) -> Result<Option<(i64, u32)>, DiskError> {
         let (offsets, times) = match (disk::open(&self.offsets), disk::open(&self.times)) {
             (Err(e), _) | (_, Err(e)) if e.is_not_found() => return Ok(None),
@@ -186,7 +192,8 @@ impl Paths {
             let mut bytes = [0; OFFSET_ENTRY as usize];
             offsets.read_exact_at(&mut bytes, last)?;
             let (_, position) = offset_entry(bytes);
-            // The first batch has no entry, so position 0 is invalid. A file that was not truncated to its entries ends in zeros.
+            // The first batch has no entry, so position 0 is invalid. A file that was not truncated
+            // to its entries ends in zeros.
             if position == 0 || position >= size {
                 return Ok(None);
             }
@@ -206,7 +213,8 @@ impl Paths {
     }
 }
 
-/// Returns the first of `count` indexes for which `holds` is false. `holds` must be true for all before it.
+/// Returns the first of `count` indexes for which `holds` is false. `holds` must be true for all
+/// before it.
 pub(crate) fn partition_point(
     count: u64,
     mut holds: impl FnMut(u64) -> Result<bool, DiskError>,

@@ -1,7 +1,8 @@
-//! Completes or reverts operations that were interrupted by a shutdown or crash: deleted files (`.deleted`) and compacted segments. Kafka's
-//! cleaner writes compacted segments as `.cleaned` and renames them to `.swap` once they are flushed, the newest first. Then it removes the
-//! segments that they replace, the oldest first, and removes the suffix. A `.swap` at or after a `.cleaned` has therefore not replaced
-//! anything yet. Any other `.swap` is completed.
+//! Completes or reverts operations that were interrupted by a shutdown or crash: deleted files
+//! (`.deleted`) and compacted segments. Kafka's cleaner writes compacted segments as `.cleaned` and
+//! renames them to `.swap` once they are flushed, the newest first. Then it removes the segments
+//! that they replace, the oldest first, and removes the suffix. A `.swap` at or after a `.cleaned`
+//! has therefore not replaced anything yet. Any other `.swap` is completed.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -43,8 +44,8 @@ impl SegmentFile {
     }
 }
 
-/// Completes or reverts interrupted operations and returns the base offsets of the segments, ascending. After a power loss at any point,
-/// the next start continues.
+/// Completes or reverts interrupted operations and returns the base offsets of the segments,
+/// ascending. After a power loss at any point, the next start continues.
 pub(crate) fn settle(directory: &Path) -> Result<Vec<i64>, LogError> {
     let mut found = files(directory)?;
     if found.iter().any(|file| !file.mark.is_empty()) {
@@ -69,7 +70,8 @@ fn settle_marked(directory: &Path, mut found: Vec<SegmentFile>) -> Result<(), Lo
     if let Some(first) = cleaned.iter().map(|file| file.base).min() {
         let unfinished: Vec<_> = swapped.extract_if(.., |file| file.base >= first).collect();
         remove_all(&unfinished)?;
-        // Flushed before the `.cleaned` files are removed: without these, a remaining `.swap` would look complete.
+        // Flushed before the `.cleaned` files are removed: without these, a remaining `.swap` would
+        // look complete.
         disk::sync_dir(directory)?;
         remove_all(&cleaned)?;
     }
@@ -86,8 +88,8 @@ fn finish(directory: &Path, swapped: Vec<SegmentFile>) -> Result<(), LogError> {
                 let (first, last) = replaced.unwrap_or((log.base, end));
                 replaced = Some((first.min(log.base), last.max(end)));
             }
-            // The old segments still exist, because the oldest one is removed first. An empty or damaged new segment can be removed without
-            // losing records.
+            // The old segments still exist, because the oldest one is removed first. An empty or
+            // damaged new segment can be removed without losing records.
             None if disk::exists(&logs[0].place())? => {
                 // An index without a log would look as if its log had been renamed already.
                 remove_all(&indexes)?;
@@ -98,7 +100,8 @@ fn finish(directory: &Path, swapped: Vec<SegmentFile>) -> Result<(), LogError> {
             None => return Err(LogError::UnfinishedSwap(log.path.clone())),
         }
     }
-    // Each step is flushed before the next one, so that an old segment cannot reappear beside a new one.
+    // Each step is flushed before the next one, so that an old segment cannot reappear beside a new
+    // one.
     for log in &logs {
         disk::open(&log.path)?.sync()?;
     }
@@ -111,7 +114,8 @@ fn finish(directory: &Path, swapped: Vec<SegmentFile>) -> Result<(), LogError> {
         remove_all(&old)?;
         disk::sync_dir(directory)?;
     }
-    // The log is renamed first: an index without the suffix beside a log with it would be mistaken for an old one.
+    // The log is renamed first: an index without the suffix beside a log with it would be mistaken
+    // for an old one.
     for files in [&logs, &indexes] {
         for file in files {
             disk::rename(&file.path, &file.place())?;
@@ -121,7 +125,8 @@ fn finish(directory: &Path, swapped: Vec<SegmentFile>) -> Result<(), LogError> {
     Ok(())
 }
 
-/// Returns the offset after the last batch of a compacted segment, or `None` if it is empty or damaged.
+/// Returns the offset after the last batch of a compacted segment, or `None` if it is empty or
+/// damaged.
 fn end_of(path: &Path) -> Result<Option<i64>, LogError> {
     let file = disk::open(path)?;
     let len = file.len()? as usize;

@@ -1,10 +1,10 @@
-//! Reads and writes Kafka's files in exactly the format of Kafka 4.2: segments with their indexes, recovery, checkpoints, snapshots,
-//! `meta.properties`, `quorum-state`.
+//! Reads and writes Kafka's files in exactly the format of Kafka 4.2: segments with their indexes,
+//! recovery, checkpoints, snapshots, `meta.properties`, `quorum-state`.
 //!
 //! # Compatibility
 //!
-//! Public items keep their names in later releases. Errors may get new variants; [`LogConfig`], [`Known`] and [`Recovery`] may get new
-//! fields. Create them with `..Default::default()`.
+//! Public items keep their names in later releases. Errors may get new variants; [`LogConfig`],
+//! [`Known`] and [`Recovery`] may get new fields. Create them with `..Default::default()`.
 
 mod batches;
 mod by_time;

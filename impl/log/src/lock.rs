@@ -27,14 +27,16 @@ pub enum LockError {
     Disk(#[from] DiskError),
 }
 
-/// The directories that this process has locked. POSIX record locks belong to the process, and closing any descriptor of the file releases
-/// them. The lock file of a directory in this set must therefore not be opened again.
+/// The directories that this process has locked. POSIX record locks belong to the process, and
+/// closing any descriptor of the file releases them. The lock file of a directory in this set must
+/// therefore not be opened again.
 static HELD: Mutex<Option<HashSet<PathBuf>>> = Mutex::new(None);
 
-/// An exclusive lock on a log directory. Dropping it releases the lock and leaves the file behind, as a killed process does. Use
-/// [`release`](DirLock::release) for a clean shutdown.
+/// An exclusive lock on a log directory. Dropping it releases the lock and leaves the file behind,
+/// as a killed process does. Use [`release`](DirLock::release) for a clean shutdown.
 ///
-/// It is the lock that Java's `FileChannel.tryLock` takes (`fcntl`), so that Kafka and this node exclude each other.
+/// It is the lock that Java's `FileChannel.tryLock` takes (`fcntl`), so that Kafka and this node
+/// exclude each other.
 #[derive(Debug)]
 pub struct DirLock {
     file: Option<File>,
@@ -54,7 +56,8 @@ impl DirLock {
         let file = loop {
             let file = disk::open_or_create(&path)?;
             match fcntl_lock(file.as_std(), FlockOperation::NonBlockingLockExclusive) {
-                // The previous owner removes the file when it shuts down. A lock on a removed file does not exclude other processes.
+                // The previous owner removes the file when it shuts down. A lock on a removed file
+                // does not exclude other processes.
                 Ok(()) if !file.is_at(&path)? => {}
                 Ok(()) => break file,
                 Err(Errno::AGAIN | Errno::ACCESS) => {
@@ -82,8 +85,8 @@ impl DirLock {
 impl Drop for DirLock {
     fn drop(&mut self) {
         let mut held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
-        // The file must be closed before the directory is removed from the set: closing it releases every lock that the process has on the
-        // file.
+        // The file must be closed before the directory is removed from the set: closing it releases
+        // every lock that the process has on the file.
         self.file = None;
         if let Some(held) = held.as_mut() {
             held.remove(&self.directory);

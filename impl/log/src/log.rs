@@ -19,7 +19,8 @@ use crate::producers;
 use crate::segment::{Segment, log_path};
 use crate::transactions::{Marker, Transactions};
 
-/// A replica's log. It has a single writer. [`ReadSlice`](crate::ReadSlice) and [`FlushHandle`] can be used without access to the log.
+/// A replica's log. It has a single writer. [`ReadSlice`](crate::ReadSlice) and [`FlushHandle`] can
+/// be used without access to the log.
 ///
 /// Offsets count records. An end offset is exclusive. Times are in ms since 1970.
 #[derive(Debug)]
@@ -27,11 +28,12 @@ pub struct Log {
     pub(crate) directory: PathBuf,
     pub(crate) config: Arc<LogConfig>,
     pub(crate) topic_id: Option<TopicId>,
-    /// Whether this is the metadata log. Its epochs never decrease, because votes are compared by them, and its offsets have no gaps. The
-    /// log of a partition accepts any complete batch.
+    /// Whether this is the metadata log. Its epochs never decrease, because votes are compared by
+    /// them, and its offsets have no gaps. The log of a partition accepts any complete batch.
     pub(crate) is_metadata: bool,
-    /// Whether the directory and its files exist. They are created with the first record: most partitions of a cluster are empty for a long
-    /// time, and creating files is the main cost of a new partition.
+    /// Whether the directory and its files exist. They are created with the first record: most
+    /// partitions of a cluster are empty for a long time, and creating files is the main cost of a
+    /// new partition.
     pub(crate) has_files: bool,
     /// The segments, ascending and never empty. The last one is active.
     pub(crate) segments: Vec<Segment>,
@@ -41,13 +43,15 @@ pub struct Log {
     pub(crate) flushed_at: i64,
     /// Whether the directory has entries that a power loss would remove.
     pub(crate) directory_unflushed: bool,
-    /// The number of truncations. A flush that began before a truncation does not cover records that are appended after it.
+    /// The number of truncations. A flush that began before a truncation does not cover records
+    /// that are appended after it.
     pub(crate) truncations: u64,
-    /// The number of changes of complete segments or of the log start offset. The result of a search that began before such a change may be
-    /// outdated.
+    /// The number of changes of complete segments or of the log start offset. The result of a
+    /// search that began before such a change may be outdated.
     pub(crate) changes: u64,
     pub(crate) epochs: Epochs,
-    /// Whether the epochs could not be written because the disk was full. They must be written before the next append.
+    /// Whether the epochs could not be written because the disk was full. They must be written
+    /// before the next append.
     pub(crate) epochs_unwritten: bool,
     pub(crate) producers: producer::State,
     pub(crate) transactions: Transactions,
@@ -66,7 +70,8 @@ pub struct Appended {
     pub first_offset: i64,
     /// The log end offset.
     pub end_offset: i64,
-    /// Whether a new segment was started. This is a good time to flush the log and then to write the recovery point.
+    /// Whether a new segment was started. This is a good time to flush the log and then to write
+    /// the recovery point.
     pub rolled: bool,
 }
 
@@ -87,14 +92,15 @@ enum PathOrFile {
 }
 
 impl FlushHandle {
-    /// Flushes everything below [`up_to`](Self::up_to) to the disk. After an error the content of the disk is unknown: do not retry, stop
-    /// using the log directory.
+    /// Flushes everything below [`up_to`](Self::up_to) to the disk. After an error the content of
+    /// the disk is unknown: do not retry, stop using the log directory.
     pub fn sync(&self) -> Result<(), DiskError> {
         for file in &self.files {
             match file {
                 PathOrFile::File(file) => file.sync()?,
                 PathOrFile::Path(path) => match disk::open(path) {
-                    // Retention has deleted the segment in the meantime, or the file could not be created on a full disk.
+                    // Retention has deleted the segment in the meantime, or the file could not be
+                    // created on a full disk.
                     Err(e) if e.is_not_found() => {}
                     file => file?.sync()?,
                 },
@@ -110,8 +116,9 @@ impl FlushHandle {
 }
 
 impl Log {
-    /// Creates an empty log for a new replica. `epoch` is the leader epoch if this replica is the first leader. The directory is created
-    /// with the first record or the first [`flush`](Self::flush). Replaces the files of a previous failed attempt, but never records.
+    /// Creates an empty log for a new replica. `epoch` is the leader epoch if this replica is the
+    /// first leader. The directory is created with the first record or the first
+    /// [`flush`](Self::flush). Replaces the files of a previous failed attempt, but never records.
     pub fn create(
         directory: &Path,
         topic_id: TopicId,
@@ -184,8 +191,9 @@ impl Log {
         self.topic_id
     }
 
-    /// Writes the topic id to `partition.metadata`, durably, if it has none. It may be missing after a power loss during the creation of
-    /// the partition, or if the log was created by Kafka before 2.8.
+    /// Writes the topic id to `partition.metadata`, durably, if it has none. It may be missing
+    /// after a power loss during the creation of the partition, or if the log was created by Kafka
+    /// before 2.8.
     pub fn assign_topic_id(&mut self, topic_id: TopicId) -> Result<(), LogError> {
         if self.topic_id.is_none() {
             let text = checkpoint::partition_metadata_text(topic_id);
@@ -240,8 +248,8 @@ impl Log {
         &mut self.producers
     }
 
-    /// Removes the producers that have not appended anything since `before`, except those with an open transaction
-    /// (`producer.id.expiration.ms`).
+    /// Removes the producers that have not appended anything since `before`, except those with an
+    /// open transaction (`producer.id.expiration.ms`).
     pub fn expire_producers(&mut self, before: i64) {
         self.producers.expire(before);
     }
@@ -257,9 +265,10 @@ impl Log {
         self.segments[active].seal(&self.directory)
     }
 
-    /// Appends complete batches that have their offsets and epochs. The first one must begin at the log end offset, and each one must
-    /// follow the previous one. Epochs must not decrease in the metadata log; in other logs the latest one counts. CRCs are not checked.
-    /// `now` is used to roll segments by time.
+    /// Appends complete batches that have their offsets and epochs. The first one must begin at the
+    /// log end offset, and each one must follow the previous one. Epochs must not decrease in the
+    /// metadata log; in other logs the latest one counts. CRCs are not checked. `now` is used to
+    /// roll segments by time.
     pub fn append(&mut self, batches: &[u8], now: i64) -> Result<Appended, LogError> {
         self.append_batches(batches, now, false)
     }
@@ -322,7 +331,8 @@ impl Log {
             self.roll(now)?;
         }
         let checked = || headers(batches).filter_map(Result::ok).map(|(_, header)| header);
-        // The epochs are written before the batches. The append can then still fail without changing the log.
+        // The epochs are written before the batches. The append can then still fail without
+        // changing the log.
         for header in checked() {
             self.assign_epoch_of(&header)?;
         }
@@ -340,12 +350,14 @@ impl Log {
         Ok(Appended { first_offset, end_offset: end, rolled })
     }
 
-    /// Appends batches that were fetched from a leader. Unlike [`append`](Self::append), it checks each CRC and ignores an incomplete last
-    /// batch, because a response may end in the middle of a batch. In a partition, offsets may be missing because of compaction on the
-    /// leader, and the batches may be larger than a segment in total.
+    /// Appends batches that were fetched from a leader. Unlike [`append`](Self::append), it checks
+    /// each CRC and ignores an incomplete last batch, because a response may end in the middle of a
+    /// batch. In a partition, offsets may be missing because of compaction on the leader, and the
+    /// batches may be larger than a segment in total.
     pub fn append_as_follower(&mut self, batches: &[u8], now: i64) -> Result<Appended, LogError> {
         let limit = if self.is_metadata { usize::MAX } else { self.config.segment_bytes as usize };
-        // The size of the complete batches, and the positions at which to split them so that each part fits into a segment.
+        // The size of the complete batches, and the positions at which to split them so that each
+        // part fits into a segment.
         let (mut whole, mut begun, mut cuts) = (0, 0, Vec::new());
         for header in headers(batches) {
             let (position, header) = match header {
@@ -366,7 +378,8 @@ impl Log {
             }
         }
         let may_skip = !self.is_metadata;
-        // If the log start offset is inside of a batch, the complete batch is appended and the log start offset is unchanged.
+        // If the log start offset is inside of a batch, the complete batch is appended and the log
+        // start offset is unchanged.
         let start = self.start;
         if let Some(Ok((_, StoredHeader::Batch(first)))) = headers(&batches[..whole]).next()
             && start == self.end
@@ -401,8 +414,8 @@ impl Log {
 
     /// Starts a new active segment at the log end offset.
     pub(crate) fn roll(&mut self, now: i64) -> Result<(), LogError> {
-        // The snapshot and the indexes can be rebuilt from the batches. They may be missing, so that retention can delete segments on a
-        // full disk.
+        // The snapshot and the indexes can be rebuilt from the batches. They may be missing, so
+        // that retention can delete segments on a full disk.
         ignore_full_disk(self.write_snapshot().map(drop))?;
         let segment = Segment::create(&self.directory, self.end, &self.config, now)?;
         if let Err(e) = ignore_full_disk(self.seal_active()) {
@@ -430,8 +443,8 @@ impl Log {
                 || now - self.flushed_at >= self.config.flush_ms)
     }
 
-    /// Prepares a flush of everything appended so far. Call [`FlushHandle::sync`] without a lock on the log, then pass the handle to
-    /// [`flushed`](Self::flushed).
+    /// Prepares a flush of everything appended so far. Call [`FlushHandle::sync`] without a lock on
+    /// the log, then pass the handle to [`flushed`](Self::flushed).
     pub fn flush_handle(&mut self) -> Result<FlushHandle, LogError> {
         self.make()?;
         // The recovery point may advance beyond the sealed segments, which are then not read again.
@@ -498,7 +511,8 @@ impl Log {
         Ok(self.flushed(&flush, now))
     }
 
-    /// Closes the log cleanly. The next start does not scan it if the directory is marked as cleanly shut down.
+    /// Closes the log cleanly. The next start does not scan it if the directory is marked as
+    /// cleanly shut down.
     pub fn close(mut self, now: i64) -> Result<(), LogError> {
         if !self.has_files {
             return Ok(());
@@ -509,12 +523,14 @@ impl Log {
             self.write_epochs()?;
         }
         for segment in &mut self.segments {
-            // The indexes of a complete segment may not have been written because the disk was full.
+            // The indexes of a complete segment may not have been written because the disk was
+            // full.
             segment.seal(&self.directory)?;
         }
         self.transactions.store(&self.directory, i64::MAX)?;
         let snapshot = self.write_snapshot()?;
-        // After a clean shutdown, the next start assumes that the directory's entries are durable, even if the log is empty.
+        // After a clean shutdown, the next start assumes that the directory's entries are durable,
+        // even if the log is empty.
         if self.flushed < self.end
             || self.segments.iter().any(|segment| segment.indexes_unflushed)
             || self.directory_unflushed
@@ -528,8 +544,9 @@ impl Log {
         Ok(())
     }
 
-    /// Deletes the log: renames its directory, if it exists, to a name that ends in `-delete`, and returns the new path. The files are
-    /// removed later ([`disk::remove_dir`], `file.delete.delay.ms`), or after the next start.
+    /// Deletes the log: renames its directory, if it exists, to a name that ends in `-delete`, and
+    /// returns the new path. The files are removed later ([`disk::remove_dir`],
+    /// `file.delete.delay.ms`), or after the next start.
     pub fn delete(mut self) -> Result<Option<PathBuf>, LogError> {
         self.settle()?;
         if !self.has_files {
@@ -540,8 +557,9 @@ impl Log {
         Ok(Some(partition_dir::rename(&self.directory, "-delete")?))
     }
 
-    /// Marks the log as stray because the cluster does not know the replica: renames its directory to a name that ends in `-stray`, and
-    /// returns the new path. Stray directories are never removed automatically.
+    /// Marks the log as stray because the cluster does not know the replica: renames its directory
+    /// to a name that ends in `-stray`, and returns the new path. Stray directories are never
+    /// removed automatically.
     pub fn set_aside(mut self) -> Result<PathBuf, LogError> {
         self.settle()?;
         ignore_full_disk(self.seal_active())?;

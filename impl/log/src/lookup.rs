@@ -13,7 +13,8 @@ use crate::transactions::AbortedTransaction;
 pub struct Fetched {
     /// The batches to return.
     pub slice: Option<ReadSlice>,
-    /// The number of bytes from the offset to the end of its segment, including those that are not returned.
+    /// The number of bytes from the offset to the end of its segment, including those that are not
+    /// returned.
     pub available: usize,
     /// Whether a later segment has records and all of this segment may be read.
     pub continues: bool,
@@ -29,14 +30,16 @@ struct SegmentQuery {
     offset: i64,
     max_bytes: usize,
     min_one_batch: bool,
-    /// Only batches that end at or before this offset are returned. `None` if all of the segment may be read.
+    /// Only batches that end at or before this offset are returned. `None` if all of the segment
+    /// may be read.
     up_to: Option<i64>,
     continues: bool,
     /// The value of [`Log::changes`] at the start of the search.
     changes: u64,
 }
 
-/// A fetch from a complete segment. This may be slow if the segment is not in the page cache. See [`Log::fetch_with`].
+/// A fetch from a complete segment. This may be slow if the segment is not in the page cache. See
+/// [`Log::fetch_with`].
 #[derive(Debug)]
 pub struct FetchSearch {
     directory: PathBuf,
@@ -49,7 +52,8 @@ impl FetchSearch {
     /// Searches for the batches. Needs no lock on the log.
     #[must_use = "the log takes what was found"]
     pub fn run(mut self) -> Self {
-        // After an error the log repeats the search: the segment may have been deleted in the meantime.
+        // After an error the log repeats the search: the segment may have been deleted in the
+        // meantime.
         self.found = self.segment.fetch(&self.directory, &self.segment_query).unwrap_or_default();
         self
     }
@@ -94,10 +98,11 @@ impl Log {
         self.segments.partition_point(|segment| segment.base <= offset).saturating_sub(1)
     }
 
-    /// Returns at most `max_bytes` of one segment, starting with the batch that contains `offset`. Only batches that end at or before
-    /// `up_to` (a high watermark, a last stable offset, or `i64::MAX` for a replica) are returned. The last batch may be incomplete, but
-    /// not the first one: with `min_one_batch` it is returned regardless of its size, otherwise the result is empty if it is too large.
-    /// Returns `None` if there is nothing to read.
+    /// Returns at most `max_bytes` of one segment, starting with the batch that contains `offset`.
+    /// Only batches that end at or before `up_to` (a high watermark, a last stable offset, or
+    /// `i64::MAX` for a replica) are returned. The last batch may be incomplete, but not the first
+    /// one: with `min_one_batch` it is returned regardless of its size, otherwise the result is
+    /// empty if it is too large. Returns `None` if there is nothing to read.
     pub fn read(
         &mut self,
         offset: i64,
@@ -123,7 +128,8 @@ impl Log {
         }
         for index in self.segment_at(offset)..self.segments.len() {
             let query = self.segment_query(index, offset, max_bytes, min_one_batch, up_to);
-            // Compaction may have removed the last records of a segment. Then the offset is in the next one.
+            // Compaction may have removed the last records of a segment. Then the offset is in the
+            // next one.
             if let Some(found) = self.segments[index].fetch(&self.directory, &query)? {
                 return Ok(found);
             }
@@ -131,8 +137,9 @@ impl Log {
         Ok(Fetched::default())
     }
 
-    /// The same as [`fetch`](Self::fetch), but does not read complete segments, so that a lock on the log is held only briefly. If it
-    /// returns `None`, [run](FetchSearch::run) `search` without the lock, then call this again with it.
+    /// The same as [`fetch`](Self::fetch), but does not read complete segments, so that a lock on
+    /// the log is held only briefly. If it returns `None`, [run](FetchSearch::run) `search` without
+    /// the lock, then call this again with it.
     pub fn fetch_with(
         &mut self,
         search: &mut Option<FetchSearch>,
@@ -180,8 +187,9 @@ impl Log {
         }
     }
 
-    /// Returns the aborted transactions that a consumer needs to filter the result of a fetch from `offset`. As in Kafka there may be
-    /// additional ones, because the end of the result is looked up in a sparse index.
+    /// Returns the aborted transactions that a consumer needs to filter the result of a fetch from
+    /// `offset`. As in Kafka there may be additional ones, because the end of the result is looked
+    /// up in a sparse index.
     pub fn aborted_transactions(
         &self,
         offset: i64,
@@ -202,7 +210,8 @@ impl Log {
         Ok(self.transactions.aborted(&self.directory, segment.base, &(offset..end))?)
     }
 
-    /// Returns all batches from the one that contains `offset` up to the current log end offset, for a replay.
+    /// Returns all batches from the one that contains `offset` up to the current log end offset,
+    /// for a replay.
     pub fn batches_from(&mut self, offset: i64) -> Result<Batches, LogError> {
         self.check_range(offset)?;
         let mut slices = Vec::new();

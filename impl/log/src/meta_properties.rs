@@ -1,5 +1,5 @@
-//! `meta.properties`: the cluster, node and directory ids of a log directory (KIP-631, KIP-858), and the consistency rules for the log
-//! directories of a node.
+//! `meta.properties`: the cluster, node and directory ids of a log directory (KIP-631, KIP-858),
+//! and the consistency rules for the log directories of a node.
 
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -22,7 +22,8 @@ pub struct MetaProperties {
     pub version: Version,
     /// The cluster id, an arbitrary string. Always present in version 1.
     pub cluster_id: Option<String>,
-    /// The node id: `node.id` in version 1, where it is always present, and `broker.id` in version 0.
+    /// The node id: `node.id` in version 1, where it is always present, and `broker.id` in
+    /// version 0.
     pub node_id: Option<NodeId>,
     /// The directory id. Missing if the file was written before Kafka 3.7.
     pub directory_id: Option<DirectoryId>,
@@ -68,7 +69,8 @@ pub enum MetaPropertiesError {
 }
 
 impl MetaPropertiesError {
-    /// Returns the error with instructions to repair this node's file after manual changes or a crash.
+    /// Returns the error with instructions to repair this node's file after manual changes or a
+    /// crash.
     fn with_way_out(&self, node_id: NodeId) -> String {
         match self {
             Self::Disk(_) | Self::UnknownVersion(_) => self.to_string(),
@@ -317,8 +319,8 @@ impl Ensemble {
         self.formatted().find_map(|(_, properties)| properties.cluster_id.as_deref())
     }
 
-    /// Checks that the formatted directories are consistent with each other, with `node_id`, and with `cluster_id` if it is given. These
-    /// rules apply to both formatting and starting.
+    /// Checks that the formatted directories are consistent with each other, with `node_id`, and
+    /// with `cluster_id` if it is given. These rules apply to both formatting and starting.
     pub fn verify(&self, cluster_id: Option<&str>, node_id: NodeId) -> Result<(), EnsembleError> {
         let mut cluster_id = cluster_id;
         let mut ids: Vec<(DirectoryId, &Path)> = Vec::new();
@@ -359,8 +361,8 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Checks all requirements for starting a node with these directories. Unreadable directories are offline and do not prevent the start,
-    /// except for the metadata directory.
+    /// Checks all requirements for starting a node with these directories. Unreadable directories
+    /// are offline and do not prevent the start, except for the metadata directory.
     pub fn verify_start(&self, node_id: NodeId) -> Result<(), EnsembleError> {
         for (dir, state) in &self.dirs {
             if let DirState::Unreadable(problem) = state
@@ -387,7 +389,8 @@ impl Ensemble {
             let found = dir.join(METADATA_DIR_NAME);
             if *dir != self.metadata_dir
                 && matches!(state, DirState::Formatted(_))
-                // A data directory whose disk fails becomes offline when its partitions are read. It does not prevent the start.
+                // A data directory whose disk fails becomes offline when its partitions are read.
+                // It does not prevent the start.
                 && disk::exists(&found).unwrap_or(false)
             {
                 return Err(EnsembleError::UnexpectedMetadataLocation {
@@ -399,9 +402,10 @@ impl Ensemble {
         Ok(())
     }
 
-    /// Assigns a new id to each formatted directory that has none and rewrites its file. If that fails, the directory is offline, unless it
-    /// is the metadata directory or the disk is full. Call this after [`verify_start`](Self::verify_start) has succeeded and the
-    /// directories are locked.
+    /// Assigns a new id to each formatted directory that has none and rewrites its file. If that
+    /// fails, the directory is offline, unless it is the metadata directory or the disk is full.
+    /// Call this after [`verify_start`](Self::verify_start) has succeeded and the directories are
+    /// locked.
     pub fn assign_directory_ids(&mut self) -> Result<(), EnsembleError> {
         for (dir, state) in &mut self.dirs {
             let DirState::Formatted(properties) = state else {

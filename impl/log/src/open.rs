@@ -1,4 +1,5 @@
-//! Opens existing logs: by their indexes after a clean shutdown, by reading the segments after a crash.
+//! Opens existing logs: by their indexes after a clean shutdown, by reading the segments after a
+//! crash.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -24,14 +25,16 @@ use crate::transactions::Transactions;
 pub struct Known {
     /// Whether the log directory was shut down cleanly. Always `false` for the metadata log.
     pub clean: bool,
-    /// `recovery-point-offset-checkpoint`: segments below this offset are flushed and are not read again. If this or the start offset is
-    /// beyond the log end offset, the log was longer before. Both checkpoints must then be rewritten before the next append.
+    /// `recovery-point-offset-checkpoint`: segments below this offset are flushed and are not read
+    /// again. If this or the start offset is beyond the log end offset, the log was longer before.
+    /// Both checkpoints must then be rewritten before the next append.
     pub recovery_point: i64,
-    /// `log-start-offset-checkpoint`: the log start offset, unless the first segment begins later. An offset beyond the end of the existing
-    /// records is ignored, so that it does not delete them.
+    /// `log-start-offset-checkpoint`: the log start offset, unless the first segment begins later.
+    /// An offset beyond the end of the existing records is ignored, so that it does not delete
+    /// them.
     pub start_offset: i64,
-    /// Whether this is the metadata log, in which offsets have no gaps and epochs never decrease. Other logs retain every batch with a
-    /// valid checksum.
+    /// Whether this is the metadata log, in which offsets have no gaps and epochs never decrease.
+    /// Other logs retain every batch with a valid checksum.
     pub contiguous: bool,
 }
 
@@ -44,18 +47,20 @@ pub struct Recovery {
     pub damage: Option<String>,
     /// The number of bytes that were truncated.
     pub bytes_lost: u64,
-    /// The first damage in flushed data, if any. It was not truncated, because valid batches follow.
+    /// The first damage in flushed data, if any. It was not truncated, because valid batches
+    /// follow.
     pub damage_kept: Option<String>,
-    /// The log start offset that was ignored because it is beyond the end of the existing records. It must be corrected before the log
-    /// grows up to there, or the next start would use it.
+    /// The log start offset that was ignored because it is beyond the end of the existing records.
+    /// It must be corrected before the log grows up to there, or the next start would use it.
     pub ignored_start: Option<i64>,
 }
 
 impl Log {
-    /// Opens the log in `directory`, which was created by [`create`](Log::create) or Kafka. After a crash it reads the last segment and
-    /// each segment that reaches beyond the recovery point, checks all batches with their CRCs and rebuilds the indexes. The log is
-    /// truncated at the first incomplete or damaged batch. Flushed data is not truncated if valid batches follow it: the damage is left
-    /// unchanged, or is an error if it hides the following batches.
+    /// Opens the log in `directory`, which was created by [`create`](Log::create) or Kafka. After a
+    /// crash it reads the last segment and each segment that reaches beyond the recovery point,
+    /// checks all batches with their CRCs and rebuilds the indexes. The log is truncated at the
+    /// first incomplete or damaged batch. Flushed data is not truncated if valid batches follow it:
+    /// the damage is left unchanged, or is an error if it hides the following batches.
     pub fn open(
         directory: &Path,
         known: Known,
@@ -85,8 +90,8 @@ impl Log {
         if recovery.damage.is_some() {
             disk::sync_dir(directory)?;
         }
-        // The leader of a partition may have started an epoch without any records. In the metadata log only epochs with records count,
-        // because votes are compared by them.
+        // The leader of a partition may have started an epoch without any records. In the metadata
+        // log only epochs with records count, because votes are compared by them.
         epochs.truncate_from_end(end + i64::from(!known.contiguous));
         let mut start = known.start_offset.max(segments[0].base);
         if start > end && segments.iter().any(|segment| segment.size > 0) {
@@ -140,7 +145,8 @@ struct Loader<'a> {
     recovery: Recovery,
     /// The end of the segments that are open so far.
     end: i64,
-    /// The first segment whose transactions must be recovered from its batches. The metadata log has no transactions.
+    /// The first segment whose transactions must be recovered from its batches. The metadata log
+    /// has no transactions.
     rebuild_from: i64,
 }
 
@@ -196,7 +202,8 @@ impl Loader<'_> {
         Ok(next_base.unwrap_or(found))
     }
 
-    /// Checks each batch of a segment that a crash may have damaged, and takes the epochs from the batches. Returns its end.
+    /// Checks each batch of a segment that a crash may have damaged, and takes the epochs from the
+    /// batches. Returns its end.
     fn recover(
         &mut self,
         segment: &mut Segment,
@@ -209,7 +216,8 @@ impl Loader<'_> {
             self.rebuild_from = self.rebuild_from.min(base);
         }
         if contiguous && is_first {
-            // Epochs before the log start offset are in a snapshot, or belong to an earlier log that was replaced by this one.
+            // Epochs before the log start offset are in a snapshot, or belong to an earlier log
+            // that was replaced by this one.
             self.epochs = Epochs::default();
         } else if size > 0 || contiguous {
             self.epochs.truncate_from_end(base);
@@ -241,7 +249,8 @@ impl Loader<'_> {
     }
 }
 
-/// Returns the content of a file, or `None` if it is damaged. Other errors are returned, because the file may be valid.
+/// Returns the content of a file, or `None` if it is damaged. Other errors are returned, because
+/// the file may be valid.
 fn none_if_malformed<T>(read: Result<T, CheckpointError>) -> Result<Option<T>, LogError> {
     match read {
         Ok(found) => Ok(Some(found)),
@@ -250,15 +259,16 @@ fn none_if_malformed<T>(read: Result<T, CheckpointError>) -> Result<Option<T>, L
     }
 }
 
-/// Returns the epochs from their file. Returns `None` if they must be recovered from the batches, because the file is missing or damaged,
-/// or does not ascend.
+/// Returns the epochs from their file. Returns `None` if they must be recovered from the batches,
+/// because the file is missing or damaged, or does not ascend.
 fn stored_epochs(directory: &Path, bases: &[i64]) -> Result<Option<Epochs>, LogError> {
     let entries = none_if_malformed(checkpoint::read_epochs(&directory.join(LEADER_EPOCH)))?;
     let Some(entries) = entries else {
         return Ok(None);
     };
     if entries.is_empty() {
-        // No epochs are valid for an empty log and for messages from before Kafka 0.11, which have none.
+        // No epochs are valid for an empty log and for messages from before Kafka 0.11, which have
+        // none.
         for base in bases {
             let slice = Segment::open(directory, *base, 0)?.slice(directory, 0)?;
             let first = slice.and_then(|slice| Headers::new(slice).next());
@@ -280,8 +290,8 @@ fn has_batches(directory: &Path, bases: &[i64]) -> Result<bool, DiskError> {
     Ok(false)
 }
 
-/// Checks whether a batch can follow at offset `next`, or after it if compaction may have left a gap. The checksum does not cover the
-/// offset, so a torn write can leave an old or missing offset.
+/// Checks whether a batch can follow at offset `next`, or after it if compaction may have left a
+/// gap. The checksum does not cover the offset, so a torn write can leave an old or missing offset.
 fn check_offsets(header: &StoredHeader, next: i64, contiguous: bool) -> Result<(), String> {
     let (first, last) = (first_offset_of(header), header.last_offset());
     if first < next || last < first || contiguous && first > next {

@@ -66,8 +66,8 @@ pub fn topic_id(directory: &Path) -> Option<TopicId> {
     checkpoint::read_partition_metadata(&directory.join(PARTITION_METADATA)).ok().flatten()
 }
 
-/// Renames a replica's directory to a name that ends in `-stray`, and returns the new path. Stray directories are never removed
-/// automatically.
+/// Renames a replica's directory to a name that ends in `-stray`, and returns the new path. Stray
+/// directories are never removed automatically.
 pub fn set_aside(directory: &Path) -> Result<PathBuf, DiskError> {
     rename(directory, "-stray")
 }
@@ -80,8 +80,9 @@ pub(crate) fn rename(directory: &Path, suffix: &str) -> Result<PathBuf, DiskErro
     Ok(marked)
 }
 
-/// Returns the name for the directory of a deleted or stray replica: `<replica>.<32 hex digits><suffix>`, with the topic truncated to the
-/// maximum length of a file name.
+/// Returns the name for the directory of a deleted or stray replica:
+/// `<replica>.<32 hex digits><suffix>`, with the topic truncated to the maximum length of a file
+/// name.
 fn marked_name(replica: &str, suffix: &str) -> Result<String, DiskError> {
     let mut tail = String::new();
     let (topic, partition) = replica.rsplit_once('-').unwrap_or((replica, "0"));

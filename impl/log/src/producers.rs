@@ -29,7 +29,8 @@ pub fn produced(batch: &BatchHeader) -> Batch {
 }
 
 impl Log {
-    /// Updates the producer and its transaction for a batch that was appended to the segment at `base`.
+    /// Updates the producer and its transaction for a batch that was appended to the segment at
+    /// `base`.
     pub(crate) fn note_producer(&mut self, batch: &BatchHeader, marker: Option<Marker>, base: i64) {
         if batch.producer_id < 0 || batch.is_control() && marker.is_none() {
             return;
@@ -51,20 +52,23 @@ impl Log {
         }
     }
 
-    /// Loads the state of the producers and transactions at the log end offset from a snapshot and the batches after it. Rebuilds the
-    /// indexes of aborted transactions from the segment at `rebuild_from` or the first damaged one on. Removes obsolete snapshots.
+    /// Loads the state of the producers and transactions at the log end offset from a snapshot and
+    /// the batches after it. Rebuilds the indexes of aborted transactions from the segment at
+    /// `rebuild_from` or the first damaged one on. Removes obsolete snapshots.
     pub(crate) fn load_producers(&mut self, rebuild_from: i64) -> Result<(), LogError> {
         self.transactions = Transactions::default();
         self.snapshot = None;
         let names = disk::list(&self.directory)?;
         let rebuild_from = self.load_transaction_indexes(&names, rebuild_from)?;
-        // The log start offset may be inside of a transaction, so the replay begins with the first segment.
+        // The log start offset may be inside of a transaction, so the replay begins with the first
+        // segment.
         let first = self.segments[0].base;
         let mut from = first;
         let mut known = Producers::new();
         for offset in offsets_of(&names, SUFFIX).into_iter().rev() {
             let path = self.directory.join(snapshot_name(offset));
-            // The markers that ended the transactions of a snapshot from before the first segment may be deleted.
+            // The markers that ended the transactions of a snapshot from before the first segment
+            // may be deleted.
             if offset < first || offset > self.end.min(rebuild_from) {
                 disk::remove(&path)?;
             } else if self.snapshot.is_none() {
@@ -90,7 +94,8 @@ impl Log {
         Ok(())
     }
 
-    /// Loads the indexes of aborted transactions. Returns the first segment whose index must be rebuilt.
+    /// Loads the indexes of aborted transactions. Returns the first segment whose index must be
+    /// rebuilt.
     fn load_transaction_indexes(
         &mut self,
         names: &[String],
@@ -148,7 +153,8 @@ impl Log {
         Ok(path)
     }
 
-    /// Returns the last stable offset: all lower offsets are below the high watermark and do not belong to an open transaction.
+    /// Returns the last stable offset: all lower offsets are below the high watermark and do not
+    /// belong to an open transaction.
     pub fn last_stable_offset(&mut self, high_watermark: i64) -> i64 {
         self.producers.last_stable_offset(self.start, high_watermark)
     }

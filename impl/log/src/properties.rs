@@ -1,5 +1,5 @@
-//! Java's properties format, as `java.util.Properties` loads and stores it: comments, continuation lines, separators and escapes.
-//! `meta.properties` uses it.
+//! Java's properties format, as `java.util.Properties` loads and stores it: comments, continuation
+//! lines, separators and escapes. `meta.properties` uses it.
 
 use std::fmt::Write as _;
 
@@ -58,7 +58,8 @@ pub struct Property {
 
 const BLANK: [char; 3] = [' ', '\t', '\u{c}'];
 
-/// Parses all properties of `text` in order. A duplicate key is returned twice (the last one is valid).
+/// Parses all properties of `text` in order. A duplicate key is returned twice (the last one is
+/// valid).
 pub fn parse(text: &str) -> Result<Vec<Property>, PropertiesError> {
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut lines = text.split('\n').zip(1..);
@@ -89,8 +90,8 @@ fn ends_in_escape(line: &str) -> bool {
     (line.len() - line.trim_end_matches('\\').len()) % 2 == 1
 }
 
-/// Splits a line into key and value. The key ends at the first unescaped whitespace, `=` or `:`. The separator is one `=` or `:` with the
-/// whitespace around it.
+/// Splits a line into key and value. The key ends at the first unescaped whitespace, `=` or `:`.
+/// The separator is one `=` or `:` with the whitespace around it.
 fn split(line: &str) -> (&str, &str) {
     let mut escaped = false;
     let end = line.find(|c: char| {
@@ -104,7 +105,8 @@ fn split(line: &str) -> (&str, &str) {
     (key, rest.trim_start_matches(BLANK))
 }
 
-/// Resolves `\t`, `\n`, `\r`, `\f`, `\uXXXX` (UTF-16, so a character may consist of a pair) and `\c` for any other `c`.
+/// Resolves `\t`, `\n`, `\r`, `\f`, `\uXXXX` (UTF-16, so a character may consist of a pair) and
+/// `\c` for any other `c`.
 fn unescape(text: &str, line: usize) -> Result<String, PropertiesError> {
     let mut units: Vec<u16> = Vec::with_capacity(text.len());
     let mut chars = text.chars();
@@ -158,14 +160,16 @@ fn escape(out: &mut String, text: &str, every_space: bool) {
     }
 }
 
-/// Appends the first comment lines of Kafka's files: an empty one, and the time (`Date.toString` in UTC).
+/// Appends the first comment lines of Kafka's files: an empty one, and the time (`Date.toString` in
+/// UTC).
 pub fn store_header(out: &mut String, unix_seconds: i64) {
     const DAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
     const MONTHS: [&str; 12] =
         ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"];
     let days = unix_seconds.div_euclid(86_400);
     let second = unix_seconds.rem_euclid(86_400);
-    // Converts days since 1970-01-01 to a civil date. The years begin in March, so that the leap day is the last day of a year.
+    // Converts days since 1970-01-01 to a civil date. The years begin in March, so that the leap
+    // day is the last day of a year.
     let shifted = days + 719_468;
     let era = shifted.div_euclid(146_097);
     let day_of_era = shifted.rem_euclid(146_097);

@@ -1,5 +1,6 @@
-//! The file `quorum-state`: a node's vote and the leader of its epoch in the election of the metadata log's leader (KIP-595, KIP-853). It
-//! must be durable before a message reveals its content.
+//! The file `quorum-state`: a node's vote and the leader of its epoch in the election of the
+//! metadata log's leader (KIP-595, KIP-853). It must be durable before a message reveals its
+//! content.
 
 use std::path::Path;
 
@@ -24,7 +25,8 @@ pub struct QuorumState {
     pub version: Version,
 }
 
-/// The formats of `quorum-state`. Both can be read; the finalized `kraft.version` determines which one is written.
+/// The formats of `quorum-state`. Both can be read; the finalized `kraft.version` determines which
+/// one is written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Version {
     /// `kraft.version` 0: static voters.
@@ -34,7 +36,8 @@ pub enum Version {
     },
     /// `kraft.version` 1: a vote is for a directory of a node.
     V1 {
-        /// The directory id of the candidate that received the vote, or [`DirectoryId::ABSENT`] without a vote.
+        /// The directory id of the candidate that received the vote, or [`DirectoryId::ABSENT`]
+        /// without a vote.
         voted_directory: DirectoryId,
     },
 }
@@ -172,8 +175,8 @@ impl QuorumState {
         }
     }
 
-    /// Writes the file, atomically and durably. This also works on a full disk if the directory was [prepared](Self::prepare) and contains
-    /// such a file.
+    /// Writes the file, atomically and durably. This also works on a full disk if the directory was
+    /// [prepared](Self::prepare) and contains such a file.
     pub fn write(&self, directory: &Path) -> Result<(), DiskError> {
         disk::replace_in_turn(&directory.join(FILE_NAME), self.to_text().as_bytes())
     }

@@ -16,8 +16,9 @@ use crate::lookup::DECOMPRESSED_LIMIT;
 /// Size in bytes of the reads for consecutive batches.
 const CHUNK: u64 = 64 * 1024;
 
-/// A range of a segment's file. It can be read without access to the log: the operating system retains the file of a deleted segment until
-/// the last slice is dropped. (A truncation does affect it, but a replica that truncates its log serves no fetches.)
+/// A range of a segment's file. It can be read without access to the log: the operating system
+/// retains the file of a deleted segment until the last slice is dropped. (A truncation does affect
+/// it, but a replica that truncates its log serves no fetches.)
 #[derive(Clone, Debug)]
 pub struct ReadSlice {
     file: Arc<File>,
@@ -44,8 +45,8 @@ impl ReadSlice {
         self.file.path()
     }
 
-    /// Sends the bytes from `from` on to `socket`, without copying them to user space. Sends as many as the socket accepts and returns
-    /// their number. Fails if the file was truncated.
+    /// Sends the bytes from `from` on to `socket`, without copying them to user space. Sends as
+    /// many as the socket accepts and returns their number. Fails if the file was truncated.
     pub fn send(&self, socket: impl AsFd, from: usize) -> io::Result<usize> {
         let mut position = self.position + from as u64;
         match sendfile(socket, self.file.as_std(), Some(&mut position), self.len - from)? {
@@ -77,7 +78,8 @@ impl ReadSlice {
         self.file.read_exact_at(buffer, self.position + from as u64)
     }
 
-    /// Returns whether a complete batch with offsets from `next` on begins anywhere after `position` of the file.
+    /// Returns whether a complete batch with offsets from `next` on begins anywhere after
+    /// `position` of the file.
     pub(crate) fn has_batch_behind(&self, position: u64, next: i64) -> Result<bool, DiskError> {
         let offsets = next..=next.saturating_add(i32::MAX.into());
         let mut from = position + 1;
@@ -222,8 +224,8 @@ impl Iterator for StoredBatches {
     }
 }
 
-/// Iterates over the batches of several slices. Does not check their CRCs. Message sets of magic 0 and 1 are converted to batches with the
-/// same records.
+/// Iterates over the batches of several slices. Does not check their CRCs. Message sets of magic 0
+/// and 1 are converted to batches with the same records.
 pub struct Batches {
     /// The remaining slices.
     slices: std::vec::IntoIter<ReadSlice>,

@@ -31,10 +31,11 @@ pub(crate) struct Flushed {
 }
 
 impl Segment {
-    /// Reads the whole segment, checks each batch with its CRC, rebuilds the indexes, and truncates the segment at the first batch that is
-    /// incomplete or damaged, or rejected by `found`. `found` receives the batch's header and the end offset of the previous batch. Flushed
-    /// data is only truncated if no valid batch follows. Otherwise it is left unchanged, or is an error if its length is invalid. The
-    /// segment is active afterwards.
+    /// Reads the whole segment, checks each batch with its CRC, rebuilds the indexes, and truncates
+    /// the segment at the first batch that is incomplete or damaged, or rejected by `found`.
+    /// `found` receives the batch's header and the end offset of the previous batch. Flushed data
+    /// is only truncated if no valid batch follows. Otherwise it is left unchanged, or is an error
+    /// if its length is invalid. The segment is active afterwards.
     pub(crate) fn recover(
         &mut self,
         directory: &Path,
@@ -74,8 +75,8 @@ impl Segment {
             let stays = scan.end < flushed.up_to
                 && (flushed.is_followed || whole.as_ref().map_or(Ok(false), search)?);
             let damage = format!("{} at byte {position}: {problem}", path.display());
-            // No batch crosses a recovery point. If one does, its own offset is wrong, which the checksum does not cover, and not the
-            // batches after it.
+            // No batch crosses a recovery point. If one does, its own offset is wrong, which the
+            // checksum does not cover, and not the batches after it.
             let is_behind = before < flushed.up_to && flushed.up_to < scan.end;
             if is_behind
                 && let Some(whole) = &whole

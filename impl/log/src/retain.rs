@@ -13,9 +13,10 @@ use crate::segment::{Segment, files, log_path, marked};
 use crate::transactions::Transactions;
 
 impl Log {
-    /// Removes every batch that contains `offset` or a later one, durably, and returns the new log end offset. This is lower than `offset`
-    /// if `offset` is inside of a batch, because batches are removed as a whole. A recovery point beyond the new end must be rewritten
-    /// before the next append: the next start would not read the records below it.
+    /// Removes every batch that contains `offset` or a later one, durably, and returns the new log
+    /// end offset. This is lower than `offset` if `offset` is inside of a batch, because batches
+    /// are removed as a whole. A recovery point beyond the new end must be rewritten before the
+    /// next append: the next start would not read the records below it.
     pub fn truncate_to(&mut self, offset: i64, now: i64) -> Result<i64, LogError> {
         if offset >= self.end {
             return Ok(self.end);
@@ -35,12 +36,14 @@ impl Log {
         while self.segments.len() > index + 1 {
             self.segments[self.segments.len() - 1].remove(&self.directory)?;
             self.segments.pop();
-            // The segments are removed one by one, so that a power loss leaves no gap between two segments.
+            // The segments are removed one by one, so that a power loss leaves no gap between two
+            // segments.
             disk::sync_dir(&self.directory)?;
         }
         let segment = &mut self.segments[index];
         let position = cut.map_or(segment.size, |(position, _)| position);
-        // The log start offset may be inside of a batch (`DeleteRecords`). The log end offset must not be lower.
+        // The log start offset may be inside of a batch (`DeleteRecords`). The log end offset must
+        // not be lower.
         self.end = end.max(self.start);
         segment.cut(&self.directory, position, &self.config)?;
         disk::sync_dir(&self.directory)?;
@@ -54,8 +57,9 @@ impl Log {
         Ok(self.end)
     }
 
-    /// Increases the log start offset to `offset` (because of `DeleteRecords`, a leader's log start offset, or a snapshot), and removes the
-    /// segments that end before it. A log start offset never decreases.
+    /// Increases the log start offset to `offset` (because of `DeleteRecords`, a leader's log start
+    /// offset, or a snapshot), and removes the segments that end before it. A log start offset
+    /// never decreases.
     pub fn advance_start_to(&mut self, offset: i64, now: i64) -> Result<(), LogError> {
         if offset > self.end {
             return Err(LogError::OutOfRange { offset, start: self.start, end: self.end });
@@ -69,8 +73,9 @@ impl Log {
         self.delete_first(self.segment_at(offset))
     }
 
-    /// Prepares to increase the log start offset to `start`. The log must still reach `start` after a power loss, or its offsets would be
-    /// reused. Therefore this flushes the records up to there and the names of the remaining segments.
+    /// Prepares to increase the log start offset to `start`. The log must still reach `start` after
+    /// a power loss, or its offsets would be reused. Therefore this flushes the records up to there
+    /// and the names of the remaining segments.
     fn flush_before_start(&mut self, start: i64, now: i64) -> Result<(), LogError> {
         if start <= self.flushed {
             if self.directory_unflushed {
@@ -78,7 +83,8 @@ impl Log {
             }
             return Ok(());
         }
-        // The indexes of segments that are about to be deleted are not needed, and would not fit on a full disk.
+        // The indexes of segments that are about to be deleted are not needed, and would not fit on
+        // a full disk.
         let obsolete_transactions =
             self.transactions.take_before(self.segments[self.segment_at(start)].base);
         let flushed = self.flush(now);
@@ -88,9 +94,10 @@ impl Log {
         flushed.map(drop)
     }
 
-    /// Increases the log start offset of the metadata log to `offset`, the end of a snapshot (KIP-630), and removes the segments that end
-    /// before it. A power loss leaves no gap, because the records after one would be lost. The log start offset itself is not stored: when
-    /// the log is opened, it begins with its first segment.
+    /// Increases the log start offset of the metadata log to `offset`, the end of a snapshot
+    /// (KIP-630), and removes the segments that end before it. A power loss leaves no gap, because
+    /// the records after one would be lost. The log start offset itself is not stored: when the log
+    /// is opened, it begins with its first segment.
     pub fn clean_to(&mut self, offset: i64) -> Result<(), LogError> {
         if offset > self.end {
             return Err(LogError::OutOfRange { offset, start: self.start, end: self.end });
@@ -103,8 +110,8 @@ impl Log {
         self.remove_first(0)
     }
 
-    /// Replaces the log by an empty one that begins at `offset`, durably. After a power loss, the log consists of the first segments of the
-    /// old one, or has no segments.
+    /// Replaces the log by an empty one that begins at `offset`, durably. After a power loss, the
+    /// log consists of the first segments of the old one, or has no segments.
     pub fn restart_at(&mut self, offset: i64, now: i64) -> Result<(), LogError> {
         self.settle()?;
         self.truncations += 1;
@@ -135,8 +142,9 @@ impl Log {
         Ok(())
     }
 
-    /// Returns the number of segments that [`delete_expired`](Self::delete_expired) will remove. If these are all segments, it starts a new
-    /// one. After a flush between the two calls, `delete_expired` has nothing to flush.
+    /// Returns the number of segments that [`delete_expired`](Self::delete_expired) will remove. If
+    /// these are all segments, it starts a new one. After a flush between the two calls,
+    /// `delete_expired` has nothing to flush.
     pub fn prepare_to_expire(&mut self, high_watermark: i64, now: i64) -> Result<usize, LogError> {
         self.settle()?;
         let gone = self.expired(high_watermark, now)?;
@@ -168,14 +176,16 @@ impl Log {
             } else if segment.size > 0 {
                 break;
             }
-            // A segment that is empty after compaction is deleted together with the next deleted segment.
+            // A segment that is empty after compaction is deleted together with the next deleted
+            // segment.
             size -= u64::from(segment.size);
         }
         Ok(gone)
     }
 
-    /// Deletes the segments that end before the log start offset, and the oldest ones that are older than `retention.ms` or exceed
-    /// `retention.bytes`, but only below `high_watermark`. Returns their number. [`take_deleted`](Self::take_deleted) returns their files.
+    /// Deletes the segments that end before the log start offset, and the oldest ones that are
+    /// older than `retention.ms` or exceed `retention.bytes`, but only below `high_watermark`.
+    /// Returns their number. [`take_deleted`](Self::take_deleted) returns their files.
     pub fn delete_expired(&mut self, high_watermark: i64, now: i64) -> Result<usize, LogError> {
         let gone = self.prepare_to_expire(high_watermark, now)?;
         if gone > 0 {
@@ -187,8 +197,8 @@ impl Log {
         Ok(gone)
     }
 
-    /// Returns the files of deleted segments, which the caller must remove. That may take long and needs no lock on the log. Remaining
-    /// files are removed when the log is closed or opened.
+    /// Returns the files of deleted segments, which the caller must remove. That may take long and
+    /// needs no lock on the log. Remaining files are removed when the log is closed or opened.
     pub fn take_deleted(&mut self) -> Vec<PathBuf> {
         std::mem::take(&mut self.deleted)
     }
@@ -200,7 +210,8 @@ impl Log {
         Ok(now.saturating_sub(self.newest(segment)?) > self.config.retention_ms)
     }
 
-    /// Returns the largest timestamp of a segment, or the modification time of its file if its batches have no timestamps.
+    /// Returns the largest timestamp of a segment, or the modification time of its file if its
+    /// batches have no timestamps.
     pub(crate) fn newest(&self, segment: &Segment) -> Result<i64, DiskError> {
         match segment.largest {
             Some((timestamp, _)) => Ok(timestamp),
@@ -208,7 +219,8 @@ impl Log {
         }
     }
 
-    /// Returns the files of the first `count` segments, including the producer snapshots at their base offsets.
+    /// Returns the files of the first `count` segments, including the producer snapshots at their
+    /// base offsets.
     fn first_files(&self, count: usize) -> Vec<PathBuf> {
         let snapshot = |base| self.directory.join(producers::snapshot_name(base));
         let segments = self.segments[..count].iter().map(|segment| segment.base);

@@ -13,14 +13,16 @@ use crate::index::{Indexes, Paths};
 use crate::read::{Batches, Headers, ReadSlice};
 use crate::transactions;
 
-/// A segment. Functions that need its directory take it as a parameter, to save memory: there are many segments, and most of them are idle.
+/// A segment. Functions that need its directory take it as a parameter, to save memory: there are
+/// many segments, and most of them are idle.
 #[derive(Debug)]
 pub(crate) struct Segment {
     /// The base offset: all batches have this offset or a later one.
     pub(crate) base: i64,
     /// The size of its batches in bytes.
     pub(crate) size: u32,
-    /// The largest timestamp and the last offset of its batch, or `None` if no batch has a timestamp.
+    /// The largest timestamp and the last offset of its batch, or `None` if no batch has a
+    /// timestamp.
     pub(crate) largest: Option<(i64, i64)>,
     /// Whether its index files may not be durable.
     pub(crate) indexes_unflushed: bool,
@@ -32,8 +34,8 @@ pub(crate) struct Segment {
     pub(crate) first_timestamp: Option<i64>,
     /// When this node created or opened the segment, in ms.
     opened_at: i64,
-    /// The file, which is opened on the first use and closed once the segment is complete and flushed. There may be more segments than
-    /// files that a process may open.
+    /// The file, which is opened on the first use and closed once the segment is complete and
+    /// flushed. There may be more segments than files that a process may open.
     file: Option<Arc<File>>,
 }
 
@@ -69,7 +71,8 @@ impl Segment {
         }
     }
 
-    /// Returns an empty, active segment without files. Call [`make`](Self::make) before the first append.
+    /// Returns an empty, active segment without files. Call [`make`](Self::make) before the first
+    /// append.
     pub(crate) fn new_active(base: i64, now: i64) -> Self {
         Self { indexes: Some(Indexes::default()), ..Self::new(base, now) }
     }
@@ -134,7 +137,8 @@ impl Segment {
         self.file.as_ref()
     }
 
-    /// Closes the file of a complete, flushed segment. A file that was written by compaction stays open until it is renamed.
+    /// Closes the file of a complete, flushed segment. A file that was written by compaction stays
+    /// open until it is renamed.
     pub(crate) fn close_file(&mut self) {
         if self.indexes.is_none() {
             self.file = None;
@@ -166,19 +170,22 @@ impl Segment {
         }
     }
 
-    /// Returns a copy of the segment that can be searched without the log, or `None` if its indexes are in memory.
+    /// Returns a copy of the segment that can be searched without the log, or `None` if its indexes
+    /// are in memory.
     pub(crate) fn sealed(&self) -> Option<Self> {
         let Self { base, size, largest, ref file, .. } = *self;
         let copy = || Self { size, largest, file: file.clone(), ..Self::new(base, 0) };
         self.indexes.is_none().then(copy)
     }
 
-    /// Returns `offset` relative to the base offset, as in the indexes. Offsets of this segment always fit.
+    /// Returns `offset` relative to the base offset, as in the indexes. Offsets of this segment
+    /// always fit.
     fn relative(&self, offset: i64) -> u32 {
         offset.saturating_sub(self.base).clamp(0, i32::MAX.into()) as u32
     }
 
-    /// Returns whether `size` more bytes, with the last offset `last` and the largest timestamp `timestamp`, require a new segment.
+    /// Returns whether `size` more bytes, with the last offset `last` and the largest timestamp
+    /// `timestamp`, require a new segment.
     pub(crate) fn is_full_for(
         &self,
         size: u32,
@@ -209,8 +216,8 @@ impl Segment {
         let size = self.size;
         let file = self.file(directory)?;
         if let Err(e) = file.write_at(bytes, size.into()) {
-            // A full disk may have written a part of the batches. It must be removed, because there must be no incomplete batch after a
-            // clean shutdown.
+            // A full disk may have written a part of the batches. It must be removed, because there
+            // must be no incomplete batch after a clean shutdown.
             let _ = file.set_len(size.into());
             return Err(e);
         }
@@ -233,7 +240,8 @@ impl Segment {
             self.first_timestamp = Some(header.max_timestamp());
         }
         self.note_timestamp(header);
-        // A segment of Kafka before 1.1 may have larger offsets than an index can store (KAFKA-6264). These are found by scanning.
+        // A segment of Kafka before 1.1 may have larger offsets than an index can store
+        // (KAFKA-6264). These are found by scanning.
         let fits = last.saturating_sub(self.base) <= i32::MAX.into();
         if self.since_entry > interval && fits {
             let relative = self.relative(last);
@@ -257,7 +265,8 @@ impl Segment {
         self.largest.map_or((-1, 0), |(time, offset)| (time, self.relative(offset)))
     }
 
-    /// Makes the segment read-only: adds the last index entry, writes the indexes to their files and drops them from memory.
+    /// Makes the segment read-only: adds the last index entry, writes the indexes to their files
+    /// and drops them from memory.
     pub(crate) fn seal(&mut self, directory: &Path) -> Result<(), DiskError> {
         let largest = self.relative_largest();
         if let Some(indexes) = &mut self.indexes {
@@ -268,7 +277,8 @@ impl Segment {
         Ok(())
     }
 
-    /// Writes the indexes, with their last entry, to other files than the segment's own, and retains them in memory. Does not flush them.
+    /// Writes the indexes, with their last entry, to other files than the segment's own, and
+    /// retains them in memory. Does not flush them.
     pub(crate) fn write_indexes(&mut self, paths: &Paths) -> Result<(), DiskError> {
         let largest = self.relative_largest();
         if let Some(indexes) = &mut self.indexes {
@@ -290,7 +300,8 @@ impl Segment {
         [paths.offsets, paths.times]
     }
 
-    /// Loads a sealed segment's largest timestamp from its index. Returns `false` if an index is missing or invalid.
+    /// Loads a sealed segment's largest timestamp from its index. Returns `false` if an index is
+    /// missing or invalid.
     pub(crate) fn load_sealed(&mut self, directory: &Path) -> Result<bool, DiskError> {
         let paths = Paths::new(directory, self.base);
         let Some((time, offset)) = paths.check_sealed(self.size)? else {
@@ -300,8 +311,8 @@ impl Segment {
         Ok(true)
     }
 
-    /// Makes a cleanly closed segment active again and returns its end offset. Returns `None` if an index is missing or invalid, or if the
-    /// segment contains anything but batches.
+    /// Makes a cleanly closed segment active again and returns its end offset. Returns `None` if an
+    /// index is missing or invalid, or if the segment contains anything but batches.
     pub(crate) fn load_active(
         &mut self,
         directory: &Path,
@@ -333,8 +344,8 @@ impl Segment {
         Ok(Some(end))
     }
 
-    /// Reads the headers of all batches, passes each to `found`, and rebuilds the indexes. Truncates nothing. Returns the end offset. The
-    /// segment is active afterwards.
+    /// Reads the headers of all batches, passes each to `found`, and rebuilds the indexes.
+    /// Truncates nothing. Returns the end offset. The segment is active afterwards.
     pub(crate) fn reindex(
         &mut self,
         directory: &Path,
@@ -397,7 +408,8 @@ impl Segment {
         Ok(first.map_or(header.last_offset(), |batch| batch.header().base_offset))
     }
 
-    /// Returns the last offset of the first indexed batch at `position` or after, or `None` if there is no such entry.
+    /// Returns the last offset of the first indexed batch at `position` or after, or `None` if
+    /// there is no such entry.
     pub(crate) fn indexed_from(
         &self,
         directory: &Path,
@@ -413,7 +425,8 @@ impl Segment {
         Ok(relative.map(|relative| self.base + i64::from(relative)))
     }
 
-    /// Returns an offset such that every batch whose largest timestamp is `timestamp` or later begins there or after.
+    /// Returns an offset such that every batch whose largest timestamp is `timestamp` or later
+    /// begins there or after.
     pub(crate) fn offset_before(&self, directory: &Path, timestamp: i64) -> Result<i64, DiskError> {
         let relative = match &self.indexes {
             Some(indexes) => {
@@ -425,7 +438,8 @@ impl Segment {
         Ok(self.base + i64::from(relative))
     }
 
-    /// Truncates the segment at `position`, durably, and rebuilds its indexes. The segment is active afterwards.
+    /// Truncates the segment at `position`, durably, and rebuilds its indexes. The segment is
+    /// active afterwards.
     pub(crate) fn cut(
         &mut self,
         directory: &Path,
@@ -445,7 +459,8 @@ impl Segment {
         files(directory, self.base).iter().try_for_each(|path| disk::remove(path))
     }
 
-    /// Resets the state of the batches. Removes the index files until the indexes are rebuilt: the next start would accept empty ones.
+    /// Resets the state of the batches. Removes the index files until the indexes are rebuilt: the
+    /// next start would accept empty ones.
     pub(crate) fn restart_indexes(&mut self, directory: &Path) -> Result<(), DiskError> {
         self.size = 0;
         self.largest = None;

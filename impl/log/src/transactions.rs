@@ -1,7 +1,8 @@
-//! The aborted transactions of a log (KIP-98). A `.txnindex` file contains those whose markers are in its segment.
+//! The aborted transactions of a log (KIP-98). A `.txnindex` file contains those whose markers are
+//! in its segment.
 //!
-//! The index of the active segment is in memory. It is written when the segment is rolled or closed, and rebuilt from the batches after a
-//! crash.
+//! The index of the active segment is in memory. It is written when the segment is rolled or
+//! closed, and rebuilt from the batches after a crash.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,8 @@ pub use kraftig_spec::producer::AbortedTransaction;
 pub(crate) const SUFFIX: &str = ".txnindex";
 
 const VERSION: i16 = 0;
-/// Size of an entry in bytes: version (i16), producer id, first offset, last offset, last stable offset (i64 each).
+/// Size of an entry in bytes: version (i16), producer id, first offset, last offset, last stable
+/// offset (i64 each).
 const ENTRY: usize = 34;
 /// The number of entries per read.
 const CHUNK: u64 = 128;
@@ -33,8 +35,8 @@ pub(crate) struct Marker {
 }
 
 impl Marker {
-    /// Parses the marker of the batch at the start of `bytes`. Returns `None` for any other batch, and if compaction has removed the
-    /// marker.
+    /// Parses the marker of the batch at the start of `bytes`. Returns `None` for any other batch,
+    /// and if compaction has removed the marker.
     pub(crate) fn parse(header: &BatchHeader, bytes: &[u8]) -> Option<Self> {
         if !header.is_control() || header.producer_id < 0 {
             return None;
@@ -87,7 +89,8 @@ impl Transactions {
         }
     }
 
-    /// Loads the index of a segment whose batches are in `offsets`. Returns `false` if it is damaged.
+    /// Loads the index of a segment whose batches are in `offsets`. Returns `false` if it is
+    /// damaged.
     pub(crate) fn load(
         &mut self,
         directory: &Path,
@@ -109,7 +112,8 @@ impl Transactions {
         Ok(true)
     }
 
-    /// Replaces a damaged or possibly outdated index file by the transactions that were found in the batches.
+    /// Replaces a damaged or possibly outdated index file by the transactions that were found in
+    /// the batches.
     pub(crate) fn correct(
         &mut self,
         directory: &Path,
@@ -134,12 +138,13 @@ impl Transactions {
         }
     }
 
-    /// Writes the indexes that are only in memory, of the segments before `end`. Does not flush them.
+    /// Writes the indexes that are only in memory, of the segments before `end`. Does not flush
+    /// them.
     pub(crate) fn store(&mut self, directory: &Path, end: i64) -> Result<(), DiskError> {
         for (base, aborted) in self.aborted.range_mut(..end) {
             if let Aborted::Held(transactions) = aborted {
-                // The existing file is overwritten instead of truncated first: if the segment counts as flushed, entries that a power loss
-                // removes would not be rebuilt.
+                // The existing file is overwritten instead of truncated first: if the segment
+                // counts as flushed, entries that a power loss removes would not be rebuilt.
                 index::store(&path(directory, *base), &to_bytes(transactions), 0)?;
                 *aborted = Aborted::Stored { is_flushed: false };
             }
@@ -176,7 +181,8 @@ impl Transactions {
         self.aborted.append(&mut taken.aborted);
     }
 
-    /// Replaces the transactions of all `segments` by those that remain in the segment that replaces them.
+    /// Replaces the transactions of all `segments` by those that remain in the segment that
+    /// replaces them.
     pub(crate) fn replace(
         &mut self,
         segments: std::ops::Range<i64>,
@@ -201,7 +207,8 @@ impl Transactions {
         self.aborted.range(base..).next().is_some()
     }
 
-    /// Returns the aborted transactions that overlap `offsets`, starting with the segment at `base`.
+    /// Returns the aborted transactions that overlap `offsets`, starting with the segment at
+    /// `base`.
     pub(crate) fn aborted(
         &self,
         directory: &Path,
@@ -209,7 +216,8 @@ impl Transactions {
         offsets: &std::ops::Range<i64>,
     ) -> Result<Vec<AbortedTransaction>, DiskError> {
         let mut found = Vec::new();
-        // If the last stable offset was beyond the end of the range, all later transactions began after it. Returns whether that is so.
+        // If the last stable offset was beyond the end of the range, all later transactions began
+        // after it. Returns whether that is so.
         let mut take = |transaction: AbortedTransaction| {
             if transaction.last_offset >= offsets.start && transaction.first_offset < offsets.end {
                 found.push(transaction);
@@ -233,7 +241,8 @@ impl Transactions {
     }
 }
 
-/// Passes the transactions of a file whose markers are at `from` or after to `take`, until that returns `true`.
+/// Passes the transactions of a file whose markers are at `from` or after to `take`, until that
+/// returns `true`.
 fn search(
     path: &Path,
     from: i64,

@@ -1,4 +1,5 @@
-//! Tests that the files of a log have Kafka's format, and that recovery after a crash restores all complete batches.
+//! Tests that the files of a log have Kafka's format, and that recovery after a crash restores all
+//! complete batches.
 
 mod common;
 
@@ -74,7 +75,8 @@ fn fill(log: &mut Log, epoch: i32) -> Vec<u8> {
     bytes
 }
 
-/// Returns the indexes of a segment according to Kafka's rule: an entry for the first batch after more than the interval.
+/// Returns the indexes of a segment according to Kafka's rule: an entry for the first batch after
+/// more than the interval.
 fn expected_indexes(segment: &[u8], base: i64, interval: usize) -> (Vec<u8>, Vec<u8>) {
     let (mut index, mut times) = (Vec::new(), Vec::new());
     let (mut position, mut since) = (0, 0);
@@ -162,7 +164,8 @@ fn reopening_without_a_write_leaves_the_files_as_they_were() {
     assert_eq!(all(&replica), before);
 }
 
-/// Creates a log without offset gaps and with three batches in one segment. Returns the position of the last batch.
+/// Creates a log without offset gaps and with three batches in one segment. Returns the position of
+/// the last batch.
 fn three_batches() -> (Replica, usize) {
     let replica =
         Replica::new(LogConfig { index_bytes: 1200, ..LogConfig::metadata(1 << 20, i64::MAX) });
@@ -315,7 +318,8 @@ fn damage_in_what_was_flushed_costs_nothing_behind_it() {
 
     // An invalid last offset must not become the log end offset.
     assert_eq!(open(&flipped(size + 24), 12).0.unwrap().0.end_offset(), 12);
-    // If the length of a batch is invalid, the following batches cannot be found, although they exist.
+    // If the length of a batch is invalid, the following batches cannot be found, although they
+    // exist.
     let bytes = flipped(size + 10);
     let (opened, left) = open(&bytes, 12);
     let error = opened.unwrap_err().to_string();

@@ -9,8 +9,8 @@ use common::{TOPIC, batch, content, small};
 use kraftig_log::disk::simulated::Disk;
 use kraftig_log::{Known, Log, LogConfig, LogError, disk};
 
-/// Creates a log of several segments in a directory of `disk`, with the epochs 0, 1 and 2 starting at 0, 10 and 20, as after a crash and
-/// without its index files.
+/// Creates a log of several segments in a directory of `disk`, with the epochs 0, 1 and 2 starting
+/// at 0, 10 and 20, as after a crash and without its index files.
 fn left_by_a_crash(disk: &Disk) -> PathBuf {
     let directory = disk.path().join("t-0");
     let mut log = Log::create(&directory, TOPIC, Some(0), Arc::new(small()), 0).unwrap();

@@ -1,5 +1,5 @@
-//! Tests that a compaction that was interrupted at any point is completed or reverted when the log is opened, even after another power
-//! loss.
+//! Tests that a compaction that was interrupted at any point is completed or reverted when the log
+//! is opened, even after another power loss.
 
 mod common;
 
@@ -72,11 +72,12 @@ fn open(directory: &Path, known: Known) -> Result<Log, LogError> {
     Log::open(directory, known, Arc::new(small()), 0).map(|(log, _)| log)
 }
 
-/// An index that is invalid for all segments here: its only entry maps the first offset to a position far behind it.
+/// An index that is invalid for all segments here: its only entry maps the first offset to a
+/// position far behind it.
 const WRONG_INDEX: &[u8] = &[0, 0, 0, 0, 0, 0, 1, 0];
 
-/// The points at which Kafka's cleaner can be interrupted: a description, a function that creates the files, and whether the compaction is
-/// completed.
+/// The points at which Kafka's cleaner can be interrupted: a description, a function that creates
+/// the files, and whether the compaction is completed.
 type Interruption = (&'static str, fn(&Partition), bool);
 const INTERRUPTIONS: &[Interruption] = &[
     ("being written", |p| p.write(0, "log.cleaned", &p.merged[..70]), false),

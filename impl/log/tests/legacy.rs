@@ -1,4 +1,5 @@
-//! Tests that messages of magic 0 and 1, from before Kafka 0.11, remain in a partition and are read as Kafka reads them.
+//! Tests that messages of magic 0 and 1, from before Kafka 0.11, remain in a partition and are read
+//! as Kafka reads them.
 
 mod common;
 
@@ -11,8 +12,9 @@ use kraftig_log::{
 };
 use kraftig_spec::types::TopicId;
 
-/// Written by `MemoryRecordsBuilder` of Kafka 4.2.0, with three records per line, starting at offset 0. The first four lines have magic 0:
-/// uncompressed, gzip, snappy, lz4. The others have magic 1: uncompressed, gzip, gzip with `LogAppendTime`, snappy, lz4.
+/// Written by `MemoryRecordsBuilder` of Kafka 4.2.0, with three records per line, starting at
+/// offset 0. The first four lines have magic 0: uncompressed, gzip, snappy, lz4. The others have
+/// magic 1: uncompressed, gzip, gzip with `LogAppendTime`, snappy, lz4.
 const MESSAGES: &str = include_str!("messages_before_batches.hex");
 const SECOND: &str = "00000000000000000012.log";
 const FIRST: &str = "00000000000000000000.log";
@@ -46,7 +48,8 @@ fn records() -> Vec<Record> {
         .collect()
 }
 
-/// Creates a partition in the state of Kafka 0.10: two segments, one of each magic, no epochs, no indexes.
+/// Creates a partition in the state of Kafka 0.10: two segments, one of each magic, no epochs, no
+/// indexes.
 fn old_partition(config: LogConfig) -> Replica {
     let replica = Replica::new(config);
     fs::create_dir(replica.path()).unwrap();
@@ -168,7 +171,8 @@ fn a_replica_copies_them() {
     let again = log.append_as_follower(&all[last..], 0);
     assert!(matches!(again, Err(LogError::NotNext { base: 26, end: END })));
 
-    // Batches may precede the messages if the format of a topic was changed back. Then the epochs are unknown.
+    // Batches may precede the messages if the format of a topic was changed back. Then the epochs
+    // are unknown.
     log.append_as_follower(&batch(END, 2, 4, 5000), 0).unwrap();
     assert_eq!(log.epoch_boundaries(), [(4, END)]);
     let mut old = lines()[0].clone();

@@ -1,4 +1,5 @@
-//! Tests the operations of a log: appends, reads, timestamps, flushes, truncation, retention, producers.
+//! Tests the operations of a log: appends, reads, timestamps, flushes, truncation, retention,
+//! producers.
 
 mod common;
 
@@ -166,7 +167,8 @@ fn reads_are_kafkas() {
     assert_eq!(slice.read().unwrap(), all);
 }
 
-/// A fetch up to the base offset of a later segment must not wait for more data in the previous segment.
+/// A fetch up to the base offset of a later segment must not wait for more data in the previous
+/// segment.
 #[test]
 fn a_view_that_ends_between_segments_is_complete() {
     let replica = Replica::new(small());
@@ -226,7 +228,8 @@ fn timestamps_are_found() {
         log.append(&batch(log.end_offset(), 2, 4, *time), 0).unwrap();
     }
     log.close(0).unwrap();
-    // Whether the segments are active or sealed, and the indexes in memory or in files, the result must equal that of a linear search.
+    // Whether the segments are active or sealed, and the indexes in memory or in files, the result
+    // must equal that of a linear search.
     let crashed = replica.crash();
     for mut log in [replica.open_clean(), crashed.open(Known::default()).0] {
         assert!(log.size() > 2 * 1000, "several segments");
@@ -393,8 +396,8 @@ fn old_segments_are_deleted() {
     assert!(log.delete_expired(60, 0).unwrap() > 0);
     assert!(log.size() >= 2500 && log.size() < 3500, "{}", log.size());
 
-    // Segments before the log start offset are deleted regardless of the retention settings. Here the node was stopped before it deleted
-    // them.
+    // Segments before the log start offset are deleted regardless of the retention settings. Here
+    // the node was stopped before it deleted them.
     let (replica, log) = with(-1, -1);
     let end = log.end_offset();
     log.close(0).unwrap();
@@ -520,7 +523,8 @@ fn checkpoints_beyond_the_end_delete_nothing() {
     assert_eq!((log.start_offset(), log.end_offset(), content(&mut log) == all), (0, 60, true));
     assert_eq!((recovery.damage, recovery.ignored_start), (None, Some(500)));
 
-    // If the log was longer before, the last segment is read. Earlier damage does not remove any records.
+    // If the log was longer before, the last segment is read. Earlier damage does not remove any
+    // records.
     let crashed = replica.crash();
     let mut bytes = std::fs::read(crashed.file("00000000000000000000.log")).unwrap();
     bytes[70] ^= 1;

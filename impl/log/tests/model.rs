@@ -97,7 +97,8 @@ fn check(log: &mut Log, model: &Model) {
 fn opened(replica: &Replica, known: Known, model: &mut Model) -> (Log, Recovery) {
     let (log, recovery) = replica.open(known);
     if recovery.ignored_start.is_some() {
-        // The batch that contains the log start offset was truncated, so the records before it are visible again.
+        // The batch that contains the log start offset was truncated, so the records before it are
+        // visible again.
         (model.start, model.end) = (log.start_offset(), log.end_offset());
     }
     (log, recovery)
@@ -147,7 +148,8 @@ fn apply(replica: &Replica, mut log: Log, model: &mut Model, op: Op) -> Log {
                 );
                 let most = if one { max.max(first) } else { max };
                 assert!(read.len() <= most);
-                // A fetch ends at the end of a segment. It returns at least one batch, or none if that is too large.
+                // A fetch ends at the end of a segment. It returns at least one batch, or none if
+                // that is too large.
                 let least = first.min(expected.len());
                 assert!(read.len() >= if least <= most { least } else { 0 });
                 assert!(read.is_empty() || read.len() >= least);
@@ -175,7 +177,8 @@ fn apply(replica: &Replica, mut log: Log, model: &mut Model, op: Op) -> Log {
             let known = Known { recovery_point, start_offset: model.start, ..Known::default() };
             let recovery;
             (log, recovery) = opened(replica, known, model);
-            // Only the incomplete batch is removed, regardless of the epochs of the previous batches.
+            // Only the incomplete batch is removed, regardless of the epochs of the previous
+            // batches.
             assert_eq!(recovery.bytes_lost, torn.min(next.len() - 1) as u64);
         }
     }

@@ -1,5 +1,6 @@
-//! Tests snapshots on a simulated disk: cuts the power at every change while snapshots are written, received and removed. Afterwards every
-//! file with the name of a snapshot must be complete, and all acknowledged snapshots must exist.
+//! Tests snapshots on a simulated disk: cuts the power at every change while snapshots are written,
+//! received and removed. Afterwards every file with the name of a snapshot must be complete, and
+//! all acknowledged snapshots must exist.
 
 use std::path::Path;
 
@@ -22,7 +23,8 @@ fn id(end: i64) -> SnapshotId {
     SnapshotId { end: Offset(end), epoch: Epoch(2) }
 }
 
-/// Returns the records of a snapshot: several batches that span many sectors, different for each snapshot.
+/// Returns the records of a snapshot: several batches that span many sectors, different for each
+/// snapshot.
 fn records(id: SnapshotId) -> Vec<Bytes> {
     (0..2200).map(|n| Bytes::from(format!("{} of {id}", n * id.end.0))).collect()
 }
@@ -84,7 +86,8 @@ fn check(root: &Path, done: &Acknowledged) -> Result<(), String> {
     Ok(())
 }
 
-/// Cuts the power at every change and checks eight outcomes of each power loss. Returns the number of changes.
+/// Cuts the power at every change and checks eight outcomes of each power loss. Returns the number
+/// of changes.
 fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
     let source = Disk::mount(Path::new(&format!("/simulated/{name}-source")));
     write(source.path(), id(30)).unwrap();

@@ -32,7 +32,8 @@ fn end(log: &mut Log, producer: i64, commits: bool) {
     log.append(&marker, 0).unwrap();
 }
 
-/// Returns the first offsets of the aborted transactions that a consumer receives with a fetch from `offset`.
+/// Returns the first offsets of the aborted transactions that a consumer receives with a fetch from
+/// `offset`.
 fn aborted(log: &mut Log, offset: i64, max_bytes: usize) -> Vec<(i64, i64)> {
     let end = log.end_offset();
     let stable = log.last_stable_offset(end);
@@ -41,7 +42,8 @@ fn aborted(log: &mut Log, offset: i64, max_bytes: usize) -> Vec<(i64, i64)> {
     aborted.iter().map(|one| (one.producer_id, one.first_offset)).collect()
 }
 
-/// Fills the offsets 0 to 11: producers 1 and 2 abort, 3 commits, 4 has an open transaction from offset 9 on.
+/// Fills the offsets 0 to 11: producers 1 and 2 abort, 3 commits, 4 has an open transaction from
+/// offset 9 on.
 fn fill(log: &mut Log) {
     write(log, 1, 2);
     write(log, 2, 1);
@@ -135,7 +137,8 @@ fn aborted_transactions_are_named() {
     assert_eq!(aborted(&mut replica.open_clean(), 6, usize::MAX), [(2, 2), (4, 9)]);
 }
 
-/// Creates a log with some transactions over many segments. Producer 7 aborts one that began in the first.
+/// Creates a log with some transactions over many segments. Producer 7 aborts one that began in the
+/// first.
 fn long_log(replica: &Replica) -> Log {
     let mut log = replica.create();
     write(&mut log, 7, 1);
@@ -235,7 +238,8 @@ fn a_shorter_log_keeps_its_transactions() {
     }
 }
 
-/// A producer snapshot from before the first segment contains transactions whose markers are deleted.
+/// A producer snapshot from before the first segment contains transactions whose markers are
+/// deleted.
 #[test]
 fn an_old_snapshot_opens_no_transaction() {
     let replica = Replica::new(LogConfig { segment_ms: 10, ..LogConfig::default() });

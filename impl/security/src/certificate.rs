@@ -58,7 +58,8 @@ pub(crate) fn verify_signature(
     key.verify(signature_algorithm(certificate)?, signed, &certificate.signature_value.data)
 }
 
-/// Returns whether a certificate of a trust store can issue others. Certificates before version 3 cannot say so, and are trusted to.
+/// Returns whether a certificate of a trust store can issue others. Certificates before version 3
+/// cannot say so, and are trusted to.
 pub(crate) fn can_issue(certificate: &X509Certificate<'_>) -> bool {
     let signs = certificate
         .key_usage()
@@ -81,8 +82,9 @@ pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> BTreeSet<S
         .collect()
 }
 
-/// Checks that a certificate is valid for the host name or address that a client has connected to. The common name counts only if there is
-/// no alternative name of type DNS, and never for an address.
+/// Checks that a certificate is valid for the host name or address that a client has connected to.
+/// The common name counts only if there is no alternative name of type DNS, and never for an
+/// address.
 pub(crate) fn check_host(
     certificate: &X509Certificate<'_>,
     host: &ServerName<'_>,

@@ -25,7 +25,8 @@ pub struct ClientSecurity {
 }
 
 impl ClientSecurity {
-    /// Reads the keys of a client's properties file: `security.protocol`, `sasl.mechanism`, `sasl.jaas.config` and `ssl.*`.
+    /// Reads the keys of a client's properties file: `security.protocol`, `sasl.mechanism`,
+    /// `sasl.jaas.config` and `ssl.*`.
     pub fn from_client_settings(settings: &Settings) -> Result<Self, SettingError> {
         Self::load(settings, &|| Ok(JavaOptions::default())).map(|(security, _)| security)
     }

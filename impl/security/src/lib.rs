@@ -1,4 +1,5 @@
-//! Kafka's security settings (`ssl.*` and `sasl.*`) for servers and clients: key stores, TLS configurations, login modules and OAuth tokens.
+//! Kafka's security settings (`ssl.*` and `sasl.*`) for servers and clients: key stores, TLS
+//! configurations, login modules and OAuth tokens.
 //!
 //! The protocols themselves are in `kraftig_spec::sasl` and in rustls.
 

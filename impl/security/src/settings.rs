@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The values of the security keys that apply to one listener or client. Each value has the name of the key that set it, such as
-/// `listener.name.internal.ssl.keystore.location`.
+/// The values of the security keys that apply to one listener or client. Each value has the name of
+/// the key that set it, such as `listener.name.internal.ssl.keystore.location`.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Settings {
     values: BTreeMap<String, Setting>,
@@ -23,7 +23,8 @@ impl Settings {
         self.values.insert(key.to_owned(), setting);
     }
 
-    /// Returns the value of a key, or `None` if it is not set. Defaults are those of the functions that read the settings.
+    /// Returns the value of a key, or `None` if it is not set. Defaults are those of the functions
+    /// that read the settings.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.values.get(key).map(|setting| setting.value.as_str())
     }

@@ -17,7 +17,8 @@ use tokio_rustls::TlsConnector;
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
 
-/// Returns the settings of a node that trusts the test CA. `key_store` is the name of a PEM file, or empty.
+/// Returns the settings of a node that trusts the test CA. `key_store` is the name of a PEM file,
+/// or empty.
 fn settings(key_store: &str, more: &[(&str, &str)]) -> Settings {
     let mut settings = Settings::default();
     settings.set("ssl.truststore.location", "", &format!("{DATA}/trust.jks"));

@@ -5,7 +5,8 @@ use kraftig_security::tls::Server;
 
 const DATA: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data");
 
-/// Loads a key store. Values that start with `@` are read from a file. An error contains the key and the rule.
+/// Loads a key store. Values that start with `@` are read from a file. An error contains the key
+/// and the rule.
 fn load(values: &[(&str, &str)]) -> Result<Server, String> {
     let mut settings = Settings::default();
     for (key, value) in values {
@@ -252,7 +253,8 @@ fn damaged_stores_are_rejected() {
             settings.set(TYPE, TYPE, "PEM");
             settings.set(LOCATION, LOCATION, &path("node.pem"));
             settings.set("ssl.client.auth", "", "required");
-            // Without a password, the digest of a JKS store is not compared, so its content is parsed.
+            // Without a password, the digest of a JKS store is not compared, so its content is
+            // parsed.
             settings.set(TRUST_LOCATION, TRUST_LOCATION, file.to_str().unwrap());
             assert!(Server::new(&settings).is_err(), "{length} bytes of {name}");
         }

@@ -41,7 +41,8 @@ const DEFAULTS: [(&str, &str); 9] = [
     ("group.initial.rebalance.delay.ms", "0"),
 ];
 
-/// A file system in memory, where flushing takes no time. Test data need not survive a power failure.
+/// A file system in memory, where flushing takes no time. Test data need not survive a power
+/// failure.
 const MEMORY: &str = "/dev/shm";
 /// Minimum free space, in bytes, to use [`MEMORY`]. Containers have less by default.
 const MIN_MEMORY_BYTES: u64 = 256 << 20;
@@ -60,7 +61,8 @@ const PREFIX: &str = "kraftig-dev-";
 /// Minimum age of an abandoned directory. A younger one may not be locked yet.
 const MIN_ABANDONED_AGE: Duration = Duration::from_mins(1);
 
-/// Locks a directory until the process ends for any reason. Returns `None` if another process holds the lock.
+/// Locks a directory until the process ends for any reason. Returns `None` if another process holds
+/// the lock.
 fn try_lock_dir(path: &Path) -> Option<File> {
     File::open(path).ok().filter(|directory| directory.try_lock().is_ok())
 }
@@ -96,7 +98,8 @@ pub struct DevDirectory {
 }
 
 impl DevDirectory {
-    /// Creates a directory, and the configuration of a node that uses it as `log.dirs`. `properties` override the defaults of test nodes.
+    /// Creates a directory, and the configuration of a node that uses it as `log.dirs`.
+    /// `properties` override the defaults of test nodes.
     pub fn create(properties: &[(&str, &str)]) -> Result<(Self, Config), NodeError> {
         let cluster_id = random_uuid()?.to_string();
         let place = place();
@@ -165,8 +168,8 @@ pub struct DevNode {
 }
 
 impl DevNode {
-    /// Starts a node and returns when it serves requests. This takes milliseconds, so asynchronous tests can call it, too. `properties` are
-    /// those of `server.properties`.
+    /// Starts a node and returns when it serves requests. This takes milliseconds, so asynchronous
+    /// tests can call it, too. `properties` are those of `server.properties`.
     pub fn start(properties: &[(&str, &str)]) -> Result<Self, NodeError> {
         let (directory, config) = DevDirectory::create(properties)?;
         let (stop, stopped) = oneshot::channel();

@@ -1,4 +1,5 @@
-//! The generated parts of the reference pages. A test of the program `kraftig` compares them with the pages.
+//! The generated parts of the reference pages. A test of the program `kraftig` compares them with
+//! the pages.
 
 use crate::{api, config};
 

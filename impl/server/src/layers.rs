@@ -7,8 +7,8 @@ use std::path::Path;
 const LAYERS: &str = "config loggers summary trace threads net quorum controller quotas storage broker \
                       replication coordinator api metrics documentation signals node dev";
 
-/// Returns the top-level modules that a file imports. `depth` is the depth of its own module below the root, and thus the number of
-/// `super::` that lead to the root.
+/// Returns the top-level modules that a file imports. `depth` is the depth of its own module below
+/// the root, and thus the number of `super::` that lead to the root.
 fn imported(source: &str, depth: usize) -> BTreeSet<&'static str> {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let code: String = source.lines().filter(|line| !line.trim_start().starts_with("//")).collect();

@@ -34,11 +34,13 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use config::Config;
 use signals::Signals;
 
-/// Signals within this time count as one, because `timeout` and terminals send theirs to the process and to its process group.
+/// Signals within this time count as one, because `timeout` and terminals send theirs to the
+/// process and to its process group.
 const SIGNAL_GROUP_TIME: Duration = Duration::from_secs(1);
 
-/// Runs a node until SIGTERM, SIGINT or SIGHUP stops it cleanly, and returns the signal's number. A second signal ends the process
-/// immediately, like a crash. A signal that was ignored when the process started stays ignored.
+/// Runs a node until SIGTERM, SIGINT or SIGHUP stops it cleanly, and returns the signal's number. A
+/// second signal ends the process immediately, like a crash. A signal that was ignored when the
+/// process started stays ignored.
 pub fn run(config: Config, options: ServerOptions) -> Result<u8, NodeError> {
     run_then(config, options, |_| {})
 }
@@ -90,7 +92,8 @@ fn run_boxed(
     })?
 }
 
-/// Raises the limit of open files to its maximum, as a JVM does. Each partition with records keeps a file open.
+/// Raises the limit of open files to its maximum, as a JVM does. Each partition with records keeps
+/// a file open.
 fn raise_open_files() {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, ..limit };

@@ -1,7 +1,8 @@
 //! The levels of this process's loggers, which can be changed at runtime (KIP-412).
 //!
-//! Each logger is a part of the program. Its name is the target of its events with dots instead of colons, as Kafka's tools expect it. A
-//! logger without a level inherits that of its closest ancestor.
+//! Each logger is a part of the program. Its name is the target of its events with dots instead of
+//! colons, as Kafka's tools expect it. A logger without a level inherits that of its closest
+//! ancestor.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
@@ -11,8 +12,8 @@ use tracing::{Metadata, callsite};
 /// The root logger, from which all others inherit.
 pub const ROOT: &str = "root";
 
-/// Each logger with the index of its level in [`LEVELS`] plus one, or 0 if it inherits the level. [`ROOT`] comes first and always has a
-/// level.
+/// Each logger with the index of its level in [`LEVELS`] plus one, or 0 if it inherits the level.
+/// [`ROOT`] comes first and always has a level.
 static LOGGERS: [(&str, AtomicU8); 15] = [
     (ROOT, AtomicU8::new(INFO)),
     // The decisions of the authorizer, under Kafka's name.
@@ -43,7 +44,8 @@ const LEVELS: [(&str, LevelFilter); 6] = [
 ];
 const INFO: u8 = 4;
 
-/// Whether an event with this metadata is logged. `tracing` caches the result until [`set`] rebuilds its cache.
+/// Whether an event with this metadata is logged. `tracing` caches the result until [`set`]
+/// rebuilds its cache.
 pub fn is_enabled(metadata: &Metadata<'_>) -> bool {
     let name = metadata.target().replace("::", ".");
     *metadata.level() <= level_of(&name).1
@@ -70,7 +72,8 @@ pub fn is_level(level: &str) -> bool {
     LEVELS.iter().any(|(name, _)| *name == level)
 }
 
-/// Sets the level of a logger, or removes it with `None`. Unknown loggers and levels are ignored, and the root logger always keeps a level.
+/// Sets the level of a logger, or removes it with `None`. Unknown loggers and levels are ignored,
+/// and the root logger always keeps a level.
 pub fn set(logger: &str, level: Option<&str>) {
     let place = level.and_then(|level| LEVELS.iter().position(|(name, _)| *name == level));
     let place = place.map_or(0, |place| place as u8 + 1);

@@ -1,4 +1,5 @@
-//! The signals that a node handles: three stop it, and SIGQUIT logs its state, as a JVM prints its threads.
+//! The signals that a node handles: three stop it, and SIGQUIT logs its state, as a JVM prints its
+//! threads.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -8,8 +9,9 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::api::Services;
 
-/// SIGHUP, SIGINT and SIGTERM, unless they were ignored when the process started, and SIGQUIT. `nohup` ignores SIGHUP so that a node
-/// survives its terminal, and shells ignore SIGINT for background processes. A JVM respects that, too, but always handles SIGQUIT.
+/// SIGHUP, SIGINT and SIGTERM, unless they were ignored when the process started, and SIGQUIT.
+/// `nohup` ignores SIGHUP so that a node survives its terminal, and shells ignore SIGINT for
+/// background processes. A JVM respects that, too, but always handles SIGQUIT.
 pub(crate) struct Signals {
     stop: [(u8, Option<Signal>); 3],
     quit: Signal,
@@ -57,7 +59,8 @@ async fn next((number, signal): &mut (u8, Option<Signal>)) -> u8 {
     *number
 }
 
-/// Returns the ignored signals as a bit set, starting with signal 1, or 0 if the operating system does not provide it.
+/// Returns the ignored signals as a bit set, starting with signal 1, or 0 if the operating system
+/// does not provide it.
 fn ignored() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

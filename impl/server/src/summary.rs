@@ -5,7 +5,8 @@ use std::fmt::{self, Display};
 /// Maximum number of subjects that are listed by name. Further ones are only counted.
 const MAX_NAMED: usize = 5;
 
-/// The subjects of one kind of change, such as topics, with the number of changed partitions of each.
+/// The subjects of one kind of change, such as topics, with the number of changed partitions of
+/// each.
 #[derive(Debug, Default)]
 pub(crate) struct Summary {
     named: Vec<(String, usize)>,

@@ -1,9 +1,10 @@
 //! The threads of a node: few, and never all blocked by a disk.
 //!
-//! Most reads and writes end in the page cache after microseconds, so requests perform them on the worker threads of the runtime. A stalled
-//! disk would block one worker after the other. Therefore an additional worker is in reserve: it watches the others and starts to work when
-//! one of them is blocked. Until all disks respond again, work that needs a disk runs on additional threads, whose number is limited for
-//! each log directory.
+//! Most reads and writes end in the page cache after microseconds, so requests perform them on the
+//! worker threads of the runtime. A stalled disk would block one worker after the other. Therefore
+//! an additional worker is in reserve: it watches the others and starts to work when one of them is
+//! blocked. Until all disks respond again, work that needs a disk runs on additional threads, whose
+//! number is limited for each log directory.
 
 use std::io;
 use std::pin::pin;
@@ -24,14 +25,16 @@ use crate::config::Config;
 const STACK_BYTES: usize = 512 << 10;
 /// Maximum number of threads that wait for log directories, in total.
 const DISK_THREADS: usize = 24;
-/// Maximum number of threads for other blocking work: metadata, configurations, name servers, and long computations.
+/// Maximum number of threads for other blocking work: metadata, configurations, name servers, and
+/// long computations.
 const OTHER_THREADS: usize = 20;
 /// Interval at which the reserve looks for blocked threads.
 const TICK: Duration = Duration::from_millis(20);
 /// Number of ticks without a blocked thread after which the workers access disks themselves again.
 const UNBLOCKED_TICKS: usize = 50;
 
-/// Runs `work` on a new runtime for a node. Does not wait for threads that are still blocked at the end.
+/// Runs `work` on a new runtime for a node. Does not wait for threads that are still blocked at the
+/// end.
 pub(crate) fn run<T>(config: &Config, work: impl Future<Output = T>) -> io::Result<T> {
     // Requests are short, so two threads are sufficient where Kafka uses dozens.
     let cores = std::thread::available_parallelism().map_or(2, usize::from);
@@ -41,7 +44,8 @@ pub(crate) fn run<T>(config: &Config, work: impl Future<Output = T>) -> io::Resu
     let (requests, flushes) = disk_threads(log_dirs);
     let runtime = Builder::new_multi_thread()
         .worker_threads(workers + 1)
-        // A blocked worker passes its tasks to another thread. Without a free thread, these tasks would wait for the disk, too.
+        // A blocked worker passes its tasks to another thread. Without a free thread, these tasks
+        // would wait for the disk, too.
         .max_blocking_threads(DISK_THREADS.max((requests + flushes) * log_dirs) + OTHER_THREADS)
         .thread_stack_size(STACK_BYTES)
         .thread_name("kraftig")
@@ -56,15 +60,16 @@ pub(crate) fn run<T>(config: &Config, work: impl Future<Output = T>) -> io::Resu
     Ok(outcome)
 }
 
-/// Returns the maximum numbers of threads that wait for one of `log_dirs` directories: for requests, and for flushes.
+/// Returns the maximum numbers of threads that wait for one of `log_dirs` directories: for
+/// requests, and for flushes.
 pub(crate) fn disk_threads(log_dirs: usize) -> (usize, usize) {
     let all = DISK_THREADS / log_dirs.max(1);
     let requests = (all / 3).max(1);
     (requests, all.saturating_sub(requests).max(1))
 }
 
-/// Runs `work`, which may wait for a disk. While a disk is stalled, each poll needs a permit of `limit`, which belongs to the log directory
-/// that `work` uses.
+/// Runs `work`, which may wait for a disk. While a disk is stalled, each poll needs a permit of
+/// `limit`, which belongs to the log directory that `work` uses.
 pub(crate) async fn on_disk<F: Future>(limit: Option<&Arc<Semaphore>>, work: F) -> F::Output {
     let mut work = pin!(work);
     let mut permit = None;
@@ -101,7 +106,8 @@ pub(crate) fn try_on_disk<T>(limit: &Semaphore, work: impl FnOnce() -> T) -> Opt
     Some(without_blocking_others(|| watched(work)))
 }
 
-/// Blocks this thread until an event that a disk may delay. Use [`on_disk`] if many callers may wait.
+/// Blocks this thread until an event that a disk may delay. Use [`on_disk`] if many callers may
+/// wait.
 pub(crate) fn wait<T>(wait: impl FnOnce() -> T) -> T {
     if is_stalled() && !is_watched() {
         without_blocking_others(|| watched(wait))
@@ -110,8 +116,8 @@ pub(crate) fn wait<T>(wait: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Blocks this thread, and passes the other tasks of its worker to another thread. That may start a thread, so this is not for work that
-/// usually takes microseconds.
+/// Blocks this thread, and passes the other tasks of its worker to another thread. That may start a
+/// thread, so this is not for work that usually takes microseconds.
 pub(crate) fn without_blocking_others<T>(work: impl FnOnce() -> T) -> T {
     match Handle::try_current() {
         Ok(runtime) if runtime.runtime_flavor() == RuntimeFlavor::MultiThread => {
@@ -121,8 +127,8 @@ pub(crate) fn without_blocking_others<T>(work: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Lets other tasks run, like [`tokio::task::yield_now`]. The task remains in the queue of its worker, so the reserve must wake it if a
-/// disk blocks the worker in the meantime.
+/// Lets other tasks run, like [`tokio::task::yield_now`]. The task remains in the queue of its
+/// worker, so the reserve must wake it if a disk blocks the worker in the meantime.
 pub(crate) async fn yield_now() {
     let mut yielding = pin!(tokio::task::yield_now());
     let mut yielded = None;
@@ -224,11 +230,13 @@ fn watched<T>(work: impl FnOnce() -> T) -> T {
     })
 }
 
-/// A worker in reserve: blocks its own thread until a disk blocks another one, then leaves it to the runtime until no thread is blocked.
+/// A worker in reserve: blocks its own thread until a disk blocks another one, then leaves it to
+/// the runtime until no thread is blocked.
 async fn reserve(is_stopped: Arc<AtomicBool>) {
     loop {
-        // This worker may be the one that waits for sockets and timers, and other workers cannot take the next task from its queue. The
-        // first of these tasks replaces that one, and the second one wakes another worker.
+        // This worker may be the one that waits for sockets and timers, and other workers cannot
+        // take the next task from its queue. The first of these tasks replaces that one, and the
+        // second one wakes another worker.
         for _ in 0..2 {
             tokio::spawn(async {});
         }
@@ -361,8 +369,8 @@ impl Monitor {
     }
 }
 
-/// Whether a thread has been waiting in the same piece of work for a tick. If another thread has been computing for as long, the first one
-/// may wait for that one, which may lack a processor.
+/// Whether a thread has been waiting in the same piece of work for a tick. If another thread has
+/// been computing for as long, the first one may wait for that one, which may lack a processor.
 fn is_any_blocked(before: &[Busy], now: &[Busy]) -> bool {
     let mut same = now.iter().filter(|busy| before.contains(busy)).peekable();
     same.peek().is_some() && same.all(|(id, _)| !is_runnable(*id))

@@ -16,7 +16,8 @@ pub(crate) struct FirstLine {
     pub(crate) whole: &'static str,
     /// After a failed write. It replaces the other variant in place, which needs no disk space.
     pub(crate) not_whole: &'static str,
-    /// The first line of an older format whose lines are valid in this format, too. Such a trace is continued. It has the same length.
+    /// The first line of an older format whose lines are valid in this format, too. Such a trace is
+    /// continued. It has the same length.
     pub(crate) former: Option<&'static Self>,
 }
 
@@ -49,8 +50,8 @@ impl TraceFile {
         Ok((Self { path: path.to_owned(), first, sink: Mutex::new(Some(sink)) }, is_whole))
     }
 
-    /// Writes lines and waits until they are in the file, so that effects become visible only after their trace. If a write fails, only the
-    /// trace ends.
+    /// Writes lines and waits until they are in the file, so that effects become visible only after
+    /// their trace. If a write fails, only the trace ends.
     pub(crate) fn write<T: Serialize>(&self, records: impl IntoIterator<Item = T>) {
         let mut guard = self.sink.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(sink) = &mut *guard else { return };

@@ -43,8 +43,8 @@ enum Command {
     Server(server::Server),
     /// Print the contents of log files (kafka-dump-log.sh)
     ///
-    /// The output is that of Kafka's tool. Inconsistencies between a file and its log are reported on standard error, and do not change the
-    /// exit status.
+    /// The output is that of Kafka's tool. Inconsistencies between a file and its log are reported
+    /// on standard error, and do not change the exit status.
     #[command(after_help = "\
 Examples:
   kraftig dump-log --files /data/orders-0/00000000000000000000.log --print-data-log
@@ -62,7 +62,8 @@ Examples:
     Tool(Box<tools::Tool>),
     /// Create links with the names of Kafka's scripts to this program, such as kafka-topics.sh
     ///
-    /// The program then behaves like the script. Files that are not links to kraftig are never replaced.
+    /// The program then behaves like the script. Files that are not links to kraftig are never
+    /// replaced.
     #[command(after_help = "\
 Examples:
   kraftig install-tools /usr/local/bin
@@ -78,36 +79,39 @@ Example:
     Quorum(quorum::Quorum),
     /// Format a new directory and run a node in it, for a first look
     ///
-    /// The node is broker and controller of its own cluster. A directory that quickstart has created is started again. Any other directory
-    /// must be empty.
+    /// The node is broker and controller of its own cluster. A directory that quickstart has
+    /// created is started again. Any other directory must be empty.
     ///
-    /// The port and the address are stored in a new directory. Later, the flags change them for one run.
+    /// The port and the address are stored in a new directory. Later, the flags change them for one
+    /// run.
     #[command(after_help = "\
 Example:
   kraftig quickstart --dir data --port 9292")]
     Quickstart(quickstart::Quickstart),
     /// Learn how the metadata log works, step by step, on a temporary cluster
     ///
-    /// Starts three controllers and three brokers on free ports. The steps show how a snapshot of the metadata is written, how two snapshots
-    /// differ, the records of a broker's failure and of the elections that follow, and how old files are deleted. Each step prints its
-    /// commands, which you can repeat in a second terminal. The last step waits up to a minute. At the end, or after Ctrl-C, the nodes stop
-    /// and their directory is deleted.
+    /// Starts three controllers and three brokers on free ports. The steps show how a snapshot of
+    /// the metadata is written, how two snapshots differ, the records of a broker's failure and of
+    /// the elections that follow, and how old files are deleted. Each step prints its commands,
+    /// which you can repeat in a second terminal. The last step waits up to a minute. At the end,
+    /// or after Ctrl-C, the nodes stop and their directory is deleted.
     #[command(after_help = "\
 Example:
   kraftig playground")]
     Playground(playground::Playground),
     /// Run a temporary node for a test, on free ports, until its parent process ends
     ///
-    /// Prints a line of JSON when the node is ready: `bootstrap_servers` is the address for clients. The node is its own cluster, and its
-    /// data is deleted when it stops.
+    /// Prints a line of JSON when the node is ready: `bootstrap_servers` is the address for
+    /// clients. The node is its own cluster, and its data is deleted when it stops.
     #[command(after_help = "\
 Example:
   kraftig dev --override num.partitions=3")]
     Dev(dev::Dev),
     /// Run a node with the environment variables of the image apache/kafka
     ///
-    /// The variable `KAFKA_LOG_DIRS` sets the key log.dirs, for example. Two `_` in a variable stand for `_`, and three for `-`. The first
-    /// start formats the log directories for the cluster id in the variable `CLUSTER_ID`.
+    /// The variable `KAFKA_LOG_DIRS` sets the key log.dirs, for example. Two `_` in a variable
+    /// stand for `_`, and three for `-`. The first start formats the log directories for the
+    /// cluster id in the variable `CLUSTER_ID`.
     #[command(after_help = "\
 Example:
   KAFKA_LOG_DIRS=/data KAFKA_NUM_PARTITIONS=3 kraftig container")]

@@ -124,7 +124,8 @@ impl Bootstrap {
         }
     }
 
-    /// Applies the security in the file of `--command-config` to all clients, and returns its properties.
+    /// Applies the security in the file of `--command-config` to all clients, and returns its
+    /// properties.
     pub(crate) fn configure(&mut self, file: Option<&Path>) -> Result<Option<Properties>, Failure> {
         let properties = file.map(client_properties).transpose()?;
         if let Some(properties) = &properties {
@@ -149,7 +150,8 @@ impl Bootstrap {
         response.map_err(|error| self.failure(&error))
     }
 
-    /// Returns the message for an error. If there may be no active controller, it names the command that explains why.
+    /// Returns the message for an error. If there may be no active controller, it names the command
+    /// that explains why.
     pub(crate) fn failure(&self, error: &Error) -> Failure {
         match error {
             Error::Unreachable(_) | Error::UnknownNode(_) | Error::Response { .. } => {
@@ -189,7 +191,8 @@ pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Res
     run_on(&mut Builder::new_current_thread(), pin!(work))
 }
 
-/// Runs a future to completion on a new runtime. With `dyn`, the runtime's code is not compiled again for each tool.
+/// Runs a future to completion on a new runtime. With `dyn`, the runtime's code is not compiled
+/// again for each tool.
 pub(crate) fn run_on<T>(
     runtime: &mut Builder,
     work: Pin<&mut dyn Future<Output = Result<T, Failure>>>,

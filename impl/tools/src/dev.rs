@@ -38,11 +38,13 @@ impl Dev {
     }
 }
 
-/// Stops this process like SIGTERM does when its parent has ended. The signal that Linux offers for this (`PR_SET_PDEATHSIG`) is sent when
-/// the parent's thread ends, and test runners have many threads.
+/// Stops this process like SIGTERM does when its parent has ended. The signal that Linux offers for
+/// this (`PR_SET_PDEATHSIG`) is sent when the parent's thread ends, and test runners have many
+/// threads.
 fn end_with(parent: Option<Pid>) {
     std::thread::spawn(move || {
-        // The first check is delayed as well: before the signal handler is installed, the signal would leave the data behind.
+        // The first check is delayed as well: before the signal handler is installed, the signal
+        // would leave the data behind.
         loop {
             std::thread::sleep(LOOK_FOR_PARENT);
             if getppid() != parent {

@@ -1,6 +1,7 @@
 //! The test that compares the reference pages with the tables and commands that they describe.
 //!
-//! A page consists of generated parts between two markers, and of handwritten text between these parts.
+//! A page consists of generated parts between two markers, and of handwritten text between these
+//! parts.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -46,7 +47,8 @@ fn pages_are_up_to_date() {
     );
 }
 
-/// Replaces the generated parts of a page, given by their names. The handwritten text after a part stays with it.
+/// Replaces the generated parts of a page, given by their names. The handwritten text after a part
+/// stays with it.
 fn update(page: &str, parts: &[(String, String)]) -> String {
     let mut pieces = page.split(BEGIN);
     let mut updated = pieces.next().unwrap_or_default().trim_end().to_owned();

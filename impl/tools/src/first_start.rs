@@ -8,9 +8,11 @@ use kraftig_server::config::Config;
 use crate::output::{Failure, Output, fail};
 use crate::storage::{NewNode, scram};
 
-/// Formats the log directories of a node that has never been started. If any directory is formatted or damaged, none is formatted: an empty
-/// one may belong to a disk that is not mounted, and the start rejects it. `cluster_id` must match the directories. Without it, the cluster
-/// id is `by_default`, or a new one if the node is a cluster by itself. `scram_users` are values of `--add-scram`.
+/// Formats the log directories of a node that has never been started. If any directory is formatted
+/// or damaged, none is formatted: an empty one may belong to a disk that is not mounted, and the
+/// start rejects it. `cluster_id` must match the directories. Without it, the cluster id is
+/// `by_default`, or a new one if the node is a cluster by itself. `scram_users` are values of
+/// `--add-scram`.
 pub(crate) fn format_new(
     config: &Config,
     cluster_id: Option<&str>,
@@ -47,7 +49,8 @@ pub(crate) fn format_new(
     node.format(&directories, metadata, false, out)
 }
 
-/// Returns whether the node can be a cluster by itself. A controller without a broker needs brokers elsewhere.
+/// Returns whether the node can be a cluster by itself. A controller without a broker needs brokers
+/// elsewhere.
 fn is_alone(config: &Config) -> bool {
     config.roles.broker && config.roles.controller && config.voters.len() == 1
 }

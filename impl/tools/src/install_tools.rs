@@ -1,4 +1,5 @@
-//! `kraftig install-tools`: creates links with the names of Kafka's scripts, and configurations to start from.
+//! `kraftig install-tools`: creates links with the names of Kafka's scripts, and configurations to
+//! start from.
 
 use std::fs::{self, File};
 use std::io::{ErrorKind, Write as _};
@@ -22,8 +23,8 @@ const CONFIGS: [(&str, &str); 3] = [
 pub(crate) struct InstallTools {
     /// A directory, such as /usr/local/bin. It is created if necessary
     dir: PathBuf,
-    /// Arrange DIR like Kafka's archive: the links in bin, and configurations to start from in config/kraft.
-    /// Existing configurations are not changed
+    /// Arrange DIR like Kafka's archive: the links in bin, and configurations to start from in
+    /// config/kraft. Existing configurations are not changed
     #[arg(long)]
     with_config: bool,
 }
@@ -95,7 +96,8 @@ fn install_links(dir: &Path, foreign: &mut Vec<String>, out: &mut Output) -> Res
     Ok(())
 }
 
-/// Creates a link, or replaces one to a program with the name of the target. Returns false if there is any other file.
+/// Creates a link, or replaces one to a program with the name of the target. Returns false if there
+/// is any other file.
 fn install(link: &Path, target: &Path) -> Result<bool, Failure> {
     match symlink(target, link) {
         Ok(()) => return Ok(true),

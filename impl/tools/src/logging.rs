@@ -1,7 +1,8 @@
 //! The log of a node on standard error: its levels and its format.
 //!
-//! Commands that run a node call [`Logging::prepare`] first. From then on, all output of the process to standard error has the log's
-//! format. This includes output before the log starts: configuration errors, panics, and the error that ends the command.
+//! Commands that run a node call [`Logging::prepare`] first. From then on, all output of the
+//! process to standard error has the log's format. This includes output before the log starts:
+//! configuration errors, panics, and the error that ends the command.
 //!
 //! Messages contain text of clients. It is escaped here, so that it cannot add or change lines.
 
@@ -35,8 +36,8 @@ use tracing_subscriber::util::SubscriberInitExt;
 /// Flags of every command that runs a node.
 #[derive(Args)]
 pub(crate) struct Logging {
-    /// Log levels: off, error, warn, info, debug or trace, or levels for parts of the program: `info,kraftig_server.net=debug` [default:
-    /// the variable `RUST_LOG`, or info]
+    /// Log levels: off, error, warn, info, debug or trace, or levels for parts of the program:
+    /// `info,kraftig_server.net=debug` [default: the variable `RUST_LOG`, or info]
     #[arg(long, value_name = "LEVELS")]
     log_level: Option<Levels>,
     /// The format of log lines
@@ -68,7 +69,8 @@ fn entries(text: &str) -> impl Iterator<Item = &str> {
     text.split(',').map(str::trim).filter(|entry| !entry.is_empty())
 }
 
-/// Parses `debug`, `kraftig_server::net=debug`, or a logger without a level, which enables all of its messages.
+/// Parses `debug`, `kraftig_server::net=debug`, or a logger without a level, which enables all of
+/// its messages.
 fn level(entry: &str) -> Result<(String, String), String> {
     let known = |name: &str| match name.trim().to_ascii_uppercase().as_str() {
         "OFF" => Some("FATAL".to_owned()),
@@ -98,7 +100,8 @@ fn level(entry: &str) -> Result<(String, String), String> {
 #[derive(Clone, Copy, Debug, Default)]
 struct Form {
     format: Format,
-    /// Whether standard error is the systemd journal, which reads the priority at the beginning of each line (sd-daemon(3)).
+    /// Whether standard error is the systemd journal, which reads the priority at the beginning of
+    /// each line (sd-daemon(3)).
     is_journal: bool,
 }
 
@@ -348,8 +351,8 @@ impl<S: Subscriber> Layer<S> for Enabled {
     }
 }
 
-/// Suppresses lines that were repeated [`MAX_COUNT`] times within [`PERIOD`], because failing operations are retried. Debug messages are
-/// never suppressed.
+/// Suppresses lines that were repeated [`MAX_COUNT`] times within [`PERIOD`], because failing
+/// operations are retried. Debug messages are never suppressed.
 #[derive(Default)]
 struct Repeats(Mutex<HashMap<u64, (Instant, u32)>>);
 

@@ -1,4 +1,5 @@
-//! The program `kraftig`. Its code is in a library, which cargo compiles at the same time as the server; a program would have to wait.
+//! The program `kraftig`. Its code is in a library, which cargo compiles at the same time as the
+//! server; a program would have to wait.
 
 fn main() -> std::process::ExitCode {
     kraftig::main()

@@ -8,8 +8,8 @@ use tracing::Level;
 
 use crate::logging;
 
-/// Standard output. If its reader has closed the pipe (`| head`), the tool continues and further output is dropped. Any other write error
-/// results in exit status 1.
+/// Standard output. If its reader has closed the pipe (`| head`), the tool continues and further
+/// output is dropped. Any other write error results in exit status 1.
 pub(crate) struct Output {
     error: Option<io::Error>,
     has_failed: bool,
@@ -48,7 +48,8 @@ impl Output {
         }
     }
 
-    /// Returns whether a person reads the output. Programs depend on the exact lines of Kafka's tool.
+    /// Returns whether a person reads the output. Programs depend on the exact lines of Kafka's
+    /// tool.
     pub(crate) fn is_terminal() -> bool {
         io::stdout().is_terminal()
     }
@@ -59,7 +60,8 @@ impl Output {
         logging::write(Level::WARN, &text.to_string());
     }
 
-    /// Returns the exit status. After a failure it is 1, and the message is written to standard error.
+    /// Returns the exit status. After a failure it is 1, and the message is written to standard
+    /// error.
     pub(crate) fn finish(mut self, result: Result<ExitCode, Failure>) -> ExitCode {
         if let Err(error) = io::stdout().flush() {
             self.error.get_or_insert(error);

@@ -1,5 +1,5 @@
-//! Tests `kraftig dump-log` as a process. `tests/kafka/compare` compares its output with that of Apache Kafka. These tests
-//! cover the cases in which that is not possible.
+//! Tests `kraftig dump-log` as a process. `tests/kafka/compare` compares its output with that of
+//! Apache Kafka. These tests cover the cases in which that is not possible.
 
 use std::fs;
 use std::path::Path;

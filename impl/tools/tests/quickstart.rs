@@ -51,7 +51,8 @@ fn a_name_that_no_file_can_hold_is_refused_before_it_is_made() {
     }
 }
 
-/// The first host name is invalid, so no name server is contacted. The second one is not an address of this machine.
+/// The first host name is invalid, so no name server is contacted. The second one is not an address
+/// of this machine.
 #[test]
 fn a_host_that_is_not_this_machine_is_not_taken_for_a_port_in_use() {
     let base = tempfile::tempdir().unwrap();

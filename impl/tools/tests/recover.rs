@@ -1,5 +1,5 @@
-//! `kraftig quorum recover` refuses to run without a reason to recover, and changes nothing. `tests/quorum/test_recover.py` tests it with
-//! running quorums.
+//! `kraftig quorum recover` refuses to run without a reason to recover, and changes nothing.
+//! `tests/quorum/test_recover.py` tests it with running quorums.
 
 use std::collections::BTreeMap;
 use std::fs;

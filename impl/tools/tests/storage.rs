@@ -75,7 +75,8 @@ impl Node {
         files
     }
 
-    /// Checks that a command fails with status 1 and a message that starts with `message`, and changes nothing.
+    /// Checks that a command fails with status 1 and a message that starts with `message`, and
+    /// changes nothing.
     fn refuses(&self, arguments: &[&str], message: &str) {
         let before = self.files();
         let output = self.format(arguments);

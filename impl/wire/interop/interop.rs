@@ -1,7 +1,8 @@
-//! Compares our codec with other libraries: they must decode the messages that are generated from the schemas, and encode them to the same
-//! bytes.
+//! Compares our codec with other libraries: they must decode the messages that are generated from
+//! the schemas, and encode them to the same bytes.
 //!
-//! This is a separate workspace, because the two libraries take longer to build than all of `kraftig-wire`.
+//! This is a separate workspace, because the two libraries take longer to build than all of
+//! `kraftig-wire`.
 
 #[path = "../tests/wire/frames.rs"]
 mod frames;
@@ -11,7 +12,8 @@ use kafka_protocol::protocol::{Decodable, Encodable, Message};
 
 use crate::frames::{ROUNDS, each};
 
-/// Decodes and encodes a message with `kafka_protocol`. Invalid bytes can abort the process, so this must only be called with valid ones.
+/// Decodes and encodes a message with `kafka_protocol`. Invalid bytes can abort the process, so
+/// this must only be called with valid ones.
 fn kafka_protocol<T: Decodable + Encodable + Message>(
     mut body: Bytes,
     version: i16,
@@ -60,7 +62,8 @@ kafka_protocol_names! {
     AddRaftVoterRequest, AddRaftVoterResponse,
     RemoveRaftVoterRequest, RemoveRaftVoterResponse,
     UpdateRaftVoterRequest, UpdateRaftVoterResponse,
-    // `LeaderChangeMessage` and `VotersRecord` are omitted: the library uses their field named `Version` as the version to decode.
+    // `LeaderChangeMessage` and `VotersRecord` are omitted: the library uses their field named
+    // `Version` as the version to decode.
     SnapshotHeaderRecord, SnapshotFooterRecord, KRaftVersionRecord,
 }
 

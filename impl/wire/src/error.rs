@@ -93,7 +93,8 @@ impl DecodeError {
         self.0.kind
     }
 
-    /// Returns the offset at which the invalid value starts or ends, counted from the start of the frame or record.
+    /// Returns the offset at which the invalid value starts or ends, counted from the start of the
+    /// frame or record.
     pub fn offset(&self) -> usize {
         self.0.offset
     }

@@ -33,20 +33,22 @@ impl Api {
     }
 }
 
-/// Returns the version of a request's header, or `None` for an unknown API. The result is also correct for unsupported later versions,
-/// because a broker must decode the header of any `ApiVersions` request to respond to it.
+/// Returns the version of a request's header, or `None` for an unknown API. The result is also
+/// correct for unsupported later versions, because a broker must decode the header of any
+/// `ApiVersions` request to respond to it.
 pub fn header_version_request(key: i16, version: i16) -> Option<i16> {
     Api::by_key(key).map(|api| if version >= api.flexible_since { 2 } else { 1 })
 }
 
-/// Returns the version of a response's header, or `None` for an unknown API. For `ApiVersions` this is always 0, because the client does
-/// not know yet which versions the broker supports (KIP-511).
+/// Returns the version of a response's header, or `None` for an unknown API. For `ApiVersions` this
+/// is always 0, because the client does not know yet which versions the broker supports (KIP-511).
 pub fn header_version_response(key: i16, version: i16) -> Option<i16> {
     let api = Api::by_key(key)?;
     Some(i16::from(key != ApiVersionsRequest::KEY && version >= api.flexible_since))
 }
 
-/// Decodes the header of a request. The request itself follows in `r`. Accepts unsupported versions, but no unknown APIs.
+/// Decodes the header of a request. The request itself follows in `r`. Accepts unsupported
+/// versions, but no unknown APIs.
 pub fn decode_request_header(r: &mut Reader) -> Result<RequestHeader, DecodeError> {
     let [k0, k1, v0, v1] = r.peek().map_err(|error| error.within(RequestHeader::NAME, 1))?;
     let (key, version) = (i16::from_be_bytes([k0, k1]), i16::from_be_bytes([v0, v1]));

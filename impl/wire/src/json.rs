@@ -1,5 +1,5 @@
-//! Converts records to JSON in the format of Kafka's converters (`kafka-dump-log`): fields in the order of the schema, tagged fields only
-//! if they differ from their default, bytes in Base64.
+//! Converts records to JSON in the format of Kafka's converters (`kafka-dump-log`): fields in the
+//! order of the schema, tagged fields only if they differ from their default, bytes in Base64.
 
 use std::fmt::Write as _;
 
@@ -86,7 +86,8 @@ macro_rules! displayed {
 displayed!(bool, i8, i16, i32, i64, u16);
 
 impl Json for f64 {
-    /// Uses Java's format: with an exponent from 10^7 on and below 10^-3, and always with a fraction.
+    /// Uses Java's format: with an exponent from 10^7 on and below 10^-3, and always with a
+    /// fraction.
     fn json(&self, out: &mut String, _: i16) {
         let size = self.abs();
         if !self.is_finite() {

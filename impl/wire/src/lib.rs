@@ -1,17 +1,18 @@
 //! Kafka's wire format: frames, messages, metadata records and record batches.
 //!
-//! * [`messages`]: the requests, responses and records of Kafka's internal topics, generated from `schemas/`.
+//! * [`messages`]: the requests, responses and records of Kafka's internal topics, generated from
+//!   `schemas/`.
 //! * [`frame`]: headers and frames of requests and responses.
 //! * [`batch`]: record batches of magic 2, with [`batch::control`] for control records.
 //! * [`record_frame`]: the frame of each record of the metadata log.
 //!
-//! Decoding is safe for untrusted input: memory is only allocated for bytes that exist, no input causes a panic, and each error contains
-//! the message, version, field and position.
+//! Decoding is safe for untrusted input: memory is only allocated for bytes that exist, no input
+//! causes a panic, and each error contains the message, version, field and position.
 //!
 //! # Compatibility
 //!
-//! Public items keep their names in later releases. Messages get a field when Kafka adds one: create them with `..Default::default()`. Enums
-//! for APIs and errors may get new variants.
+//! Public items keep their names in later releases. Messages get a field when Kafka adds one:
+//! create them with `..Default::default()`. Enums for APIs and errors may get new variants.
 
 mod error;
 mod error_code;

@@ -5,8 +5,8 @@ use bytes::{Bytes, BytesMut};
 use crate::error::{DecodeError, DecodeErrorKind, EncodeError, EncodeErrorKind};
 use crate::reader::Reader;
 
-/// A message of Kafka's protocol in all supported versions. After decoding, fields that do not exist in the version have their default
-/// value.
+/// A message of Kafka's protocol in all supported versions. After decoding, fields that do not
+/// exist in the version have their default value.
 pub trait Message: Sized + Default {
     /// Kafka's name of the message.
     const NAME: &'static str;
@@ -25,8 +25,8 @@ pub trait Message: Sized + Default {
     /// Decodes the message at the start of `r`. Other bytes may follow: see [`Reader::finish`].
     fn decode(r: &mut Reader, version: i16) -> Result<Self, DecodeError>;
 
-    /// Appends the encoded message to `buf`. After an error `buf` is unchanged. Fails if a field is set that does not exist in the version
-    /// and is not ignorable.
+    /// Appends the encoded message to `buf`. After an error `buf` is unchanged. Fails if a field is
+    /// set that does not exist in the version and is not ignorable.
     fn encode(&self, buf: &mut BytesMut, version: i16) -> Result<(), EncodeError>;
 
     /// Returns the field `ThrottleTimeMs` of a response, or `None` if the message does not have it.

@@ -7,7 +7,8 @@ use crate::{Str, Uuid};
 
 /// Maximum number of elements for which memory is reserved before they are decoded.
 const MAX_RESERVE: usize = 1024;
-/// Maximum number of elements in all arrays of a message. A decoded element can be a hundred times larger than its encoding.
+/// Maximum number of elements in all arrays of a message. A decoded element can be a hundred times
+/// larger than its encoding.
 const MAX_ELEMENTS: usize = 1 << 20;
 
 /// Reads values from a frame. Strings and bytes in the results are slices of the frame.
@@ -136,7 +137,8 @@ impl Reader {
         Err(self.error(DecodeErrorKind::Varint))
     }
 
-    /// Reads a length, or `None` for null. The compact format stores the length plus 1, and 0 for null.
+    /// Reads a length, or `None` for null. The compact format stores the length plus 1, and 0 for
+    /// null.
     fn length(&mut self, compact: bool, short: bool) -> Result<Option<usize>, DecodeError> {
         let length = if compact {
             i64::from(self.uvarint()?) - 1
@@ -243,7 +245,8 @@ impl Reader {
         elements.ok_or_else(|| self.error(DecodeErrorKind::Null))
     }
 
-    /// Reads the tagged fields at the end of a struct (KIP-482). `known` reads the values of known tags. Other tags are skipped.
+    /// Reads the tagged fields at the end of a struct (KIP-482). `known` reads the values of known
+    /// tags. Other tags are skipped.
     pub(crate) fn tags(
         &mut self,
         mut known: impl FnMut(&mut Self, u32) -> Result<bool, DecodeError>,

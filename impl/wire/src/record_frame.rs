@@ -1,5 +1,5 @@
-//! The frame of each record of the metadata log (KIP-595): three unsigned varints (the frame version 1, the record type and the record
-//! version), followed by the fields.
+//! The frame of each record of the metadata log (KIP-595): three unsigned varints (the frame
+//! version 1, the record type and the record version), followed by the fields.
 
 use bytes::{Bytes, BytesMut};
 

@@ -7,8 +7,8 @@ use std::ops::Deref;
 
 use bytes::Bytes;
 
-/// An immutable UTF-8 string that is cheap to clone. A decoded `Str` is a slice of its frame and keeps the whole frame in memory. Call
-/// [`Str::detach`] to store it beyond the request.
+/// An immutable UTF-8 string that is cheap to clone. A decoded `Str` is a slice of its frame and
+/// keeps the whole frame in memory. Call [`Str::detach`] to store it beyond the request.
 #[derive(Clone, Default)]
 pub struct Str(Bytes);
 
@@ -43,7 +43,8 @@ impl Deref for Str {
             unsafe_code,
             reason = "every constructor has checked the bytes; checking at each use is linear"
         )]
-        // SAFETY: the bytes come from a `str`, or `from_utf8` has checked them, and they never change.
+        // SAFETY: the bytes come from a `str`, or `from_utf8` has checked them, and they never
+        // change.
         unsafe {
             std::str::from_utf8_unchecked(&self.0)
         }

@@ -8,7 +8,8 @@ use crate::messages::transaction_log_key::TransactionLogKey;
 use crate::messages::transaction_log_value::TransactionLogValue;
 use crate::reader::Reader;
 
-/// The only existing type. Kafka skips other ones, so a reader must distinguish them from damaged records.
+/// The only existing type. Kafka skips other ones, so a reader must distinguish them from damaged
+/// records.
 const KIND: i16 = 0;
 
 impl TransactionLogKey {

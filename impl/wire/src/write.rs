@@ -111,8 +111,9 @@ pub(crate) fn nullable_tagged_struct<T>(
     value.map_or(Ok(()), |value| write(buf, value))
 }
 
-/// Writes a tagged field (KIP-482): the tag, the size and the value from `write`. The size is a varint that is only known after the value.
-/// It is therefore appended and then rotated to the front, which is cheap because the values of tagged fields are small.
+/// Writes a tagged field (KIP-482): the tag, the size and the value from `write`. The size is a
+/// varint that is only known after the value. It is therefore appended and then rotated to the
+/// front, which is cheap because the values of tagged fields are small.
 pub(crate) fn tag(
     buf: &mut BytesMut,
     tag: u32,

@@ -1,4 +1,5 @@
-//! The shared state of a partition's replicas: their fetches, their leaders, and the committed records.
+//! The shared state of a partition's replicas: their fetches, their leaders, and the committed
+//! records.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -38,7 +39,8 @@ struct Term {
 }
 
 impl Common {
-    /// Returns the message of a step that no node has sent yet. Messages of nodes without a complete trace are not checked.
+    /// Returns the message of a step that no node has sent yet. Messages of nodes without a
+    /// complete trace are not checked.
     pub(super) fn missing(
         &self,
         node: NodeId,
@@ -82,7 +84,8 @@ impl Common {
                         end <= term.end && high_watermark <= term.high_watermark
                     }
                     Fetched::Diverging(agreed) => term.diverging.contains(&(node, agreed)),
-                    // The follower requests the start and end offset of the leader's log afterwards.
+                    // The follower requests the start and end offset of the leader's log
+                    // afterwards.
                     Fetched::OutOfRange { .. } => true,
                 });
                 (!was_given).then(|| {
@@ -193,7 +196,8 @@ impl Common {
         Err(broken(Property::OneLeaderPerEpoch, &why))
     }
 
-    /// Records below a replica's high watermark are committed, and must be the same on all replicas.
+    /// Records below a replica's high watermark are committed, and must be the same on all
+    /// replicas.
     fn commit(&mut self, log: &ReplicaLog, to: Offset) -> Result<(), String> {
         if let Some(at) = self.committed.differs(log, to.min(self.committed.end)) {
             let why = format!(

@@ -53,8 +53,8 @@ impl ReplicaLog {
         self.epoch_at(Offset(self.end.0 - 1))
     }
 
-    /// Returns the first offset below `end` at which both logs have a record, but in different epochs. If a log is compacted, this is
-    /// unknown.
+    /// Returns the first offset below `end` at which both logs have a record, but in different
+    /// epochs. If a log is compacted, this is unknown.
     pub(super) fn differs(&self, other: &Self, end: Offset) -> Option<Offset> {
         if self.compacted || other.compacted {
             return None;
@@ -77,7 +77,8 @@ impl ReplicaLog {
         places.into_iter().find(|at| self.epoch_at(*at).is_some_and(|other| other != epoch))
     }
 
-    /// Extends the log up to `end` with the records of another one. If that one begins later, the records in between are deleted.
+    /// Extends the log up to `end` with the records of another one. If that one begins later, the
+    /// records in between are deleted.
     pub(super) fn extend(&mut self, other: &Self, end: Offset) {
         let from = if other.start > self.end || self.is_empty() {
             *self = Self { start: other.start, end: other.start, ..Self::default() };

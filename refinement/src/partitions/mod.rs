@@ -1,9 +1,12 @@
-//! Replays the traces of partitions ([`kraftig_spec::partition::trace`]) with the functions of the model.
+//! Replays the traces of partitions ([`kraftig_spec::partition::trace`]) with the functions of the
+//! model.
 //!
-//! Every step of every replica must have the same effects as in the model, every log must match these effects, and the state at a start
-//! must be a possible result of the previous run. The traces of several nodes are replayed together: the next line of a node is processed
-//! as soon as all messages that it received have been sent. Every such order is a possible order of the cluster's events, so the properties
-//! must hold in each. Messages of nodes without a trace are not checked.
+//! Every step of every replica must have the same effects as in the model, every log must match
+//! these effects, and the state at a start must be a possible result of the previous run. The
+//! traces of several nodes are replayed together: the next line of a node is processed as soon as
+//! all messages that it received have been sent. Every such order is a possible order of the
+//! cluster's events, so the properties must hold in each. Messages of nodes without a trace are not
+//! checked.
 
 mod common;
 mod log;
@@ -32,7 +35,8 @@ pub struct Replayed {
     pub nodes: Vec<(NodeId, NodeReplayed)>,
     /// The number of partitions.
     pub partitions: u64,
-    /// The number of committed records in all partitions, starting with the first one in the traces.
+    /// The number of committed records in all partitions, starting with the first one in the
+    /// traces.
     pub committed: i64,
 }
 
@@ -76,7 +80,8 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
             break;
         }
     }
-    // If several nodes are blocked, one of them is the cause, and the others wait for its later messages.
+    // If several nodes are blocked, one of them is the cause, and the others wait for its later
+    // messages.
     let waiting = |node: &Node| Some(node.refused(node.missing(&partitions, is_traced)?));
     let all: Vec<ReplayError> = nodes.iter().filter_map(waiting).collect();
     if !all.is_empty() {

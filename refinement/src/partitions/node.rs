@@ -190,7 +190,8 @@ impl Node {
         if self.replicas.contains_key(&number) {
             return Err(format!("there is a replica {number} already: a start is missing"));
         }
-        // Two replicas may be created at the same time. The second one is then closed before it has any records.
+        // Two replicas may be created at the same time. The second one is then closed before it has
+        // any records.
         let is_first = !self.log_owners.contains_key(&key);
         let left = self.disks.get(&key).filter(|_| is_first);
         self.done.found += u64::from(left.is_some());

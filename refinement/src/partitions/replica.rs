@@ -95,13 +95,15 @@ impl Running {
         Ok(())
     }
 
-    /// Checks whether the replica can process an event: the change that the last step requested must be completed or have failed.
+    /// Checks whether the replica can process an event: the change that the last step requested
+    /// must be completed or have failed.
     pub(super) fn check_ready(&self, event: &Event) -> Result<(), String> {
         match self.pending {
             _ if *event == Event::NotAppended => Ok(()),
             Some(Change::Append(end)) => Err(format!("the log was to end at {end} before this")),
             _ if self.cut_short => Err("the log ends before what was to be appended".to_owned()),
-            // An empty truncation leaves the log unchanged, and so does a restart at its current offset.
+            // An empty truncation leaves the log unchanged, and so does a restart at its current
+            // offset.
             _ => Ok(()),
         }
     }
@@ -146,15 +148,16 @@ impl Running {
         })
     }
 
-    /// Returns the fetch that the replica can send: its leader epoch, its log end offset, and the epoch of its last record.
+    /// Returns the fetch that the replica can send: its leader epoch, its log end offset, and the
+    /// epoch of its last record.
     pub(super) fn fetch_position(&self) -> Option<(Epoch, Offset, Option<Epoch>)> {
         let log = self.log.as_ref().filter(|_| *self.replica.role() == Role::Follower)?;
         Some((self.epoch(), log.end, log.last_epoch()))
     }
 }
 
-/// Checks whether `now` can follow `before`, either by the change that a step requested or, in an epoch in which the replica leads, by its
-/// own appends.
+/// Checks whether `now` can follow `before`, either by the change that a step requested or, in an
+/// epoch in which the replica leads, by its own appends.
 fn follows(
     before: &ReplicaLog,
     now: &ReplicaLog,

@@ -1,4 +1,5 @@
-//! The messages of all nodes according to the senders' traces. Every received message must be one of them.
+//! The messages of all nodes according to the senders' traces. Every received message must be one
+//! of them.
 
 use std::collections::{HashMap, HashSet};
 
@@ -35,7 +36,8 @@ struct Control {
     /// The leader, if the record opens an epoch.
     leader: Option<NodeId>,
     voters: Option<VoterSet>,
-    /// The CRC of its batch. It is unknown until a follower has fetched the batch, because the leader's trace does not contain it.
+    /// The CRC of its batch. It is unknown until a follower has fetched the batch, because the
+    /// leader's trace does not contain it.
     crc: Option<u32>,
 }
 
@@ -50,7 +52,8 @@ pub(super) fn sender(request: &Request) -> NodeId {
     }
 }
 
-/// A placeholder for nodes that are only known by their addresses (`controller.quorum.bootstrap.servers`).
+/// A placeholder for nodes that are only known by their addresses
+/// (`controller.quorum.bootstrap.servers`).
 const UNKNOWN_NODE: NodeId = NodeId(-1);
 
 /// Returns the receiver of a request, or the placeholder if the sender knows only its address.
@@ -66,14 +69,16 @@ fn as_sent(request: &Request) -> Request {
     }
 }
 
-/// Returns the core's response in the form that the driver sends: with the chunk of a snapshot, or with an error if that does not exist.
+/// Returns the core's response in the form that the driver sends: with the chunk of a snapshot, or
+/// with an error if that does not exist.
 fn with_chunk(given: &Response<ReadFrom>, sent: &Response<Vec<Batch<u32>>>) -> Response<ReadFrom> {
     let mut read = given.clone();
     if let (Error::None, Answer::FetchSnapshot(read), Answer::FetchSnapshot(sent)) =
         (given.error, &mut read.answer, &sent.answer)
     {
         read.chunk = sent.chunk;
-        // The voters are read from the snapshot. They are checked when the snapshot replaces the log.
+        // The voters are read from the snapshot. They are checked when the snapshot replaces the
+        // log.
         read.voters.clone_from(&sent.voters);
     }
     let none = matches!(sent.error, Error::SnapshotNotFound | Error::PositionOutOfRange);
@@ -138,7 +143,8 @@ impl Messages {
     ) {
         let Some((giver, index)) = self.find(to, by, request, response) else { return };
         self.received += 1;
-        // The node at an address is unknown. Responses from there are not removed, because another node may have sent them.
+        // The node at an address is unknown. Responses from there are not removed, because another
+        // node may have sent them.
         let sure = known(by) != UNKNOWN_NODE;
         if sure && let Some(given) = self.given.get_mut(&(to, giver, as_sent(request))) {
             given.remove(index);
@@ -172,7 +178,8 @@ impl Messages {
         self.given.iter().filter(|(key, _)| of(key)).find_map(|(key, given)| is_of(key.1, given))
     }
 
-    /// Returns whether a response matches the sent one. Its records must be a non-empty prefix of the range in the log.
+    /// Returns whether a response matches the sent one. Its records must be a non-empty prefix of
+    /// the range in the log.
     fn is(&self, given: &SentResponse, response: &Response<Vec<Batch<u32>>>) -> bool {
         let read = with_chunk(&given.response, response);
         if read.map(|_| ()) != response.map(|_| ()) {

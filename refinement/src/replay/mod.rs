@@ -1,11 +1,13 @@
 //! Replays nodes' traces with the functions of the model.
 //!
-//! [`replay`] processes the traces of one node. The messages from other nodes are not checked, and the properties are checked as far as
-//! possible for one node. [`replay_together`] processes the traces of all voters: every received message must have been sent by another
-//! node, and the properties are checked across all nodes.
+//! [`replay`] processes the traces of one node. The messages from other nodes are not checked, and
+//! the properties are checked as far as possible for one node. [`replay_together`] processes the
+//! traces of all voters: every received message must have been sent by another node, and the
+//! properties are checked across all nodes.
 //!
-//! Traces contain no common clock, and none is needed: the next line of a node is processed as soon as the messages in it have been sent.
-//! Every such order is a possible order of the cluster's events, so the properties must hold in each.
+//! Traces contain no common clock, and none is needed: the next line of a node is processed as soon
+//! as the messages in it have been sent. Every such order is a possible order of the cluster's
+//! events, so the properties must hold in each.
 
 mod lines;
 mod messages;
@@ -55,7 +57,8 @@ pub struct Replayed {
     pub cleaned: u64,
     /// How often the node loaded a snapshot from its leader.
     pub loaded: u64,
-    /// The possible states of the disk after the last line: with and without its effect, because it is unknown whether that was executed.
+    /// The possible states of the disk after the last line: with and without its effect, because it
+    /// is unknown whether that was executed.
     pub disks: Vec<Disk>,
     /// The highest high watermark: all lower offsets are committed.
     pub high_watermark: Option<Offset>,
@@ -129,7 +132,8 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     Ok(node.finish())
 }
 
-/// Groups the files by node, in the given order. A file that does not begin with a start continues the previous one.
+/// Groups the files by node, in the given order. A file that does not begin with a start continues
+/// the previous one.
 pub fn group(files: &[PathBuf]) -> Result<Vec<Vec<PathBuf>>, ReplayError> {
     let mut nodes = BTreeMap::<Option<NodeId>, Vec<PathBuf>>::new();
     let mut last = None;
@@ -141,8 +145,8 @@ pub fn group(files: &[PathBuf]) -> Result<Vec<Vec<PathBuf>>, ReplayError> {
     Ok(nodes.into_values().collect())
 }
 
-/// Replays the traces of all voters together, and those of the observers that fetched from them. The traces of each node must be in order,
-/// the oldest first, from its first start on.
+/// Replays the traces of all voters together, and those of the observers that fetched from them.
+/// The traces of each node must be in order, the oldest first, from its first start on.
 pub fn replay_together(traces: Vec<Vec<Trace>>) -> Result<Together, ReplayError> {
     let mut nodes = traces.into_iter().map(Node::new).collect::<Result<Vec<_>, _>>()?;
     let voters = named(nodes.iter().filter_map(Node::voters)).unwrap_or_default();
@@ -173,7 +177,8 @@ pub fn replay_together(traces: Vec<Vec<Trace>>) -> Result<Together, ReplayError>
             break;
         }
     }
-    // If several nodes are blocked, one of them is the cause, and the others wait for its later messages.
+    // If several nodes are blocked, one of them is the cause, and the others wait for its later
+    // messages.
     let waiting: Vec<(&Node, String)> =
         nodes.iter().filter_map(|node| Some((node, node.missing(&shared)?))).collect();
     let senders =
@@ -198,7 +203,8 @@ pub fn replay_together(traces: Vec<Vec<Trace>>) -> Result<Together, ReplayError>
     })
 }
 
-/// Returns the voters of the first node that knows them. A node that only knows bootstrap addresses does not know them yet.
+/// Returns the voters of the first node that knows them. A node that only knows bootstrap addresses
+/// does not know them yet.
 fn named(mut voters: impl Iterator<Item = VoterSet>) -> Option<VoterSet> {
     voters.find(|voters| !voters.is_empty())
 }
@@ -215,8 +221,9 @@ struct Shared {
 }
 
 impl Shared {
-    /// Adds the sets of voters that are committed up to `to`. Returns whether they equal those that other nodes committed at the same
-    /// offsets, and each differs from the previous one by at most one voter.
+    /// Adds the sets of voters that are committed up to `to`. Returns whether they equal those that
+    /// other nodes committed at the same offsets, and each differs from the previous one by at most
+    /// one voter.
     fn commit_voters(&mut self, log: &[VotersAt], to: Offset) -> bool {
         for named in log.iter().filter(|named| named.end <= to) {
             let last = self.voters.last();
@@ -250,9 +257,11 @@ impl Shared {
     }
 }
 
-/// Checks the properties in the current state. With the traces of only one of several nodes, durability on a majority cannot be checked.
+/// Checks the properties in the current state. With the traces of only one of several nodes,
+/// durability on a majority cannot be checked.
 fn check_invariants(nodes: &[&Node], shared: &Shared, all: bool) -> Result<(), String> {
-    // Observers do not count for a majority. Their responses show that their logs match the leader's.
+    // Observers do not count for a majority. Their responses show that their logs match the
+    // leader's.
     let voting = nodes.iter().filter(|node| node.may_vote());
     let views: Vec<NodeView<'_, Content>> = voting.filter_map(|node| node.view()).collect();
     let voters = shared.committing(nodes);

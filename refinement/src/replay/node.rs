@@ -94,7 +94,8 @@ impl Before {
                 disk.log.truncate(batches);
                 disk.voters = voters;
             }
-            // An interrupted truncation may have removed a part of the entries, so none of them count as flushed.
+            // An interrupted truncation may have removed a part of the entries, so none of them
+            // count as flushed.
             Self::Truncated { removed, voters } => {
                 disk.log.extend(removed);
                 disk.voters = voters;
@@ -211,7 +212,8 @@ impl Node {
         }
     }
 
-    /// Processes the next line. Returns whether a property could have changed, or `None` after the last line.
+    /// Processes the next line. Returns whether a property could have changed, or `None` after the
+    /// last line.
     pub(super) fn take(&mut self, shared: &mut Shared) -> Option<Result<bool, String>> {
         let taken = match self.next.take()? {
             Ok(record) => self.record(record, shared),
@@ -310,7 +312,8 @@ impl Node {
     pub(super) fn finish(self) -> Replayed {
         let mut done = self.done;
         if let Some(running) = self.running {
-            // A node that resigns or restarts has no high watermark, but its committed records remain committed.
+            // A node that resigns or restarts has no high watermark, but its committed records
+            // remain committed.
             done.high_watermark = done.high_watermark.max(running.state.high_watermark());
             done.disks = running.disks();
         }
@@ -325,7 +328,8 @@ impl Running {
         [self.disk].into_iter().chain(before).collect()
     }
 
-    /// Returns whether the next start uses a new directory, because the disk was lost. Voters without a directory id must not do that.
+    /// Returns whether the next start uses a new directory, because the disk was lost. Voters
+    /// without a directory id must not do that.
     fn is_replaced_by(&self, config: &Config) -> bool {
         self.config.local.id == config.local.id
             && self.config.local.directory != config.local.directory
@@ -333,7 +337,8 @@ impl Running {
             && !config.voters.contains(config.local)
     }
 
-    /// Returns the disk at the next start, if a crash at this point can result in the state that was found.
+    /// Returns the disk at the next start, if a crash at this point can result in the state that
+    /// was found.
     fn restart(self, config: &Config, found: &Restored) -> Result<Disk, String> {
         if self.config.local != config.local || self.config.voters != config.voters {
             return Err(format!(

@@ -19,7 +19,8 @@ use super::{Counts, Failure, Fault, Options};
 
 /// The period in which faults are injected.
 const FAULT_PERIOD: Duration = Duration::from_secs(20);
-/// Maximum time for the quorum to recover afterwards. An election takes up to two election timeouts, and a few may fail.
+/// Maximum time for the quorum to recover afterwards. An election takes up to two election
+/// timeouts, and a few may fail.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 enum ScheduledEvent {
@@ -57,8 +58,8 @@ pub(super) struct Cluster {
     pub(super) counts: Counts,
     values: u64,
     faults_ended: bool,
-    /// The number of batches that every node must deliver: those that were committed when the first append after the faults was
-    /// acknowledged.
+    /// The number of batches that every node must deliver: those that were committed when the first
+    /// append after the faults was acknowledged.
     goal: Option<usize>,
 }
 
@@ -223,7 +224,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Handles a node that stopped because of an error. This is only allowed if its disk has no power.
+    /// Handles a node that stopped because of an error. This is only allowed if its disk has no
+    /// power.
     pub(super) fn handle_failure(
         &mut self,
         node: usize,
@@ -277,7 +279,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Schedules the flush after new input, like the node's thread. Until then its timer is not updated.
+    /// Schedules the flush after new input, like the node's thread. Until then its timer is not
+    /// updated.
     fn schedule_flush(&mut self, node: usize) {
         let Node { driver: Some(_), incarnation, flush_scheduled: flush_scheduled @ false, .. } =
             &mut self.nodes[node]

@@ -8,7 +8,8 @@ use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 
 use super::Failure;
 
-/// The committed log: all batches that any controller received as committed. All nodes must agree on it, and it only grows.
+/// The committed log: all batches that any controller received as committed. All nodes must agree
+/// on it, and it only grows.
 #[derive(Default)]
 pub(super) struct CommittedLog {
     committed: Vec<CommittedBatch>,
@@ -21,8 +22,8 @@ impl CommittedLog {
         self.committed.len()
     }
 
-    /// Returns the id of a snapshot of the first `batches` batches, and its content: a short hash, as a snapshot may be transferred in
-    /// chunks of one byte.
+    /// Returns the id of a snapshot of the first `batches` batches, and its content: a short hash,
+    /// as a snapshot may be transferred in chunks of one byte.
     pub(super) fn before(&self, batches: usize) -> Option<(SnapshotId, Bytes)> {
         let known = self.committed.get(..batches)?;
         let last = known.last()?;
@@ -39,7 +40,8 @@ impl CommittedLog {
         self.committed.partition_point(|batch| batch.base_offset < end)
     }
 
-    /// Checks `batches` that `node` delivers to its controller, after `delivered` others since its start.
+    /// Checks `batches` that `node` delivers to its controller, after `delivered` others since its
+    /// start.
     pub(super) fn delivered(
         &mut self,
         node: NodeId,
@@ -66,8 +68,8 @@ impl CommittedLog {
         Ok(())
     }
 
-    /// Checks records that are acknowledged to a client at offset `base`. Committed batches never change ([`delivered`](Self::delivered)),
-    /// so the records are durable.
+    /// Checks records that are acknowledged to a client at offset `base`. Committed batches never
+    /// change ([`delivered`](Self::delivered)), so the records are durable.
     pub(super) fn acknowledge(&mut self, base: Offset, records: &[Bytes]) -> Result<(), Failure> {
         let place = self.committed.binary_search_by_key(&base, |batch| batch.base_offset);
         let there = place.ok().and_then(|place| self.committed[place].records.as_deref());

@@ -1,12 +1,16 @@
-//! Runs a quorum of the server's drivers in one process. The network, the disks, the clocks and all faults are simulated from a seed.
+//! Runs a quorum of the server's drivers in one process. The network, the disks, the clocks and all
+//! faults are simulated from a seed.
 //!
-//! In each run, clients append while messages are lost, duplicated, damaged and reordered, the network is partitioned, leaders resign,
-//! nodes are killed, stopped, and lose power in the middle of a system call. Then all faults end, and the quorum must recover: it must
-//! elect a leader and commit a value on all nodes. Everything that a node has reported as committed to its controller or a client must be
-//! the same on all nodes and must remain. At the end the files must match the traces, and the traces of all nodes, replayed together, must
-//! match the model ([`replay_together`]).
+//! In each run, clients append while messages are lost, duplicated, damaged and reordered, the
+//! network is partitioned, leaders resign, nodes are killed, stopped, and lose power in the middle
+//! of a system call. Then all faults end, and the quorum must recover: it must elect a leader and
+//! commit a value on all nodes. Everything that a node has reported as committed to its controller
+//! or a client must be the same on all nodes and must remain. At the end the files must match the
+//! traces, and the traces of all nodes, replayed together, must match the model
+//! ([`replay_together`]).
 //!
-//! There is a single thread and only a simulated clock, so the same seed results in exactly the same run.
+//! There is a single thread and only a simulated clock, so the same seed results in exactly the
+//! same run.
 
 mod cluster;
 mod invariants;
@@ -102,7 +106,8 @@ counts! {
     hints,
     /// Records were damaged in transit.
     damaged,
-    /// A node processed a request or a response that another node had sent. A queued request counts again when it is processed.
+    /// A node processed a request or a response that another node had sent. A queued request counts
+    /// again when it is processed.
     messages,
     /// A line of a trace.
     lines,
@@ -114,7 +119,8 @@ pub enum Failure {
     /// A node stopped although its disk had power.
     #[error("node {0} stopped unexpectedly: {1}")]
     Ended(NodeId, QuorumError),
-    /// Two nodes, or the same node at different times, committed different batches at the same offset.
+    /// Two nodes, or the same node at different times, committed different batches at the same
+    /// offset.
     #[error("node {node} committed {batch:?}, where {known:?} had been committed")]
     OtherCommitted {
         /// The node that committed the later one.

@@ -1,4 +1,5 @@
-//! The simulated network: it loses, delays, duplicates, reorders and damages messages, and can be partitioned.
+//! The simulated network: it loses, delays, duplicates, reorders and damages messages, and can be
+//! partitioned.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -101,7 +102,8 @@ impl Network {
     }
 }
 
-/// Changes a request in a harmless way. Only a comparison of received and sent messages can detect this.
+/// Changes a request in a harmless way. Only a comparison of received and sent messages can detect
+/// this.
 pub(super) fn forged(request: Request) -> Request {
     match request {
         Request::Fetch(mut fetch) => {

@@ -98,7 +98,8 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// Selects small segments and fetches with a high probability, so that many events occur at their boundaries.
+    /// Selects small segments and fetches with a high probability, so that many events occur at
+    /// their boundaries.
     pub(super) fn new(random: &mut Random, nodes: usize) -> Self {
         let segment_bytes = random.pick(&[2_000, 10_000, 1 << 20]);
         let log = LogConfig {

@@ -18,7 +18,8 @@ pub struct Outcome {
     pub only: Option<(u64, Run)>,
 }
 
-/// Runs `count` seeds from `first` on, until one fails. Calls `progress` with the number of completed seeds.
+/// Runs `count` seeds from `first` on, until one fails. Calls `progress` with the number of
+/// completed seeds.
 pub fn seeds(
     first: u64,
     count: u64,

@@ -1,4 +1,5 @@
-//! Snapshots in a simulation. Each contains a hash of the batches before its end, which makes it possible to check them.
+//! Snapshots in a simulation. Each contains a hash of the batches before its end, which makes it
+//! possible to check them.
 
 use std::path::Path;
 
@@ -14,7 +15,8 @@ use super::cluster::Cluster;
 use super::node::id;
 
 impl Cluster {
-    /// Takes a snapshot of the committed batches of a random controller, and possibly cleans its log.
+    /// Takes a snapshot of the committed batches of a random controller, and possibly cleans its
+    /// log.
     pub(super) fn take_snapshot(&mut self) -> Result<(), Failure> {
         let node = self.random.below(self.nodes.len() as u64) as usize;
         let delivered = self.nodes[node].delivered;

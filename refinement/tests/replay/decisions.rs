@@ -106,7 +106,8 @@ impl Controller {
     }
 }
 
-/// Returns the traces of two controllers: the first registers a broker and creates a topic, the second continues.
+/// Returns the traces of two controllers: the first registers a broker and creates a topic, the
+/// second continues.
 fn traces() -> [String; 2] {
     let mut first = Controller::begin(1, 1, Metadata::default(), Offset::ZERO);
     first.append(&bootstrap_records(MetadataVersion::LATEST), None);
@@ -220,7 +221,8 @@ fn golden() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traces/controller.jsonl")
 }
 
-/// A trace of a running node. Its requests changed a topic's configuration and a user's credentials, and added a partition.
+/// A trace of a running node. Its requests changed a topic's configuration and a user's
+/// credentials, and added a partition.
 #[test]
 fn a_trace_of_format_1_is_replayed_as_before() {
     let replayed = replay(&[golden()]).unwrap();
@@ -239,7 +241,8 @@ fn what_a_later_release_writes_is_refused() {
     };
     let later = refused(&with(&trace, r#""format":1"#, r#""format":1000"#));
     assert!(later.contains(":1: format 1000 is of a later release"), "{later}");
-    // An unknown line counts as incomplete because of a crash, and after a crash a controller must become active again.
+    // An unknown line counts as incomplete because of a crash, and after a crash a controller must
+    // become active again.
     let unknown = refused(&with(&trace, r#"{"decision":"#, r#"{"conclusion":"#));
     assert!(unknown.contains(":4: the line before is no trace record"), "{unknown}");
     let unknown = refused(&with(&trace, r#""createTopics":"#, r#""mergeTopics":"#));

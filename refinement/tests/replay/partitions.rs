@@ -138,7 +138,8 @@ const FREE: [&str; 19] = [
     "node 2 line 9: is missing",
 ];
 
-/// Every other number and line of a trace matters: if one number is changed or one line is missing, the replay must fail.
+/// Every other number and line of a trace matters: if one number is changed or one line is missing,
+/// the replay must fail.
 #[test]
 fn no_change_of_a_trace_goes_unseen() {
     let traces = [LEADER, FOLLOWER];

@@ -126,7 +126,8 @@ async fn what_was_flushed_must_be_found() {
     assert!(refused.contains("found the election state"), "{refused}");
 }
 
-/// Every number and every line of a trace matters: if one number is changed or one line is missing, the replay must fail.
+/// Every number and every line of a trace matters: if one number is changed or one line is missing,
+/// the replay must fail.
 #[tokio::test]
 async fn no_change_of_a_trace_goes_unseen() {
     let directory = tempfile::tempdir().unwrap();
@@ -140,7 +141,8 @@ async fn no_change_of_a_trace_goes_unseen() {
     for (index, line) in lines.iter().enumerate() {
         let record: Value = serde_json::from_str(line).unwrap();
         for path in numbers(&record, "") {
-            // An invalid request can have any values, and the delays of timers that a single voter never uses have no effect.
+            // An invalid request can have any values, and the delays of timers that a single voter
+            // never uses have no effect.
             let free = ["/config/timeouts/electionBackoffMaxMs", "/config/timeouts/fetchMs"];
             if free.contains(&path.as_str()) || path.starts_with("/request/") {
                 continue;
@@ -154,7 +156,8 @@ async fn no_change_of_a_trace_goes_unseen() {
             assert!(verdict.is_err(), "line {} with another {path}: {line}", index + 1);
             mutations += 1;
         }
-        // The last line before a crash may be missing, because the crash may have occurred before it.
+        // The last line before a crash may be missing, because the crash may have occurred before
+        // it.
         let ends_run = lines.get(index + 1).is_none_or(|next| next.contains(r#""record":"start""#));
         if !ends_run {
             let mut lines = lines.clone();

@@ -81,7 +81,8 @@ fn protocol_bugs_are_detected() {
     assert!(matches!(differ, Failure::OtherCommitted { .. } | Failure::NoProgress(_)), "{differ}");
     let lost = failure_of(Fault::Mutant(Mutant::CountsUnflushed)).to_string();
     assert!(lost.contains("Durability"), "{lost}");
-    // No property of a single state detects this bug: the follower retries forever without progress.
+    // No property of a single state detects this bug: the follower retries forever without
+    // progress.
     let stuck = failure_of(Fault::Mutant(Mutant::TruncationDoesNothing));
     assert!(matches!(stuck, Failure::NoProgress(_)), "{stuck}");
 }

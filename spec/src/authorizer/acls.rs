@@ -16,7 +16,8 @@ use crate::controller::record::Acl;
 /// An index depends only on its ACLs, not on the order in which they were added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Acls {
-    /// The ACLs by their keys. Few have the same key, because a principal rarely has several ACLs for a pattern.
+    /// The ACLs by their keys. Few have the same key, because a principal rarely has several ACLs
+    /// for a pattern.
     entries: Sorted<(Key, Arc<Acl>)>,
     /// The hash of each ACL's pattern.
     patterns: Sorted<u128>,
@@ -24,7 +25,8 @@ pub struct Acls {
     prefix_lengths: Arc<BTreeMap<(i8, usize), usize>>,
 }
 
-/// The position of an ACL in the index. Hashes can be equal by chance, so a search also compares the ACLs that it finds.
+/// The position of an ACL in the index. Hashes can be equal by chance, so a search also compares
+/// the ACLs that it finds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Key {
     /// The hash of the resource type and the principal.
@@ -206,7 +208,8 @@ impl Acls {
         self.patterns.contains(&hash).then_some(PatternAcls { acls: self, pattern, hash })
     }
 
-    /// Returns the ACLs for a client's principal and host, including wildcards, and any resource of a type.
+    /// Returns the ACLs for a client's principal and host, including wildcards, and any resource of
+    /// a type.
     pub(super) fn of_client<'a>(
         &'a self,
         resource_type: i8,

@@ -11,7 +11,8 @@ use crate::controller::record::Acl;
 
 /// Decides about an operation on a resource.
 ///
-/// The ACLs of all matching patterns count, not only those of the most specific one. A DENY takes precedence over every ALLOW.
+/// The ACLs of all matching patterns count, not only those of the most specific one. A DENY takes
+/// precedence over every ALLOW.
 pub fn authorize<'a>(
     acls: &'a Acls,
     rules: &Rules,
@@ -27,7 +28,8 @@ pub fn authorize<'a>(
     decide(matching.map(|acls| acls.of_client(client)), rules, operation)
 }
 
-/// Decides whether the client may perform an operation on at least one resource of the type, whether it exists or not.
+/// Decides whether the client may perform an operation on at least one resource of the type,
+/// whether it exists or not.
 pub fn authorize_any<'a>(
     acls: &'a Acls,
     rules: &Rules,
@@ -51,7 +53,8 @@ pub fn authorize_any<'a>(
     allowing.map_or(unnamed, |acl| Decision { is_allowed: true, rule: Rule::Acl(acl) })
 }
 
-/// Decides by the ACLs that apply to the client, grouped by pattern. Groups of patterns without an ACL for the client are empty.
+/// Decides by the ACLs that apply to the client, grouped by pattern. Groups of patterns without an
+/// ACL for the client are empty.
 #[mutable]
 pub(super) fn decide<'a>(
     matching: impl IntoIterator<Item = impl IntoIterator<Item = &'a Acl>>,
@@ -78,7 +81,8 @@ pub(super) fn decide<'a>(
     }
 }
 
-/// Whether an ACL is about the operation. An ALLOW to read or change something includes its description; a DENY does not.
+/// Whether an ACL is about the operation. An ALLOW to read or change something includes its
+/// description; a DENY does not.
 #[mutable]
 fn covers(acl: &Acl, operation: Operation) -> bool {
     acl.operation == Operation::All as i8

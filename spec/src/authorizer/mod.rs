@@ -1,4 +1,5 @@
-//! The authorizer: decides by access control entries (ACLs) whether a client may perform an operation on a resource.
+//! The authorizer: decides by access control entries (ACLs) whether a client may perform an
+//! operation on a resource.
 
 mod acls;
 mod decision;

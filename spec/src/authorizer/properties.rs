@@ -35,7 +35,8 @@ pub fn scan<'a>(
     }
     let mut matching: Vec<&Acl> =
         acls.iter().copied().filter(|acl| matches(acl, resource_type, name)).collect();
-    // The order of the index, which determines the ACL that a decision names: first the most specific pattern.
+    // The order of the index, which determines the ACL that a decision names: first the most
+    // specific pattern.
     matching.sort();
     matching.sort_by_key(|acl| {
         let rank = match (acl.pattern_type, acl.resource_name == name) {

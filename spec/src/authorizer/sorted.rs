@@ -1,10 +1,12 @@
 //! A sorted list that is cheap to clone.
 //!
-//! The maps of `imbl` can only be built entry by entry, which would take a third of the start of a node with a million ACLs.
+//! The maps of `imbl` can only be built entry by entry, which would take a third of the start of a
+//! node with a million ACLs.
 
 use std::sync::Arc;
 
-/// Maximum number of items in a chunk. A change copies one chunk and the list of chunks, if a clone shares them.
+/// Maximum number of items in a chunk. A change copies one chunk and the list of chunks, if a clone
+/// shares them.
 const MAX_CHUNK_ITEMS: usize = 256;
 
 /// Items in ascending order, which may be equal. They are stored in chunks, of which none is empty.
@@ -52,7 +54,8 @@ impl<T: Ord + Clone> Sorted<T> {
         true
     }
 
-    /// Returns the chunk and the index of the first item that `is_before` rejects, or else the end of the last chunk.
+    /// Returns the chunk and the index of the first item that `is_before` rejects, or else the end
+    /// of the last chunk.
     fn partition_point(&self, is_before: impl Fn(&T) -> bool) -> (usize, usize) {
         let Some((_, others)) = self.0.split_last() else { return (0, 0) };
         let chunk = others.partition_point(|items| items.last().is_some_and(&is_before));

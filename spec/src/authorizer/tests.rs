@@ -63,7 +63,8 @@ fn index(acls: &[&str]) -> Acls {
     index
 }
 
-/// ACLs, and questions with the expected decisions: an operation, a topic, and the users who may perform it.
+/// ACLs, and questions with the expected decisions: an operation, a topic, and the users who may
+/// perform it.
 type Row =
     (&'static [&'static str], &'static [(&'static str, &'static str, &'static [&'static str])]);
 
@@ -197,7 +198,8 @@ fn any_acl() -> impl Strategy<Value = Acl> {
 }
 
 proptest! {
-    /// The model `authorizer` checks all sets of a few ACLs. These are larger, and contain equal ACLs.
+    /// The model `authorizer` checks all sets of a few ACLs. These are larger, and contain equal
+    /// ACLs.
     #[test]
     fn the_index_decides_as_a_scan(
         changes in proptest::collection::vec((any_acl(), any::<Option<u8>>()), 0..200),
@@ -319,7 +321,8 @@ impl Comparison {
     fn ask(&mut self, runner: &mut TestRunner, index: &Acls, rules: &Rules) {
         let users = one_of(&["User:alice", "User:bob", "User:eve", "User:admin", "Role:admin"]);
         let types = one_of(&[ResourceType::Topic, ResourceType::Group, ResourceType::Cluster]);
-        // Kafka does not apply ACLs for `*` to longer names that begin with `*`, not even a DENY. We do.
+        // Kafka does not apply ACLs for `*` to longer names that begin with `*`, not even a DENY.
+        // We do.
         let names = one_of(&["a", "ab", "abc", "abcd", "b", "ä", "äa", "c", "*"]);
         let question = (users, one_of(&OPERATIONS[1..]), types, names);
         let (principal, operation, resource_type, name) =
@@ -330,7 +333,8 @@ impl Comparison {
         writeln!(self.commands, "one\t{asked}\t{name}").unwrap();
         let decision = authorize(index, rules, client, operation, resource_type, name);
         self.decisions.push(decision.is_allowed);
-        // Kafka asks about any resource only to write, and ignores there that other operations imply a description.
+        // Kafka asks about any resource only to write, and ignores there that other operations
+        // imply a description.
         if operation == Operation::Write {
             writeln!(self.commands, "any\t{asked}").unwrap();
             let decision = authorize_any(index, rules, client, operation, resource_type);

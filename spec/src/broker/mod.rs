@@ -1,6 +1,8 @@
-//! The lifecycle of a broker process: registration, unfencing, serving and controlled shutdown (KIP-631).
+//! The lifecycle of a broker process: registration, unfencing, serving and controlled shutdown
+//! (KIP-631).
 //!
-//! [`crate::controller`] decides on the requests of brokers. The driver provides timers and connections.
+//! [`crate::controller`] decides on the requests of brokers. The driver provides timers and
+//! connections.
 
 #[cfg(feature = "mutants")]
 pub mod mutant;
@@ -19,7 +21,8 @@ pub enum Stage {
     Registering,
     /// The process is registered and waits to be unfenced.
     Joining,
-    /// The controller has unfenced the process. If it is fenced again, its next heartbeat unfences it.
+    /// The controller has unfenced the process. If it is fenced again, its next heartbeat unfences
+    /// it.
     Serving,
     /// The process requests a controlled shutdown.
     Leaving,
@@ -32,7 +35,8 @@ pub enum Stage {
 pub enum Answer {
     /// The process is registered.
     Registered,
-    /// Another process has the same id. It may be the predecessor, whose session has not expired yet.
+    /// Another process has the same id. It may be the predecessor, whose session has not expired
+    /// yet.
     SameId,
     /// The controller has refused the request for another reason.
     Refused,
@@ -53,7 +57,8 @@ impl Stage {
                 Self::Serving
             }
             (Self::Leaving, Answer::Heartbeat(reply)) if !reply.should_shut_down => Self::Leaving,
-            // Without the controller's permission, the process shuts down after the timeout. Its session then expires.
+            // Without the controller's permission, the process shuts down after the timeout. Its
+            // session then expires.
             (Self::Registering | Self::Leaving, _) => Self::Stopping,
             (stage, _) => stage,
         }
@@ -85,18 +90,19 @@ pub struct Process {
     pub offline_log_dirs: Vec<DirectoryId>,
 }
 
-/// Whether the controlled shutdown of another broker waits until this one has applied the change of leaders. An immediate heartbeat then
-/// saves it up to `broker.heartbeat.interval.ms`.
+/// Whether the controlled shutdown of another broker waits until this one has applied the change of
+/// leaders. An immediate heartbeat then saves it up to `broker.heartbeat.interval.ms`.
 pub fn is_waited_for(image: &Image, id: NodeId) -> bool {
     let mut others = image.brokers.values().filter(|broker| broker.id != id);
     others.any(|broker| broker.in_controlled_shutdown && !broker.fenced)
 }
 
-/// Returns the broker epoch that a process stores during a clean shutdown. With it, its successor proves that no records were lost
-/// (KIP-966). Returns `None` if there is no epoch to store.
+/// Returns the broker epoch that a process stores during a clean shutdown. With it, its successor
+/// proves that no records were lost (KIP-966). Returns `None` if there is no epoch to store.
 ///
-/// `found` is the epoch that the predecessor has stored, and `registered` that of the process itself; -1 for none. The controller
-/// remembers the predecessor until it has registered another process.
+/// `found` is the epoch that the predecessor has stored, and `registered` that of the process
+/// itself; -1 for none. The controller remembers the predecessor until it has registered another
+/// process.
 pub fn epoch_at_stop(found: i64, registered: i64) -> Option<i64> {
     Some(registered.max(found)).filter(|epoch| *epoch >= 0)
 }

@@ -1,4 +1,5 @@
-//! Access control entries, credentials, delegation tokens and quotas, as records and the image hold them.
+//! Access control entries, credentials, delegation tokens and quotas, as records and the image hold
+//! them.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -39,7 +40,8 @@ pub struct ScramCredential {
     pub iterations: i32,
 }
 
-// The keys allow offline attacks on the password, and impersonation of the server. They must not appear in a log.
+// The keys allow offline attacks on the password, and impersonation of the server. They must not
+// appear in a log.
 impl fmt::Debug for ScramCredential {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ScramCredential")
@@ -67,7 +69,8 @@ pub struct DelegationToken {
     pub expiration_timestamp: i64,
 }
 
-/// The entity of a quota: names by type (`user`, `client-id`, `ip`). `None` is the default entity of that type.
+/// The entity of a quota: names by type (`user`, `client-id`, `ip`). `None` is the default entity
+/// of that type.
 pub type QuotaEntity = BTreeMap<String, Option<String>>;
 
 /// The value of a quota. Two are equal if their bits are.

@@ -44,8 +44,8 @@ pub enum ActivationError {
     TransactionOpen(Offset, i16),
 }
 
-/// Returns why this node cannot become the active controller with this image. It may still follow: it votes, replicates the log
-/// and serves its metadata.
+/// Returns why this node cannot become the active controller with this image. It may still follow:
+/// it votes, replicates the log and serves its metadata.
 pub fn obstacles(image: &Image) -> Vec<ActivationError> {
     let levels = image.features.iter().map(|(name, level)| (name.as_ref(), *level));
     let incomplete = image.unreplayed.as_deref().cloned().map(ActivationError::Incomplete);
@@ -66,8 +66,9 @@ fn unsupported((name, level): (&str, i16)) -> Option<ActivationError> {
     }
 }
 
-/// Returns the records of a new active controller. On an empty log, these are the bootstrap records, in a transaction if the
-/// `metadata.version` supports it. If the previous controller left a transaction open, a record aborts it.
+/// Returns the records of a new active controller. On an empty log, these are the bootstrap
+/// records, in a transaction if the `metadata.version` supports it. If the previous controller left
+/// a transaction open, a record aborts it.
 ///
 /// `bootstrap` is the content of `bootstrap.checkpoint`.
 pub fn activate(

@@ -1,5 +1,5 @@
-//! Changes of configurations: `AlterConfigs` replaces all configurations of a resource, `IncrementalAlterConfigs` changes some
-//! (KIP-339).
+//! Changes of configurations: `AlterConfigs` replaces all configurations of a resource,
+//! `IncrementalAlterConfigs` changes some (KIP-339).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,8 +106,9 @@ impl From<i8> for ConfigOperation {
 /// A resource, and the error if its configurations did not change.
 pub type AlteredConfigs = (ConfigResource, Option<ApiError>);
 
-/// Changes configurations: for each resource all requested changes or none. `is_regex` returns whether a text is a regular
-/// expression, as client metrics subscriptions contain them. It is called only for texts in the request.
+/// Changes configurations: for each resource all requested changes or none. `is_regex` returns
+/// whether a text is a regular expression, as client metrics subscriptions contain them. It is
+/// called only for texts in the request.
 pub fn alter_configs(
     image: &Image,
     request: &AlterConfigs,
@@ -161,8 +162,9 @@ fn clears_elr(record: &Record) -> Option<Record> {
     (name == MIN_ISR).then_some(Record::ClearElr { topic_name })
 }
 
-/// Returns the changes that restore the ELRs that `ClearElr` removes from partitions without an ISR. Nothing was committed since,
-/// so these replicas are still eligible. Without them, only an unclean election could find a leader.
+/// Returns the changes that restore the ELRs that `ClearElr` removes from partitions without an
+/// ISR. Nothing was committed since, so these replicas are still eligible. Without them, only an
+/// unclean election could find a leader.
 fn restore_elrs_without_isr(image: &Image, records: &[Record]) -> Vec<Record> {
     let cleared = records.iter().filter_map(|record| match record {
         Record::ClearElr { topic_name } => Some(topic_name.as_str()),
@@ -253,7 +255,8 @@ fn alter(
             None => drop(after.remove(*name)),
         }
     }
-    // An earlier release may have stored names and values that are now invalid. They must not prevent other changes.
+    // An earlier release may have stored names and values that are now invalid. They must not
+    // prevent other changes.
     let is_set = |name: &str| new.get(name).is_some_and(Option::is_some);
     let is_checked = |(name, value): &(&str, &str)| {
         is_set(name) || is_legal(resource.resource_type, name, value)
@@ -279,7 +282,8 @@ fn alter(
     Ok(new.map(record).collect())
 }
 
-/// Returns the value of a configuration after a change. `now` is its current value. `None` means the default.
+/// Returns the value of a configuration after a change. `now` is its current value. `None` means
+/// the default.
 pub fn changed_config(
     resource: &ConfigResource,
     change: &ConfigChange,
@@ -349,7 +353,8 @@ fn validate(
             check_topic_name(name)?;
             topic_config::validate(image, settings, configs)
         }
-        // The broker that received the request has validated the values, because it knows its own configuration.
+        // The broker that received the request has validated the values, because it knows its own
+        // configuration.
         BROKER_RESOURCE if name.is_empty() => Ok(()),
         BROKER_RESOURCE => match name.parse::<i32>() {
             Ok(0..) => Ok(()),

@@ -1,7 +1,9 @@
-//! Changes of the ISR by the leader of a partition (`AlterPartition`, KIP-497, KIP-704, KIP-841, KIP-903).
+//! Changes of the ISR by the leader of a partition (`AlterPartition`, KIP-497, KIP-704, KIP-841,
+//! KIP-903).
 //!
-//! The request names the state of the partition that the leader knows. It is rejected if the controller has a later one. Every
-//! new member must be able to lead, because it may be elected next.
+//! The request names the state of the partition that the leader knows. It is rejected if the
+//! controller has a later one. Every new member must be able to lead, because it may be elected
+//! next.
 
 use std::sync::Arc;
 
@@ -50,9 +52,11 @@ pub struct IsrChange {
     pub leader_recovery_state: i8,
 }
 
-/// The result for each partition that a request names, by topic: the new state, or why it did not change.
+/// The result for each partition that a request names, by topic: the new state, or why it did not
+/// change.
 ///
-/// `NewLeaderElected` is an exception: the ISR has changed, which completed a reassignment, and another replica leads now.
+/// `NewLeaderElected` is an exception: the ISR has changed, which completed a reassignment, and
+/// another replica leads now.
 pub type AlteredPartitions = Vec<(TopicId, Vec<(i32, Result<Arc<Partition>, ErrorCode>)>)>;
 
 /// Changes the ISRs of partitions independently.
@@ -62,7 +66,8 @@ pub fn alter_partition(
     settings: &Settings,
 ) -> Result<Decision<AlteredPartitions>, ApiError> {
     registered(image, request.broker_id, request.broker_epoch)?;
-    // The request may name a partition twice, so each change applies to the result of the previous one.
+    // The request may name a partition twice, so each change applies to the result of the previous
+    // one.
     let mut after = image.clone();
     let mut records = Vec::new();
     let mut response = Vec::with_capacity(request.topics.len());
@@ -117,8 +122,8 @@ fn alter(
     Ok(wanted_change(image, settings, topic, number, partition, wanted))
 }
 
-/// Checks whether `leader` may make this change of the ISR. `is_eligible` returns whether a member's process is the registered
-/// one, and may lead.
+/// Checks whether `leader` may make this change of the ISR. `is_eligible` returns whether a
+/// member's process is the registered one, and may lead.
 #[mutable]
 pub fn check(
     partition: &Partition,
@@ -148,8 +153,8 @@ pub fn check(
     };
     let recovery_is_possible = match change.leader_recovery_state {
         RECOVERED => true,
-        // No other replica can be in sync with a leader whose log may still change. A recovered leader cannot start to recover
-        // again.
+        // No other replica can be in sync with a leader whose log may still change. A recovered
+        // leader cannot start to recover again.
         RECOVERING => partition.recovering && isr.len() == 1,
         _ => false,
     };

@@ -1,4 +1,5 @@
-//! The configurations of client metrics subscriptions in Kafka 4.2 (KIP-714): types, rules and defaults.
+//! The configurations of client metrics subscriptions in Kafka 4.2 (KIP-714): types, rules and
+//! defaults.
 
 use super::config_value::{self, ConfigType, Rule};
 use super::error::{ApiError, ErrorCode};
@@ -39,7 +40,8 @@ pub(super) fn is_legal(name: &str, value: &str) -> bool {
     })
 }
 
-/// Validates the configurations of a subscription together. `is_regex` returns whether a text is a regular expression.
+/// Validates the configurations of a subscription together. `is_regex` returns whether a text is a
+/// regular expression.
 pub fn validate(
     subscription: &str,
     configs: &[(&str, &str)],

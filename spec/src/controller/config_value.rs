@@ -136,7 +136,8 @@ fn is_share_offset_reset(text: &str) -> bool {
     }
 }
 
-/// Whether the text is a non-negative ISO 8601 duration in lower case, with days as the largest unit.
+/// Whether the text is a non-negative ISO 8601 duration in lower case, with days as the largest
+/// unit.
 fn is_duration(text: &str) -> bool {
     let Some(text) = text.strip_prefix('p') else { return false };
     let (days, time) = match text.split_once('t') {

@@ -22,7 +22,8 @@ pub struct CreateAcls {
     pub acls: Vec<(Uuid, Acl)>,
 }
 
-/// Creates access control entries independently. Returns the error of each. One that exists already is no error.
+/// Creates access control entries independently. Returns the error of each. One that exists already
+/// is no error.
 pub fn create_acls(image: &Image, request: &CreateAcls) -> Decision<Vec<Option<ApiError>>> {
     let mut created = BTreeSet::new();
     let mut records = Vec::new();

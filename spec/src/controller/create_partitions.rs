@@ -11,12 +11,13 @@ use super::record::Record;
 use super::{Decision, MAX_RECORDS_PER_BATCH, placement};
 use crate::types::NodeId;
 
-/// The topic with the state of consumer groups. The partition of a group depends on the number of partitions, so this number must
-/// not change. Kafka permits the change, and groups lose their offsets after the next restart.
+/// The topic with the state of consumer groups. The partition of a group depends on the number of
+/// partitions, so this number must not change. Kafka permits the change, and groups lose their
+/// offsets after the next restart.
 pub const GROUPS_TOPIC: &str = "__consumer_offsets";
 
-/// The topic with the state of transactions. The partition of a transactional id depends on the number of partitions, as in
-/// [`GROUPS_TOPIC`].
+/// The topic with the state of transactions. The partition of a transactional id depends on the
+/// number of partitions, as in [`GROUPS_TOPIC`].
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 /// A `CreatePartitions` request.
@@ -43,7 +44,8 @@ pub struct MorePartitions {
     pub assignments: Option<Vec<Vec<NodeId>>>,
 }
 
-/// Adds partitions to topics independently. Topics that occur several times in the request do not change.
+/// Adds partitions to topics independently. Topics that occur several times in the request do not
+/// change.
 pub fn create_partitions(
     image: &Image,
     request: &CreatePartitions,

@@ -37,7 +37,8 @@ pub struct CreatableTopic {
     pub topic_id: TopicId,
     /// The number of partitions, or -1 for `num.partitions`. -1 if `assignments` is not empty.
     pub num_partitions: i32,
-    /// The number of replicas, or -1 for `default.replication.factor`. -1 if `assignments` is not empty.
+    /// The number of replicas, or -1 for `default.replication.factor`. -1 if `assignments` is not
+    /// empty.
     pub replication_factor: i16,
     /// Partitions with their replicas, if the client places them.
     pub assignments: Vec<(i32, Vec<NodeId>)>,
@@ -190,7 +191,8 @@ fn create_topic(
     Ok(NewTopic { records, created })
 }
 
-/// Returns the record of a new partition. Its leader is the first active replica. The caller has checked that there is one.
+/// Returns the record of a new partition. Its leader is the first active replica. The caller has
+/// checked that there is one.
 pub(super) fn new_partition(
     image: &Image,
     topic_id: TopicId,
@@ -300,8 +302,8 @@ fn check_configs<'a>(
     Ok(configs)
 }
 
-/// Returns the index of a string in a `java.util.HashMap` with this number of buckets. Kafka writes a topic's configurations in
-/// this order.
+/// Returns the index of a string in a `java.util.HashMap` with this number of buckets. Kafka writes
+/// a topic's configurations in this order.
 fn java_bucket(text: &str, buckets: u32) -> u32 {
     let hash = text
         .encode_utf16()

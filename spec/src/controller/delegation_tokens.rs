@@ -1,7 +1,8 @@
 //! Delegation tokens (KIP-48): creation, renewal and removal.
 //!
-//! Times are milliseconds since 1970. They are part of the events, because [`Now`](super::Now) has no date. The metadata does not contain
-//! the password of a token: it is the HMAC of the token's id, with a key that all nodes share.
+//! Times are milliseconds since 1970. They are part of the events, because [`Now`](super::Now) has
+//! no date. The metadata does not contain the password of a token: it is the HMAC of the token's
+//! id, with a key that all nodes share.
 
 use std::sync::Arc;
 
@@ -47,7 +48,8 @@ pub struct RenewDelegationToken {
     pub token_id: Option<String>,
     /// The principal that sends the request.
     pub requester: String,
-    /// The requested time until the token expires. Without a positive value, that of the configuration applies.
+    /// The requested time until the token expires. Without a positive value, that of the
+    /// configuration applies.
     pub renew_period_ms: i64,
     /// `delegation.token.expiry.time.ms`.
     pub expiry_time_ms: i64,

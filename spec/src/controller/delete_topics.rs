@@ -69,8 +69,8 @@ pub fn delete_topics(
     };
     // The topics to delete, and whether an error prevents it.
     let mut found: BTreeMap<TopicId, bool> = BTreeMap::new();
-    // Ids come before names, because `None` is the smallest name. If both refer to the same topic, the error names the topic
-    // name.
+    // Ids come before names, because `None` is the smallest name. If both refer to the same topic,
+    // the error names the topic name.
     for (topic, times) in times {
         let has_id = topic.topic_id != TopicId::default();
         let id = match &topic.name {

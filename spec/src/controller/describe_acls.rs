@@ -21,7 +21,8 @@ const MATCH: i8 = 2;
 pub struct AclFilter {
     /// The resource type.
     pub resource_type: i8,
-    /// The name in the pattern. If `pattern_type` is 2, the name of a resource that the pattern matches.
+    /// The name in the pattern. If `pattern_type` is 2, the name of a resource that the pattern
+    /// matches.
     pub resource_name: Option<String>,
     /// The pattern type: 3 literal, 4 prefixed.
     pub pattern_type: i8,

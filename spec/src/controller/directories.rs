@@ -37,17 +37,18 @@ pub struct Assignment {
     pub directory: DirectoryId,
 }
 
-/// Whether a broker has to register again to report its log directories, because it registered at a `metadata.version` without
-/// them.
+/// Whether a broker has to register again to report its log directories, because it registered at a
+/// `metadata.version` without them.
 pub fn needs_directories(image: &Image, broker: NodeId) -> bool {
     let broker = image.brokers.get(&broker);
     image.has_directory_assignment() && broker.is_some_and(|broker| broker.directories.is_empty())
 }
 
-/// Assigns a broker's replicas to directories. Returns the error of each rejected assignment, in their order.
+/// Assigns a broker's replicas to directories. Returns the error of each rejected assignment, in
+/// their order.
 ///
-/// A replica that goes offline leaves the ISR. A partition without a leader gets one as soon as its replica is known to be
-/// online.
+/// A replica that goes offline leaves the ISR. A partition without a leader gets one as soon as its
+/// replica is known to be online.
 pub fn assign_replicas_to_dirs(
     image: &Image,
     request: &AssignReplicas,
@@ -58,7 +59,8 @@ pub fn assign_replicas_to_dirs(
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
     let broker = registered(image, request.broker_id, request.broker_epoch)?;
-    // The request may name a replica twice, so each assignment applies to the result of the previous one.
+    // The request may name a replica twice, so each assignment applies to the result of the
+    // previous one.
     let mut after = image.clone();
     let mut records = Vec::new();
     let mut response = Vec::with_capacity(request.assignments.len());
@@ -110,8 +112,9 @@ fn assign(
     Ok(changed)
 }
 
-/// Whether the replica of the last known leader was in a missing directory, and was created again without records. Other replicas
-/// may have records, and would truncate them if it became the leader. Kafka elects it.
+/// Whether the replica of the last known leader was in a missing directory, and was created again
+/// without records. Other replicas may have records, and would truncate them if it became the
+/// leader. Kafka elects it.
 fn is_recreated_empty(partition: &Partition, broker: &Broker, now: DirectoryId) -> bool {
     let before = partition.directory(broker.id);
     partition.last_known_elr == [broker.id]

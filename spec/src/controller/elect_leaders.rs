@@ -46,13 +46,15 @@ impl TryFrom<i8> for ElectionType {
     }
 }
 
-/// Elects leaders for partitions independently. For a request without partitions, the response omits those that need no election.
+/// Elects leaders for partitions independently. For a request without partitions, the response
+/// omits those that need no election.
 pub fn elect_leaders(
     image: &Image,
     request: &ElectLeaders,
     settings: &Settings,
 ) -> Decision<PartitionOutcomes> {
-    // The request may name a partition twice, so each election applies to the result of the previous one.
+    // The request may name a partition twice, so each election applies to the result of the
+    // previous one.
     let mut after = image.clone();
     let mut records = Vec::new();
     let mut elect = |topic: &str, partition: i32| -> Result<(), ApiError> {
@@ -82,14 +84,14 @@ pub fn elect_leaders(
 /// Maximum number of elections in one periodic run, as in Kafka.
 pub const MAX_PERIODIC_ELECTIONS: usize = 1000;
 
-/// Elects preferred leaders periodically (`auto.leader.rebalance.enable`). Returns whether there may be further partitions to
-/// elect.
+/// Elects preferred leaders periodically (`auto.leader.rebalance.enable`). Returns whether there
+/// may be further partitions to elect.
 pub fn maybe_balance_partition_leaders(image: &Image, settings: &Settings) -> Decision<bool> {
     elect_periodically(image, settings, &|_| true, &may_get_preferred, Choice::Preferred)
 }
 
-/// Whether the state of the partition permits an election of the preferred leader. This check is much cheaper than an election,
-/// and each periodic run examines every partition.
+/// Whether the state of the partition permits an election of the preferred leader. This check is
+/// much cheaper than an election, and each periodic run examines every partition.
 pub(super) fn may_get_preferred(partition: &Partition) -> bool {
     match (partition.leader, partition.replicas.first()) {
         (Some(leader), Some(first)) => leader != *first && partition.isr.contains(first),
@@ -97,10 +99,11 @@ pub(super) fn may_get_preferred(partition: &Partition) -> bool {
     }
 }
 
-/// Elects leaders for partitions without one if the topic permits unclean elections. Returns whether there may be further
-/// partitions to elect.
+/// Elects leaders for partitions without one if the topic permits unclean elections. Returns
+/// whether there may be further partitions to elect.
 ///
-/// Changes of brokers already cause such elections. This one is needed if the topic's configuration changed later.
+/// Changes of brokers already cause such elections. This one is needed if the topic's configuration
+/// changed later.
 pub fn maybe_elect_unclean_leaders(image: &Image, settings: &Settings) -> Decision<bool> {
     let allows = |topic: &Topic| Choice::of_topic(image, settings, topic) == Choice::Unclean;
     let has_no_leader = |partition: &Partition| partition.leader.is_none();
@@ -129,7 +132,8 @@ fn elect_periodically(
     Decision { records, atomic: false, response }
 }
 
-/// Returns the error for an unknown topic. It occurs for each partition, so it does not repeat names that are invalid.
+/// Returns the error for an unknown topic. It occurs for each partition, so it does not repeat
+/// names that are invalid.
 pub(super) fn no_topic(name: &str, text: impl FnOnce(&str) -> String) -> ApiError {
     let message = check_topic_name(name).is_ok().then(|| text(name));
     ApiError { code: ErrorCode::UnknownTopicOrPartition, message }

@@ -1,8 +1,8 @@
 //! Leader election and changes of the ISR.
 //!
-//! [`change`] decides them for one partition, for every cause: brokers start and stop, a leader changes its ISR (KIP-497), a
-//! client requests an election (KIP-460), or replicas are reassigned (KIP-455). The other functions prepare its input from an
-//! image.
+//! [`change`] decides them for one partition, for every cause: brokers start and stop, a leader
+//! changes its ISR (KIP-497), a client requests an election (KIP-460), or replicas are reassigned
+//! (KIP-455). The other functions prepare its input from an image.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -23,7 +23,8 @@ const SHARE_GROUPS_TOPIC: &str = "__share_group_state";
 /// The rule by which a leader is elected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Choice {
-    /// Keeps the leader as long as it may lead, and otherwise elects a replica that has all acknowledged records.
+    /// Keeps the leader as long as it may lead, and otherwise elects a replica that has all
+    /// acknowledged records.
     Clean,
     /// As `Clean`, but prefers the first replica to the current leader.
     Preferred,
@@ -49,11 +50,13 @@ pub struct Wanted {
     pub choice: Choice,
     /// The replicas. The first one is the preferred leader.
     pub replicas: Vec<NodeId>,
-    /// The directory of each replica, in the order of `replicas`. Empty if no directories are known.
+    /// The directory of each replica, in the order of `replicas`. Empty if no directories are
+    /// known.
     pub directories: Vec<DirectoryId>,
     /// The replicas that a reassignment adds. `replicas` contains them.
     pub adding: Vec<NodeId>,
-    /// The replicas that a reassignment removes once the others are in sync. `replicas` contains them until then.
+    /// The replicas that a reassignment removes once the others are in sync. `replicas` contains
+    /// them until then.
     pub removing: Vec<NodeId>,
     /// The in-sync replicas.
     pub isr: Vec<NodeId>,
@@ -78,8 +81,8 @@ impl Wanted {
         }
     }
 
-    /// The current state of the partition, to be changed further. A leader that has shut down keeps only partitions that do not
-    /// change.
+    /// The current state of the partition, to be changed further. A leader that has shut down keeps
+    /// only partitions that do not change.
     pub(super) fn changed(image: &Image, partition: &Partition, choice: Choice) -> Self {
         let wanted = Self::election(partition, choice);
         match partition.leader {
@@ -140,7 +143,8 @@ impl Wanted {
 pub struct Rules {
     /// `min.insync.replicas`. The number of replicas limits it.
     pub min_isr: usize,
-    /// Whether replicas that leave a too small ISR without losing records stay eligible leaders (KIP-966).
+    /// Whether replicas that leave a too small ISR without losing records stay eligible leaders
+    /// (KIP-966).
     pub elr: bool,
     /// Whether a smaller ISR requires a new leader epoch (KAFKA-15021).
     pub isr_shrink_bumps_leader_epoch: bool,
@@ -159,8 +163,8 @@ impl Rules {
     }
 }
 
-/// The configurations that elections depend on. It caches those of the last topic, because consecutive partitions mostly have the
-/// same topic, and the lookup takes longer than an election.
+/// The configurations that elections depend on. It caches those of the last topic, because
+/// consecutive partitions mostly have the same topic, and the lookup takes longer than an election.
 pub(super) struct Elections<'a> {
     image: &'a Image,
     settings: &'a Settings,
@@ -183,9 +187,9 @@ impl<'a> Elections<'a> {
     }
 }
 
-/// Returns the change that brings a partition as close to the target state as is possible now, or `None` if nothing changes.
-/// `acceptable` returns whether a replica may lead: its broker is active, and its directory is online. The change names no
-/// partition.
+/// Returns the change that brings a partition as close to the target state as is possible now, or
+/// `None` if nothing changes. `acceptable` returns whether a replica may lead: its broker is
+/// active, and its directory is online. The change names no partition.
 #[mutable]
 pub fn change(
     now: &Partition,
@@ -254,13 +258,15 @@ pub fn change(
     (change != PartitionChange::default()).then_some(change)
 }
 
-/// Returns the replicas that left a too small ISR without losing records, in ascending order as in Kafka.
+/// Returns the replicas that left a too small ISR without losing records, in ascending order as in
+/// Kafka.
 #[mutable]
 fn eligible(now: &Partition, wanted: &Wanted, rules: Rules) -> Vec<NodeId> {
     let is_needed = if rules.elr {
         wanted.isr.len() < rules.min_isr.min(wanted.replicas.len())
     } else {
-        // ELRs from before the feature was disabled. An ISR may have committed more records without them.
+        // ELRs from before the feature was disabled. An ISR may have committed more records without
+        // them.
         now.isr.is_empty()
     };
     if !is_needed {
@@ -310,8 +316,8 @@ fn elect(
     (unclean, unclean.is_some())
 }
 
-/// Returns the last known leader when a partition loses its leader, and an empty list when it has a leader again. Without ELRs,
-/// that is the last member of the ISR.
+/// Returns the last known leader when a partition loses its leader, and an empty list when it has a
+/// leader again. Without ELRs, that is the last member of the ISR.
 fn last_known_leader(now: &Partition, change: &PartitionChange) -> Option<Vec<NodeId>> {
     let leader = match change.leader {
         NO_LEADER_CHANGE => now.leader,
@@ -328,7 +334,8 @@ fn last_known_leader(now: &Partition, change: &PartitionChange) -> Option<Vec<No
     }
 }
 
-/// Returns the record that changes a partition of the image to the target state, or `None` if nothing changes.
+/// Returns the record that changes a partition of the image to the target state, or `None` if
+/// nothing changes.
 pub(super) fn wanted_change(
     image: &Image,
     settings: &Settings,
@@ -341,8 +348,8 @@ pub(super) fn wanted_change(
     record(topic, number, partition, wanted, &acceptable, Rules::of_topic(image, settings, topic))
 }
 
-/// Returns the record that changes a partition to the target state, with a leader that is `acceptable`, or `None` if nothing
-/// changes.
+/// Returns the record that changes a partition to the target state, with a leader that is
+/// `acceptable`, or `None` if nothing changes.
 pub(super) fn record(
     topic: &Topic,
     number: i32,
@@ -373,11 +380,13 @@ pub(super) enum IsrRemoval {
     UncleanShutdown,
 }
 
-/// Returns a test for partitions that keep their leader and its epoch while `broker` restarts: no other broker has a replica, and
-/// the records stay the same. A restart writes nothing for them, while Kafka removes the leader and elects it again.
+/// Returns a test for partitions that keep their leader and its epoch while `broker` restarts: no
+/// other broker has a replica, and the records stay the same. A restart writes nothing for them,
+/// while Kafka removes the leader and elects it again.
 ///
-/// This excludes partitions whose leader epoch distinguishes a process from its predecessor, of which requests may still arrive.
-/// It is the epoch of a transaction coordinator, and of a leader that stores the state of share groups.
+/// This excludes partitions whose leader epoch distinguishes a process from its predecessor, of
+/// which requests may still arrive. It is the epoch of a transaction coordinator, and of a leader
+/// that stores the state of share groups.
 pub(super) fn keeps_leader_while_restarting(
     image: &Image,
     broker: NodeId,
@@ -392,8 +401,8 @@ pub(super) fn keeps_leader_while_restarting(
     }
 }
 
-/// Returns the changes that remove a broker's replicas from the ISRs, because it is fenced, shuts down or is replaced. `removal`
-/// returns the reason for each partition.
+/// Returns the changes that remove a broker's replicas from the ISRs, because it is fenced, shuts
+/// down or is replaced. `removal` returns the reason for each partition.
 pub(super) fn leader_and_isr_updates(
     image: &Image,
     settings: &Settings,
@@ -417,7 +426,8 @@ pub(super) fn leader_and_isr_updates(
     records
 }
 
-/// Returns the change that removes a broker's replica from the ISR of a partition, or `None` if nothing changes.
+/// Returns the change that removes a broker's replica from the ISR of a partition, or `None` if
+/// nothing changes.
 pub(super) fn replica_removal(
     elections: &Elections<'_>,
     (topic, number, partition): (&Topic, i32, &Partition),
@@ -432,7 +442,8 @@ pub(super) fn replica_removal(
     record(topic, number, partition, wanted, &acceptable, rules)
 }
 
-/// Elects leaders for partitions without one when a broker becomes active. The image may still show it as fenced.
+/// Elects leaders for partitions without one when a broker becomes active. The image may still show
+/// it as fenced.
 pub(super) fn leader_updates_of_returning_broker(
     image: &Image,
     settings: &Settings,

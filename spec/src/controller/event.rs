@@ -27,7 +27,8 @@ pub enum Event {
     RegisterBroker {
         /// The request.
         registration: BrokerRegistration,
-        /// The finalized `kraft.version`, which may have changed since [`Settings`](super::Settings) were read.
+        /// The finalized `kraft.version`, which may have changed since
+        /// [`Settings`](super::Settings) were read.
         kraft_version: i16,
     },
     /// Extends a broker's session, and changes the broker's state.
@@ -73,7 +74,8 @@ pub enum Event {
     ExpireDelegationToken(ExpireDelegationToken),
     /// The controller becomes active. This is its first event.
     Activate,
-    /// The first session has expired (see [`Sessions::next_deadline_ms`](super::Sessions::next_deadline_ms)).
+    /// The first session has expired (see
+    /// [`Sessions::next_deadline_ms`](super::Sessions::next_deadline_ms)).
     ExpireSession,
     /// `leader.imbalance.check.interval.seconds` have passed.
     BalanceLeaders,

@@ -1,11 +1,13 @@
-//! `metadata.version` and the other features, and the effect of their levels on records (KIP-584, KIP-778).
+//! `metadata.version` and the other features, and the effect of their levels on records (KIP-584,
+//! KIP-778).
 
 use super::Settings;
 use super::record::{BROKER_RESOURCE, Record};
 
 /// The feature that determines the format of metadata records.
 pub const METADATA_VERSION: &str = "metadata.version";
-/// The feature that determines the format of the quorum's log (KIP-853). No metadata record finalizes it.
+/// The feature that determines the format of the quorum's log (KIP-853). No metadata record
+/// finalizes it.
 pub const KRAFT_VERSION: &str = "kraft.version";
 /// The feature that enables eligible leader replicas (KIP-966).
 pub const ELR_VERSION: &str = "eligible.leader.replicas.version";
@@ -57,7 +59,8 @@ impl MetadataVersion {
         NEW_RECORDS.iter().any(|level| (to.0 + 1..=self.0).contains(level))
     }
 
-    /// Whether a smaller ISR requires a new leader epoch, because brokers at these levels rely on it (KAFKA-15021).
+    /// Whether a smaller ISR requires a new leader epoch, because brokers at these levels rely on
+    /// it (KAFKA-15021).
     pub fn bumps_leader_epoch_on_isr_shrink(self) -> bool {
         self.0 < 12
     }
@@ -110,7 +113,8 @@ const fn feature(name: &'static str, min: i16, max: i16, default_from: i16) -> F
     Feature { name, min, max, default_from: MetadataVersion(default_from) }
 }
 
-/// The features of Kafka 4.2, in the order in which its nodes register them and list them in `ApiVersions`.
+/// The features of Kafka 4.2, in the order in which its nodes register them and list them in
+/// `ApiVersions`.
 pub const FEATURES: [Feature; 7] = [
     feature("group.version", 0, 1, 22),
     feature(KRAFT_VERSION, 0, 1, 21),
@@ -121,13 +125,14 @@ pub const FEATURES: [Feature; 7] = [
     feature(ELR_VERSION, 0, 1, 26),
 ];
 
-/// Returns the `metadata.version` that a feature level requires. Only ELRs require one, because they need fields in records.
+/// Returns the `metadata.version` that a feature level requires. Only ELRs require one, because
+/// they need fields in records.
 pub fn feature_dependency(name: &str, level: i16) -> Option<MetadataVersion> {
     (name == ELR_VERSION && level > 0).then_some(MetadataVersion(23))
 }
 
-/// Returns the record that sets `min.insync.replicas` for all brokers to the value in this controller's configuration. With ELRs
-/// the value must not depend on which controller is active.
+/// Returns the record that sets `min.insync.replicas` for all brokers to the value in this
+/// controller's configuration. With ELRs the value must not depend on which controller is active.
 pub(super) fn min_isr_of_all_brokers(settings: &Settings) -> Record {
     let value = settings.static_config.get(MIN_ISR).map_or("1", |value| value.trim());
     Record::Config {
@@ -138,7 +143,8 @@ pub(super) fn min_isr_of_all_brokers(settings: &Settings) -> Record {
     }
 }
 
-/// Returns the feature records of a newly formatted cluster: `metadata.version` first, then by name.
+/// Returns the feature records of a newly formatted cluster: `metadata.version` first, then by
+/// name.
 pub fn bootstrap_records(version: MetadataVersion) -> Vec<Record> {
     let mut features: Vec<(&str, i16)> = FEATURES
         .iter()

@@ -1,5 +1,5 @@
-//! The configurations of groups in Kafka 4.2 (KIP-848, KIP-932, KIP-1071): types, rules and defaults, which may depend on the
-//! broker's configuration.
+//! The configurations of groups in Kafka 4.2 (KIP-848, KIP-932, KIP-1071): types, rules and
+//! defaults, which may depend on the broker's configuration.
 
 use super::config_value::{self, ConfigType, Rule};
 use super::error::{ApiError, ErrorCode};

@@ -16,14 +16,15 @@ use super::registration::LastHeard;
 use super::{Decision, Now, Settings};
 use crate::types::{DirectoryId, NodeId, Offset};
 
-/// The broker sessions of the active controller. They are in no record: a new active controller starts from [`Sessions::new`] and
-/// gives every unfenced broker a full session.
+/// The broker sessions of the active controller. They are in no record: a new active controller
+/// starts from [`Sessions::new`] and gives every unfenced broker a full session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Sessions {
     timeout_ms: i64,
     brokers: BTreeMap<NodeId, Session>,
-    /// The brokers that were allowed to shut down, with the epochs of their registrations. An earlier heartbeat may arrive late.
+    /// The brokers that were allowed to shut down, with the epochs of their registrations. An
+    /// earlier heartbeat may arrive late.
     stopped: BTreeMap<NodeId, i64>,
 }
 
@@ -35,7 +36,8 @@ struct Session {
     last_contact_ms: i64,
     /// The last offset that the broker has replayed, or -1 before its first heartbeat.
     metadata_offset: Offset,
-    /// The last offset of the batch that moved the broker's leaderships away, if it is in controlled shutdown.
+    /// The last offset of the batch that moved the broker's leaderships away, if it is in
+    /// controlled shutdown.
     shutdown_offset: Option<Offset>,
     /// Whether the broker's process is known to have ended.
     has_ended: bool,
@@ -55,7 +57,8 @@ impl Session {
 
 #[mutable]
 impl Sessions {
-    /// Returns the sessions of a new active controller. `timeout_ms` is `broker.session.timeout.ms`.
+    /// Returns the sessions of a new active controller. `timeout_ms` is
+    /// `broker.session.timeout.ms`.
     pub fn new(image: &Image, timeout_ms: i64, now_ms: i64) -> Self {
         let serving = image.brokers.values().filter(|broker| !broker.fenced);
         let session = |broker: &Broker| (broker.id, Session::new(broker.epoch, now_ms));
@@ -63,7 +66,8 @@ impl Sessions {
         Self { timeout_ms, brokers, stopped: BTreeMap::new() }
     }
 
-    /// Returns when the next session expires if its broker sends no heartbeat: the time for [`maybe_fence_stale_broker`].
+    /// Returns when the next session expires if its broker sends no heartbeat: the time for
+    /// [`maybe_fence_stale_broker`].
     pub fn next_deadline_ms(&self) -> Option<i64> {
         self.brokers
             .values()
@@ -73,7 +77,8 @@ impl Sessions {
             .min()
     }
 
-    /// Extends a session when a heartbeat arrives, which may be processed later. A slow controller must not fence running brokers.
+    /// Extends a session when a heartbeat arrives, which may be processed later. A slow controller
+    /// must not fence running brokers.
     pub fn contact(&mut self, broker_id: NodeId, broker_epoch: i64, now_ms: i64) {
         if let Some(session) =
             self.brokers.get_mut(&broker_id).filter(|session| session.epoch == broker_epoch)
@@ -82,8 +87,8 @@ impl Sessions {
         }
     }
 
-    /// Records that the process with this registration has ended, according to its connections. A new process with the same log
-    /// directories can then register before the session expires.
+    /// Records that the process with this registration has ended, according to its connections. A
+    /// new process with the same log directories can then register before the session expires.
     pub fn ended(&mut self, broker_id: NodeId, broker_epoch: i64) {
         if let Some(session) =
             self.brokers.get_mut(&broker_id).filter(|session| session.epoch == broker_epoch)
@@ -92,10 +97,12 @@ impl Sessions {
         }
     }
 
-    /// Expires the session of a broker if a probe shows that its process has ended. Returns whether it does.
+    /// Expires the session of a broker if a probe shows that its process has ended. Returns whether
+    /// it does.
     ///
-    /// Two conditions must hold: the process has no open connection to this controller, and its listener refuses new ones. A
-    /// broker that does not respond may be slow or unreachable, and keeps its session.
+    /// Two conditions must hold: the process has no open connection to this controller, and its
+    /// listener refuses new ones. A broker that does not respond may be slow or unreachable, and
+    /// keeps its session.
     pub fn probed(&mut self, probe: &Probe) -> bool {
         let Some(session) = self.brokers.get_mut(&probe.broker_id) else { return false };
         let is_registered = session.epoch == probe.broker_epoch;
@@ -139,8 +146,8 @@ impl Sessions {
         self.stopped.get(&broker.id) == Some(&broker.epoch)
     }
 
-    /// Returns the lowest metadata offset of all unfenced brokers except `except` and those in controlled shutdown, or the
-    /// maximum offset if there are none.
+    /// Returns the lowest metadata offset of all unfenced brokers except `except` and those in
+    /// controlled shutdown, or the maximum offset if there are none.
     fn lowest_active_offset(&self, image: &Image, except: NodeId) -> Offset {
         let serving = image.brokers.values().filter(|broker| broker.id != except && !broker.fenced);
         let offset = |broker: &Broker| match self.brokers.get(&broker.id) {
@@ -309,8 +316,8 @@ fn calculate_next_broker_state(
         })
     };
     if broker.fenced {
-        // A broker that was allowed to shut down has to register again. Kafka would unfence it, still in controlled shutdown, and
-        // elect it.
+        // A broker that was allowed to shut down has to register again. Kafka would unfence it,
+        // still in controlled shutdown, and elect it.
         let has_replayed = request.current_metadata_offset >= broker.registration_offset;
         let is_ready =
             has_replayed && !broker.in_controlled_shutdown && !sessions.has_stopped(broker);
@@ -341,8 +348,8 @@ fn calculate_next_broker_state(
 
 /// Fences one broker whose session has expired, if any. The response is its id.
 ///
-/// There is only one per call, because each election depends on the records of the previous one, and heartbeats of the other brokers
-/// may arrive in between.
+/// There is only one per call, because each election depends on the records of the previous one,
+/// and heartbeats of the other brokers may arrive in between.
 #[mutable]
 pub fn maybe_fence_stale_broker(
     image: &Image,
@@ -415,7 +422,8 @@ fn handle_directories_offline(
         let elections = Elections::new(image, settings);
         for (topic, number, partition) in image.partitions() {
             if lost.contains(&partition.directory(broker.id)) {
-                // The replica may lack records that were not flushed, even if the directory comes back.
+                // The replica may lack records that were not flushed, even if the directory comes
+                // back.
                 let partition = (topic.as_ref(), number, partition.as_ref());
                 records.extend(replica_removal(&elections, partition, broker.id, true));
             }
@@ -454,7 +462,8 @@ pub(crate) struct Remembered {
 
 #[cfg(feature = "model")]
 impl Sessions {
-    /// Creates sessions from brokers with their epochs and last contacts, and from the brokers that were allowed to shut down.
+    /// Creates sessions from brokers with their epochs and last contacts, and from the brokers that
+    /// were allowed to shut down.
     pub(crate) fn remembered(
         timeout_ms: i64,
         brokers: impl IntoIterator<Item = (NodeId, i64, i64, Remembered)>,

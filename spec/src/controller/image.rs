@@ -17,7 +17,8 @@ use crate::types::{DirectoryId, Epoch, NodeId, Offset, TopicId, Uuid};
 
 /// The state of the cluster at an offset of the metadata log.
 ///
-/// A clone is cheap because it shares unchanged data, so readers can keep one while further records are replayed.
+/// A clone is cheap because it shares unchanged data, so readers can keep one while further records
+/// are replayed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Image {
     /// The offset after the last replayed record.
@@ -34,14 +35,15 @@ pub struct Image {
     pub controllers: OrdMap<NodeId, Arc<Controller>>,
     /// The brokers that registered during a migration from `ZooKeeper`. Only snapshots need them.
     pub(super) migrating_zk_brokers: OrdSet<NodeId>,
-    /// The controllers that registered as ready for a migration from `ZooKeeper`. Only snapshots need them.
+    /// The controllers that registered as ready for a migration from `ZooKeeper`. Only snapshots
+    /// need them.
     pub(super) zk_migration_ready: OrdSet<NodeId>,
     /// The topics by id.
     pub topics: OrdMap<TopicId, Arc<Topic>>,
     /// The topic ids by name.
     pub topic_ids: OrdMap<Arc<str>, TopicId>,
-    /// The topic names that contain `.` or `_`, by the name with `_` for each `.`. Topics with the same key have colliding metric
-    /// names.
+    /// The topic names that contain `.` or `_`, by the name with `_` for each `.`. Topics with the
+    /// same key have colliding metric names.
     pub(super) colliding_names: OrdMap<Arc<str>, OrdSet<Arc<str>>>,
     /// The configurations by resource.
     pub configs: OrdMap<ConfigResource, OrdMap<Arc<str>, Arc<str>>>,
@@ -53,14 +55,16 @@ pub struct Image {
     pub acls: OrdMap<Uuid, Arc<Acl>>,
     /// The same access control entries, for decisions of the authorizer.
     pub acl_index: Acls,
-    /// While the image is [loading](super::Metadata::loading): the changes that `acls` and `acl_index` lack.
+    /// While the image is [loading](super::Metadata::loading): the changes that `acls` and
+    /// `acl_index` lack.
     pub(super) deferred_acls: Option<Vec<AclChange>>,
     /// The SCRAM credentials by mechanism (1 SCRAM-SHA-256, 2 SCRAM-SHA-512) and user.
     pub scram_credentials: OrdMap<(i8, Arc<str>), Arc<ScramCredential>>,
     /// The delegation tokens by id.
     pub delegation_tokens: OrdMap<Arc<str>, Arc<DelegationToken>>,
-    /// The first committed record that could not be replayed. Its content is missing from the image, so the node takes no
-    /// snapshot of the image, and does not become the active controller with it.
+    /// The first committed record that could not be replayed. Its content is missing from the
+    /// image, so the node takes no snapshot of the image, and does not become the active controller
+    /// with it.
     pub unreplayed: Option<Arc<ReplayError>>,
 }
 
@@ -118,13 +122,15 @@ pub struct Broker {
     pub features: Vec<SupportedFeature>,
     /// `broker.rack`.
     pub rack: Option<String>,
-    /// Whether the broker is fenced. A fenced broker does not serve clients, and leads no partitions.
+    /// Whether the broker is fenced. A fenced broker does not serve clients, and leads no
+    /// partitions.
     pub fenced: bool,
     /// Whether the broker is in controlled shutdown, or has completed one.
     pub in_controlled_shutdown: bool,
     /// The online log directories.
     pub directories: Vec<DirectoryId>,
-    /// The offset of the registration's record. The broker is unfenced only after it has replayed this record.
+    /// The offset of the registration's record. The broker is unfenced only after it has replayed
+    /// this record.
     pub registration_offset: Offset,
 }
 
@@ -135,7 +141,8 @@ impl Broker {
         !self.fenced && !self.in_controlled_shutdown
     }
 
-    /// Whether a replica in that directory is available. An unknown directory counts as online (KIP-858).
+    /// Whether a replica in that directory is available. An unknown directory counts as online
+    /// (KIP-858).
     pub fn has_online_directory(&self, directory: DirectoryId) -> bool {
         is_online(&self.directories, directory)
     }
@@ -143,7 +150,8 @@ impl Broker {
     /// Returns the directory of a new replica on this broker, as far as the controller knows it.
     pub fn default_directory(&self) -> DirectoryId {
         match self.directories[..] {
-            // The all-zero id is Kafka's "migrating": the broker registered before directories had ids.
+            // The all-zero id is Kafka's "migrating": the broker registered before directories had
+            // ids.
             [] => DirectoryId::ABSENT,
             [only] => only,
             _ => DirectoryId::UNASSIGNED,
@@ -189,7 +197,8 @@ pub struct Topic {
 pub struct Partition {
     /// The replicas. The first one is the preferred leader.
     pub replicas: Vec<NodeId>,
-    /// The directory of each replica, in the order of `replicas`. Empty if none is known; never are all of them absent.
+    /// The directory of each replica, in the order of `replicas`. Empty if none is known; never are
+    /// all of them absent.
     pub directories: Vec<DirectoryId>,
     /// The in-sync replicas.
     pub isr: Vec<NodeId>,
@@ -201,7 +210,8 @@ pub struct Partition {
     pub elr: Vec<NodeId>,
     /// The last leader of a partition without one.
     pub last_known_elr: Vec<NodeId>,
-    /// The leader. It is active, or it has shut down cleanly and has the only replica: see [`Image::serving_leader`].
+    /// The leader. It is active, or it has shut down cleanly and has the only replica: see
+    /// [`Image::serving_leader`].
     pub leader: Option<NodeId>,
     /// Whether the leader has not yet reported its recovery from an unclean election (KIP-704).
     pub recovering: bool,
@@ -220,7 +230,8 @@ impl Partition {
 }
 
 impl Image {
-    /// Returns the finalized `metadata.version`, or `None` before the bootstrap records are replayed.
+    /// Returns the finalized `metadata.version`, or `None` before the bootstrap records are
+    /// replayed.
     pub fn metadata_version(&self) -> Option<MetadataVersion> {
         self.features.get(METADATA_VERSION).copied().map(MetadataVersion)
     }
@@ -245,16 +256,16 @@ impl Image {
         self.brokers.get(&id).is_some_and(|broker| broker.is_active())
     }
 
-    /// Returns the leader of a partition if it is running. A broker that has shut down remains the leader of partitions without
-    /// other replicas.
+    /// Returns the leader of a partition if it is running. A broker that has shut down remains the
+    /// leader of partitions without other replicas.
     pub fn serving_leader(&self, partition: &Partition) -> Option<NodeId> {
         let leader = partition.leader?;
         let has_stopped = self.brokers.get(&leader).is_some_and(|broker| broker.fenced);
         (!has_stopped).then_some(leader)
     }
 
-    /// Returns the state of a partition for clients. If the leader has shut down, it shows no leader and, as for any partition
-    /// without one, no in-sync replica.
+    /// Returns the state of a partition for clients. If the leader has shut down, it shows no
+    /// leader and, as for any partition without one, no in-sync replica.
     pub fn shown<'a>(&self, partition: &'a Partition) -> Cow<'a, Partition> {
         if self.serving_leader(partition) == partition.leader {
             return Cow::Borrowed(partition);

@@ -18,8 +18,9 @@ const TYPES: [i8; 5] = [
     TOPIC_RESOURCE,
 ];
 
-/// Returns the resources of these types, or of all types if none are given: all topics, the brokers with the listener `listener`,
-/// and the groups and client metrics subscriptions that have configurations.
+/// Returns the resources of these types, or of all types if none are given: all topics, the brokers
+/// with the listener `listener`, and the groups and client metrics subscriptions that have
+/// configurations.
 pub fn list_config_resources(
     image: &Image,
     types: &[i8],

@@ -1,4 +1,5 @@
-//! The image with metadata transactions (KIP-868): the records of a transaction take effect when it is committed.
+//! The image with metadata transactions (KIP-868): the records of a transaction take effect when it
+//! is committed.
 
 use std::sync::Arc;
 
@@ -29,8 +30,8 @@ impl From<Image> for Metadata {
 }
 
 impl Metadata {
-    /// Returns empty metadata for replaying a snapshot or a whole log. Its image has no ACLs until [`Self::finish_loading`], so it must
-    /// not be used for decisions or snapshots before.
+    /// Returns empty metadata for replaying a snapshot or a whole log. Its image has no ACLs until
+    /// [`Self::finish_loading`], so it must not be used for decisions or snapshots before.
     pub fn loading() -> Self {
         Image { deferred_acls: Some(Vec::new()), ..Image::default() }.into()
     }
@@ -98,8 +99,9 @@ impl Metadata {
         Ok(())
     }
 
-    /// Skips a committed record that cannot be replayed, as Kafka's brokers do. The image stores the error because it lacks the
-    /// content of the record. If the record belongs to a transaction that is aborted, the error is discarded with it.
+    /// Skips a committed record that cannot be replayed, as Kafka's brokers do. The image stores
+    /// the error because it lacks the content of the record. If the record belongs to a transaction
+    /// that is aborted, the error is discarded with it.
     pub fn skip(&mut self, error: ReplayError, epoch: Epoch) {
         let image = match &mut self.transaction {
             Some(open) => &mut open.image,

@@ -1,12 +1,13 @@
 //! Decisions of the active controller, and the state that the metadata log describes (KIP-631).
 //!
 //! [`step`] decides on an [`Event`]: a request or a timer. It returns the records to append, and the [`Response`] to send once they
-//! are committed. A decision depends on the [`Metadata`], the [`Sessions`] of the brokers and the [`Settings`]. [`Metadata`] replays
-//! records into an [`Image`]. The active controller replays the records of a decision before the next one. All other readers see
-//! committed records only.
+//! are committed. A decision depends on the [`Metadata`], the [`Sessions`] of the brokers and the
+//! [`Settings`]. [`Metadata`] replays records into an [`Image`]. The active controller replays the
+//! records of a decision before the next one. All other readers see committed records only.
 //!
-//! Each decision is also a function of its own, for example [`create_topics`]. None uses a clock, randomness or serialized records:
-//! times are milliseconds of a monotonic clock, and new ids are part of the request.
+//! Each decision is also a function of its own, for example [`create_topics`]. None uses a clock,
+//! randomness or serialized records: times are milliseconds of a monotonic clock, and new ids are
+//! part of the request.
 
 mod access;
 mod activation;
@@ -141,9 +142,11 @@ pub const MAX_RECORDS_PER_BATCH: usize = 10_000;
 /// The result of an event: records to append, and a response to send once they are committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decision<R> {
-    /// The records, in order. If there are none, the response waits for the records that were appended before.
+    /// The records, in order. If there are none, the response waits for the records that were
+    /// appended before.
     pub records: Vec<Record>,
-    /// Whether the records must be in one batch. Otherwise they may be split into batches of [`MAX_RECORDS_PER_BATCH`].
+    /// Whether the records must be in one batch. Otherwise they may be split into batches of
+    /// [`MAX_RECORDS_PER_BATCH`].
     pub atomic: bool,
     /// The response.
     pub response: R,
@@ -172,8 +175,9 @@ fn refuse_excess<T>(records: &mut Vec<Record>, response: &mut [(T, Option<ApiErr
     }
 }
 
-/// Wraps the records of a decision about eligible leader replicas in a transaction. There may be one for each partition, which
-/// exceeds the limit of a batch. Every `metadata.version` with ELRs has transactions.
+/// Wraps the records of a decision about eligible leader replicas in a transaction. There may be
+/// one for each partition, which exceeds the limit of a batch. Every `metadata.version` with ELRs
+/// has transactions.
 fn elr_transaction(records: Vec<Record>) -> Vec<Record> {
     let begin = Record::BeginTransaction { name: Some("Eligible leader replicas".to_owned()) };
     [begin].into_iter().chain(records).chain([Record::EndTransaction]).collect()
@@ -191,7 +195,8 @@ pub struct Now {
     pub next_offset: Offset,
 }
 
-/// Returns the record that an idle controller writes every `metadata.max.idle.interval.ms` (KIP-835).
+/// Returns the record that an idle controller writes every `metadata.max.idle.interval.ms`
+/// (KIP-835).
 pub fn no_op() -> Decision<()> {
     Decision { records: vec![Record::NoOp], atomic: true, response: () }
 }

@@ -8,7 +8,8 @@ use super::image::Partition;
 /// The number of cached partitions.
 const SLOTS: usize = 1024;
 
-/// A cache of recently replayed partitions. It is no part of the metadata: a clone is empty, and all caches compare equal.
+/// A cache of recently replayed partitions. It is no part of the metadata: a clone is empty, and
+/// all caches compare equal.
 #[derive(Debug, Default)]
 pub(super) struct Alike {
     last: Option<Arc<Partition>>,

@@ -1,7 +1,8 @@
-//! Placement of new replicas on brokers: it rotates over racks and over the brokers of each rack, and the first replica is never
-//! fenced.
+//! Placement of new replicas on brokers: it rotates over racks and over the brokers of each rack,
+//! and the first replica is never fenced.
 //!
-//! The rules are those of Kafka's `StripedReplicaPlacer` (KIP-455's follow-up in KIP-631), but with a different random sequence.
+//! The rules are those of Kafka's `StripedReplicaPlacer` (KIP-455's follow-up in KIP-631), but with
+//! a different random sequence.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +10,8 @@ use super::error::{ApiError, ErrorCode};
 use super::image::Image;
 use crate::types::NodeId;
 
-/// Returns the replicas of each of `partitions` partitions, or an error message if placement is impossible.
+/// Returns the replicas of each of `partitions` partitions, or an error message if placement is
+/// impossible.
 pub(super) fn place(
     image: &Image,
     partitions: i32,
@@ -34,8 +36,8 @@ pub(super) fn place(
     Ok((0..partitions).map(|_| racks.place(replication_factor)).collect())
 }
 
-/// Checks replicas that a client has assigned to a partition. `factor` is the number of replicas of the topic's other partitions,
-/// if it has to be the same.
+/// Checks replicas that a client has assigned to a partition. `factor` is the number of replicas of
+/// the topic's other partitions, if it has to be the same.
 pub(super) fn check_assignment(
     image: &Image,
     replicas: &[NodeId],
@@ -86,7 +88,8 @@ struct Rack {
     fenced: Brokers,
 }
 
-/// A rotating list of brokers. Each partition starts one position later, and uses each broker at most once.
+/// A rotating list of brokers. Each partition starts one position later, and uses each broker at
+/// most once.
 #[derive(Default)]
 struct Brokers {
     ids: Vec<NodeId>,
@@ -138,10 +141,11 @@ impl Racks {
         Self { all: racks, total, unfenced, epoch: 0, offset, random }
     }
 
-    /// Returns the replicas of one partition. The caller guarantees enough brokers, and at least one unfenced broker.
+    /// Returns the replicas of one partition. The caller guarantees enough brokers, and at least
+    /// one unfenced broker.
     fn place(&mut self, replication_factor: i16) -> Vec<NodeId> {
-        // Once as many partitions as unfenced brokers are placed, a shuffle changes the combinations of replicas. A single broker
-        // has none.
+        // Once as many partitions as unfenced brokers are placed, a shuffle changes the
+        // combinations of replicas. A single broker has none.
         if self.epoch == self.unfenced && self.unfenced > 1 {
             self.random.shuffle(&mut self.all);
             for rack in &mut self.all {

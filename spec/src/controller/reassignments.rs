@@ -1,7 +1,8 @@
 //! Reassignment of partitions to other replicas (`AlterPartitionReassignments`, KIP-455, KIP-860).
 //!
-//! A reassignment first adds the new replicas, and removes the old ones once all others are in sync. If they already are, for
-//! example when replicas are only reordered or removed, it completes immediately.
+//! A reassignment first adds the new replicas, and removes the old ones once all others are in
+//! sync. If they already are, for example when replicas are only reordered or removed, it completes
+//! immediately.
 
 use serde::{Deserialize, Serialize};
 
@@ -44,7 +45,8 @@ pub fn alter_partition_reassignments(
     request: &AlterReassignments,
     settings: &Settings,
 ) -> Decision<PartitionOutcomes> {
-    // The request may name a partition twice, so each reassignment applies to the result of the previous one.
+    // The request may name a partition twice, so each reassignment applies to the result of the
+    // previous one.
     let mut after = image.clone();
     let mut records = Vec::new();
     let mut response = Vec::new();
@@ -98,7 +100,8 @@ fn alter(
     Ok(wanted_change(image, settings, topic, number, partition, wanted))
 }
 
-/// Checks that the number of replicas does not change, compared to the end of the reassignment in progress.
+/// Checks that the number of replicas does not change, compared to the end of the reassignment in
+/// progress.
 fn check_factor(partition: &Partition, replicas: &[NodeId]) -> Result<(), ApiError> {
     let stays = |replica: &&NodeId| !partition.removing_replicas.contains(replica);
     let (old, new) = (partition.replicas.iter().filter(stays).count(), replicas.len());

@@ -1,7 +1,7 @@
 //! The records of the metadata log (KIP-631), independent of their binary format.
 //!
-//! Names and values are Kafka's: a `leader` of -1 means "none", and in a change -2 means "unchanged". An unchanged list is
-//! `None`.
+//! Names and values are Kafka's: a `leader` of -1 means "none", and in a change -2 means
+//! "unchanged". An unchanged list is `None`.
 
 pub use super::access::{Acl, DelegationToken, QuotaEntity, QuotaValue, ScramCredential};
 use serde::{Deserialize, Serialize};
@@ -211,7 +211,8 @@ pub struct RegisterBroker {
     pub is_migrating_zk_broker: bool,
     /// The id of the broker's process. Each start creates a new one.
     pub incarnation_id: Uuid,
-    /// The offset at which the registration was decided. Later requests contain it to prove that they are from the same process.
+    /// The offset at which the registration was decided. Later requests contain it to prove that
+    /// they are from the same process.
     pub broker_epoch: i64,
     /// The listeners.
     pub end_points: Vec<Endpoint>,

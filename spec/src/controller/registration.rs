@@ -34,16 +34,16 @@ pub struct BrokerRegistration {
     pub is_migrating_zk_broker: bool,
     /// Its log directories.
     pub log_dirs: Vec<DirectoryId>,
-    /// The epoch of its last registration if it shut down cleanly, else -1. `None` if the request version has no such field
-    /// (before 3).
+    /// The epoch of its last registration if it shut down cleanly, else -1. `None` if the request
+    /// version has no such field (before 3).
     pub previous_broker_epoch: Option<i64>,
 }
 
 /// Registers a broker and returns its epoch.
 ///
-/// A new incarnation first leaves every ISR (KAFKA-18106), and also every ELR unless it proves that its predecessor shut down
-/// cleanly (KIP-966). It immediately replaces a predecessor that has ended, and is rejected while another process with its id is
-/// alive.
+/// A new incarnation first leaves every ISR (KAFKA-18106), and also every ELR unless it proves that
+/// its predecessor shut down cleanly (KIP-966). It immediately replaces a predecessor that has
+/// ended, and is rejected while another process with its id is alive.
 #[mutable]
 pub fn register_broker(
     image: &Image,
@@ -78,8 +78,8 @@ pub fn register_broker(
         record.in_controlled_shutdown = same.in_controlled_shutdown;
     } else {
         let is_clean = existing.is_some_and(|broker| has_stopped_cleanly(broker, request));
-        // The records of a missing directory are lost even after a clean shutdown. The broker creates the replica again
-        // elsewhere.
+        // The records of a missing directory are lost even after a clean shutdown. The broker
+        // creates the replica again elsewhere.
         let removal = |partition: &Partition| {
             let directory = partition.directory(request.broker_id);
             if !is_clean || !is_online(&record.log_dirs, directory) {
@@ -87,8 +87,8 @@ pub fn register_broker(
             } else if record.log_dirs.contains(&directory) {
                 IsrRemoval::CleanShutdown
             } else {
-                // The directory is unknown, so it may be missing, and the replica may start empty. Its new records must not have
-                // the epoch of the old ones.
+                // The directory is unknown, so it may be missing, and the replica may start empty.
+                // Its new records must not have the epoch of the old ones.
                 IsrRemoval::Fenced
             }
         };
@@ -170,14 +170,16 @@ fn check(
     Ok(())
 }
 
-/// Whether a broker proves that its predecessor shut down cleanly, with the epoch that the predecessor stored at its end.
+/// Whether a broker proves that its predecessor shut down cleanly, with the epoch that the
+/// predecessor stored at its end.
 #[mutable]
 fn has_stopped_cleanly(predecessor: &Broker, request: &BrokerRegistration) -> bool {
     let claimed = request.previous_broker_epoch;
     claimed == Some(predecessor.epoch)
 }
 
-/// Whether a broker has a log directory in common with its predecessor. Only one process at a time can use a directory.
+/// Whether a broker has a log directory in common with its predecessor. Only one process at a time
+/// can use a directory.
 fn shares_directory(predecessor: &Broker, request: &BrokerRegistration) -> bool {
     request.log_dirs.iter().any(|directory| predecessor.directories.contains(directory))
 }
@@ -193,10 +195,12 @@ pub enum LastHeard {
     Disconnected,
 }
 
-/// Whether the process with a registration has ended, according to its connection, when another process registers with its id.
+/// Whether the process with a registration has ended, according to its connection, when another
+/// process registers with its id.
 ///
-/// `is_in_same_process`: the other process is also the controller's, so any earlier broker in it has ended. `is_overdue`: a live
-/// process would have sent another request by now, even after a broken connection.
+/// `is_in_same_process`: the other process is also the controller's, so any earlier broker in it
+/// has ended. `is_overdue`: a live process would have sent another request by now, even after a
+/// broken connection.
 #[mutable]
 pub fn has_ended(last: LastHeard, is_in_same_process: bool, is_overdue: bool) -> bool {
     match last {
@@ -206,7 +210,8 @@ pub fn has_ended(last: LastHeard, is_in_same_process: bool, is_overdue: bool) ->
     }
 }
 
-/// Rejects unknown security protocols. Kafka's nodes crash when they replay a registration with one.
+/// Rejects unknown security protocols. Kafka's nodes crash when they replay a registration with
+/// one.
 fn check_protocols(listeners: &[Endpoint], code: ErrorCode) -> Result<(), ApiError> {
     let is_known = |listener: &&Endpoint| (0..=3).contains(&listener.security_protocol);
     match listeners.iter().find(|listener| !is_known(listener)) {
@@ -263,15 +268,16 @@ fn check_feature(
     ))
 }
 
-/// Whether a controller has to register: the `metadata.version` supports it, and the registration is missing or from an earlier
-/// process.
+/// Whether a controller has to register: the `metadata.version` supports it, and the registration
+/// is missing or from an earlier process.
 pub fn needs_registration(image: &Image, registration: &RegisterController) -> bool {
     let known = image.controllers.get(&registration.controller_id);
     image.metadata_version().is_some_and(MetadataVersion::has_controller_registration)
         && known.is_none_or(|known| known.incarnation_id != registration.incarnation_id)
 }
 
-/// Registers a controller with its listeners and features. A repeated request of the same process changes nothing.
+/// Registers a controller with its listeners and features. A repeated request of the same process
+/// changes nothing.
 pub fn register_controller(
     image: &Image,
     request: RegisterController,

@@ -1,7 +1,8 @@
 //! Replay of records into the image.
 //!
-//! It accepts the same records as Kafka's nodes, with the same result. For example, removing something that does not exist is no
-//! error. A record that contradicts the image is an error: later decisions would depend on a state that no other node has.
+//! It accepts the same records as Kafka's nodes, with the same result. For example, removing
+//! something that does not exist is no error. A record that contradicts the image is an error:
+//! later decisions would depend on a state that no other node has.
 
 use std::sync::Arc;
 
@@ -61,15 +62,16 @@ pub enum ReplayFault {
 
 #[mutable]
 impl Image {
-    /// Applies a record that was decided on this image, so that the next decision of the same request can depend on it.
+    /// Applies a record that was decided on this image, so that the next decision of the same
+    /// request can depend on it.
     pub(super) fn apply_decided(&mut self, record: &Record) {
         let (end, epoch) = (self.end, self.epoch);
         self.replay(record, end, epoch)
             .expect("a record that was decided on an image replays on it");
     }
 
-    /// Replays one record. It ignores the boundaries of transactions, which [`super::Metadata`] handles. An error changes
-    /// nothing.
+    /// Replays one record. It ignores the boundaries of transactions, which [`super::Metadata`]
+    /// handles. An error changes nothing.
     pub fn replay(
         &mut self,
         record: &Record,
@@ -447,8 +449,8 @@ fn recovering(state: i8) -> Result<bool, ReplayFault> {
     }
 }
 
-/// Returns the directories in the form that an image stores. If none are known, Kafka writes an absent directory for each
-/// replica.
+/// Returns the directories in the form that an image stores. If none are known, Kafka writes an
+/// absent directory for each replica.
 fn directories(
     replicas: &[NodeId],
     directories: &[DirectoryId],

@@ -25,8 +25,8 @@ impl Image {
         }
     }
 
-    /// Applies the deferred changes in the order of their ids. Ids are random, so in the order of the log each change would miss the
-    /// processor's caches at every level of the map.
+    /// Applies the deferred changes in the order of their ids. Ids are random, so in the order of
+    /// the log each change would miss the processor's caches at every level of the map.
     pub(super) fn apply_deferred_acls(&mut self) {
         let Some(mut changes) = self.deferred_acls.take() else { return };
         // The sort is stable, so the last change of an id wins.

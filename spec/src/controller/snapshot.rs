@@ -5,11 +5,13 @@ use super::image::{Broker, Controller, Image, Partition};
 use super::record::{self, NO_LEADER, Record, RegisterBroker, RegisterController};
 use crate::types::{DirectoryId, NodeId, TopicId};
 
-/// Returns the records that recreate the image. `metadata.version` comes first, because it determines the versions of the other
-/// records. As in Kafka, everything that the finalized `metadata.version` does not support is omitted.
+/// Returns the records that recreate the image. `metadata.version` comes first, because it
+/// determines the versions of the other records. As in Kafka, everything that the finalized
+/// `metadata.version` does not support is omitted.
 ///
-/// The records of a snapshot have no offsets of their own. Each is replayed at the last offset before the end of the snapshot, in
-/// the snapshot's epoch. A broker's `registration_offset` and `features_end` then refer to the snapshot.
+/// The records of a snapshot have no offsets of their own. Each is replayed at the last offset
+/// before the end of the snapshot, in the snapshot's epoch. A broker's `registration_offset` and
+/// `features_end` then refer to the snapshot.
 pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> {
     let version = image.metadata_version();
     let has_controllers = version.is_some_and(MetadataVersion::has_controller_registration);

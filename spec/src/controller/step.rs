@@ -18,7 +18,8 @@ pub struct Context<'a> {
     pub metadata: &'a Metadata,
     /// The controller's configuration.
     pub settings: &'a Settings,
-    /// The records of `bootstrap.checkpoint`. Only [`Event::Activate`] uses them, and only on an empty log.
+    /// The records of `bootstrap.checkpoint`. Only [`Event::Activate`] uses them, and only on an
+    /// empty log.
     pub bootstrap: &'a [Record],
     /// The time and log position of the decision.
     pub now: Now,
@@ -28,7 +29,8 @@ pub struct Context<'a> {
 
 /// Decides on an event. An error rejects the whole request and appends no records.
 ///
-/// The caller must append the records, replay them into the metadata before the next step, and send the response after their commit.
+/// The caller must append the records, replay them into the metadata before the next step, and send
+/// the response after their commit.
 pub fn step(
     sessions: &mut Sessions,
     context: Context<'_>,

@@ -28,7 +28,8 @@ pub enum ConfigSource {
     Group = 8,
 }
 
-/// A configuration of a topic, a group or a client metrics subscription, with the source of its value.
+/// A configuration of a topic, a group or a client metrics subscription, with the source of its
+/// value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigEntry {
     /// The name.
@@ -39,7 +40,8 @@ pub struct ConfigEntry {
     pub value: Option<String>,
     /// The source of the value.
     pub source: ConfigSource,
-    /// All settings that affect the value, the effective one first. They have their original units, such as hours.
+    /// All settings that affect the value, the effective one first. They have their original units,
+    /// such as hours.
     pub synonyms: Vec<ConfigSynonym>,
 }
 
@@ -63,7 +65,8 @@ struct Definition {
     broker_keys: &'static [BrokerKey],
 }
 
-/// A broker configuration: its name, its unit as a multiple of the topic configuration's unit, and its default.
+/// A broker configuration: its name, its unit as a multiple of the topic configuration's unit, and
+/// its default.
 struct BrokerKey(&'static str, i64, Option<&'static str>);
 
 const MAX: &str = "9223372036854775807";
@@ -152,7 +155,8 @@ pub(super) fn is_legal(name: &str, value: &str) -> bool {
     definition(name).is_some_and(|definition| definition.parse(value).is_ok())
 }
 
-/// Validates the configurations of a topic together. Errors are `INVALID_CONFIG` with Kafka's messages.
+/// Validates the configurations of a topic together. Errors are `INVALID_CONFIG` with Kafka's
+/// messages.
 pub fn validate<'a>(
     image: &Image,
     settings: &Settings,
@@ -190,7 +194,8 @@ pub fn validate<'a>(
     Ok(())
 }
 
-/// Returns the effective value for a topic in canonical form, or `None` if the name is unknown, or internal and not set.
+/// Returns the effective value for a topic in canonical form, or `None` if the name is unknown, or
+/// internal and not set.
 pub fn effective(image: &Image, settings: &Settings, topic: &str, name: &str) -> Option<String> {
     let definition = definition(name)?;
     let resource = ConfigResource::topic(topic);
@@ -201,10 +206,12 @@ pub fn effective(image: &Image, settings: &Settings, topic: &str, name: &str) ->
     Some(definition.parse(&value).unwrap_or(value))
 }
 
-/// Returns all configurations of a topic for `DescribeConfigs`, by name, with values in canonical form.
+/// Returns all configurations of a topic for `DescribeConfigs`, by name, with values in canonical
+/// form.
 ///
-/// As in Kafka, broker settings are omitted before the first one with the topic's own unit. A retention time that
-/// `server.properties` sets in hours applies, but appears as a default without synonyms.
+/// As in Kafka, broker settings are omitted before the first one with the topic's own unit. A
+/// retention time that `server.properties` sets in hours applies, but appears as a default without
+/// synonyms.
 pub fn describe(image: &Image, settings: &Settings, topic: &str) -> Vec<ConfigEntry> {
     let resource = ConfigResource::topic(topic);
     let own = |name: &str| image.config(&resource, name).map(ToOwned::to_owned);
@@ -227,7 +234,8 @@ pub fn describe(image: &Image, settings: &Settings, topic: &str) -> Vec<ConfigEn
     entries
 }
 
-/// Returns all configurations of a topic by name. `topic_configs` returns those that the topic sets itself.
+/// Returns all configurations of a topic by name. `topic_configs` returns those that the topic sets
+/// itself.
 pub(super) fn entries(
     image: &Image,
     settings: &Settings,
@@ -252,7 +260,8 @@ fn resolve(
 ) -> ConfigEntry {
     let this_node = ConfigResource::broker(settings.node_id);
     let all_brokers = ConfigResource::all_brokers();
-    // All settings in descending precedence, with their units as multiples of the topic configuration's unit.
+    // All settings in descending precedence, with their units as multiples of the topic
+    // configuration's unit.
     let mut places: Vec<(i64, ConfigSynonym)> = Vec::new();
     if let Some(value) = topic_configs(definition.name) {
         let source = ConfigSource::DynamicTopic;
@@ -265,7 +274,8 @@ fn resolve(
         ConfigSource::Default,
     ] {
         for (place, BrokerKey(name, unit, default)) in definition.broker_keys.iter().enumerate() {
-            // Only the first broker configuration can change at runtime. The controller also stores invalid values for brokers.
+            // Only the first broker configuration can change at runtime. The controller also stores
+            // invalid values for brokers.
             let while_running = |resource| {
                 image
                     .config(resource, name)

@@ -1,8 +1,9 @@
-//! Traces of an active controller's decisions. A replay repeats each decision and compares the records.
+//! Traces of an active controller's decisions. A replay repeats each decision and compares the
+//! records.
 //!
-//! A trace is a text file with one JSON object per line. A controller that becomes active writes its initial metadata, and then
-//! each decision before it appends the records. Heartbeats depend on [`Sessions`], which are in no record, so each decision
-//! contains the sessions that it used.
+//! A trace is a text file with one JSON object per line. A controller that becomes active writes
+//! its initial metadata, and then each decision before it appends the records. Heartbeats depend on
+//! [`Sessions`], which are in no record, so each decision contains the sessions that it used.
 
 use std::fmt;
 
@@ -12,7 +13,8 @@ pub use super::Event as Request;
 use super::{ApiError, Context, Metadata, Now, Record, Sessions, Settings, step};
 use crate::types::{Epoch, NodeId, Offset};
 
-/// The current format. Format 1 lacked open transactions, and all client requests except those for topics.
+/// The current format. Format 1 lacked open transactions, and all client requests except those for
+/// topics.
 pub const FORMAT: u32 = 2;
 
 /// A line of a trace.
@@ -88,7 +90,8 @@ pub struct Question {
 }
 
 impl Question {
-    /// Returns the records of the decision. `is_regex` returns whether a text is a regular expression.
+    /// Returns the records of the decision. `is_regex` returns whether a text is a regular
+    /// expression.
     pub fn decide(
         &self,
         metadata: &Metadata,
@@ -97,7 +100,8 @@ impl Question {
         is_regex: &dyn Fn(&str) -> bool,
     ) -> Result<Vec<Record>, ApiError> {
         let now = Now { ms: self.now_ms, next_offset };
-        // An existing cluster needs no bootstrap records, and those of a new one are in the trace without an event.
+        // An existing cluster needs no bootstrap records, and those of a new one are in the trace
+        // without an event.
         let context = Context { metadata, settings, bootstrap: &[], now, is_regex };
         Ok(step(&mut self.sessions.clone(), context, &self.request)?.records)
     }

@@ -8,7 +8,8 @@ use super::record::Record;
 use super::{Decision, Settings};
 use crate::types::NodeId;
 
-/// Unregisters a broker. Its replicas leave the ISRs, but remain assigned to the broker until they are reassigned.
+/// Unregisters a broker. Its replicas leave the ISRs, but remain assigned to the broker until they
+/// are reassigned.
 pub fn unregister_broker(
     image: &Image,
     sessions: &mut Sessions,

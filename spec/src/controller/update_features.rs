@@ -47,12 +47,13 @@ pub enum UpgradeType {
     Upgrade,
     /// The level may decrease if no metadata is lost.
     Downgrade,
-    /// The level may decrease even if metadata is lost. Kafka 4.2 treats it as [`UpgradeType::Downgrade`].
+    /// The level may decrease even if metadata is lost. Kafka 4.2 treats it as
+    /// [`UpgradeType::Downgrade`].
     UnsafeDowngrade,
 }
 
-/// Applies all updates or none. Returns the new `kraft.version` of the quorum if it changes, because no metadata record contains
-/// it.
+/// Applies all updates or none. Returns the new `kraft.version` of the quorum if it changes,
+/// because no metadata record contains it.
 pub fn change_features(
     image: &Image,
     request: &ChangeFeatures,
@@ -95,8 +96,9 @@ pub fn change_features(
     Ok(Decision { records, atomic: !is_transaction, response })
 }
 
-/// Validates updates on the controller `local` of a cluster whose log has this `kraft.version`. Returns the new `kraft.version`
-/// if it changes. Either all updates are valid or none is applied, which Kafka 4.2.0 documents but does not do.
+/// Validates updates on the controller `local` of a cluster whose log has this `kraft.version`.
+/// Returns the new `kraft.version` if it changes. Either all updates are valid or none is applied,
+/// which Kafka 4.2.0 documents but does not do.
 pub fn update_features(
     image: &Image,
     kraft_version: i16,
@@ -107,8 +109,8 @@ pub fn update_features(
     cluster.check(&updates.iter().collect::<Vec<_>>())
 }
 
-/// Returns the records that make `min.insync.replicas` equal on all brokers, as ELRs require: they set the cluster-wide value,
-/// and remove those of single brokers.
+/// Returns the records that make `min.insync.replicas` equal on all brokers, as ELRs require: they
+/// set the cluster-wide value, and remove those of single brokers.
 fn min_isr_of_cluster(image: &Image, settings: &Settings) -> Vec<Record> {
     let is_set = image.config(&ConfigResource::all_brokers(), MIN_ISR).is_some();
     let of_all = (!is_set).then(|| min_isr_of_all_brokers(settings));
@@ -126,8 +128,9 @@ fn min_isr_of_cluster(image: &Image, settings: &Settings) -> Vec<Record> {
     of_all.into_iter().chain(removed).collect()
 }
 
-/// Returns the changes that clear ELRs from before the feature was disabled. An ISR may have committed more records since,
-/// possibly with a lower `min.insync.replicas`. The old ELR of a partition without an ISR still has all records.
+/// Returns the changes that clear ELRs from before the feature was disabled. An ISR may have
+/// committed more records since, possibly with a lower `min.insync.replicas`. The old ELR of a
+/// partition without an ISR still has all records.
 fn clear_old_elrs(image: &Image) -> impl Iterator<Item = Record> {
     let is_old = |partition: &Partition| !partition.isr.is_empty() && !partition.elr.is_empty();
     let old = image.partitions().filter(move |(_, _, partition)| is_old(partition));
@@ -141,7 +144,8 @@ fn clear_old_elrs(image: &Image) -> impl Iterator<Item = Record> {
     })
 }
 
-/// The state that updates are validated against. The messages and the order of the checks are Kafka's.
+/// The state that updates are validated against. The messages and the order of the checks are
+/// Kafka's.
 struct Cluster<'a> {
     image: &'a Image,
     kraft_version: i16,

@@ -27,13 +27,15 @@ pub struct Client {
 pub enum Event {
     /// A member joins the next generation of a classic group (`JoinGroup`).
     Join(Caller, Join),
-    /// A member of a classic group requests its assignment; the leader sends all assignments (`SyncGroup`).
+    /// A member of a classic group requests its assignment; the leader sends all assignments
+    /// (`SyncGroup`).
     Sync(Caller, Sync),
     /// A member of a classic group is alive (`Heartbeat`).
     Heartbeat(Caller, Heartbeat),
     /// Members leave (`LeaveGroup`).
     Leave(Caller, Leave),
-    /// A member of a consumer group is alive, and reports its partitions and subscription (`ConsumerGroupHeartbeat`).
+    /// A member of a consumer group is alive, and reports its partitions and subscription
+    /// (`ConsumerGroupHeartbeat`).
     ConsumerHeartbeat(Caller, ConsumerHeartbeat),
     /// Commits offsets (`OffsetCommit`).
     Commit(Caller, Commit),
@@ -43,7 +45,8 @@ pub enum Event {
     Delete(Caller),
     /// A timer set by [`Effect::SetTimer`] has expired.
     TimerFired(Timer),
-    /// The topics that match regular expressions: the response to [`Effect::ResolveRegexes`]. It must arrive eventually.
+    /// The topics that match regular expressions: the response to [`Effect::ResolveRegexes`]. It
+    /// must arrive eventually.
     RegexesResolved {
         /// The names of the matching topics, by regular expression.
         topics: BTreeMap<Text, BTreeSet<Text>>,
@@ -144,7 +147,8 @@ pub struct Leaving {
 pub struct ConsumerHeartbeat {
     /// The member's id. The member generates it, or gets `new_id` (version 0).
     pub member: MemberId,
-    /// The id for a member without one; empty if the member has to generate it (version 1 and above).
+    /// The id for a member without one; empty if the member has to generate it (version 1 and
+    /// above).
     pub new_id: MemberId,
     /// The member's epoch: 0 to join, -1 to leave, -2 for a static member that leaves temporarily.
     pub epoch: i32,
@@ -175,7 +179,8 @@ pub struct Commit {
     pub instance: Option<Text>,
     /// The generation or member epoch; -1 for a consumer that assigns its partitions itself.
     pub epoch: i32,
-    /// Whether the request's version supports member epochs. Older versions get `ILLEGAL_GENERATION` for a stale epoch.
+    /// Whether the request's version supports member epochs. Older versions get
+    /// `ILLEGAL_GENERATION` for a stale epoch.
     pub knows_epochs: bool,
     /// The retention time of the offsets, which only old clients send.
     pub retention_ms: Option<i64>,
@@ -215,7 +220,8 @@ pub enum Timer {
     Assignment,
 }
 
-/// An action for the caller. Effects are carried out in order, and records are committed before any response of the same step is sent.
+/// An action for the caller. Effects are carried out in order, and records are committed before any
+/// response of the same step is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Appends a record to the log.
@@ -231,8 +237,9 @@ pub enum Effect {
     },
     /// Cancels a timer.
     CancelTimer(Timer),
-    /// Looks up the topics that match each regular expression, and delivers [`Event::RegexesResolved`]. A group has one lookup at a time
-    /// for all of its expressions, so new topics cause a single rebalance.
+    /// Looks up the topics that match each regular expression, and delivers
+    /// [`Event::RegexesResolved`]. A group has one lookup at a time for all of its expressions, so
+    /// new topics cause a single rebalance.
     ResolveRegexes(BTreeSet<Text>),
     /// Reports a removed member in the node's log.
     Note(Refusal),

@@ -1,9 +1,10 @@
 //! Consumer groups: membership, partition assignment and committed offsets.
 //!
-//! A group is a state and a function: [`step`] accepts an event and returns the effects to carry out, in order. Records are committed to
-//! the log of `__consumer_offsets` before any response of the same step is sent, and [`replay`] restores the group from its records.
-//! State that is in no record (a classic rebalance in progress, pending requests, timers) is lost with the coordinator, and the members
-//! restart the rebalance.
+//! A group is a state and a function: [`step`] accepts an event and returns the effects to carry
+//! out, in order. Records are committed to the log of `__consumer_offsets` before any response of
+//! the same step is sent, and [`replay`] restores the group from its records. State that is in no
+//! record (a classic rebalance in progress, pending requests, timers) is lost with the coordinator,
+//! and the members restart the rebalance.
 //!
 //! Reading committed offsets ([`Offsets::fetch`]) changes nothing and never blocks.
 

@@ -1,5 +1,5 @@
-//! Share and streams groups written by other nodes. They are not supported and have no members here. Only the keys of their records are
-//! known, which is sufficient to delete them.
+//! Share and streams groups written by other nodes. They are not supported and have no members
+//! here. Only the keys of their records are known, which is sufficient to delete them.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +20,8 @@ pub struct Other {
 }
 
 impl Other {
-    /// Whether a consumer that assigns its partitions itself may commit offsets. As in Kafka, a share group has none.
+    /// Whether a consumer that assigns its partitions itself may commit offsets. As in Kafka, a
+    /// share group has none.
     pub(super) fn may_commit(&self, commit: &Commit) -> Result<(), Error> {
         match self.taken {
             Taken::Share => Err(Error::GroupIdNotFound),
@@ -49,8 +50,9 @@ pub(super) fn replay(group: &mut Group, taken: Taken, part: Option<&Bytes>, is_t
 }
 
 impl Step<'_> {
-    /// Deletes the records of an unsupported group. Kafka cannot replay the deletion of a group that still has other records. So the
-    /// group's own record is deleted last, and a member's assignment before the member.
+    /// Deletes the records of an unsupported group. Kafka cannot replay the deletion of a group
+    /// that still has other records. So the group's own record is deleted last, and a member's
+    /// assignment before the member.
     pub(super) fn delete_other_records(&mut self) {
         let Kind::Other(other) = &self.group.kind else { return };
         let Other { taken, parts } = (**other).clone();

@@ -19,8 +19,8 @@ pub struct MemberView {
     pub reads: u64,
     /// The generation or member epoch of that assignment.
     pub since: i32,
-    /// Whether a delayed request, which the client has abandoned, has joined in the member's name. The group may then assume that the
-    /// member has revoked its partitions.
+    /// Whether a delayed request, which the client has abandoned, has joined in the member's name.
+    /// The group may then assume that the member has revoked its partitions.
     pub is_spoken_for: bool,
 }
 
@@ -49,8 +49,8 @@ pub(crate) fn callers_mut(group: &mut Group) -> impl Iterator<Item = &mut Caller
     })
 }
 
-/// Whether replaying the log yields the group. A classic rebalance is in no record, so the replayed group is the last complete
-/// generation.
+/// Whether replaying the log yields the group. A classic rebalance is in no record, so the replayed
+/// group is the last complete generation.
 pub fn log_is_group(group: &Group, log: &Group) -> bool {
     if group.offsets != log.offsets {
         return false;

@@ -1,5 +1,5 @@
-//! The records of a group, independent of their encoding. The caller encodes them with Kafka's schemas and adds the group's id to each
-//! key.
+//! The records of a group, independent of their encoding. The caller encodes them with Kafka's
+//! schemas and adds the group's id to each key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,10 +20,11 @@ pub enum Record {
     Offset(TopicPartition, Option<Committed>),
     /// A classic group (`GroupMetadata`).
     Classic(Option<ClassicRecord>),
-    /// A consumer group: its epoch, and a hash of the topics that its members subscribe to (`ConsumerGroupMetadata`).
+    /// A consumer group: its epoch, and a hash of the topics that its members subscribe to
+    /// (`ConsumerGroupMetadata`).
     Epoch(Option<(i32, i64)>),
-    /// Whether the record exists that releases before 4.1 wrote in place of the hash (`ConsumerGroupPartitionMetadata`). This node only
-    /// deletes it.
+    /// Whether the record exists that releases before 4.1 wrote in place of the hash
+    /// (`ConsumerGroupPartitionMetadata`). This node only deletes it.
     PartitionMetadata(bool),
     /// The metadata of a member (`ConsumerGroupMemberMetadata`).
     Member(MemberId, Option<Box<MemberRecord>>),
@@ -37,9 +38,11 @@ pub enum Record {
     Regex(Text, Option<ResolvedRegex>),
     /// A group of an unsupported kind, and whether it exists.
     Other(Taken, bool),
-    /// Another record of such a group by its key, and whether it exists. Keys are sorted in the order in which the records are created.
+    /// Another record of such a group by its key, and whether it exists. Keys are sorted in the
+    /// order in which the records are created.
     OfOther(Taken, Bytes, bool),
-    /// Deletes the target assignment's epoch of such a group. Kafka requires that for each group that is deleted.
+    /// Deletes the target assignment's epoch of such a group. Kafka requires that for each group
+    /// that is deleted.
     OtherTargetEpoch(Taken),
 }
 

@@ -30,7 +30,8 @@ pub struct Group {
 /// The protocol of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Kind {
-    /// No members and no records of members: the group does not exist, or has only committed offsets.
+    /// No members and no records of members: the group does not exist, or has only committed
+    /// offsets.
     #[default]
     None,
     /// A classic group, whose leader assigns the partitions (`JoinGroup`, `SyncGroup`).
@@ -74,7 +75,8 @@ impl Context<'_> {
 pub trait Topics {
     /// The offset of the last metadata record that changed a topic.
     fn version(&self) -> i64;
-    /// The offset of the last metadata record that created a topic. Only then can a regular expression match more.
+    /// The offset of the last metadata record that created a topic. Only then can a regular
+    /// expression match more.
     fn created(&self) -> i64 {
         self.version()
     }
@@ -103,8 +105,8 @@ pub struct Topic {
     pub racks: Vec<Vec<Text>>,
 }
 
-/// The protocol that classic consumers embed in `JoinGroup` and `SyncGroup` (Kafka's `ConsumerProtocol`). The coordinator decodes it
-/// where a decision depends on the members' topics.
+/// The protocol that classic consumers embed in `JoinGroup` and `SyncGroup` (Kafka's
+/// `ConsumerProtocol`). The coordinator decodes it where a decision depends on the members' topics.
 pub trait EmbeddedProtocol {
     /// Decodes [`super::Protocol::metadata`]. Returns `None` if it is malformed.
     fn subscription(&self, metadata: &[u8]) -> Option<Subscription>;
@@ -143,7 +145,8 @@ pub struct EmbeddedAssignment {
     pub has_user_data: bool,
 }
 
-/// The configuration keys `group.*` and `offsets.*` that groups use. Names and defaults are Kafka's.
+/// The configuration keys `group.*` and `offsets.*` that groups use. Names and defaults are
+/// Kafka's.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[allow(missing_docs, reason = "each is the key of its name")]
 pub struct Config {
@@ -163,7 +166,8 @@ pub struct Config {
     pub offset_metadata_max_bytes: usize,
 }
 
-/// `group.consumer.migration.policy`: whether a group with members may switch to the other protocol.
+/// `group.consumer.migration.policy`: whether a group with members may switch to the other
+/// protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MigrationPolicy {
     /// In both directions.

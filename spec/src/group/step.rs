@@ -1,4 +1,5 @@
-//! The entry points [`start`], [`replay`] and [`step`], which dispatch to the rules of each protocol.
+//! The entry points [`start`], [`replay`] and [`step`], which dispatch to the rules of each
+//! protocol.
 
 use super::event::{Answer, Caller, Effect, Event, JoinAnswer, Timer};
 use super::record::Record;
@@ -45,7 +46,8 @@ pub fn refuse(event: &Event, config: &Config) -> Option<Answer> {
     }
 }
 
-/// Handles an event. The caller must carry out the effects in order, and commit the records before it sends any response.
+/// Handles an event. The caller must carry out the effects in order, and commit the records before
+/// it sends any response.
 pub fn step(group: &mut Group, context: Context<'_>, event: Event) -> Vec<Effect> {
     let mut step = Step::new(group, context);
     step.take(event);
@@ -57,7 +59,8 @@ pub(super) struct Step<'a> {
     pub(super) group: &'a mut Group,
     pub(super) context: Context<'a>,
     pub(super) effects: Vec<Effect>,
-    /// Whether records can be written. If not, a step that appends one has no effect on the group and is discarded.
+    /// Whether records can be written. If not, a step that appends one has no effect on the group
+    /// and is discarded.
     pub(super) takes_records: bool,
 }
 

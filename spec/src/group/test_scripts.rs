@@ -38,8 +38,8 @@ impl Topics for Letters {
     }
 }
 
-/// The embedded consumer protocol as text: `t,u/t01` subscribes to `t` and `u`, and owns two partitions of `t`. In an assignment, `!` is
-/// the assignor's own data.
+/// The embedded consumer protocol as text: `t,u/t01` subscribes to `t` and `u`, and owns two
+/// partitions of `t`. In an assignment, `!` is the assignor's own data.
 pub(super) struct Embedded;
 
 impl EmbeddedProtocol for Embedded {
@@ -185,7 +185,8 @@ impl TestGroup {
         happened
     }
 
-    /// Brings these members into generation 1, without assignments. `ID=INSTANCE` is a static member.
+    /// Brings these members into generation 1, without assignments. `ID=INSTANCE` is a static
+    /// member.
     fn join_all(&mut self, members: &[&str]) {
         for member in members {
             let (id, instance) =

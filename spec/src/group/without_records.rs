@@ -1,14 +1,16 @@
-//! Groups whose log cannot be written because too few replicas are in sync. They still handle events that need no record.
+//! Groups whose log cannot be written because too few replicas are in sync. They still handle
+//! events that need no record.
 
 use super::consumer::Soft;
 use super::event::{Effect, Event};
 use super::state::{Context, Group, Kind};
 use super::step::Step;
 
-/// Handles an event if that needs no record. Otherwise returns `None` and leaves the group unchanged. Joins are refused, as a rebalance
-/// could not complete.
+/// Handles an event if that needs no record. Otherwise returns `None` and leaves the group
+/// unchanged. Joins are refused, as a rebalance could not complete.
 ///
-/// Members continue to send heartbeats and commits, so refused events must not require a copy of the whole group.
+/// Members continue to send heartbeats and commits, so refused events must not require a copy of
+/// the whole group.
 pub fn step_without_records(
     group: &mut Group,
     context: Context<'_>,
@@ -63,7 +65,8 @@ impl Before {
     }
 }
 
-/// Handles an event in a test. Checks that [`step_without_records`] has the same result if no record is needed, and none otherwise.
+/// Handles an event in a test. Checks that [`step_without_records`] has the same result if no
+/// record is needed, and none otherwise.
 #[cfg(test)]
 pub(super) fn checked_step(group: &mut Group, context: Context<'_>, event: Event) -> Vec<Effect> {
     let what = format!("{event:?}");

@@ -86,7 +86,8 @@ impl<T: Bytes> Bytes for Vec<T> {
     }
 }
 
-/// Implements [`Bytes`] for a struct by encoding its fields in order: `fields!(Peer { end, process })`.
+/// Implements [`Bytes`] for a struct by encoding its fields in order:
+/// `fields!(Peer { end, process })`.
 macro_rules! fields {
     ($name:ident { $($field:tt),+ }) => {
         impl crate::model::bytes::Bytes for $name {

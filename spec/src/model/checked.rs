@@ -25,8 +25,8 @@ impl<S: System> Checked<S> {
         Ok(Self { system, mutants: S::Mutants::default(), enabled })
     }
 
-    /// The same model with these mutants enabled. Then a search does not end with the first step that breaks a rule of the proof, but shows
-    /// what comes of it; see [`Self::with_rules`].
+    /// The same model with these mutants enabled. Then a search does not end with the first step
+    /// that breaks a rule of the proof, but shows what comes of it; see [`Self::with_rules`].
     #[must_use]
     pub fn with_mutants(self, mutants: S::Mutants) -> Self {
         let enabled =
@@ -112,7 +112,8 @@ impl<S: System> stateright::Model for Checked<S> {
     }
 
     fn properties(&self) -> Vec<stateright::Property<Self>> {
-        /// `stateright` takes function pointers without state, so that each property needs a function of its own.
+        /// `stateright` takes function pointers without state, so that each property needs a
+        /// function of its own.
         macro_rules! each {
             ($($property:literal)+) => { [$(holds::<S, $property>),+] };
         }
@@ -236,7 +237,8 @@ impl<S: System> Walk for Checked<S> {
     }
 }
 
-/// Returns the number of states, and checks that none violates a property and that their encoding is reversible.
+/// Returns the number of states, and checks that none violates a property and that their encoding
+/// is reversible.
 #[cfg(test)]
 pub(super) fn count<S: System>(bounds: S::Bounds) -> usize {
     use stateright::Model;

@@ -4,7 +4,8 @@ use stateright::Model;
 
 use super::proof::Explanation;
 
-/// A model whose states can be encoded as bytes, so that a search can hold many of them, write them to disk and resume later.
+/// A model whose states can be encoded as bytes, so that a search can hold many of them, write them
+/// to disk and resume later.
 ///
 /// All functions are pure: they return the same result for the same arguments.
 pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Send> + Sync {
@@ -14,8 +15,8 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
     /// Decodes a state.
     fn decode(&self, bytes: &[u8]) -> Self::State;
 
-    /// Appends all actions that are possible in `state` to `found`, with the resulting states, always in the same order. Two actions
-    /// that lead to the same state are two entries.
+    /// Appends all actions that are possible in `state` to `found`, with the resulting states,
+    /// always in the same order. Two actions that lead to the same state are two entries.
     fn successors(&self, state: &Self::State, found: &mut Vec<(Self::Action, Self::State)>) {
         let mut actions = Vec::new();
         self.actions(state, &mut actions);
@@ -26,17 +27,18 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
         }
     }
 
-    /// Does the same with encoded states: calls `visit` with the witnesses and the encoded successor of each step. Models override it if
-    /// they can avoid decoding every state.
+    /// Does the same with encoded states: calls `visit` with the witnesses and the encoded
+    /// successor of each step. Models override it if they can avoid decoding every state.
     fn each_successor(&self, bytes: &[u8], visit: impl FnMut(u64, &[u8])) {
         each_by_value(self, bytes, visit);
     }
 
-    /// Sets the memory limit for the model's caches in bytes; some tens of megabytes are always allowed. Caches never affect results.
+    /// Sets the memory limit for the model's caches in bytes; some tens of megabytes are always
+    /// allowed. Caches never affect results.
     fn remember_at_most(&self, _bytes: usize) {}
 
-    /// The properties that a state violates, a bit for each in the order of [`Model::properties`]. Models implement it if checking all
-    /// properties at once is faster.
+    /// The properties that a state violates, a bit for each in the order of [`Model::properties`].
+    /// Models implement it if checking all properties at once is faster.
     fn broken(&self, _state: &Self::State) -> Option<u64> {
         None
     }
@@ -46,13 +48,14 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
         Vec::new()
     }
 
-    /// The witnesses that a search counts; at most [`FAULTS`]. [`Self::covered`] has a bit for each, in this order.
+    /// The witnesses that a search counts; at most [`FAULTS`]. [`Self::covered`] has a bit for
+    /// each, in this order.
     fn witnesses(&self) -> Vec<Witness> {
         Vec::new()
     }
 
-    /// The witnesses that a step reaches. `action` is `None` for the initial state. The bits from [`FAULTS`] on contain the number of
-    /// faults in the step, at most 3.
+    /// The witnesses that a step reaches. `action` is `None` for the initial state. The bits from
+    /// [`FAULTS`] on contain the number of faults in the step, at most 3.
     fn covered(&self, _action: Option<&Self::Action>, _next: &Self::State) -> u64 {
         0
     }
@@ -62,12 +65,14 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
         ""
     }
 
-    /// Names the nodes or records that violate a property at the end of a path, and describes the violation.
+    /// Names the nodes or records that violate a property at the end of a path, and describes the
+    /// violation.
     fn describe_violation(&self, _path: &[Self::State], _property: &str) -> Option<String> {
         None
     }
 
-    /// Explains each step of a path by steps of the proved protocol. Empty if there is no proof for this model.
+    /// Explains each step of a path by steps of the proved protocol. Empty if there is no proof for
+    /// this model.
     fn explanations(&self, _path: &[Self::State]) -> Vec<Explanation> {
         Vec::new()
     }
@@ -78,8 +83,9 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
     aliases_of!(Explorable);
 }
 
-/// The first bit of the number of faults in [`Explorable::covered`]. A fault is a crash, a lost or late message, or a timeout. Of the
-/// shortest counterexamples, a search reports one with the fewest faults.
+/// The first bit of the number of faults in [`Explorable::covered`]. A fault is a crash, a lost or
+/// late message, or a timeout. Of the shortest counterexamples, a search reports one with the
+/// fewest faults.
 pub const FAULTS: u32 = 62;
 
 /// Implements [`Explorable::each_successor`] with [`Explorable::successors`].
@@ -130,8 +136,8 @@ pub struct PathStep {
     pub action: String,
     /// The sending and the receiving lane, if the action delivers a message.
     pub message: Option<(usize, usize)>,
-    /// The fields of each lane after the step, as name and value. Names are the same in each step. A field without a value is empty, and
-    /// the only field of a lane needs no name.
+    /// The fields of each lane after the step, as name and value. Names are the same in each step.
+    /// A field without a value is empty, and the only field of a lane needs no name.
     pub lanes: Vec<Vec<(&'static str, String)>>,
 }
 

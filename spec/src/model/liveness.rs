@@ -7,9 +7,9 @@ use super::system::System;
 
 /// A model with liveness properties, which are checked under weak fairness of groups of actions.
 ///
-/// A behaviour is an infinite path, or a finite one that stays in its last state forever. It is fair if each group that is continuously
-/// enabled from some state on acts infinitely often. Steps that do not change the state are ignored, both as enabled and as taken
-/// (`WF_vars` in TLA+).
+/// A behaviour is an infinite path, or a finite one that stays in its last state forever. It is
+/// fair if each group that is continuously enabled from some state on acts infinitely often. Steps
+/// that do not change the state are ignored, both as enabled and as taken (`WF_vars` in TLA+).
 pub trait Live: Explorable {
     /// The names of the weakly fair groups; at most 64. Faults belong to none.
     fn fair(&self) -> Vec<String>;
@@ -60,8 +60,8 @@ pub trait Liveness: System {
     /// A liveness property.
     type LivenessProperty: TemporalProperty<LivenessModel<Self>>;
 
-    /// The names of the groups of actions that are fair. Groups depend on the kind of action and not on the broker, because symmetry
-    /// reduction renames brokers from state to state.
+    /// The names of the groups of actions that are fair. Groups depend on the kind of action and
+    /// not on the broker, because symmetry reduction renames brokers from state to state.
     const FAIR: &'static [&'static str];
 
     /// The same bounds, with an action after which no more faults occur.

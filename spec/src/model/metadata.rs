@@ -1,4 +1,5 @@
-//! The metadata of a small cluster with one partition, on which the models run the controller's decisions.
+//! The metadata of a small cluster with one partition, on which the models run the controller's
+//! decisions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

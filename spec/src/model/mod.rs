@@ -1,6 +1,6 @@
-//! Models of the protocols' environment for the model checker: network, disks and crashes. The nodes run the real code: every change of
-//! a node is a call of the protocol's own `step`. Only [`kraft_tla`] implements its own nodes, because it serves to validate the
-//! checker.
+//! Models of the protocols' environment for the model checker: network, disks and crashes. The
+//! nodes run the real code: every change of a node is a call of the protocol's own `step`. Only
+//! [`kraft_tla`] implements its own nodes, because it serves to validate the checker.
 
 #[macro_use]
 mod named;

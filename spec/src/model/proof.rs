@@ -1,12 +1,15 @@
 //! The link between the models and the proofs in `spec/proof`.
 //!
-//! A proof holds for any number of nodes, epochs and records, but it is about an abstract protocol: a few steps, each with named rules. A model
-//! therefore explains each of its steps by steps of the proved protocol, and evaluates their rules on the nodes that the step involves, before and
-//! after it. Within its bounds, the code then does only what is proved without bounds. `papers/proofs.md` has the argument.
+//! A proof holds for any number of nodes, epochs and records, but it is about an abstract protocol:
+//! a few steps, each with named rules. A model therefore explains each of its steps by steps of the
+//! proved protocol, and evaluates their rules on the nodes that the step involves, before and after
+//! it. Within its bounds, the code then does only what is proved without bounds. `papers/proofs.md`
+//! has the argument.
 
 use std::fmt;
 
-/// The name of the property in reports: each step consists of steps of the proved protocol, or changes nothing in it.
+/// The name of the property in reports: each step consists of steps of the proved protocol, or
+/// changes nothing in it.
 pub const NAME: &str = "StepsAreProved";
 
 /// The property as a sentence.
@@ -42,7 +45,8 @@ impl Explanation {
         }
     }
 
-    /// Evaluates a rule of a step that may follow later: what the rule depends on is known only now.
+    /// Evaluates a rule of a step that may follow later: what the rule depends on is known only
+    /// now.
     pub(super) fn require(&mut self, step: &'static str, rule: &'static str, holds: bool) {
         #[cfg(test)]
         tests::EVALUATED.with_borrow_mut(|all| all.insert(rule));
@@ -68,8 +72,8 @@ pub(super) mod tests {
         pub(in crate::model) static EVALUATED: RefCell<BTreeSet<&'static str>> = const { RefCell::new(BTreeSet::new()) };
     }
 
-    /// Checks that the rules which were evaluated in this thread are those of the proof with this source, except for some steps that a model
-    /// cannot distinguish.
+    /// Checks that the rules which were evaluated in this thread are those of the proof with this
+    /// source, except for some steps that a model cannot distinguish.
     pub(in crate::model) fn all_rules_were_evaluated(proof: &'static str, except: &[&str]) {
         let steps = proof.split_once("def steps(").unwrap().1;
         let steps = steps.split_once("\n    def ").unwrap().0;

@@ -68,7 +68,8 @@ impl Set {
     }
 }
 
-/// Whether a partition keeps its leader while that broker is down after a clean stop, because it has no other replica.
+/// Whether a partition keeps its leader while that broker is down after a clean stop, because it
+/// has no other replica.
 pub(super) fn waits_for_leader(leader: Option<u8>, replicas: Set) -> bool {
     leader.is_some_and(|leader| Set::of(leader) == replicas)
 }

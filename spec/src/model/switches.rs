@@ -1,6 +1,7 @@
 //! Optional kinds of actions and variants of a model: named switches, and sets of them.
 
-/// `switches! { u8; /// Description. Name = "name", ... }` defines the enum `Switch`, and the set `Switches` with this integer type.
+/// `switches! { u8; /// Description. Name = "name", ... }` defines the enum `Switch`, and the set
+/// `Switches` with this integer type.
 macro_rules! switches {
     ($bits:ty; $($(#[$doc:meta])+ $name:ident = $text:literal,)+) => {
         named_enum! {

@@ -2,8 +2,8 @@
 
 use super::set::{Names, Renamed};
 
-/// Calls `visit` with every order of nodes that keeps their signatures ascending. Only nodes with equal signatures are permuted, because
-/// no others can be symmetric.
+/// Calls `visit` with every order of nodes that keeps their signatures ascending. Only nodes with
+/// equal signatures are permuted, because no others can be symmetric.
 pub(super) fn permute_ties(
     order: &mut [u8],
     signatures: &[u64],
@@ -23,7 +23,8 @@ pub(super) fn permute_ties(
     }
 }
 
-/// The smallest of the states that differ only in the names of brokers. `signature` must not depend on names.
+/// The smallest of the states that differ only in the names of brokers. `signature` must not depend
+/// on names.
 pub(super) fn smallest<W: Renamed + Ord>(
     state: &W,
     brokers: u8,

@@ -99,6 +99,7 @@ pub struct Transition<A, W> {
     pub(super) next: W,
     /// The witnesses that the step reaches, a bit for each.
     pub(super) seen: u64,
-    /// Whether the step is a fault, or further faults may follow it. Such steps are not subject to fairness.
+    /// Whether the step is a fault, or further faults may follow it. Such steps are not subject to
+    /// fairness.
     pub(super) is_fault: bool,
 }

@@ -5,8 +5,8 @@ use super::proof::Explanation;
 
 /// A model that can be executed step by step.
 ///
-/// A search treats states that differ only in the names of nodes as equal, so that node 1 of a state may be node 2 of the next one. In a
-/// walk, nodes keep their names.
+/// A search treats states that differ only in the names of nodes as equal, so that node 1 of a
+/// state may be node 2 of the next one. In a walk, nodes keep their names.
 pub trait Walk: Explorable {
     /// A state with the names that its nodes have on this walk.
     type World;
@@ -26,14 +26,15 @@ pub trait Walk: Explorable {
     /// Describes a world, and the event that led to it. Without an event it is the start.
     fn describe_step(&self, event: Option<&Self::Event>, world: &Self::World) -> PathStep;
 
-    /// Returns the state of a search that has this world's names, unlike the canonical `state` of the same world.
+    /// Returns the state of a search that has this world's names, unlike the canonical `state` of
+    /// the same world.
     fn named(&self, world: &Self::World, state: &Self::State) -> Self::State;
 
     /// Returns the world of a state, with the state's names.
     fn world(&self, state: &Self::State) -> Self::World;
 
-    /// Names the nodes or records that violate a property after a step, and describes the violation: "nodes 1 and 2, which both lead
-    /// epoch 1".
+    /// Names the nodes or records that violate a property after a step, and describes the
+    /// violation: "nodes 1 and 2, which both lead epoch 1".
     fn describe_violating_step(
         &self,
         property: &str,
@@ -42,7 +43,8 @@ pub trait Walk: Explorable {
         after: &Self::World,
     ) -> Option<String>;
 
-    /// Explains an event by steps of the proved protocol. `None` if there is no proof for this model.
+    /// Explains an event by steps of the proved protocol. `None` if there is no proof for this
+    /// model.
     fn explain(
         &self,
         _before: &Self::World,
@@ -113,8 +115,9 @@ pub(super) fn distinct<M: Walk>(model: &M, moves: impl Iterator<Item = Move<M>>)
     distinct
 }
 
-/// Follows a path of a search, which starts with an initial state. Returns the index of each step in [`Walk::steps`], and the described
-/// path. If several events lead to the next state, it uses the first with the fewest faults.
+/// Follows a path of a search, which starts with an initial state. Returns the index of each step
+/// in [`Walk::steps`], and the described path. If several events lead to the next state, it uses
+/// the first with the fewest faults.
 pub fn follow<M: Walk>(model: &M, path: &[M::State]) -> (Vec<usize>, Path) {
     let mut world = model.start_world();
     let (mut indices, mut steps) = (Vec::new(), vec![model.describe_step(None, &world)]);
@@ -162,8 +165,9 @@ fn to<M: Walk>(model: &M, world: &M::World, next: &M::State) -> (usize, M::Event
     (index, event, world)
 }
 
-/// Formats the names of what violates a property. For example, `broker`, `1` and `2`, and `which lack(s) records` give "brokers 1 and 2,
-/// which lack records". Without names, the result is "the last step".
+/// Formats the names of what violates a property. For example, `broker`, `1` and `2`, and
+/// `which lack(s) records` give "brokers 1 and 2, which lack records". Without names, the result is
+/// "the last step".
 pub(super) fn name_violators(
     kind: &str,
     names: impl IntoIterator<Item = impl ToString>,

@@ -11,7 +11,8 @@ use crate::types::{Epoch, NodeId, Offset};
 pub enum Event {
     /// The metadata of the partition.
     Known(Known),
-    /// The log has new records, or more of them are flushed, or a replica is not about to join the ISR any more.
+    /// The log has new records, or more of them are flushed, or a replica is not about to join the
+    /// ISR any more.
     Grown,
     /// A follower fetches.
     Fetch(Fetch),
@@ -69,7 +70,8 @@ pub enum Answer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum FetchError {
-    /// This node is not the leader, or the sender is not a replica, or a later process of the sender has fetched.
+    /// This node is not the leader, or the sender is not a replica, or a later process of the
+    /// sender has fetched.
     NotLeaderOrFollower,
     /// The sender is in a former leader epoch.
     FencedLeaderEpoch,
@@ -180,7 +182,8 @@ pub enum AlterFailure {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Effect {
-    /// Append the records of the response. If that fails, skip the other effects of the step and submit [`Event::NotAppended`].
+    /// Append the records of the response. If that fails, skip the other effects of the step and
+    /// submit [`Event::NotAppended`].
     Append,
     /// Truncate the log to this offset.
     Truncate(Offset),

@@ -8,7 +8,8 @@ use crate::types::Offset;
 
 #[mutable]
 impl Replica {
-    /// Applies the metadata of the partition. Metadata that is older than the controller's last response is ignored.
+    /// Applies the metadata of the partition. Metadata that is older than the controller's last
+    /// response is ignored.
     pub(super) fn apply_metadata(
         &mut self,
         known: Known,
@@ -27,7 +28,8 @@ impl Replica {
         self.discard_outdated_state();
     }
 
-    /// Determines the role in a new leader epoch. A leader starts without any state of the followers.
+    /// Determines the role in a new leader epoch. A leader starts without any state of the
+    /// followers.
     fn change_role(&mut self, log: &impl Log, effects: &mut Vec<Effect>) {
         let was_leader = self.is_leader();
         let is_leader = self.known.leader == Some(self.id);
@@ -43,7 +45,8 @@ impl Replica {
         }
     }
 
-    /// Returns the next fetch. Its offset acknowledges all records before it, so these must count already (see [`Log::safe_end`]).
+    /// Returns the next fetch. Its offset acknowledges all records before it, so these must count
+    /// already (see [`Log::safe_end`]).
     pub(super) fn fetch_request(&self, log: &impl Log) -> Option<Request> {
         let fetch = Request::Fetch {
             leader: self.known.leader?,
@@ -89,8 +92,8 @@ impl Replica {
         }
     }
 
-    /// Truncates the log to the latest offset that both logs can have in common. If this log does not have the leader's epoch, the
-    /// next fetch compares the epoch before it.
+    /// Truncates the log to the latest offset that both logs can have in common. If this log does
+    /// not have the leader's epoch, the next fetch compares the epoch before it.
     fn truncate_divergence(
         &mut self,
         leaders: EpochEnd,
@@ -101,7 +104,8 @@ impl Replica {
         self.truncate(own_end.min(leaders.end), log, effects);
     }
 
-    /// The records of the last response could not be appended, so they are not committed on this replica.
+    /// The records of the last response could not be appended, so they are not committed on this
+    /// replica.
     pub(super) fn handle_failed_append(&mut self, log: &impl Log) {
         self.high_watermark = self.high_watermark.min(log.end());
     }

@@ -32,7 +32,8 @@ impl Replica {
         self.check_leader_epoch(fetch)?;
         self.check_follower(fetch)?;
         if let Some(diverging) = self.find_divergence(fetch, log)? {
-            // The follower's log end offset does not count, because its last records are not those of this leader.
+            // The follower's log end offset does not count, because its last records are not those
+            // of this leader.
             return Ok(Answer::Diverging(diverging));
         }
         if !(log.start()..=log.end()).contains(&fetch.offset) {
@@ -87,8 +88,8 @@ impl Replica {
         }
     }
 
-    /// Advances the high watermark to the smallest log end offset of all replicas that may be in the ISR. With fewer than
-    /// `min.insync.replicas` it does not move (KIP-966).
+    /// Advances the high watermark to the smallest log end offset of all replicas that may be in
+    /// the ISR. With fewer than `min.insync.replicas` it does not move (KIP-966).
     pub(super) fn maybe_advance_high_watermark(
         &mut self,
         log: &impl Log,
@@ -107,7 +108,8 @@ impl Replica {
         if to <= self.high_watermark {
             return;
         }
-        // Wait for replicas that are about to join the ISR. They could otherwise never catch up with a busy partition.
+        // Wait for replicas that are about to join the ISR. They could otherwise never catch up
+        // with a busy partition.
         for (id, peer) in &leader.peers {
             if peer.end < to && !self.known.isr.contains(id) && joins(*id) {
                 to = peer.end;
@@ -116,7 +118,8 @@ impl Replica {
         self.advance_high_watermark(to, effects);
     }
 
-    /// Returns the other members of the ISR, and of each ISR that the controller may have accepted (KIP-497).
+    /// Returns the other members of the ISR, and of each ISR that the controller may have accepted
+    /// (KIP-497).
     fn maximal_isr(&self, leader: &Leader) -> Vec<NodeId> {
         let current = self.known.isr.iter().copied();
         let requested = leader.pending_isr.iter().flat_map(Asked::members);
@@ -129,8 +132,8 @@ impl Replica {
         let known = &self.known;
         let Some(peer) = leader.peers.get(&id) else { return };
         let is_candidate = known.replicas.contains(&id) && !known.isr.contains(&id);
-        // The high watermark of a new leader may be behind the committed records, all of which are from before its epoch
-        // (KAFKA-7128).
+        // The high watermark of a new leader may be behind the committed records, all of which are
+        // from before its epoch (KAFKA-7128).
         let has_caught_up = peer.end >= self.high_watermark && peer.end >= leader.start;
         if leader.pending_isr.is_none() && is_candidate && has_caught_up {
             let isr = known.isr.iter().copied().chain([id]);
@@ -138,7 +141,8 @@ impl Replica {
         }
     }
 
-    /// Requests to remove replicas from the ISR. They count for the high watermark until the controller has removed them.
+    /// Requests to remove replicas from the ISR. They count for the high watermark until the
+    /// controller has removed them.
     pub(super) fn maybe_shrink_isr(&mut self, ids: &[NodeId]) {
         let Role::Leader(leader) = &mut self.role else { return };
         let known = &self.known;
@@ -168,17 +172,20 @@ impl Replica {
             }
             // The controller may have accepted the request, or may still do so.
             Err(AlterFailure::Unanswered | AlterFailure::Outdated) => pending.in_doubt = true,
-            // If the controller accepted a copy of the request, it will reject the next one as outdated.
+            // If the controller accepted a copy of the request, it will reject the next one as
+            // outdated.
             Err(AlterFailure::Expired) => pending.in_doubt = false,
             Err(AlterFailure::Ineligible) => self.handle_ineligible_replica(),
         }
     }
 
-    /// The controller refused to add a replica. If a copy of the request may still arrive, the controller may accept it later. The
-    /// replica then counts for the high watermark until the partition epoch changes, which makes all copies outdated.
+    /// The controller refused to add a replica. If a copy of the request may still arrive, the
+    /// controller may accept it later. The replica then counts for the high watermark until the
+    /// partition epoch changes, which makes all copies outdated.
     ///
-    /// To change the partition epoch, the leader requests the current ISR in another order. An ISR of one replica has no other order.
-    /// In that case the request is repeated until it is accepted, or until no copy can arrive any more.
+    /// To change the partition epoch, the leader requests the current ISR in another order. An ISR
+    /// of one replica has no other order. In that case the request is repeated until it is
+    /// accepted, or until no copy can arrive any more.
     fn handle_ineligible_replica(&mut self) {
         let known = &self.known;
         let Role::Leader(leader) = &mut self.role else { return };
@@ -196,7 +203,8 @@ impl Replica {
         }
     }
 
-    /// Discards a request that the controller will reject as outdated, and the state of removed replicas.
+    /// Discards a request that the controller will reject as outdated, and the state of removed
+    /// replicas.
     pub(super) fn discard_outdated_state(&mut self) {
         let known = &self.known;
         if let Role::Leader(leader) = &mut self.role {

@@ -1,11 +1,13 @@
 //! Replication of a partition: the state of one replica (KIP-101, 279, 320, 497, 841, 903, 966).
 //!
-//! Followers fetch the records after their log end offset from the leader, which acknowledges all records before it. The leader
-//! maintains the set of in-sync replicas (ISR): it requests changes from the controller when a replica has caught up or lags. It
-//! advances the high watermark to the smallest log end offset in the ISR. All records before the high watermark are committed.
+//! Followers fetch the records after their log end offset from the leader, which acknowledges all
+//! records before it. The leader maintains the set of in-sync replicas (ISR): it requests changes
+//! from the controller when a replica has caught up or lags. It advances the high watermark to the
+//! smallest log end offset in the ISR. All records before the high watermark are committed.
 //!
-//! [`step`] applies an [`Event`] and returns the [`Effect`]s to run. [`requests`] returns the request to send. The log belongs to the
-//! caller: a step reads its offsets and epochs through [`Log`], but no records. Only [`lag`] depends on time.
+//! [`step`] applies an [`Event`] and returns the [`Effect`]s to run. [`requests`] returns the
+//! request to send. The log belongs to the caller: a step reads its offsets and epochs through
+//! [`Log`], but no records. Only [`lag`] depends on time.
 
 mod event;
 mod follower;
@@ -30,8 +32,8 @@ use crate::types::NodeId;
 
 /// Applies an event and returns the effects, which must run in their order.
 ///
-/// `joins` returns whether a live replica outside the ISR is about to join it. The high watermark waits for such a replica, which
-/// could otherwise never catch up with a busy partition.
+/// `joins` returns whether a live replica outside the ISR is about to join it. The high watermark
+/// waits for such a replica, which could otherwise never catch up with a busy partition.
 pub fn step(
     replica: &mut Replica,
     log: &impl Log,
@@ -53,7 +55,8 @@ pub fn step(
     effects
 }
 
-/// Returns the request that the replica has to send now. Requests are a function of the state, so a lost one is sent again.
+/// Returns the request that the replica has to send now. Requests are a function of the state, so a
+/// lost one is sent again.
 pub fn requests(replica: &Replica, log: &impl Log) -> Option<Request> {
     match replica.role() {
         Role::Idle => None,

@@ -16,15 +16,16 @@ pub trait Log {
     /// Returns the log end offset.
     fn end(&self) -> Offset;
 
-    /// Returns the end of the records that count for the high watermark. This is the log end offset, or the end of the flushed
-    /// records with `flush.messages=1`.
+    /// Returns the end of the records that count for the high watermark. This is the log end
+    /// offset, or the end of the flushed records with `flush.messages=1`.
     fn safe_end(&self) -> Offset;
 
-    /// Returns the leader epoch of the last record. `None` if the log is empty or its records have no epochs.
+    /// Returns the leader epoch of the last record. `None` if the log is empty or its records have
+    /// no epochs.
     fn last_epoch(&self) -> Option<Epoch>;
 
-    /// Returns the latest leader epoch up to `epoch`, and its end. If there is none, returns `epoch` and the log start offset. `None`
-    /// if the log has no epochs.
+    /// Returns the latest leader epoch up to `epoch`, and its end. If there is none, returns
+    /// `epoch` and the log start offset. `None` if the log has no epochs.
     fn end_of_epoch(&self, epoch: Epoch) -> Option<EpochEnd>;
 }
 
@@ -107,7 +108,8 @@ pub struct Asked {
     pub partition_epoch: i32,
     /// Whether a copy of the request may still arrive, because one had no response.
     pub in_doubt: bool,
-    /// Replicas in earlier requests that were refused while a copy could still arrive. The controller may accept the copy.
+    /// Replicas in earlier requests that were refused while a copy could still arrive. The
+    /// controller may accept the copy.
     pub maybe_added: Vec<NodeId>,
 }
 
@@ -184,7 +186,8 @@ impl Replica {
         if acks_all { self.check_min_insync_replicas() } else { Ok(()) }
     }
 
-    /// Rejects records that could not be committed, because the ISR is smaller than `min.insync.replicas`.
+    /// Rejects records that could not be committed, because the ISR is smaller than
+    /// `min.insync.replicas`.
     fn check_min_insync_replicas(&self) -> Result<(), NotWritable> {
         if self.known.is_under_min_isr() {
             let (in_sync, required) = (self.known.isr.len(), self.known.effective_min_isr());
@@ -193,8 +196,8 @@ impl Replica {
         Ok(())
     }
 
-    /// Returns the reason why a consumer cannot read from `offset`, or `None` if it can. Only an in-sync replica knows the range of the
-    /// partition (KIP-392).
+    /// Returns the reason why a consumer cannot read from `offset`, or `None` if it can. Only an
+    /// in-sync replica knows the range of the partition (KIP-392).
     pub fn refuses(&self, offset: Offset, log: &impl Log) -> Option<Unreadable> {
         if (log.start()..=log.end()).contains(&offset) {
             return None;
@@ -203,8 +206,9 @@ impl Replica {
         Some(if is_in_sync { Unreadable::OutOfRange } else { Unreadable::NotAvailable })
     }
 
-    /// Returns the latest offset for consumers. A new leader returns `None` until its high watermark has reached the start of its
-    /// epoch, because its predecessor may have returned a higher offset (KIP-207).
+    /// Returns the latest offset for consumers. A new leader returns `None` until its high
+    /// watermark has reached the start of its epoch, because its predecessor may have returned a
+    /// higher offset (KIP-207).
     pub fn latest(&self) -> Option<Offset> {
         match &self.role {
             Role::Leader(leader) if self.high_watermark >= leader.start => {

@@ -161,7 +161,8 @@ fn refused_replica_stops_counting_after_the_last_request() {
     step(&mut replica, &Records::default(), &no_replica, Event::Add(NodeId(3)));
     let mut altered = |failure| step(&mut replica, &log, &no_replica, Event::Altered(Err(failure)));
     for failure in [AlterFailure::Unanswered, AlterFailure::Ineligible, AlterFailure::Expired] {
-        // The controller may have accepted a copy of the request, and the metadata may not show it yet.
+        // The controller may have accepted a copy of the request, and the metadata may not show it
+        // yet.
         assert_eq!(altered(failure), []);
     }
     assert_eq!(altered(AlterFailure::Ineligible), [Effect::HighWatermark(Offset(1))]);

@@ -1,8 +1,9 @@
 //! The trace of all replicas of a running node, from which every step can be repeated.
 //!
-//! A trace is a text file with a JSON object in each line. A [`Step`] is written before its effects run. A change of a log is written
-//! before the step that reads it, and before other nodes can read it. So everything on disk and on other nodes follows from the
-//! trace, even after a crash. The last line may be incomplete.
+//! A trace is a text file with a JSON object in each line. A [`Step`] is written before its effects
+//! run. A change of a log is written before the step that reads it, and before other nodes can read
+//! it. So everything on disk and on other nodes follows from the trace, even after a crash. The
+//! last line may be incomplete.
 //!
 //! [`Event::Grown`] is omitted if neither the log nor the replica has changed.
 
@@ -105,7 +106,8 @@ pub struct LogSummary {
     /// Whether the log is compacted, so that records and epochs may be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub compacted: bool,
-    /// The leader epochs with their start offsets. `None` if they have not changed since the previous line.
+    /// The leader epochs with their start offsets. `None` if they have not changed since the
+    /// previous line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epochs: Option<Vec<(Epoch, Offset)>>,
 }

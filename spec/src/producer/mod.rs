@@ -1,14 +1,16 @@
-//! Idempotent and transactional producers of a partition (KIP-98, 360, 890): the expected sequence numbers, the open transactions and the
-//! last stable offset.
+//! Idempotent and transactional producers of a partition (KIP-98, 360, 890): the expected sequence
+//! numbers, the open transactions and the last stable offset.
 //!
-//! All of this state except the verifications follows from the batches in the log, so followers have it too, and it is restored after a
-//! crash. The leader validates before it appends: [`State::check`] for a batch, [`State::take_marker`] for the marker that ends a
-//! transaction. [`State::append`] and [`State::end`] apply what is in the log without validation.
+//! All of this state except the verifications follows from the batches in the log, so followers
+//! have it too, and it is restored after a crash. The leader validates before it appends:
+//! [`State::check`] for a batch, [`State::take_marker`] for the marker that ends a transaction.
+//! [`State::append`] and [`State::end`] apply what is in the log without validation.
 //!
-//! **Verification.** The first batch of a transaction is appended only after the transaction coordinator has confirmed that the partition
-//! belongs to the transaction. Otherwise the transaction would stay open in the partition forever. The leader calls [`State::verify`],
-//! sends a request to the coordinator, and appends with the [`Guard`] that it received. A marker invalidates the guard, so a response
-//! from before the marker cannot open a transaction after it.
+//! **Verification.** The first batch of a transaction is appended only after the transaction
+//! coordinator has confirmed that the partition belongs to the transaction. Otherwise the
+//! transaction would stay open in the partition forever. The leader calls [`State::verify`], sends
+//! a request to the coordinator, and appends with the [`Guard`] that it received. A marker
+//! invalidates the guard, so a response from before the marker cannot open a transaction after it.
 
 #[cfg(feature = "mutants")]
 pub mod mutant;
@@ -24,8 +26,8 @@ pub use state::State;
 /// Number of batches per producer that are remembered to detect duplicates.
 pub const REMEMBERED_BATCHES: usize = 5;
 
-/// The `transaction.version` from which on each transaction has its own epoch: a marker's epoch is that of the transaction's batches plus
-/// 1.
+/// The `transaction.version` from which on each transaction has its own epoch: a marker's epoch is
+/// that of the transaction's batches plus 1.
 pub const EPOCH_PER_TRANSACTION: i8 = 2;
 
 /// The producers of a partition by producer id.
@@ -36,7 +38,8 @@ pub type Producers = BTreeMap<i64, Producer>;
 pub struct Producer {
     /// The producer's epoch.
     pub epoch: i16,
-    /// The last batches, oldest first; at most [`REMEMBERED_BATCHES`]. Empty after a marker with a new epoch.
+    /// The last batches, oldest first; at most [`REMEMBERED_BATCHES`]. Empty after a marker with a
+    /// new epoch.
     pub batches: VecDeque<ProducedBatch>,
     /// The timestamp of the last append, in ms.
     pub last_timestamp: i64,
@@ -90,7 +93,8 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// The sequence number of the last record. Sequence numbers wrap from `i32::MAX` to 0. Committed offsets have none: -1.
+    /// The sequence number of the last record. Sequence numbers wrap from `i32::MAX` to 0.
+    /// Committed offsets have none: -1.
     pub fn last_sequence(&self) -> i32 {
         if self.first_sequence < 0 {
             return self.first_sequence;
@@ -133,7 +137,8 @@ pub struct AbortedTransaction {
 pub enum Origin {
     /// A producer, which assigns sequence numbers.
     Producer,
-    /// A group coordinator that writes the offsets committed by a producer. They have no sequence numbers.
+    /// A group coordinator that writes the offsets committed by a producer. They have no sequence
+    /// numbers.
     GroupCoordinator,
 }
 
@@ -142,7 +147,8 @@ pub enum Origin {
 pub struct Guard(u64);
 
 impl Guard {
-    /// Allows any transaction, for partitions without verification (`transaction.partition.verification.enable=false`).
+    /// Allows any transaction, for partitions without verification
+    /// (`transaction.partition.verification.enable=false`).
     pub const UNVERIFIED: Self = Self(0);
 }
 
@@ -160,10 +166,13 @@ pub enum Turn {
 pub enum Refusal {
     /// Its epoch is outdated: `INVALID_PRODUCER_EPOCH`.
     FormerEpoch,
-    /// A preceding batch is missing, or the batch is older than the remembered ones: `OUT_OF_ORDER_SEQUENCE_NUMBER`.
+    /// A preceding batch is missing, or the batch is older than the remembered ones:
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER`.
     OutOfOrder,
-    /// Its transaction is neither open here nor verified, or it has none while one is open: `INVALID_TXN_STATE`.
+    /// Its transaction is neither open here nor verified, or it has none while one is open:
+    /// `INVALID_TXN_STATE`.
     NotInTransaction,
-    /// A newer coordinator has ended a transaction of the producer: `TRANSACTION_COORDINATOR_FENCED`.
+    /// A newer coordinator has ended a transaction of the producer:
+    /// `TRANSACTION_COORDINATOR_FENCED`.
     FormerCoordinator,
 }

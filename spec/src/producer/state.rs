@@ -18,7 +18,8 @@ pub struct State {
     producers: Producers,
     /// The producer ids of open transactions, by first offset.
     open: BTreeMap<i64, i64>,
-    /// The marker offsets of ended transactions by first offset, while the markers may be above the high watermark.
+    /// The marker offsets of ended transactions by first offset, while the markers may be above the
+    /// high watermark.
     ended: BTreeMap<i64, i64>,
     /// Pending and successful verifications of transactions that are not open here, by producer id.
     verifications: BTreeMap<i64, Verification>,
@@ -32,7 +33,8 @@ struct Verification {
     guard: Guard,
     /// The producer's epoch.
     epoch: i16,
-    /// The lowest sequence number of the epoch that was to be appended. Later batches must wait for it, as its failure may be temporary.
+    /// The lowest sequence number of the epoch that was to be appended. Later batches must wait for
+    /// it, as its failure may be temporary.
     lowest_sequence: i32,
     /// Whether the first batch adds the partition to the transaction (`transaction.version` 2).
     adds: bool,
@@ -47,7 +49,8 @@ impl State {
         &self.producers
     }
 
-    /// Replaces the producers by those of a snapshot. Pending verifications remain: a marker in the log ends them too.
+    /// Replaces the producers by those of a snapshot. Pending verifications remain: a marker in the
+    /// log ends them too.
     pub fn restart(&mut self, producers: Producers) {
         let open = |(id, producer): (&i64, &Producer)| {
             let first = producer.current_transaction_first_offset;
@@ -69,8 +72,9 @@ impl State {
         self.producers.get(&id).map_or(NO_EPOCH, |producer| producer.epoch)
     }
 
-    /// Starts the verification of a batch at `now` if its transaction is not open here. Returns `None` if it is: then its coordinator
-    /// knows of the partition. `adds` says that the coordinator adds the partition.
+    /// Starts the verification of a batch at `now` if its transaction is not open here. Returns
+    /// `None` if it is: then its coordinator knows of the partition. `adds` says that the
+    /// coordinator adds the partition.
     pub fn verify(
         &mut self,
         id: i64,
@@ -164,8 +168,9 @@ impl State {
         Ok(())
     }
 
-    /// Validates a marker from a coordinator with this `transaction.version`. If it is valid, the leader must append it next. Unless each
-    /// transaction has its own epoch, the marker also ends a verified transaction of its epoch.
+    /// Validates a marker from a coordinator with this `transaction.version`. If it is valid, the
+    /// leader must append it next. Unless each transaction has its own epoch, the marker also ends
+    /// a verified transaction of its epoch.
     pub fn take_marker(&mut self, marker: &Marker, transaction_version: i8) -> Result<(), Refusal> {
         self.check_marker(marker, transaction_version)?;
         if transaction_version < EPOCH_PER_TRANSACTION {
@@ -200,13 +205,15 @@ impl State {
         }
     }
 
-    /// Applies a marker that is in the log at `offset`. Returns the transaction if the marker aborts one.
+    /// Applies a marker that is in the log at `offset`. Returns the transaction if the marker
+    /// aborts one.
     pub fn end(&mut self, marker: &Marker, offset: i64) -> Option<AbortedTransaction> {
         let producer = self.producer(marker.producer_id, marker.epoch);
         producer.last_timestamp = marker.timestamp;
         producer.coordinator_epoch = marker.coordinator_epoch;
         let first_offset = std::mem::replace(&mut producer.current_transaction_first_offset, -1);
-        // If each transaction has its own epoch, a verification in the marker's epoch belongs to the next transaction.
+        // If each transaction has its own epoch, a verification in the marker's epoch belongs to
+        // the next transaction.
         let verification = self.verifications.get(&marker.producer_id);
         let is_of_next = verification.is_some_and(|one| one.adds && one.epoch == marker.epoch);
         if !is_of_next {
@@ -222,7 +229,8 @@ impl State {
         })
     }
 
-    /// Returns the producer's state in this epoch. Batches of another epoch do not matter for the sequence numbers.
+    /// Returns the producer's state in this epoch. Batches of another epoch do not matter for the
+    /// sequence numbers.
     fn producer(&mut self, id: i64, epoch: i16) -> &mut Producer {
         let producer = self.producers.entry(id).or_insert_with(|| Producer {
             epoch,
@@ -238,8 +246,8 @@ impl State {
         producer
     }
 
-    /// Returns the last stable offset: below it, every transaction has ended with a marker below the high watermark. Offsets below
-    /// `log_start` are ignored.
+    /// Returns the last stable offset: below it, every transaction has ended with a marker below
+    /// the high watermark. Offsets below `log_start` are ignored.
     pub fn last_stable_offset(&mut self, log_start: i64, high_watermark: i64) -> i64 {
         if !self.ended.is_empty() {
             self.ended.retain(|_, marker| *marker >= high_watermark);
@@ -248,7 +256,8 @@ impl State {
         first.map_or(high_watermark, |first| high_watermark.min(*first.max(&log_start)))
     }
 
-    /// Removes producers without an append since `before`, except those with open transactions, and verifications that were not used.
+    /// Removes producers without an append since `before`, except those with open transactions, and
+    /// verifications that were not used.
     pub fn expire(&mut self, before: i64) {
         self.producers.retain(|_, producer| {
             producer.last_timestamp >= before || producer.current_transaction_first_offset >= 0
@@ -267,7 +276,8 @@ impl Producer {
     }
 }
 
-/// Checks the sequence number of a batch. An unknown producer may start with any number, as its earlier records may have expired.
+/// Checks the sequence number of a batch. An unknown producer may start with any number, as its
+/// earlier records may have expired.
 #[mutable]
 fn check_sequence(
     known: Option<&Producer>,

@@ -6,8 +6,8 @@ use super::state::ElectionState;
 use super::voters::{VoterChangeError, VoterSet};
 use crate::types::{Epoch, NodeId, Offset, ReplicaKey, SnapshotId};
 
-/// An event for a node. `P` is the payload of a record batch, which the protocol never inspects: a byte in the model, the
-/// batch's bytes in the server.
+/// An event for a node. `P` is the payload of a record batch, which the protocol never inspects: a
+/// byte in the model, the batch's bytes in the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "camelCase")]
 pub enum Event<P> {
@@ -16,7 +16,8 @@ pub enum Event<P> {
         /// The timer.
         timer: Timer,
     },
-    /// A request arrived. Each request leads to exactly one [`Effect::Respond`], or to [`Effect::Park`] if a fetch has to wait.
+    /// A request arrived. Each request leads to exactly one [`Effect::Respond`], or to
+    /// [`Effect::Park`] if a fetch has to wait.
     Requested {
         /// The request.
         request: Request,
@@ -25,7 +26,8 @@ pub enum Event<P> {
     Answered {
         /// The node that responded.
         from: NodeId,
-        /// The request. If it is not current any more, only the epoch and the leader in the response count.
+        /// The request. If it is not current any more, only the epoch and the leader in the
+        /// response count.
         request: Request,
         /// The response.
         response: Response<Vec<Batch<P>>>,
@@ -37,12 +39,14 @@ pub enum Event<P> {
         /// The batches, in order.
         batches: Vec<NewBatch<P>>,
     },
-    /// Change the voters, if this node is the leader and the change is allowed ([`super::changed_voters`]).
+    /// Change the voters, if this node is the leader and the change is allowed
+    /// ([`super::changed_voters`]).
     ChangeVoters {
         /// The change.
         change: VoterChange,
     },
-    /// Make the static voters dynamic (`kraft.version` 1), if this node is the leader and allowed to ([`super::may_upgrade`]).
+    /// Make the static voters dynamic (`kraft.version` 1), if this node is the leader and allowed
+    /// to ([`super::may_upgrade`]).
     UpgradeVoters {
         /// The static voters, each with its directory.
         voters: VoterSet,
@@ -64,14 +68,14 @@ pub enum Event<P> {
     },
     /// Give up leadership, for example before a shutdown.
     Resign,
-    /// Disk space has run out, or is available again. Without disk space a node neither leads nor campaigns nor fetches. It
-    /// still votes and responds.
+    /// Disk space has run out, or is available again. Without disk space a node neither leads nor
+    /// campaigns nor fetches. It still votes and responds.
     DiskFull {
         /// Whether disk space has run out.
         full: bool,
     },
-    /// The connection to `node` was closed, and a new one was refused or closed. This makes a failover faster. Safety does not
-    /// depend on it.
+    /// The connection to `node` was closed, and a new one was refused or closed. This makes a
+    /// failover faster. Safety does not depend on it.
     Unreachable {
         /// The unreachable node.
         node: NodeId,
@@ -86,7 +90,8 @@ pub enum VoterChange {
     Add {
         /// The new voter.
         key: ReplicaKey,
-        /// The leader's log end offset when the new voter was last caught up ([`super::Fetched::caught_up`]), or 0.
+        /// The leader's log end offset when the new voter was last caught up
+        /// ([`super::Fetched::caught_up`]), or 0.
         end: Offset,
     },
     /// Removes a voter (`RemoveRaftVoter`, key 81).
@@ -196,7 +201,8 @@ impl Request {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Vote {
-    /// Whether this is a pre-vote: would the receiver grant a vote in the next epoch? Pre-votes are not stored.
+    /// Whether this is a pre-vote: would the receiver grant a vote in the next epoch? Pre-votes are
+    /// not stored.
     pub pre_vote: bool,
     /// The epoch of the sender. A candidate wants to lead it.
     pub epoch: Epoch,
@@ -230,12 +236,13 @@ pub struct EndQuorumEpoch {
     pub epoch: Epoch,
     /// The former leader.
     pub leader: NodeId,
-    /// The other voters in the order in which they should campaign: those with the longest logs first. Empty if unknown.
+    /// The other voters in the order in which they should campaign: those with the longest logs
+    /// first. Empty if unknown.
     pub successors: Vec<NodeId>,
 }
 
-/// A request for the records after the end of the sender's log. It also acknowledges all records before, which are flushed there
-/// (Fetch, key 1).
+/// A request for the records after the end of the sender's log. It also acknowledges all records
+/// before, which are flushed there (Fetch, key 1).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Fetch {
@@ -267,7 +274,8 @@ pub struct FetchSnapshot {
     pub position: i64,
 }
 
-/// A response to a [`Request`]. `R` stands for fetched records: the offsets to read for the sender, the batches for the receiver.
+/// A response to a [`Request`]. `R` stands for fetched records: the offsets to read for the sender,
+/// the batches for the receiver.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Response<R> {
@@ -339,8 +347,8 @@ pub struct SnapshotAnswer {
     pub position: i64,
     /// The voters in the snapshot, if this response contains its last byte.
     pub voters: Option<VoterSet>,
-    /// The size of the chunk. The protocol leaves it empty. The caller reads the file, or responds with
-    /// [`Error::SnapshotNotFound`] or [`Error::PositionOutOfRange`].
+    /// The size of the chunk. The protocol leaves it empty. The caller reads the file, or responds
+    /// with [`Error::SnapshotNotFound`] or [`Error::PositionOutOfRange`].
     pub chunk: Option<Chunk>,
 }
 
@@ -386,7 +394,8 @@ pub enum Error {
     InvalidVoterKey,
 }
 
-/// An effect for the caller to run. Effects run one after the other in their order, so that a crash leaves a prefix of them.
+/// An effect for the caller to run. Effects run one after the other in their order, so that a crash
+/// leaves a prefix of them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "effect", rename_all = "camelCase")]
 pub enum Effect<P> {
@@ -405,7 +414,8 @@ pub enum Effect<P> {
         /// The batches, beginning at the log end offset.
         batches: Vec<Batch<Payload<P>>>,
     },
-    /// Write the chunk in the response of this step to the unfinished file of `snapshot`. Position 0 creates the file.
+    /// Write the chunk in the response of this step to the unfinished file of `snapshot`. Position
+    /// 0 creates the file.
     KeepChunk {
         /// The snapshot.
         snapshot: SnapshotId,
@@ -417,7 +427,8 @@ pub enum Effect<P> {
         /// The snapshot.
         snapshot: SnapshotId,
     },
-    /// Delete the whole log, and continue with an empty one after `snapshot`. The deletion must be durable.
+    /// Delete the whole log, and continue with an empty one after `snapshot`. The deletion must be
+    /// durable.
     ReplaceLog {
         /// The snapshot, which is flushed.
         snapshot: SnapshotId,
@@ -447,8 +458,8 @@ pub enum Effect<P> {
     BecameLeader {
         /// The epoch.
         epoch: Epoch,
-        /// The log end offset before this epoch. The controller becomes active when the high watermark has passed it: all earlier
-        /// records are then known to be committed.
+        /// The log end offset before this epoch. The controller becomes active when the high
+        /// watermark has passed it: all earlier records are then known to be committed.
         epoch_start: Offset,
     },
     /// This node is not the leader any more.
@@ -461,14 +472,16 @@ pub enum Effect<P> {
         /// The new high watermark, exclusive.
         to: Offset,
     },
-    /// Submit all parked fetches again, because the log end offset, the high watermark or the role changed.
+    /// Submit all parked fetches again, because the log end offset, the high watermark or the role
+    /// changed.
     WakeParked,
     /// Respond to the request of this step.
     Respond {
         /// The response.
         response: Response<ReadFrom>,
     },
-    /// Hold the fetch of this step until [`Effect::WakeParked`]. After its maximum wait time, submit it again without `may_park`.
+    /// Hold the fetch of this step until [`Effect::WakeParked`]. After its maximum wait time,
+    /// submit it again without `may_park`.
     Park,
     /// Reject the change of voters of this step.
     RefuseVoters {
@@ -504,7 +517,8 @@ pub enum Refusal {
     TruncationBelowHighWatermark,
     /// The offset of a truncation is not in the log.
     UnfitTruncation,
-    /// A snapshot does not match the log: it ends before the high watermark, has uncommitted records, or has diverged.
+    /// A snapshot does not match the log: it ends before the high watermark, has uncommitted
+    /// records, or has diverged.
     UnfitSnapshot,
     /// A chunk of a snapshot is not the requested one, or has an impossible size.
     UnfitChunk,

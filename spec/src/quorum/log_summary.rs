@@ -17,8 +17,8 @@ pub struct EpochStart {
     pub start: Offset,
 }
 
-/// Everything about a log that elections and replication depend on: three offsets, the snapshots, the voters, and Kafka's
-/// leader epoch cache.
+/// Everything about a log that elections and replication depend on: three offsets, the snapshots,
+/// the voters, and Kafka's leader epoch cache.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LogSummary {
@@ -30,18 +30,19 @@ pub struct LogSummary {
     pub end: Offset,
     /// All records before this offset are flushed.
     pub flushed: Offset,
-    /// The voter sets in the log, in the snapshot before it, or from the format of the directory, by ascending offset. Empty with
-    /// static voters.
+    /// The voter sets in the log, in the snapshot before it, or from the format of the directory,
+    /// by ascending offset. Empty with static voters.
     pub voters: Vec<VotersAt>,
     /// The epochs with records after the epoch of `start`, in ascending order.
     pub epochs: Vec<EpochStart>,
 }
 
-/// Returns the snapshot after which a log starts. No file stores it. `base` is the offset of the log's first record, and
-/// `snapshots` are those on disk, the oldest first.
+/// Returns the snapshot after which a log starts. No file stores it. `base` is the offset of the
+/// log's first record, and `snapshots` are those on disk, the oldest first.
 ///
-/// If the beginning of the log was deleted, the log starts after the oldest snapshot that is part of its history. A snapshot
-/// that is not was about to replace the log; the log then starts at `base`, after no existing snapshot.
+/// If the beginning of the log was deleted, the log starts after the oldest snapshot that is part
+/// of its history. A snapshot that is not was about to replace the log; the log then starts at
+/// `base`, after no existing snapshot.
 pub fn begins_after(
     base: Offset,
     end: Offset,
@@ -61,7 +62,8 @@ pub fn begins_after(
 
 #[mutable]
 impl LogSummary {
-    /// Returns the epoch of the last record, which may be in the snapshot before the log. Returns 0 for a new log.
+    /// Returns the epoch of the last record, which may be in the snapshot before the log. Returns 0
+    /// for a new log.
     pub fn last_epoch(&self) -> Epoch {
         self.epochs.last().map_or(self.start.epoch, |last| last.epoch)
     }
@@ -71,21 +73,23 @@ impl LogSummary {
         self.flushed == self.end
     }
 
-    /// Returns the epoch of the last record before `end`. `end` must not be before the start of the log.
+    /// Returns the epoch of the last record before `end`. `end` must not be before the start of the
+    /// log.
     pub(super) fn epoch_before(&self, end: Offset) -> Epoch {
         let before = self.epochs.partition_point(|known| known.start < end);
         before.checked_sub(1).map_or(self.start.epoch, |last| self.epochs[last].epoch)
     }
 
-    /// Whether the log has a record of the snapshot's epoch where the snapshot ends. It then contains the same records as the
-    /// snapshot (log matching).
+    /// Whether the log has a record of the snapshot's epoch where the snapshot ends. It then
+    /// contains the same records as the snapshot (log matching).
     pub(super) fn contains(&self, snapshot: SnapshotId) -> bool {
         (self.start.end..=self.end).contains(&snapshot.end)
             && self.epoch_before(snapshot.end) == snapshot.epoch
     }
 
-    /// Returns the latest epoch up to `epoch` that has records, and the offset where it ends (KIP-101, KIP-279). If there is none,
-    /// returns `epoch` and the start of the log. All records in a snapshot count as records of its last epoch.
+    /// Returns the latest epoch up to `epoch` that has records, and the offset where it ends
+    /// (KIP-101, KIP-279). If there is none, returns `epoch` and the start of the log. All records
+    /// in a snapshot count as records of its last epoch.
     pub fn end_of_epoch(&self, epoch: Epoch) -> Diverging {
         let after = self.epochs.partition_point(|known| known.epoch <= epoch);
         let end = self.epochs.get(after).map_or(self.end, |next| next.start);
@@ -112,7 +116,8 @@ impl LogSummary {
         self.flushed = self.flushed.min(to);
     }
 
-    /// Deletes the records that are in the snapshot `to`. They count as flushed, because the snapshot is.
+    /// Deletes the records that are in the snapshot `to`. They count as flushed, because the
+    /// snapshot is.
     pub(crate) fn clean(&mut self, to: SnapshotId) {
         self.start = to;
         self.flushed = self.flushed.max(to.end);

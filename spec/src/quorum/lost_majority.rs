@@ -1,13 +1,16 @@
-//! Recovery of a quorum whose majority is lost for good: one remaining directory becomes the only voter.
+//! Recovery of a quorum whose majority is lost for good: one remaining directory becomes the only
+//! voter.
 //!
-//! A running node cannot decide this, because it cannot distinguish a lost majority from an unreachable one. An operator recovers the
-//! directory of a stopped node, and guarantees that no other directory of the former voters is started again.
+//! A running node cannot decide this, because it cannot distinguish a lost majority from an
+//! unreachable one. An operator recovers the directory of a stopped node, and guarantees that no
+//! other directory of the former voters is started again.
 //!
-//! The recovery can lose committed records at the end of the log that no remaining directory contains. [`holds_as_much`]
-//! selects the directory to recover, and [`loses_nothing`] checks whether the compared directories rule out a loss.
+//! The recovery can lose committed records at the end of the log that no remaining directory
+//! contains. [`holds_as_much`] selects the directory to recover, and [`loses_nothing`] checks
+//! whether the compared directories rule out a loss.
 //!
-//! If a majority of the former voters is started after all, it continues its own history. The recovered node rejects its
-//! requests ([`Recovery::outside`]), so the two histories never mix.
+//! If a majority of the former voters is started after all, it continues its own history. The
+//! recovered node rejects its requests ([`Recovery::outside`]), so the two histories never mix.
 
 use std::sync::Arc;
 
@@ -23,12 +26,13 @@ use crate::types::{DirectoryId, Epoch, NodeId, ReplicaKey, SnapshotId};
 /// The changes that make a directory the only voter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recovery<P> {
-    /// The other former voters, including those of earlier recoveries. The caller stores them before it runs the effects, and
-    /// starts the node with them in [`Config::outside`].
+    /// The other former voters, including those of earlier recoveries. The caller stores them
+    /// before it runs the effects, and starts the node with them in [`Config::outside`].
     pub outside: Vec<ReplicaKey>,
     /// The epoch of the record that makes this replica the only voter.
     pub epoch: Epoch,
-    /// The effects to run on the disk, in this order. After an interruption the recovery can be repeated.
+    /// The effects to run on the disk, in this order. After an interruption the recovery can be
+    /// repeated.
     pub effects: Vec<Effect<P>>,
 }
 
@@ -59,18 +63,20 @@ pub fn replaces_log(restored: &Restored) -> Option<SnapshotId> {
     (!log.contains(log.latest)).then_some(log.latest)
 }
 
-/// Whether `log` contains all committed records of `other`. This is the same rule as for granting a vote.
+/// Whether `log` contains all committed records of `other`. This is the same rule as for granting a
+/// vote.
 #[mutable]
 pub fn holds_as_much(log: &LogSummary, other: &LogSummary) -> bool {
     (log.last_epoch(), log.end) >= (other.last_epoch(), other.end)
 }
 
-/// Number of epochs that a recovery skips. The lost voters may have started epochs that no remaining directory knows, but
-/// brokers do. Voters that never agree start one every few seconds, possibly for weeks. There are enough epochs for 2,000
-/// recoveries.
+/// Number of epochs that a recovery skips. The lost voters may have started epochs that no
+/// remaining directory knows, but brokers do. Voters that never agree start one every few seconds,
+/// possibly for weeks. There are enough epochs for 2,000 recoveries.
 const SKIPPED_EPOCHS: i32 = 1_000_000;
 
-/// Returns the epoch that [`recover`] has to exceed. `known` are the epochs of all remaining directories.
+/// Returns the epoch that [`recover`] has to exceed. `known` are the epochs of all remaining
+/// directories.
 pub fn heard(known: impl IntoIterator<Item = Epoch>) -> Epoch {
     let latest = known.into_iter().max().unwrap_or_default();
     Epoch(latest.0.saturating_add(SKIPPED_EPOCHS))
@@ -86,14 +92,15 @@ pub(super) fn is_near(epoch: Epoch, other: Epoch) -> bool {
 pub enum Answering {
     /// None, so the majority may be lost.
     Nobody,
-    /// Less than a majority, including this replica. They would continue with the former voters as soon as possible.
+    /// Less than a majority, including this replica. They would continue with the former voters as
+    /// soon as possible.
     Some,
     /// A majority, including this replica. It is not lost.
     Majority,
 }
 
-/// Evaluates which voters respond while the local replica is stopped. `answered` has their directories as far as they are
-/// known. Another directory of the local node is a different voter.
+/// Evaluates which voters respond while the local replica is stopped. `answered` has their
+/// directories as far as they are known. Another directory of the local node is a different voter.
 pub fn answering(voters: &VoterSet, local: ReplicaKey, answered: &[ReplicaKey]) -> Answering {
     let others = voters.keys().filter(|key| !is_same(*key, local));
     let others = others.filter(|key| answered.iter().any(|one| is_same(*key, *one))).count();
@@ -110,14 +117,15 @@ fn is_same(one: ReplicaKey, other: ReplicaKey) -> bool {
     one.id == other.id && (unknown || one.directory == other.directory)
 }
 
-/// Whether the response of a controller shows that a quorum is alive: the controller leads, or it names voters that are not in
-/// this replica's log. All former voters may have been replaced while this replica was down.
+/// Whether the response of a controller shows that a quorum is alive: the controller leads, or it
+/// names voters that are not in this replica's log. All former voters may have been replaced while
+/// this replica was down.
 pub fn shows_live_quorum(voters: &VoterSet, leads: bool, named: &[ReplicaKey]) -> bool {
     leads || named.iter().any(|key| !voters.keys().any(|known| is_same(known, *key)))
 }
 
-/// Whether a log contains everything that its voter acknowledged. An empty log belongs to a newly formatted directory, and a
-/// log with damaged bytes may have lost records.
+/// Whether a log contains everything that its voter acknowledged. An empty log belongs to a newly
+/// formatted directory, and a log with damaged bytes may have lost records.
 pub fn is_whole(log: &LogSummary, bytes_lost: u64) -> bool {
     !is_empty(log) && bytes_lost == 0
 }
@@ -134,19 +142,20 @@ pub fn count_compared(voters: &VoterSet, compared: &[ReplicaKey]) -> usize {
     voters.keys().filter(is_compared).count()
 }
 
-/// Whether the most complete log of the `compared` replicas contains all committed records. Each log must be
-/// [complete](is_whole).
+/// Whether the most complete log of the `compared` replicas contains all committed records. Each
+/// log must be [complete](is_whole).
 ///
-/// With static voters, half of them are enough, as every majority includes one of them. Dynamic voters may have changed by one
-/// without a record in these logs, so a majority of them is necessary.
+/// With static voters, half of them are enough, as every majority includes one of them. Dynamic
+/// voters may have changed by one without a record in these logs, so a majority of them is
+/// necessary.
 #[mutable]
 pub fn loses_nothing(voters: &VoterSet, compared: &[ReplicaKey]) -> bool {
     let found = count_compared(voters, compared);
     voters.is_majority(found) || (voters.is_fixed() && 2 * found >= voters.len())
 }
 
-/// Makes the local replica the only voter. The new epoch exceeds its own and `heard`, because observers may have records of the
-/// lost leaders (see [`heard`]).
+/// Makes the local replica the only voter. The new epoch exceeds its own and `heard`, because
+/// observers may have records of the lost leaders (see [`heard`]).
 pub fn recover<P>(
     config: impl Into<Arc<Config>>,
     restored: Restored,
@@ -190,20 +199,21 @@ pub fn recover<P>(
     Ok(Recovery { outside, epoch, effects })
 }
 
-/// Whether a recovery was interrupted before its record was written: all other voters are given up, but still in the log. The
-/// node would reject their requests, and could never lead.
+/// Whether a recovery was interrupted before its record was written: all other voters are given up,
+/// but still in the log. The node would reject their requests, and could never lead.
 pub fn is_interrupted(state: &State) -> bool {
     let mut others = state.voters().keys().filter(|key| !state.config.is_local(*key)).peekable();
     others.peek().is_some() && others.all(|key| is_outside(state, key))
 }
 
-/// Whether `leader` was given up. Responses name the leader without its directory, so a node whose id is a voter again does not
-/// count.
+/// Whether `leader` was given up. Responses name the leader without its directory, so a node whose
+/// id is a voter again does not count.
 pub(super) fn is_lost_leader(state: &State, leader: NodeId) -> bool {
     is_outside(state, unnamed(leader))
 }
 
-/// Whether a request comes from a voter that was given up. Announcements of a leader lack its directory: see [`is_lost_leader`].
+/// Whether a request comes from a voter that was given up. Announcements of a leader lack its
+/// directory: see [`is_lost_leader`].
 pub(super) fn is_from_lost_voter(state: &State, request: &Request) -> bool {
     let sender = match request {
         Request::Vote(vote) => vote.candidate,
@@ -215,7 +225,8 @@ pub(super) fn is_from_lost_voter(state: &State, request: &Request) -> bool {
     is_outside(state, sender)
 }
 
-/// Whether a replica was given up. Without a directory, it counts as given up unless its id is a voter.
+/// Whether a replica was given up. Without a directory, it counts as given up unless its id is a
+/// voter.
 #[mutable]
 pub(super) fn is_outside(state: &State, replica: ReplicaKey) -> bool {
     let has_directory = replica.directory != DirectoryId::ABSENT;

@@ -1,5 +1,5 @@
-//! Properties of a quorum. The model checker checks them in every state, and the replay of a real cluster's traces at every consistent
-//! cut. Their names are those of the TLA+ literature.
+//! Properties of a quorum. The model checker checks them in every state, and the replay of a real
+//! cluster's traces at every consistent cut. Their names are those of the TLA+ literature.
 
 use std::collections::BTreeSet;
 
@@ -102,8 +102,9 @@ properties! {
 
 /// Returns the violated properties of a state. Properties of steps have functions of their own.
 ///
-/// `voters` are the voter sets that may have committed the last entry: the latest committed set and its successors in any log. A leader
-/// commits entries by the latest set in its log, which may not be committed yet (KAFKA-16580).
+/// `voters` are the voter sets that may have committed the last entry: the latest committed set and
+/// its successors in any log. A leader commits entries by the latest set in its log, which may not
+/// be committed yet (KAFKA-16580).
 pub fn violations<V: PartialEq>(
     voters: &[VoterSet],
     nodes: &[NodeView<'_, V>],
@@ -198,8 +199,8 @@ fn durability<V: PartialEq>(
         };
         let lost = voters.len() - nodes.iter().filter(runs).count();
         let holders = nodes.iter().filter(durable).filter(runs).count() + lost;
-        // With dynamic voters, the record of the set that committed an entry may be lost. Every majority of the previous set then still
-        // has a node with the entry.
+        // With dynamic voters, the record of the set that committed an entry may be lost. Every
+        // majority of the previous set then still has a node with the entry.
         let majority = voters.len() / 2 + 1;
         if voters.is_fixed() { holders >= majority } else { voters.len() - holders < majority }
     })
@@ -231,7 +232,8 @@ pub fn snapshot_equals_prefix<V: PartialEq>(
     last == Some(snapshot) && committed.starts_with(content)
 }
 
-/// Checks [`Property::CampaignHasPreVotes`] for the step of a node. Counts the granted pre-votes itself, independently of the protocol.
+/// Checks [`Property::CampaignHasPreVotes`] for the step of a node. Counts the granted pre-votes
+/// itself, independently of the protocol.
 pub fn campaign_has_pre_votes<P>(before: &State, event: &Event<P>, after: &State) -> bool {
     let (old, new) = (before.election.epoch, after.election.epoch);
     let reported = match event {
@@ -267,8 +269,8 @@ pub fn epoch_is_not_invented(sender: &State, request: &Request) -> bool {
     request.epoch() == sender.election.epoch
 }
 
-/// Adds the entries below a node's high watermark to the committed ones. Returns `false` if they differ from entries that were committed
-/// before ([`Property::CommittedImmutable`]).
+/// Adds the entries below a node's high watermark to the committed ones. Returns `false` if they
+/// differ from entries that were committed before ([`Property::CommittedImmutable`]).
 #[must_use]
 pub fn commit<V: PartialEq + Clone>(
     committed: &mut Vec<Entry<V>>,

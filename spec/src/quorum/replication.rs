@@ -23,12 +23,14 @@ pub struct Fetched {
     pub end: Offset,
     /// The end of the leader's log at the time of the fetch.
     pub leader_end: Offset,
-    /// The end of the leader's log when the follower was last caught up, or `None` if it never was in this epoch.
+    /// The end of the leader's log when the follower was last caught up, or `None` if it never was
+    /// in this epoch.
     pub caught_up: Option<Offset>,
 }
 
-/// Returns the new position of the follower that sent `fetch`; `before` is its position so far in this epoch. Returns `None` if
-/// this node does not lead the epoch, or if the follower first has to truncate its log or to load a snapshot.
+/// Returns the new position of the follower that sent `fetch`; `before` is its position so far in
+/// this epoch. Returns `None` if this node does not lead the epoch, or if the follower first has to
+/// truncate its log or to load a snapshot.
 pub fn fetched(state: &State, before: Option<Fetched>, fetch: &Fetch) -> Option<Fetched> {
     let (end, leader_end) = (fetch.offset, state.log.end);
     let is_leader = state.is_leader() && fetch.epoch == state.election.epoch;
@@ -60,7 +62,8 @@ impl State {
 
 #[mutable]
 impl<P> Step<'_, P> {
-    /// Appends records of the state machine, if this node leads the epoch in which they were created.
+    /// Appends records of the state machine, if this node leads the epoch in which they were
+    /// created.
     pub(super) fn append(&mut self, epoch: Epoch, batches: Vec<NewBatch<P>>) {
         let leads = self.state.is_leader() && self.state.election.epoch == epoch;
         if !leads || batches.iter().any(|batch| batch.records == 0) {
@@ -79,8 +82,8 @@ impl<P> Step<'_, P> {
         self.append_batch(Batch { base_offset, records, epoch, payload, voters: None });
     }
 
-    /// Appends a batch of control records. If there are `voters`, its last two records are the version of the protocol and the
-    /// voters.
+    /// Appends a batch of control records. If there are `voters`, its last two records are the
+    /// version of the protocol and the voters.
     pub(super) fn append_control_records(
         &mut self,
         epoch: Epoch,
@@ -163,8 +166,9 @@ impl<P> Step<'_, P> {
         self.respond_to_fetch(Error::None, answer);
     }
 
-    /// Gives up leadership if a follower is in a later epoch. It ignores leaders of earlier epochs, so only an election can
-    /// make this node its leader again. With static voters, only a voter can depose the leader.
+    /// Gives up leadership if a follower is in a later epoch. It ignores leaders of earlier epochs,
+    /// so only an election can make this node its leader again. With static voters, only a voter
+    /// can depose the leader.
     fn follow_to_later_epoch(&mut self, epoch: Epoch) {
         let own = self.state.election.epoch;
         let is_later = epoch > own && is_near(epoch, own) && epoch.next().is_some();
@@ -183,8 +187,8 @@ impl<P> Step<'_, P> {
         }
     }
 
-    /// Notes that a voter is alive and knows its leader. Requests from a majority restart the check-quorum timer, and a leader
-    /// whose timer fires resigns (KAFKA-15489).
+    /// Notes that a voter is alive and knows its leader. Requests from a majority restart the
+    /// check-quorum timer, and a leader whose timer fires resigns (KAFKA-15489).
     pub(super) fn note_contact(&mut self, replica: ReplicaKey) {
         let State { config, log, role: Role::Leader { heard, acknowledged, .. }, .. } =
             &mut *self.state
@@ -205,7 +209,8 @@ impl<P> Step<'_, P> {
         }
     }
 
-    /// Updates the position of a voter: it has flushed all records before the offset from which it fetches.
+    /// Updates the position of a voter: it has flushed all records before the offset from which it
+    /// fetches.
     fn update_progress(&mut self, request: &Fetch) {
         let State { config, log, role: Role::Leader { progress, .. }, .. } = &mut *self.state
         else {
@@ -240,7 +245,8 @@ impl<P> Step<'_, P> {
         let voters = log.voters.last().map_or(&config.voters, |last| &last.voters);
         let ends = flushed_ends(voters, config, log, progress);
         let majority_end = ends[ends.len() / 2];
-        // Records of earlier epochs are committed only together with one of this epoch (Raft, figure 8).
+        // Records of earlier epochs are committed only together with one of this epoch (Raft,
+        // figure 8).
         if majority_end > *epoch_start && majority_end > high_watermark.unwrap_or(Offset::ZERO) {
             *high_watermark = Some(majority_end);
             self.effects.push(Effect::AdvanceHighWatermark { to: majority_end });
@@ -280,7 +286,8 @@ impl<P> Step<'_, P> {
         self.learn_high_watermark(response.high_watermark);
     }
 
-    /// Adopts the leader's high watermark as far as this log reaches. Responses can arrive late, so it never decreases.
+    /// Adopts the leader's high watermark as far as this log reaches. Responses can arrive late, so
+    /// it never decreases.
     fn learn_high_watermark(&mut self, leaders: Option<Offset>) {
         let State { log, high_watermark, .. } = &mut *self.state;
         let to = leaders.unwrap_or(Offset::ZERO).min(log.end);
@@ -328,7 +335,8 @@ impl<P> Step<'_, P> {
     }
 }
 
-/// The ends of the voters' flushed logs, the longest first. A leader that is no longer a voter does not count (KAFKA-16530).
+/// The ends of the voters' flushed logs, the longest first. A leader that is no longer a voter does
+/// not count (KAFKA-16530).
 #[mutable]
 fn flushed_ends(
     voters: &VoterSet,

@@ -18,11 +18,11 @@ pub struct Config {
     pub local: ReplicaKey,
     /// The static voters (`controller.quorum.voters`). They apply until the log names voters.
     pub voters: VoterSet,
-    /// The bootstrap servers (`controller.quorum.bootstrap.servers`), which know the leader. Their ids are unknown, so they have
-    /// negative ones here.
+    /// The bootstrap servers (`controller.quorum.bootstrap.servers`), which know the leader. Their
+    /// ids are unknown, so they have negative ones here.
     pub bootstrap: Vec<NodeId>,
-    /// The voters that were given up in the recovery from a lost majority (see [`super::recover`]). Their requests are rejected.
-    /// An absent directory stands for all directories of that node.
+    /// The voters that were given up in the recovery from a lost majority (see [`super::recover`]).
+    /// Their requests are rejected. An absent directory stands for all directories of that node.
     pub outside: Vec<ReplicaKey>,
     /// Delays of the timers.
     pub timeouts: Timeouts,
@@ -32,12 +32,13 @@ pub struct Config {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Timeouts {
-    /// `controller.quorum.election.timeout.ms`. Election timers run for a random time between once and twice this value.
+    /// `controller.quorum.election.timeout.ms`. Election timers run for a random time between once
+    /// and twice this value.
     pub election_ms: u64,
     /// `controller.quorum.fetch.timeout.ms`.
     pub fetch_ms: u64,
-    /// `controller.quorum.election.backoff.max.ms`: the maximum delay before a campaign after a lost election, and of a
-    /// successor that is not the first in the list of a resigned leader.
+    /// `controller.quorum.election.backoff.max.ms`: the maximum delay before a campaign after a
+    /// lost election, and of a successor that is not the first in the list of a resigned leader.
     pub election_backoff_max_ms: u64,
 }
 
@@ -82,8 +83,8 @@ impl Config {
     }
 }
 
-/// The content of the `quorum-state` file. It prevents a restarted node from voting twice in an epoch, and from leading an
-/// epoch again.
+/// The content of the `quorum-state` file. It prevents a restarted node from voting twice in an
+/// epoch, and from leading an epoch again.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ElectionState {
@@ -91,7 +92,8 @@ pub struct ElectionState {
     pub epoch: Epoch,
     /// The leader of the epoch, if known.
     pub leader: Option<NodeId>,
-    /// The candidate that received this node's vote in the epoch. A leader stores none; a follower may store one.
+    /// The candidate that received this node's vote in the epoch. A leader stores none; a follower
+    /// may store one.
     pub voted: Option<ReplicaKey>,
 }
 
@@ -103,7 +105,8 @@ pub struct Restored {
     pub election: ElectionState,
     /// The voters in the latest snapshot.
     pub snapshot_voters: Option<VoterSet>,
-    /// The log. The caller flushes it before: after `kill -9`, records can be read that are only in the page cache.
+    /// The log. The caller flushes it before: after `kill -9`, records can be read that are only in
+    /// the page cache.
     pub log: LogSummary,
 }
 
@@ -139,7 +142,8 @@ pub enum Role {
         epoch_start: Offset,
         /// The positions of the other voters.
         progress: BTreeMap<NodeId, Progress>,
-        /// The voters that fetched since the last time that a majority had (check-quorum, KAFKA-15489).
+        /// The voters that fetched since the last time that a majority had (check-quorum,
+        /// KAFKA-15489).
         heard: BTreeSet<NodeId>,
         /// The voters that know this leader, since the last [`super::Timer::BeginQuorumEpoch`].
         acknowledged: BTreeSet<NodeId>,
@@ -168,14 +172,14 @@ impl Role {
 pub enum Contact {
     /// The leader has not responded yet.
     None,
-    /// The leader responded to a fetch. The follower refuses pre-votes, because a node that is merely cut off from the leader
-    /// must not depose it.
+    /// The leader responded to a fetch. The follower refuses pre-votes, because a node that is
+    /// merely cut off from the leader must not depose it.
     Fetched,
-    /// The leader is unreachable or resigned. A voter is about to campaign. An observer fetches from all voters to find the
-    /// new leader.
+    /// The leader is unreachable or resigned. A voter is about to campaign. An observer fetches
+    /// from all voters to find the new leader.
     Lost,
-    /// Neither the leader nor a majority of the known voters responds. All of them may have been replaced, so the follower also
-    /// fetches from the bootstrap servers.
+    /// Neither the leader nor a majority of the known voters responds. All of them may have been
+    /// replaced, so the follower also fetches from the bootstrap servers.
     Silent,
 }
 
@@ -191,10 +195,11 @@ pub struct Download {
 /// The position of a voter, as known from its fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Progress {
-    /// The directory of the log. A different directory is a different replica, whose position starts at 0.
+    /// The directory of the log. A different directory is a different replica, whose position
+    /// starts at 0.
     pub directory: DirectoryId,
-    /// The highest offset from which it fetched in this epoch. Everything before it is flushed there. A late request cannot
-    /// decrease it.
+    /// The highest offset from which it fetched in this epoch. Everything before it is flushed
+    /// there. A late request cannot decrease it.
     pub end: Offset,
 }
 
@@ -232,7 +237,8 @@ impl State {
         &self.log
     }
 
-    /// Returns the high watermark. All records before it are committed. `None` means that the node knows of no committed record.
+    /// Returns the high watermark. All records before it are committed. `None` means that the node
+    /// knows of no committed record.
     pub fn high_watermark(&self) -> Option<Offset> {
         self.high_watermark
     }
@@ -242,19 +248,21 @@ impl State {
         self.log.voters.last().map_or(&self.config.voters, |last| &last.voters)
     }
 
-    /// Whether the log names the voters, and the first record that does is committed (`kraft.version` 1).
+    /// Whether the log names the voters, and the first record that does is committed
+    /// (`kraft.version` 1).
     pub fn names_voters(&self) -> bool {
         self.log.voters.first().is_some_and(|first| Some(first.end) <= self.high_watermark)
     }
 
-    /// Whether this node is a voter. Other nodes are observers: they follow the leader without a vote.
+    /// Whether this node is a voter. Other nodes are observers: they follow the leader without a
+    /// vote.
     pub fn is_voter(&self) -> bool {
         self.voters().contains(self.config.local)
     }
 
-    /// Whether this node may campaign: it is a voter, or its removal is not known to be committed. In the second case it may be
-    /// the only node with the record of the removal, and so the only one that can commit it (Ongaro 2014, 4.2.2). It does not
-    /// count its own vote then.
+    /// Whether this node may campaign: it is a voter, or its removal is not known to be committed.
+    /// In the second case it may be the only node with the record of the removal, and so the only
+    /// one that can commit it (Ongaro 2014, 4.2.2). It does not count its own vote then.
     pub fn may_campaign(&self) -> bool {
         let is_removed = match &self.log.voters[..] {
             [.., before, last] => {

@@ -1,15 +1,17 @@
 //! The trace of a running node, from which every step of the protocol can be repeated.
 //!
-//! A trace is a text file with a JSON object in each line. Each run of the node begins with `start`. An event is written before its
-//! step, and an effect before it runs. [`super::Event::Flushed`] is written after the system call returned. So every change on
-//! disk has a line in the trace, even after a crash. The last line may be incomplete.
+//! A trace is a text file with a JSON object in each line. Each run of the node begins with
+//! `start`. An event is written before its step, and an effect before it runs.
+//! [`super::Event::Flushed`] is written after the system call returned. So every change on disk has
+//! a line in the trace, even after a crash. The last line may be incomplete.
 
 use serde::{Deserialize, Serialize};
 
 use super::event::{Answer, Batch, Effect, Event, FetchAnswer, NewBatch, Payload, Response};
 use super::state::{Config, Restored};
 
-/// A line of a trace. `D` is a digest of a batch's content. The server uses its CRC-32C, which covers neither offset nor epoch.
+/// A line of a trace. `D` is a digest of a batch's content. The server uses its CRC-32C, which
+/// covers neither offset nor epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "record", rename_all = "camelCase")]
 pub enum TraceRecord<D> {

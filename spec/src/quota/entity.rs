@@ -83,8 +83,8 @@ impl Comparable<Arc<QuotaEntity>> for EntityRef<'_> {
     }
 }
 
-/// Returns the limit of the most specific entity that has a value for `quota`. A client without a client id has an empty one, to which only
-/// the quotas of users and of default entities apply.
+/// Returns the limit of the most specific entity that has a value for `quota`. A client without a
+/// client id has an empty one, to which only the quotas of users and of default entities apply.
 #[kraftig_mutable::mutable]
 pub fn find(quotas: &ClientQuotas, quota: Quota, user: &str, client_id: &str) -> Option<Limit> {
     let (own_id, any_id) = ((CLIENT_ID, Some(client_id)), (CLIENT_ID, None));
@@ -105,7 +105,8 @@ pub fn find(quotas: &ClientQuotas, quota: Quota, user: &str, client_id: &str) ->
     })
 }
 
-/// Returns the values of `connection_creation_rate` with their hosts: addresses or names, or `None` for the default.
+/// Returns the values of `connection_creation_rate` with their hosts: addresses or names, or `None`
+/// for the default.
 pub fn connection_rates(quotas: &ClientQuotas) -> impl Iterator<Item = (Option<&str>, f64)> {
     quotas.iter().filter_map(|(entity, values)| {
         let host = entity.get(IP)?.as_deref();

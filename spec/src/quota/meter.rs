@@ -4,8 +4,9 @@ use super::{Rate, TokenBucket, Windows};
 
 /// Measures the use of a resource, and returns the times for which clients must be paused.
 ///
-/// As in Kafka, the average over the windows must not exceed the limit. This alone allows almost twice the limit: the windows forget a large
-/// request while its client is still paused. So bytes also take tokens, which pay for each byte exactly once.
+/// As in Kafka, the average over the windows must not exceed the limit. This alone allows almost
+/// twice the limit: the windows forget a large request while its client is still paused. So bytes
+/// also take tokens, which pay for each byte exactly once.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Meter {
     /// The limit per second.
@@ -16,8 +17,9 @@ pub struct Meter {
 
 #[kraftig_mutable::mutable]
 impl Meter {
-    /// Sets the limit. If it is lower than before, the earlier use is reduced in proportion. Otherwise, clients would be paused for as long as
-    /// that use takes at the new limit, which may be days.
+    /// Sets the limit. If it is lower than before, the earlier use is reduced in proportion.
+    /// Otherwise, clients would be paused for as long as that use takes at the new limit, which may
+    /// be days.
     pub fn set_limit(&mut self, limit: f64) {
         if limit < self.limit {
             self.rate.scale(limit / self.limit);
@@ -38,17 +40,19 @@ impl Meter {
         self.excess_ms(windows, now_ms)
     }
 
-    /// Counts processing time. Returns how long the connection must be paused: at most for one window, because a client cannot know how long
-    /// its requests take.
+    /// Counts processing time. Returns how long the connection must be paused: at most for one
+    /// window, because a client cannot know how long its requests take.
     pub fn process(&mut self, percent: f64, windows: Windows, now_ms: u64) -> u64 {
         self.rate.record(percent, windows, now_ms);
         self.rate.excess_ms(self.limit, windows, now_ms).min(windows.size_ms)
     }
 
-    /// Counts the bytes of a response if the client has not exceeded its limit before. Otherwise returns how long it must wait for them.
+    /// Counts the bytes of a response if the client has not exceeded its limit before. Otherwise
+    /// returns how long it must wait for them.
     ///
-    /// Kafka refuses a response that would exceed the limit. Then a consumer never receives a batch that is larger than its limit allows for
-    /// all windows, and one that lags receives nothing while others with the same limit need a part of it.
+    /// Kafka refuses a response that would exceed the limit. Then a consumer never receives a batch
+    /// that is larger than its limit allows for all windows, and one that lags receives nothing
+    /// while others with the same limit need a part of it.
     pub fn consume(&mut self, bytes: f64, windows: Windows, now_ms: u64) -> Result<(), u64> {
         let excess_ms = self.excess_ms(windows, now_ms);
         if excess_ms > 0 {
@@ -65,7 +69,8 @@ impl Meter {
         in_windows.min(self.tokens.tokens(self.limit, windows, now_ms)).max(0.0)
     }
 
-    /// Counts changes of partitions, unless the tokens are overdrawn. Returns whether the changes are allowed.
+    /// Counts changes of partitions, unless the tokens are overdrawn. Returns whether the changes
+    /// are allowed.
     pub fn try_change(&mut self, partitions: f64, windows: Windows, now_ms: u64) -> bool {
         let is_allowed = self.tokens(windows, now_ms) >= 0.0;
         if is_allowed {
@@ -74,7 +79,8 @@ impl Meter {
         is_allowed
     }
 
-    /// Counts changes of partitions, also beyond the limit. A negative number removes changes that were rejected.
+    /// Counts changes of partitions, also beyond the limit. A negative number removes changes that
+    /// were rejected.
     pub fn change(&mut self, partitions: f64, windows: Windows, now_ms: u64) {
         self.tokens.take(partitions, self.limit, windows, now_ms);
     }

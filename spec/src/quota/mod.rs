@@ -1,9 +1,12 @@
-//! Quotas: how many bytes, how much processing time and how many changes of partitions a client may use.
+//! Quotas: how many bytes, how much processing time and how many changes of partitions a client may
+//! use.
 //!
-//! [`find`] selects the limit that applies to a client. [`Meter`] counts what all clients that share a limit use.
+//! [`find`] selects the limit that applies to a client. [`Meter`] counts what all clients that
+//! share a limit use.
 //!
-//! A request above the limit is processed, and its connection is paused afterwards. Only responses with records, and changes of partitions
-//! (KIP-599), are refused. The time is always an argument, in milliseconds since any fixed point.
+//! A request above the limit is processed, and its connection is paused afterwards. Only responses
+//! with records, and changes of partitions (KIP-599), are refused. The time is always an argument,
+//! in milliseconds since any fixed point.
 
 #![allow(clippy::cast_precision_loss, reason = "times and amounts are far below 2^52")]
 

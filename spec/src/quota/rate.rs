@@ -89,8 +89,9 @@ impl Rate {
         self.samples.iter().fold(0.0, |sum, sample| sum + sample.amount)
     }
 
-    /// Returns the duration that the average covers: the time since the oldest use, but at least all windows except the current one.
-    /// Otherwise, the first request of a client would have an excessive rate.
+    /// Returns the duration that the average covers: the time since the oldest use, but at least
+    /// all windows except the current one. Otherwise, the first request of a client would have an
+    /// excessive rate.
     fn duration_ms(&self, windows: Windows, now_ms: u64) -> u64 {
         let oldest = self.samples.front();
         let since_ms = oldest.map_or(0, |oldest| now_ms.saturating_sub(oldest.began_ms));

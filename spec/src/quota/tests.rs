@@ -119,7 +119,8 @@ fn a_changed_limit_causes_no_long_pause() {
 }
 
 proptest! {
-    /// One connection sends requests of any size, each after the pause that the previous one caused.
+    /// One connection sends requests of any size, each after the pause that the previous one
+    /// caused.
     #[test]
     fn producers_keep_to_their_average(
         requests in proptest::collection::vec((0_u64..3000, 1_u32..40_000), 1..200),

@@ -80,7 +80,8 @@ impl fmt::Debug for ClientExchange {
 pub struct ExchangeError(pub String);
 
 impl ClientExchange {
-    /// Starts an authentication and returns the first token. `nonce` is random text without commas, which SCRAM needs.
+    /// Starts an authentication and returns the first token. `nonce` is random text without commas,
+    /// which SCRAM needs.
     pub fn start(login: &Login, nonce: &str) -> (Self, Vec<u8>) {
         let (expected, token) = match login {
             Login::Plain { username, password } => {
@@ -99,7 +100,8 @@ impl ClientExchange {
         (Self(expected), token)
     }
 
-    /// Returns the response to a token of the server, or `None` if the authentication is complete. With SCRAM this takes milliseconds.
+    /// Returns the response to a token of the server, or `None` if the authentication is complete.
+    /// With SCRAM this takes milliseconds.
     pub fn receive(&mut self, token: &[u8]) -> Result<Option<Vec<u8>>, ExchangeError> {
         match std::mem::replace(&mut self.0, Expected::Nothing) {
             Expected::Success | Expected::OauthResult if token.is_empty() => Ok(None),

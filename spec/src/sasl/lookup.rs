@@ -27,7 +27,8 @@ pub enum Lookup {
         /// The token's id.
         id: String,
     },
-    /// The content of an OAuth token. The result is [`Found::OauthClaims`] or [`Found::OauthError`].
+    /// The content of an OAuth token. The result is [`Found::OauthClaims`] or
+    /// [`Found::OauthError`].
     OauthToken(Secret<String>),
 }
 

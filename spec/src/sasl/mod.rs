@@ -1,9 +1,10 @@
-//! The authentication of clients by SASL: the mechanisms PLAIN, SCRAM and OAUTHBEARER, and the states of a connection (KIP-43, KIP-152,
-//! KIP-368).
+//! The authentication of clients by SASL: the mechanisms PLAIN, SCRAM and OAUTHBEARER, and the
+//! states of a connection (KIP-43, KIP-152, KIP-368).
 //!
-//! Each connection has a [`State`]. [`step`] accepts an event and returns the action to carry out. If the action is a [`Lookup`], its result
-//! is the next event. Requests are served only after an action [`Accept`](Action::Accept), until the session expires. Then the client
-//! either authenticates again as the same user, or is disconnected.
+//! Each connection has a [`State`]. [`step`] accepts an event and returns the action to carry out.
+//! If the action is a [`Lookup`], its result is the next event. Requests are served only after an
+//! action [`Accept`](Action::Accept), until the session expires. Then the client either
+//! authenticates again as the same user, or is disconnected.
 //!
 //! [`ClientExchange`] is the client's part.
 

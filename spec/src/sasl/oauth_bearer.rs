@@ -14,7 +14,8 @@ pub(super) struct FirstMessage {
 }
 
 impl FirstMessage {
-    /// Decodes the message. Returns `None` if it is invalid. Fields other than the token are ignored.
+    /// Decodes the message. Returns `None` if it is invalid. Fields other than the token are
+    /// ignored.
     pub(super) fn decode(message: &[u8]) -> Option<Self> {
         let text = str::from_utf8(message).ok()?;
         let (authorization_id, fields) = text.strip_prefix("n,")?.split_once(",\x01")?;

@@ -43,8 +43,8 @@ impl Attempt {
         })
     }
 
-    /// Returns whether the password is correct. The time that this takes reveals neither the length of the correct password nor whether
-    /// there is one.
+    /// Returns whether the password is correct. The time that this takes reveals neither the length
+    /// of the correct password nor whether there is one.
     pub(super) fn has_password(&self, correct: Option<&str>) -> bool {
         let hash = |password: &str| ScramHash::Sha256.digest(password.as_bytes());
         is_equal(&hash(&self.password.0), &hash(correct.unwrap_or_default())) && correct.is_some()

@@ -38,12 +38,14 @@ pub enum Event {
     },
     /// A `SaslHandshake` request.
     Handshake {
-        /// The version. From 1 on, the client sends its tokens in `SaslAuthenticate` requests, otherwise without headers.
+        /// The version. From 1 on, the client sends its tokens in `SaslAuthenticate` requests,
+        /// otherwise without headers.
         version: i16,
         /// The name of the mechanism that the client has selected.
         mechanism: String,
     },
-    /// A token in a `SaslAuthenticate` request, or without a header if [`State::expects_bare_token`].
+    /// A token in a `SaslAuthenticate` request, or without a header if
+    /// [`State::expects_bare_token`].
     Token(Secret<Vec<u8>>),
     /// Any other request.
     Request,
@@ -80,7 +82,8 @@ pub enum Response {
     Handshake,
     /// `SaslHandshake` with the error `UNSUPPORTED_SASL_MECHANISM` and the enabled mechanisms.
     UnsupportedMechanism,
-    /// A token: `SaslAuthenticate` without an error, or only the token if the client's had no header.
+    /// A token: `SaslAuthenticate` without an error, or only the token if the client's had no
+    /// header.
     Token {
         /// The token.
         token: Secret<Vec<u8>>,
@@ -97,7 +100,8 @@ pub enum Response {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct State {
     pub(crate) phase: Phase,
-    /// The session of an authenticated client. While it authenticates again, this is still the previous one.
+    /// The session of an authenticated client. While it authenticates again, this is still the
+    /// previous one.
     pub(crate) session: Option<Session>,
 }
 
@@ -293,7 +297,8 @@ impl State {
         }
     }
 
-    /// Begins a session. Returns the user and the duration of the session, or an error if the client has changed its user.
+    /// Begins a session. Returns the user and the duration of the session, or an error if the
+    /// client has changed its user.
     fn accept(
         &mut self,
         mechanism: Mechanism,

@@ -68,7 +68,8 @@ pub enum Event {
         /// How the request has ended.
         response: Response,
     },
-    /// `delivery.timeout.ms` has passed for a batch. A batch in flight still waits for its response.
+    /// `delivery.timeout.ms` has passed for a batch. A batch in flight still waits for its
+    /// response.
     Expired {
         /// The batch.
         position: Position,
@@ -80,7 +81,8 @@ pub enum Event {
 /// How a request has ended for one of its batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Response {
-    /// The batch is in the log, from this offset on. The offset is -1 if the leader has forgotten it.
+    /// The batch is in the log, from this offset on. The offset is -1 if the leader has forgotten
+    /// it.
     Written(i64),
     /// The request has not left the client, for example because the leader refuses connections.
     NotSent,

@@ -35,11 +35,13 @@ impl Step<'_> {
         if end.commits && value.state != State::Ongoing {
             return Err(Error::InvalidTxnState);
         }
-        // A producer without known partitions may still have one in the transaction, so it may abort at any time.
+        // A producer without known partitions may still have one in the transaction, so it may
+        // abort at any time.
         self.prepare(end.commits, value).map(Some)
     }
 
-    /// The rules before KIP-890: the producer retains its epoch, so a retry looks like the end of the next transaction.
+    /// The rules before KIP-890: the producer retains its epoch, so a retry looks like the end of
+    /// the next transaction.
     fn end_in_same_epoch(&mut self, end: End, value: &Value) -> Result<Option<Producer>, Error> {
         check(end.producer, value)?;
         match value.state {

@@ -15,14 +15,17 @@ pub struct Caller(pub u64);
 pub enum Event {
     /// A producer requests an id and an epoch (`InitProducerId` with a transactional id).
     Init(Caller, Init),
-    /// A producer adds partitions, or a partition's leader does for the first batch (`AddPartitionsToTxn`). For `AddOffsetsToTxn`, it is
-    /// the group's partition of `__consumer_offsets`.
+    /// A producer adds partitions, or a partition's leader does for the first batch
+    /// (`AddPartitionsToTxn`). For `AddOffsetsToTxn`, it is the group's partition of
+    /// `__consumer_offsets`.
     AddPartitions(Caller, AddPartitions),
-    /// A leader verifies that a batch belongs to a transaction (`AddPartitionsToTxn` with `VerifyOnly`).
+    /// A leader verifies that a batch belongs to a transaction (`AddPartitionsToTxn` with
+    /// `VerifyOnly`).
     Verify(Caller, AddPartitions),
     /// A producer commits or aborts its transaction (`EndTxn`).
     End(Caller, End),
-    /// Partitions have received the markers of [`Effect::SendMarkers`], or were deleted and need none.
+    /// Partitions have received the markers of [`Effect::SendMarkers`], or were deleted and need
+    /// none.
     MarkersWritten {
         /// [`Markers::producer`].
         producer: Producer,
@@ -66,21 +69,25 @@ pub struct End {
     pub client_version: i16,
 }
 
-/// An action for the caller. Effects are carried out in order, and those after an [`Effect::Append`] wait until the record is committed.
-/// A response also waits for the records of earlier steps, as it may depend on them.
+/// An action for the caller. Effects are carried out in order, and those after an
+/// [`Effect::Append`] wait until the record is committed. A response also waits for the records of
+/// earlier steps, as it may depend on them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Consumes [`super::Context::producer_id`], which must not be offered again. Always the first effect.
+    /// Consumes [`super::Context::producer_id`], which must not be offered again. Always the first
+    /// effect.
     TakeProducerId,
     /// Writes the transactional id's record, or deletes it.
     Append(Option<Value>),
     /// Sends a response.
     Answer(Caller, Answer),
-    /// Sends markers to the partitions' leaders (`WriteTxnMarkers`), and delivers [`Event::MarkersWritten`] for their responses.
+    /// Sends markers to the partitions' leaders (`WriteTxnMarkers`), and delivers
+    /// [`Event::MarkersWritten`] for their responses.
     ///
-    /// The caller retries with each partition's current leader until the marker is written. Only `INVALID_PRODUCER_EPOCH` and
-    /// `TRANSACTION_COORDINATOR_FENCED` end the retries, as another coordinator is then in charge. When the log is replayed, earlier
-    /// requests and their responses are discarded.
+    /// The caller retries with each partition's current leader until the marker is written. Only
+    /// `INVALID_PRODUCER_EPOCH` and `TRANSACTION_COORDINATOR_FENCED` end the retries, as another
+    /// coordinator is then in charge. When the log is replayed, earlier requests and their
+    /// responses are discarded.
     SendMarkers(Markers),
     /// Schedules [`Event::TimerFired`] in `ms`. There is one timer; setting it again replaces it.
     SetTimer {
@@ -124,8 +131,8 @@ pub type VerifyAnswer = Result<Vec<Option<Error>>, Error>;
 
 /// The errors of a transactional id, by Kafka's names.
 ///
-/// Versions of a request that do not support `PRODUCER_FENCED` get `INVALID_PRODUCER_EPOCH`, and those that do not support
-/// `TRANSACTION_ABORTABLE` get `INVALID_TXN_STATE`.
+/// Versions of a request that do not support `PRODUCER_FENCED` get `INVALID_PRODUCER_EPOCH`, and
+/// those that do not support `TRANSACTION_ABORTABLE` get `INVALID_TXN_STATE`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
 #[allow(missing_docs, reason = "each says itself")]
 pub enum Error {

@@ -9,8 +9,8 @@ use super::step::Step;
 
 #[mutable]
 impl Step<'_> {
-    /// Makes the caller the only producer of the transactional id. An open transaction of its predecessor is aborted first, and the
-    /// caller retries.
+    /// Makes the caller the only producer of the transactional id. An open transaction of its
+    /// predecessor is aborted first, and the caller retries.
     pub(super) fn init(&mut self, init: Init) -> Result<Producer, Error> {
         let Init { timeout_ms, expected } = init;
         if !(1..=self.context.config.transaction_max_timeout_ms).contains(&timeout_ms) {
@@ -34,7 +34,8 @@ impl Step<'_> {
             self.fence();
             return Err(Error::ConcurrentTransactions);
         }
-        // If the response to the producer's last request was lost, it already has the current epoch, unless that is reserved for markers.
+        // If the response to the producer's last request was lost, it already has the current
+        // epoch, unless that is reserved for markers.
         let has_successor = expected.is_some_and(|expected| expected != current);
         let producer = if has_successor && current.epoch <= Producer::LAST_EPOCH {
             current

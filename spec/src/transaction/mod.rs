@@ -1,8 +1,10 @@
 //! Transactions: their partitions, their outcome and the fencing of producers (KIP-98, KIP-890).
 //!
-//! A transactional id is a state and a function: [`step`] accepts an event and returns the effects to carry out, in order. Each change is
-//! one record in the log of `__transaction_state`, and [`replay`] restores the state from the last record. Effects after a record are
-//! held back until the record is committed. So a step can build on earlier steps whose records are not committed yet.
+//! A transactional id is a state and a function: [`step`] accepts an event and returns the effects
+//! to carry out, in order. Each change is one record in the log of `__transaction_state`, and
+//! [`replay`] restores the state from the last record. Effects after a record are held back until
+//! the record is committed. So a step can build on earlier steps whose records are not committed
+//! yet.
 
 mod end;
 mod event;

@@ -8,7 +8,8 @@ use super::state::{Producer, Transaction};
 
 pub use crate::model::transaction::invariants::{Property, Violations};
 
-/// Whether the coordinator will send the partition a marker for what this producer id has written to it.
+/// Whether the coordinator will send the partition a marker for what this producer id has written
+/// to it.
 pub fn will_get_marker(
     transaction: &Transaction,
     producer_id: i64,

@@ -1,4 +1,5 @@
-//! The record of a transactional id: the fields of Kafka's `TransactionLogValue`. The caller encodes it.
+//! The record of a transactional id: the fields of Kafka's `TransactionLogValue`. The caller
+//! encodes it.
 
 use std::collections::BTreeSet;
 
@@ -7,10 +8,12 @@ use super::state::Producer;
 
 /// The value of a transactional id's record.
 ///
-/// Version 0 of the record has neither `previous_producer_id` nor `next_producer_id` nor `client_version`.
+/// Version 0 of the record has neither `previous_producer_id` nor `next_producer_id` nor
+/// `client_version`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Value {
-    /// The current producer: `ProducerId` and `ProducerEpoch`. While a transaction ends, its markers have this id and epoch.
+    /// The current producer: `ProducerId` and `ProducerEpoch`. While a transaction ends, its
+    /// markers have this id and epoch.
     pub producer: Producer,
     /// The producer id of the previous record, or -1.
     pub previous_producer_id: i64,
@@ -105,8 +108,8 @@ impl Value {
         }
     }
 
-    /// Returns the producer's id and epoch before the end of the transaction changed them. It may retry with them, as the response may be
-    /// lost.
+    /// Returns the producer's id and epoch before the end of the transaction changed them. It may
+    /// retry with them, as the response may be lost.
     pub(super) fn former(&self) -> Option<Producer> {
         let has_ended = !matches!(self.state, State::Empty | State::Ongoing);
         if !has_ended || self.client_version < 2 {

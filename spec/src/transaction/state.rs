@@ -15,7 +15,8 @@ pub struct Producer {
 }
 
 impl Producer {
-    /// The last epoch in which a producer writes. The markers that fence it need one more; then it gets another id.
+    /// The last epoch in which a producer writes. The markers that fence it need one more; then it
+    /// gets another id.
     pub const LAST_EPOCH: i16 = i16::MAX - 1;
 
     pub(super) fn is_exhausted(self) -> bool {
@@ -63,7 +64,8 @@ pub struct Context<'a> {
     pub coordinator_epoch: i32,
     /// The cluster's `transaction.version`.
     pub version: i16,
-    /// An unused producer id. It is consumed if the first effect is [`super::Effect::TakeProducerId`].
+    /// An unused producer id. It is consumed if the first effect is
+    /// [`super::Effect::TakeProducerId`].
     pub producer_id: Option<i64>,
     /// Whether this record fits into the log.
     pub fits: &'a dyn Fn(&Value) -> bool,

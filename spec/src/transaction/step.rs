@@ -6,7 +6,8 @@ use super::event::{Answer, Caller, Effect, Error, Event, Markers};
 use super::record::{State, Value};
 use super::state::{Context, Producer, Transaction};
 
-/// Resumes timers and markers after a replay, when the coordinator starts to serve the transactional id.
+/// Resumes timers and markers after a replay, when the coordinator starts to serve the
+/// transactional id.
 #[mutable]
 pub fn start(transaction: &mut Transaction, context: Context<'_>) -> Vec<Effect> {
     let mut step = Step { transaction, context, effects: Vec::new() };
@@ -80,7 +81,8 @@ impl Step<'_> {
         self.transaction.value.clone().ok_or(Error::InvalidProducerIdMapping)
     }
 
-    /// Whether this is the current producer, by its current epoch, or by the previous one if it may not have received the current one.
+    /// Whether this is the current producer, by its current epoch, or by the previous one if it may
+    /// not have received the current one.
     pub(super) fn is_current(&self, value: &Value, producer: Producer) -> bool {
         [Some(value.producer), Some(value.successor()), self.transaction.former]
             .contains(&Some(producer))
@@ -99,7 +101,8 @@ impl Step<'_> {
         Ok(id)
     }
 
-    /// Sends markers to the partitions that lack one. If there are none, the transaction is complete.
+    /// Sends markers to the partitions that lack one. If there are none, the transaction is
+    /// complete.
     pub(super) fn send_markers(&mut self) {
         let Some(value) = &self.transaction.value else { return };
         if self.transaction.unmarked.is_empty() {
@@ -121,7 +124,8 @@ impl Step<'_> {
         }
     }
 
-    /// Returns the remaining time of the ongoing transaction. Those of KIP-939, which Kafka may have begun, have no timeout (`i32::MAX`).
+    /// Returns the remaining time of the ongoing transaction. Those of KIP-939, which Kafka may
+    /// have begun, have no timeout (`i32::MAX`).
     pub(super) fn remaining_ms(&self) -> Option<i64> {
         let value = self.transaction.value.as_ref()?;
         if value.state != State::Ongoing || value.timeout_ms == i32::MAX {
@@ -137,7 +141,8 @@ impl Step<'_> {
     }
 }
 
-/// Refuses a producer that is neither the current one nor its successor after the end of the transaction.
+/// Refuses a producer that is neither the current one nor its successor after the end of the
+/// transaction.
 pub(super) fn check(producer: Producer, value: &Value) -> Result<(), Error> {
     if producer == value.successor() {
         Ok(())

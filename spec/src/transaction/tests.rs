@@ -178,7 +178,8 @@ fn transaction_completes_after_all_markers() {
 
 #[test]
 fn end_txn_by_state_and_epoch() {
-    // From Kafka's `TransactionCoordinator`: results for the former and the current epoch, first of aborts and then of commits.
+    // From Kafka's `TransactionCoordinator`: results for the former and the current epoch, first of
+    // aborts and then of commits.
     let (next, same) = (Ok(Some(producer(1, 6))), Ok(Some(producer(1, 5))));
     let (fenced, invalid) = (Err(Error::ProducerFenced), Err(Error::InvalidTxnState));
     let table = [

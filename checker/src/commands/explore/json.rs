@@ -1,7 +1,9 @@
-//! The search and the steps of a path for other programs: JSON with the paths and fields of Stateright's explorer.
+//! The search and the steps of a path for other programs: JSON with the paths and fields of
+//! Stateright's explorer.
 //!
-//! `/.status` returns the progress of the search. `/.states/0/3` lists the possible steps after the fourth step from the initial state. The
-//! first number is the index of the initial state, of which there is only one.
+//! `/.status` returns the progress of the search. `/.states/0/3` lists the possible steps after the
+//! fourth step from the initial state. The first number is the index of the initial state, of which
+//! there is only one.
 
 use serde_json::{Value, json};
 

@@ -1,7 +1,9 @@
-//! Stateright's explorer for the states of a walk: nodes keep their names, and states are readable text.
+//! Stateright's explorer for the states of a walk: nodes keep their names, and states are readable
+//! text.
 //!
-//! Its search visits states on demand, or all of them with "Run to completion". It ends early if the process exceeds its memory limit. Then
-//! the property [`FITS`] is violated, and the others are undecided ([`verdicts`]).
+//! Its search visits states on demand, or all of them with "Run to completion". It ends early if
+//! the process exceeds its memory limit. Then the property [`FITS`] is violated, and the others are
+//! undecided ([`verdicts`]).
 
 mod verdicts;
 
@@ -70,7 +72,8 @@ struct Adapter {
     is_full: Arc<AtomicBool>,
 }
 
-/// A state whose nodes keep their names. The search treats states that differ only in names as equal.
+/// A state whose nodes keep their names. The search treats states that differ only in names as
+/// equal.
 #[derive(Clone)]
 struct State {
     fingerprint: u64,

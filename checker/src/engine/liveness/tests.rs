@@ -177,7 +177,8 @@ fn what_holds_in_the_end() {
         Some((vec![0], vec![1, 2, 1, 0]))
     );
     assert_eq!(broken(&[(0, 1, "a"), (1, 3, "a")], &["a"], kind), None);
-    // A behaviour that stays in a good state does not violate the property, although the component has other states.
+    // A behaviour that stays in a good state does not violate the property, although the component
+    // has other states.
     assert_eq!(broken(&[(0, 1, "a"), (1, 0, "b")], &["a"], kind), Some((vec![0], vec![1, 0])));
     assert_eq!(broken(&[(0, 1, "a")], &[], kind), Some((vec![0], vec![])));
 }

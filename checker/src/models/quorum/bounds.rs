@@ -11,7 +11,8 @@ pub(super) struct BoundsFlags {
     /// Number of nodes. All of them are voters unless `--voters` is given.
     #[arg(long, value_name = "N", default_value_t = 3)]
     nodes: u8,
-    /// The highest epoch that a node may campaign in; with `--voters`, the number of epochs after the first.
+    /// The highest epoch that a node may campaign in; with `--voters`, the number of epochs after
+    /// the first.
     #[arg(long, value_name = "N", default_value_t = 2)]
     epochs: u8,
     /// Number of values that clients propose.
@@ -20,15 +21,18 @@ pub(super) struct BoundsFlags {
     /// Maximum number of crashes; `any`: crashes are always possible and not counted.
     #[arg(long, value_name = "N|any", default_value = "any", value_parser = crashes)]
     crashes: Crashes,
-    /// Nodes may take snapshots of committed records at any point, and remove these records from their logs. The existing snapshots are
-    /// determined when they are read, or with `stored` are part of the state, which results in many more states.
+    /// Nodes may take snapshots of committed records at any point, and remove these records from
+    /// their logs. The existing snapshots are determined when they are read, or with `stored` are
+    /// part of the state, which results in many more states.
     #[arg(long, value_name = "FORM", num_args = 0..=1, default_missing_value = "deferred", value_parser = snapshots)]
     snapshots: Option<Snapshots>,
-    /// A node that requests pre-votes may receive enough of them at any time. This allows more behaviours with fewer states. The property
-    /// that a node starts no epoch without pre-votes is then not checked.
+    /// A node that requests pre-votes may receive enough of them at any time. This allows more
+    /// behaviours with fewer states. The property that a node starts no epoch without pre-votes is
+    /// then not checked.
     #[arg(long)]
     assume_pre_votes: bool,
-    /// The log contains the voters, which may change (kraft.version 1, KIP-853). N nodes are the initial voters.
+    /// The log contains the voters, which may change (kraft.version 1, KIP-853). N nodes are the
+    /// initial voters.
     #[arg(long, value_name = "N", group = "dynamic")]
     voters: Option<u8>,
     /// How often a node is added as a voter.
@@ -37,13 +41,15 @@ pub(super) struct BoundsFlags {
     /// How often a voter is removed.
     #[arg(long, value_name = "N", default_value_t = 0, requires = "dynamic")]
     removes: u8,
-    /// How often a node loses its disk and restarts with an empty one, which has a new directory id.
+    /// How often a node loses its disk and restarts with an empty one, which has a new directory
+    /// id.
     #[arg(long, value_name = "N", default_value_t = 0, requires = "voters")]
     wipes: u8,
     /// Start with static voters (kraft.version 0), which are all nodes. Leaders may upgrade.
     #[arg(long, group = "dynamic", conflicts_with = "wipes")]
     upgrade: bool,
-    /// An operator may declare the other voters lost and continue with a single directory (`kraftig quorum recover`).
+    /// An operator may declare the other voters lost and continue with a single directory
+    /// (`kraftig quorum recover`).
     #[arg(long, requires = "voters", conflicts_with = "snapshots")]
     recovers: bool,
 }

@@ -1,8 +1,10 @@
-//! `crosscheck quorum`: compares the reduced model of the quorum with models that contain individual messages and stored snapshots.
+//! `crosscheck quorum`: compares the reduced model of the quorum with models that contain
+//! individual messages and stored snapshots.
 //!
-//! `papers/quorum.md` argues that atomic RPCs reach all states of the nodes. This command tests the argument: it removes the messages from
-//! every state of a model with individual messages, makes the result canonical, and requires that the resulting set equals that of the RPC
-//! model. In the same way it compares stored snapshots with implicit ones. This is a test, not a proof.
+//! `papers/quorum.md` argues that atomic RPCs reach all states of the nodes. This command tests the
+//! argument: it removes the messages from every state of a model with individual messages, makes
+//! the result canonical, and requires that the resulting set equals that of the RPC model. In the
+//! same way it compares stored snapshots with implicit ones. This is a test, not a proof.
 
 use std::fmt::Write as _;
 
@@ -35,7 +37,8 @@ const fn row(
     crashes: Option<u8>,
     networks: &'static [(Network, bool)],
 ) -> Row {
-    // Without resignation, which does not involve messages: a leader that crashes becomes Resigned, too.
+    // Without resignation, which does not involve messages: a leader that crashes becomes Resigned,
+    // too.
     let bounds = Bounds { resign: false, ..Bounds::of(bounds, crashes) };
     Row { bounds, networks }
 }
@@ -45,7 +48,8 @@ const fn with_snapshots(row: Row) -> Row {
     Row { bounds: Bounds { snapshots: Snapshots::Stored, ..row.bounds }, ..row }
 }
 
-/// Returns the row with voters in the log: the number of initial voters, additions, removals and lost disks.
+/// Returns the row with voters in the log: the number of initial voters, additions, removals and
+/// lost disks.
 const fn with_voters(row: Row, first: u8, (adds, removes, wipes): (u8, u8, u8)) -> Row {
     let voters = Some((first, Changes { adds, removes, wipes, upgrade: false, recovers: false }));
     Row { bounds: Bounds { voters, ..row.bounds }, ..row }
@@ -177,8 +181,9 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Checks that every node state with stored snapshots also exists with implicit ones. The reverse need not hold: with implicit
-    /// snapshots, a node may restart without a snapshot that it must have had.
+    /// Checks that every node state with stored snapshots also exists with implicit ones. The
+    /// reverse need not hold: with implicit snapshots, a node may restart without a snapshot that
+    /// it must have had.
     fn compare_snapshots(&mut self, bounds: Bounds) -> Result<(), String> {
         let form = |snapshots| (Bounds { snapshots, ..bounds }, Network::Rpc);
         let deferred =
@@ -201,7 +206,8 @@ impl Run<'_> {
         self.add_example(bounds, &stored, &deferred)
     }
 
-    /// Adds the shortest path to a node state that `one` reaches and `other` does not, if there is one.
+    /// Adds the shortest path to a node state that `one` reaches and `other` does not, if there is
+    /// one.
     fn add_example(&mut self, bounds: Bounds, one: &Form, other: &Form) -> Result<(), String> {
         if one.beyond(other) == 0 {
             return Ok(());

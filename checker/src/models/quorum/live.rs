@@ -31,7 +31,8 @@ struct LiveQuorumFlags {
     /// Number of voters to remove, starting with the first node.
     #[arg(long, value_name = "N", default_value_t = 0, requires = "voters")]
     removes: u8,
-    /// Maximum number of faults of all kinds: a disconnected link or node, a crash, a lost response, a timer that expires too early.
+    /// Maximum number of faults of all kinds: a disconnected link or node, a crash, a lost
+    /// response, a timer that expires too early.
     #[arg(long, value_name = "N", default_value_t = 1)]
     faults: u8,
     /// Number of values that clients propose.

@@ -31,11 +31,12 @@ pub(super) const MODEL: Model = Model {
 struct QuorumFlags {
     #[command(flatten)]
     bounds: BoundsFlags,
-    /// Representation of messages: rpc, slots, late-slots, set or whole-set. All others reach the same node states as `rpc`, but with many
-    /// more states.
+    /// Representation of messages: rpc, slots, late-slots, set or whole-set. All others reach the
+    /// same node states as `rpc`, but with many more states.
     #[arg(long, value_name = "FORM", value_parser = variant::<Network>, default_value = "rpc")]
     network: Network,
-    /// With --mutant, end at the first step that breaks a rule of the proof (`StepsAreProved`). Without mutants, this is always checked.
+    /// With --mutant, end at the first step that breaks a rule of the proof (`StepsAreProved`).
+    /// Without mutants, this is always checked.
     #[arg(long)]
     rules: bool,
 }

@@ -10,11 +10,14 @@ const RESET: &str = "auto.offset.reset";
 /// The configuration of a consumer. The defaults are those of Kafka.
 #[derive(Clone, Debug)]
 pub struct ConsumerOptions {
-    /// The position in partitions without a committed offset: `auto.offset.reset`. `None` results in an error.
+    /// The position in partitions without a committed offset: `auto.offset.reset`. `None` results
+    /// in an error.
     pub reset: Option<Start>,
-    /// Whether records of open and aborted transactions are omitted: `isolation.level=read_committed`.
+    /// Whether records of open and aborted transactions are omitted:
+    /// `isolation.level=read_committed`.
     pub read_committed: bool,
-    /// Maximum time for which a leader holds a request until it has `min_bytes`: `fetch.max.wait.ms`.
+    /// Maximum time for which a leader holds a request until it has `min_bytes`:
+    /// `fetch.max.wait.ms`.
     pub max_wait: Duration,
     /// Minimum size of a response in bytes: `fetch.min.bytes`.
     pub min_bytes: i32,
@@ -24,7 +27,8 @@ pub struct ConsumerOptions {
     pub max_partition_bytes: i32,
     /// Whether the checksums of batches are checked: `check.crcs`.
     pub checks_crc: bool,
-    /// The interval at which a member of a group commits its positions: `enable.auto.commit`, `auto.commit.interval.ms`.
+    /// The interval at which a member of a group commits its positions: `enable.auto.commit`,
+    /// `auto.commit.interval.ms`.
     pub auto_commit: Option<Duration>,
     /// Interval at which the consumer looks for new partitions: `metadata.max.age.ms`.
     pub metadata_max_age: Duration,
@@ -74,7 +78,8 @@ pub struct GroupOptions {
     pub instance_id: Option<String>,
     /// `group.protocol`.
     pub protocol: GroupProtocol,
-    /// The coordinator removes a member that sends no heartbeat for this time: `session.timeout.ms`.
+    /// The coordinator removes a member that sends no heartbeat for this time:
+    /// `session.timeout.ms`.
     pub session_timeout: Duration,
     /// `heartbeat.interval.ms`. With [`GroupProtocol::Consumer`], the coordinator decides.
     pub heartbeat_interval: Duration,

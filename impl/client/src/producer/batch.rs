@@ -32,7 +32,8 @@ impl Identity {
     pub(super) const NONE: Self = Self { id: -1, epoch: -1, is_transactional: false };
 }
 
-/// A batch to which records are added. Each record has a tag, which the producer returns when the record is delivered.
+/// A batch to which records are added. Each record has a tag, which the producer returns when the
+/// record is delivered.
 #[derive(Debug)]
 pub(super) struct Batch<T> {
     /// The header and the records, until the batch is encoded.

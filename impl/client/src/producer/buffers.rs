@@ -62,7 +62,8 @@ impl<T> Buffers<T> {
         self.reserved == 0
     }
 
-    /// Returns whether there is memory for a record. A record that exceeds the limit by itself needs all of it.
+    /// Returns whether there is memory for a record. A record that exceeds the limit by itself
+    /// needs all of it.
     pub(super) fn has_memory(&self, size: usize, options: &ProducerOptions) -> bool {
         self.reserved == 0 || self.reserved + size <= options.buffer_memory
     }
@@ -121,7 +122,8 @@ impl<T> Buffers<T> {
         is_new
     }
 
-    /// Removes the next batch of a partition that is due. Otherwise, sets `due` to the time at which one will be, if that is earlier.
+    /// Removes the next batch of a partition that is due. Otherwise, sets `due` to the time at
+    /// which one will be, if that is earlier.
     pub(super) fn take(
         &mut self,
         partition: usize,

@@ -23,10 +23,12 @@ pub use options::ProducerOptions;
 use sender::Sender;
 use transaction::Transactions;
 
-/// Writes records to a topic. It sends batches in the background, several at a time, and repeats those that fail for a moment.
+/// Writes records to a topic. It sends batches in the background, several at a time, and repeats
+/// those that fail for a moment.
 ///
-/// Each record has a tag, which is returned when the record is delivered. [`Producer::flush`] waits for that; records that are not delivered
-/// are lost when the producer is dropped. Several producers can share a client.
+/// Each record has a tag, which is returned when the record is delivered. [`Producer::flush`] waits
+/// for that; records that are not delivered are lost when the producer is dropped. Several
+/// producers can share a client.
 #[derive(Debug)]
 pub struct Producer<T> {
     shared: Arc<Shared<T>>,
@@ -118,7 +120,8 @@ struct Shared<T> {
 type OnDelivery<T> = Box<dyn Fn(Delivery<T>) + Send + Sync>;
 
 impl<T: Send + 'static> Producer<T> {
-    /// Waits until the topic exists and returns a producer. `on_delivery` is called for each batch, on another task.
+    /// Waits until the topic exists and returns a producer. `on_delivery` is called for each batch,
+    /// on another task.
     pub async fn open(
         client: Arc<Client>,
         topic: &str,
@@ -220,9 +223,11 @@ impl<T: Send + 'static> Producer<T> {
         }
     }
 
-    /// Delivers all records, and commits their transaction if the producer has a transactional id. The next record begins a new one.
+    /// Delivers all records, and commits their transaction if the producer has a transactional id.
+    /// The next record begins a new one.
     ///
-    /// If a record is not delivered, the transaction is aborted, and the producer commits no further ones.
+    /// If a record is not delivered, the transaction is aborted, and the producer commits no
+    /// further ones.
     pub async fn commit(&self) -> Result<(), ProduceError> {
         self.flush().await;
         match &self.shared.transactions {

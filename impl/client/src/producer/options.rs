@@ -7,14 +7,15 @@ use kraftig_wire::batch::Compression;
 use crate::options::parse;
 use crate::{InvalidOption, Options, Properties};
 
-/// The configuration of a producer. The defaults are those of Kafka. `request.timeout.ms` and the delays between attempts are those of the
-/// client.
+/// The configuration of a producer. The defaults are those of Kafka. `request.timeout.ms` and the
+/// delays between attempts are those of the client.
 #[derive(Clone, Debug)]
 pub struct ProducerOptions {
-    /// Whether a leader acknowledges records only when all in-sync replicas have them: `acks=all`. With `acks=0`, the producer waits for the
-    /// leader, as with `acks=1`.
+    /// Whether a leader acknowledges records only when all in-sync replicas have them: `acks=all`.
+    /// With `acks=0`, the producer waits for the leader, as with `acks=1`.
     pub acks_all: bool,
-    /// Whether records are written once and in order, even if requests are repeated: `enable.idempotence`.
+    /// Whether records are written once and in order, even if requests are repeated:
+    /// `enable.idempotence`.
     pub is_idempotent: bool,
     /// Delay of a batch that is not full: `linger.ms`.
     pub linger: Duration,
@@ -22,7 +23,8 @@ pub struct ProducerOptions {
     pub batch_size: usize,
     /// Maximum size of all records that are not delivered yet in bytes: `buffer.memory`.
     pub buffer_memory: usize,
-    /// The codec and its level: `compression.type`, `compression.gzip.level`, `compression.zstd.level`.
+    /// The codec and its level: `compression.type`, `compression.gzip.level`,
+    /// `compression.zstd.level`.
     pub compression: (Compression, Option<i32>),
     /// Maximum number of further attempts for each batch: `retries`.
     pub retries: u32,
@@ -32,13 +34,15 @@ pub struct ProducerOptions {
     pub max_block: Duration,
     /// Maximum size of a request in bytes: `max.request.size`.
     pub max_request_size: usize,
-    /// Maximum number of unacknowledged batches of a partition: `max.in.flight.requests.per.connection`.
+    /// Maximum number of unacknowledged batches of a partition:
+    /// `max.in.flight.requests.per.connection`.
     pub max_in_flight: usize,
     /// Whether a record's key has no influence on its partition: `partitioner.ignore.keys`.
     pub ignores_keys: bool,
     /// Interval at which the producer looks for new partitions: `metadata.max.age.ms`.
     pub metadata_max_age: Duration,
-    /// `transactional.id`. With it, all records belong to transactions, which [`Producer::commit`](super::Producer::commit) ends.
+    /// `transactional.id`. With it, all records belong to transactions, which
+    /// [`Producer::commit`](super::Producer::commit) ends.
     pub transactional_id: Option<String>,
     /// Time after which the coordinator aborts a transaction: `transaction.timeout.ms`.
     pub transaction_timeout: Duration,

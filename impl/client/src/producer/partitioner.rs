@@ -1,4 +1,5 @@
-//! Kafka's default partitioner: records with the same key belong to the same partition, and others are distributed evenly.
+//! Kafka's default partitioner: records with the same key belong to the same partition, and others
+//! are distributed evenly.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
@@ -25,7 +26,8 @@ fn murmur2(data: &[u8]) -> u32 {
     hash ^ (hash >> 15)
 }
 
-/// The partition for records without a key. It changes after `batch.size` bytes, so that batches become full (KIP-794).
+/// The partition for records without a key. It changes after `batch.size` bytes, so that batches
+/// become full (KIP-794).
 #[derive(Debug, Default)]
 pub(super) struct Sticky {
     partition: Option<usize>,

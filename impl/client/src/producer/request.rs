@@ -12,7 +12,8 @@ use super::transaction::{TransactionalProduce, Transactions, UpTo};
 use crate::attempts::Attempts;
 use crate::{Client, Error, Options, To, check};
 
-/// Delay before a request is repeated while the coordinator ends the previous transaction, as in Kafka.
+/// Delay before a request is repeated while the coordinator ends the previous transaction, as in
+/// Kafka.
 const COORDINATOR_BACKOFF: Duration = Duration::from_millis(20);
 
 /// How a request has ended.

@@ -1,7 +1,7 @@
 //! The requests of a transactional producer to its coordinator.
 //!
-//! The producer adds each partition to its transaction before it writes to it. Brokers of all releases support this protocol, while the
-//! later one (KIP-890) depends on `transaction.version`.
+//! The producer adds each partition to its transaction before it writes to it. Brokers of all
+//! releases support this protocol, while the later one (KIP-890) depends on `transaction.version`.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -64,12 +64,14 @@ pub(super) struct Transactions {
 #[derive(Debug, Default)]
 struct Open {
     partitions: BTreeSet<i32>,
-    /// The first error of a record. It remains, because later records of the partition lack a sequence number that its leader accepts.
+    /// The first error of a record. It remains, because later records of the partition lack a
+    /// sequence number that its leader accepts.
     error: Option<ProduceError>,
 }
 
 impl Transactions {
-    /// Requests the producer id. This fences earlier producers with the same transactional id, and aborts their open transaction.
+    /// Requests the producer id. This fences earlier producers with the same transactional id, and
+    /// aborts their open transaction.
     pub(super) async fn init(
         client: Arc<Client>,
         id: Str,
@@ -127,7 +129,8 @@ impl Transactions {
         self.open().error.clone().map_or(Ok(()), Err)
     }
 
-    /// Commits the current transaction. If a record has failed, aborts it and returns the record's error.
+    /// Commits the current transaction. If a record has failed, aborts it and returns the record's
+    /// error.
     pub(super) async fn commit(&self) -> Result<(), ProduceError> {
         let error = self.open().error.clone();
         let mut ended = Ok(());

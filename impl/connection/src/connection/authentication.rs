@@ -14,7 +14,8 @@ use tokio::time::Instant;
 
 use super::{ClientError, PendingRequest, SharedSecurity, Writer, decode_response};
 
-/// The version of `SaslHandshake` requests. Tokens are sent in `SaslAuthenticate` requests after it.
+/// The version of `SaslHandshake` requests. Tokens are sent in `SaslAuthenticate` requests after
+/// it.
 const HANDSHAKE_VERSION: i16 = 1;
 /// The version of `SaslAuthenticate` requests, whose response has the lifetime of the session.
 const AUTHENTICATE_VERSION: i16 = 1;
@@ -23,8 +24,8 @@ const CORRELATION_ID: i32 = i32::MAX;
 /// The minimum time between two authentications that servers permit.
 const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Authenticates the connection if it uses SASL. Returns when this has to be repeated, or `None` if the session has no time limit. No other request may be
-/// sent meanwhile.
+/// Authenticates the connection if it uses SASL. Returns when this has to be repeated, or `None` if
+/// the session has no time limit. No other request may be sent meanwhile.
 pub(super) async fn authenticate<W: AsyncWrite + Unpin>(
     writer: &mut Writer<'_, W>,
     security: &SharedSecurity,
@@ -75,8 +76,8 @@ fn check_handshake(response: &SaslHandshakeResponse, login: &Login) -> Result<()
     Err(ClientError::Authentication(reason))
 }
 
-/// Returns the time of the next authentication: after 85 to 95 % of the session's lifetime, so that many connections do not authenticate at
-/// the same time.
+/// Returns the time of the next authentication: after 85 to 95 % of the session's lifetime, so that
+/// many connections do not authenticate at the same time.
 fn renewal(began: Instant, lifetime_ms: i64) -> Option<Instant> {
     let lifetime_ms = u64::try_from(lifetime_ms).ok().filter(|ms| *ms > 0)?;
     let percent = 85 + u64::from(getrandom::u32().unwrap_or_default() % 11);

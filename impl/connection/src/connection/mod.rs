@@ -1,8 +1,9 @@
 //! A connection to a node.
 //!
-//! A [`Connection`] is one task around a socket. It reads continuously, so it detects a closed connection at once, even without pending
-//! requests: that is how a node detects that its leader has failed. Several requests may be pending. Responses arrive in the order of the
-//! requests, as Kafka's do, and each must have its request's correlation id.
+//! A [`Connection`] is one task around a socket. It reads continuously, so it detects a closed
+//! connection at once, even without pending requests: that is how a node detects that its leader
+//! has failed. Several requests may be pending. Responses arrive in the order of the requests, as
+//! Kafka's do, and each must have its request's correlation id.
 
 mod authentication;
 
@@ -33,18 +34,21 @@ use authentication::authenticate;
 
 /// Maximum number of queued requests. Further senders wait.
 const QUEUE: usize = 64;
-/// Maximum size of the buffer that is allocated for a response before its bytes arrive. Above, the buffer grows with the received bytes.
+/// Maximum size of the buffer that is allocated for a response before its bytes arrive. Above, the
+/// buffer grows with the received bytes.
 const UNPROVEN_BYTES: usize = 64 << 10;
 /// The version of `ApiVersions` requests. All releases since Kafka 2.4 support it.
 const API_VERSIONS_VERSION: i16 = 3;
 
-/// A future on the heap. It is compiled once, while an `async fn` is compiled again for each crate and each generic function that awaits it.
+/// A future on the heap. It is compiled once, while an `async fn` is compiled again for each crate
+/// and each generic function that awaits it.
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A connection to a node whose API versions are known. Dropping it closes the connection.
 ///
-/// Do not reuse it after an error of [`send`](Self::send) other than [`ClientError::Encode`] and [`ClientError::NotServed`], or after a
-/// request has timed out: later responses would be delayed as well.
+/// Do not reuse it after an error of [`send`](Self::send) other than [`ClientError::Encode`] and
+/// [`ClientError::NotServed`], or after a request has timed out: later responses would be delayed
+/// as well.
 #[derive(Debug)]
 pub struct Connection {
     outgoing: mpsc::Sender<Outgoing>,
@@ -73,14 +77,16 @@ struct Outgoing {
     request: PendingRequest,
 }
 
-/// A request without a response yet. `reply` receives the response with its header, but without the length.
+/// A request without a response yet. `reply` receives the response with its header, but without the
+/// length.
 struct PendingRequest {
     correlation_id: i32,
     reply: oneshot::Sender<Bytes>,
 }
 
 impl Connection {
-    /// Connects to the first address of a host that accepts the connection, IPv4 first, and requests the peer's API versions.
+    /// Connects to the first address of a host that accepts the connection, IPv4 first, and
+    /// requests the peer's API versions.
     pub fn open<'a>(
         host: &'a str,
         port: u16,
@@ -126,7 +132,8 @@ impl Connection {
         Err(refused)
     }
 
-    /// Performs the TLS handshake if there is one, and starts the task. `host` is the name that the peer's certificate must have.
+    /// Performs the TLS handshake if there is one, and starts the task. `host` is the name that the
+    /// peer's certificate must have.
     async fn over(
         stream: TcpStream,
         host: &str,
@@ -187,7 +194,8 @@ impl Connection {
         common.map(|api| api.max_version).ok_or(ClientError::NotServed(R::NAME))
     }
 
-    /// Sends a request in the newest version that both sides support, and waits for its response without a timeout.
+    /// Sends a request in the newest version that both sides support, and waits for its response
+    /// without a timeout.
     pub async fn send<R: Request>(&self, request: &R) -> Result<R::Response, ClientError> {
         self.send_version(self.version::<R>()?, request).await
     }
@@ -219,7 +227,8 @@ impl Connection {
         })
     }
 
-    /// Waits until the connection has ended, and returns the reason. The peer may close it at any time.
+    /// Waits until the connection has ended, and returns the reason. The peer may close it at any
+    /// time.
     pub async fn closed(&self) -> ClientError {
         self.outgoing.closed().await;
         self.end_reason()
@@ -280,7 +289,8 @@ impl Session {
                 written = written.as_mut() => written.err().unwrap_or(ClientError::Closed),
             }
         };
-        // Stored before the end becomes visible: dropping `in_flight` fails the requests, and the queue closes.
+        // Stored before the end becomes visible: dropping `in_flight` fails the requests, and the
+        // queue closes.
         let _ = self.ended.set(reason);
         drop((in_flight, self.queue));
     }

@@ -75,8 +75,9 @@ impl Filter {
         Ok(true)
     }
 
-    /// Filters a batch. Also returns the aborted transaction that its marker ended, if some of that transaction's batches were retained
-    /// until now. With `keep_empty`, the batch is retained even if none of its records are.
+    /// Filters a batch. Also returns the aborted transaction that its marker ended, if some of that
+    /// transaction's batches were retained until now. With `keep_empty`, the batch is retained even
+    /// if none of its records are.
     pub(super) fn pass(
         &mut self,
         stored: &StoredBatch,

@@ -1,9 +1,11 @@
 //! Compaction (`cleanup.policy=compact`): retains only the last record of each key.
 //!
-//! A log consists of a clean part, which was compacted before, and a dirty part after it. Compaction reads the keys of the dirty part into
-//! memory. Then it rewrites all segments up to the end of the dirty part, a few at a time, and replaces the old ones. It needs the log only
-//! briefly: [`Log::compaction`] returns the segments, [`Log::replace`] adds a new segment, and [`Replacement::finish`] renames the files.
-//! What is compacted, when, and which records are retained is as in Kafka 4.2.
+//! A log consists of a clean part, which was compacted before, and a dirty part after it.
+//! Compaction reads the keys of the dirty part into memory. Then it rewrites all segments up to the
+//! end of the dirty part, a few at a time, and replaces the old ones. It needs the log only
+//! briefly: [`Log::compaction`] returns the segments, [`Log::replace`] adds a new segment, and
+//! [`Replacement::finish`] renames the files. What is compacted, when, and which records are
+//! retained is as in Kafka 4.2.
 
 mod filter;
 mod offset_map;
@@ -20,14 +22,16 @@ use crate::read::Headers;
 pub use replace::Replacement;
 pub use run::{Compacted, Compaction, Pace, Resources};
 
-/// When a log is compacted, and how long its tombstones are retained. The fields are Kafka's topic configurations of the same names.
+/// When a log is compacted, and how long its tombstones are retained. The fields are Kafka's topic
+/// configurations of the same names.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CompactionConfig {
     /// `min.cleanable.dirty.ratio`.
     pub min_cleanable_dirty_ratio: f64,
     /// `min.compaction.lag.ms`: segments with a more recent record are not compacted.
     pub min_compaction_lag_ms: i64,
-    /// `max.compaction.lag.ms`: a segment whose first record is older is compacted regardless of the dirty ratio.
+    /// `max.compaction.lag.ms`: a segment whose first record is older is compacted regardless of
+    /// the dirty ratio.
     pub max_compaction_lag_ms: i64,
     /// `delete.retention.ms`: how long a tombstone is retained after its first compaction.
     pub delete_retention_ms: i64,
@@ -80,8 +84,9 @@ impl Dirty {
 }
 
 impl Log {
-    /// Returns the dirty part of a log that is compacted up to `compacted_to`. It excludes the active segment, everything from the last
-    /// stable offset on, and everything that is not flushed: otherwise a record could be removed because of a later one that a power loss
+    /// Returns the dirty part of a log that is compacted up to `compacted_to`. It excludes the
+    /// active segment, everything from the last stable offset on, and everything that is not
+    /// flushed: otherwise a record could be removed because of a later one that a power loss
     /// deletes.
     pub fn dirty(
         &mut self,

@@ -1,12 +1,12 @@
 //! A map from keys to their last offsets in bounded memory: it stores a 128-bit hash of each key.
 //!
-//! If two keys had the same hash, the older record would be lost. The hash is therefore `SipHash` with random keys for each map, so that
-//! collisions cannot be computed in advance.
+//! If two keys had the same hash, the older record would be lost. The hash is therefore `SipHash`
+//! with random keys for each map, so that collisions cannot be computed in advance.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
 
-/// The 128-bit hash of a key, then its offset plus 1, or 0 if the entry is free. This is an array because the operating system then
-/// allocates its zeroed memory only on the first write.
+/// The 128-bit hash of a key, then its offset plus 1, or 0 if the entry is free. This is an array
+/// because the operating system then allocates its zeroed memory only on the first write.
 type Entry = [u64; 3];
 
 const ENTRY: usize = size_of::<Entry>();
@@ -21,7 +21,8 @@ pub(super) struct OffsetMap {
 }
 
 impl OffsetMap {
-    /// Creates a map of at most `bytes` bytes, filled up to `load_factor`, and no larger than `keys` keys need.
+    /// Creates a map of at most `bytes` bytes, filled up to `load_factor`, and no larger than
+    /// `keys` keys need.
     #[expect(clippy::cast_precision_loss, reason = "a few entries more or less do not matter")]
     pub(super) fn new(bytes: usize, load_factor: f64, keys: usize) -> Self {
         // A search ends at a free entry, so there must be one.
@@ -62,7 +63,8 @@ impl OffsetMap {
         }
     }
 
-    /// Sets the offset of `key`, which must be larger than all others. Returns `false` if the map is full.
+    /// Sets the offset of `key`, which must be larger than all others. Returns `false` if the map
+    /// is full.
     pub(super) fn put(&mut self, key: &[u8], offset: i64) -> bool {
         let (index, [high, low]) = self.find(key);
         if self.entries[index][2] == 0 {

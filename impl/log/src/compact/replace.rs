@@ -1,5 +1,5 @@
-//! Replaces segments by the compacted one. The file names, which are Kafka's, show how far an interrupted replacement got: see
-//! [`leftovers`](crate::leftovers).
+//! Replaces segments by the compacted one. The file names, which are Kafka's, show how far an
+//! interrupted replacement got: see [`leftovers`](crate::leftovers).
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -44,7 +44,8 @@ impl Step {
 const SWAP: &str = ".swap";
 
 impl Replacement {
-    /// `old` contains the base offsets of the replaced segments, `snapshots` those of producer snapshots that are not needed any more.
+    /// `old` contains the base offsets of the replaced segments, `snapshots` those of producer
+    /// snapshots that are not needed any more.
     fn new(directory: &Path, new: &Compacted, snapshots: &[i64]) -> Self {
         let base = new.segment.base;
         let mut names: Vec<PathBuf> = files(directory, base).into();
@@ -64,7 +65,8 @@ impl Replacement {
         let snapshot = |base: &i64| Step::Remove(directory.join(producers::snapshot_name(*base)));
         steps.extend(snapshots.iter().map(snapshot));
         steps.push_back(flush());
-        // The log is renamed first: an index without the suffix beside a log with it would be mistaken for an old one.
+        // The log is renamed first: an index without the suffix beside a log with it would be
+        // mistaken for an old one.
         let mut places = names.iter().map(|name| Step::Rename(marked(name, SWAP), name.clone()));
         steps.extend(places.next());
         steps.push_back(flush());
@@ -73,8 +75,9 @@ impl Replacement {
         Self { base, steps: Mutex::new(steps) }
     }
 
-    /// Renames the new segment's files and removes the old ones, durably. Needs no lock on the log. After an error the next call continues
-    /// where this one stopped. If the disk has failed, stop using the log directory.
+    /// Renames the new segment's files and removes the old ones, durably. Needs no lock on the log.
+    /// After an error the next call continues where this one stopped. If the disk has failed, stop
+    /// using the log directory.
     pub fn finish(&self) -> Result<(), DiskError> {
         let mut steps = self.steps.lock().unwrap_or_else(PoisonError::into_inner);
         while let Some(step) = steps.front() {
@@ -93,8 +96,9 @@ impl Compacted {
 }
 
 impl Log {
-    /// Replaces segments by a new one for all readers. Existing slices of the old segments remain readable. [`Replacement::finish`] renames
-    /// the files. Returns `None` and drops the new segment if the log was truncated in the meantime.
+    /// Replaces segments by a new one for all readers. Existing slices of the old segments remain
+    /// readable. [`Replacement::finish`] renames the files. Returns `None` and drops the new
+    /// segment if the log was truncated in the meantime.
     pub fn replace(&mut self, new: Compacted) -> Result<Option<Arc<Replacement>>, LogError> {
         self.settle()?;
         let base = new.segment.base;
@@ -124,7 +128,8 @@ impl Log {
         Ok(Some(replacement))
     }
 
-    /// Completes a pending replacement and uses its files. Must be called before any operation that uses file names of complete segments.
+    /// Completes a pending replacement and uses its files. Must be called before any operation that
+    /// uses file names of complete segments.
     pub fn settle(&mut self) -> Result<(), DiskError> {
         let Some(replacement) = &self.replacement else {
             return Ok(());

@@ -1,4 +1,5 @@
-//! Runs a compaction, from reading the keys of the dirty part to writing the last new segment. It does not need the log.
+//! Runs a compaction, from reading the keys of the dirty part to writing the last new segment. It
+//! does not need the log.
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -23,7 +24,8 @@ use crate::transactions::{AbortedTransaction, Marker};
 /// Limits of a compaction.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Resources {
-    /// Maximum size of the key map in bytes. If that is not sufficient, a later compaction continues.
+    /// Maximum size of the key map in bytes. If that is not sufficient, a later compaction
+    /// continues.
     pub key_bytes: usize,
     /// The fraction of the key map that may be used. Larger values make it slower.
     pub load_factor: f64,
@@ -31,7 +33,8 @@ pub struct Resources {
     pub buffer_bytes: usize,
 }
 
-/// Called with the number of bytes read or written. It may block to limit the rate. Returning `false` stops the compaction.
+/// Called with the number of bytes read or written. It may block to limit the rate. Returning
+/// `false` stops the compaction.
 pub type Pace<'a> = &'a mut dyn FnMut(usize) -> bool;
 
 pub(super) fn keep_pace(pace: Pace<'_>, bytes: usize) -> Result<(), CompactionError> {
@@ -127,7 +130,8 @@ impl Compaction {
         self.filter.up_to + 1
     }
 
-    /// Writes the next new segment, for [`Log::replace`]. Returns `None` if the compaction is complete. Calls `pace` repeatedly.
+    /// Writes the next new segment, for [`Log::replace`]. Returns `None` if the compaction is
+    /// complete. Calls `pace` repeatedly.
     pub fn next_segment(&mut self, pace: Pace<'_>) -> Result<Option<Compacted>, CompactionError> {
         if !self.has_keys {
             self.read_keys(pace)?;
@@ -143,7 +147,8 @@ impl Compaction {
             };
             let written = self.write(&sources, last, pace);
             if written.is_err() {
-                // An incomplete segment would waste space on a full disk. If it cannot be removed, the next compaction overwrites it.
+                // An incomplete segment would waste space on a full disk. If it cannot be removed,
+                // the next compaction overwrites it.
                 let _ = NewSegment::remove(&self.directory, first.base);
             }
             let Some((segment, aborted)) = written? else {
@@ -159,7 +164,8 @@ impl Compaction {
         }
     }
 
-    /// Iterates over the batches of a segment from `position` on. A segment that was deleted in the meantime has none.
+    /// Iterates over the batches of a segment from `position` on. A segment that was deleted in the
+    /// meantime has none.
     fn batches(
         &self,
         source: &Source,
@@ -250,8 +256,9 @@ impl Compaction {
         group
     }
 
-    /// Writes the retained records of a group, whose last batch is in the segment at `last`. Also returns the aborted transactions to
-    /// retain. Returns `None` if the group is a single, unchanged segment.
+    /// Writes the retained records of a group, whose last batch is in the segment at `last`. Also
+    /// returns the aborted transactions to retain. Returns `None` if the group is a single,
+    /// unchanged segment.
     fn write(
         &mut self,
         group: &[Source],
@@ -265,8 +272,9 @@ impl Compaction {
             for batch in self.batches(source, 0)?.into_iter().flatten() {
                 let batch = batch?;
                 keep_pace(pace, batch.bytes.len())?;
-                // The last batch is retained even without records. Its offsets show where the new segment ends: the recovery of an
-                // interrupted replacement removes the old segments up to there.
+                // The last batch is retained even without records. Its offsets show where the new
+                // segment ends: the recovery of an interrupted replacement removes the old segments
+                // up to there.
                 let ends = batch.position + batch.bytes.len() as u64;
                 let is_last = index == last && ends == u64::from(source.size);
                 let passed = self.filter.pass(&batch, is_last);

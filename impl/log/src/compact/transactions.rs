@@ -1,5 +1,5 @@
-//! Decides which batches of transactions can be removed: those of an aborted transaction immediately, a marker once no batch of its
-//! transaction remains.
+//! Decides which batches of transactions can be removed: those of an aborted transaction
+//! immediately, a marker once no batch of its transaction remains.
 
 use std::collections::{HashMap, HashSet};
 
@@ -45,8 +45,8 @@ impl Passed {
         false
     }
 
-    /// Processes a control batch, or `None` if its marker was removed before. Returns whether no batch of its transaction remains, and the
-    /// transaction if it was aborted and some do.
+    /// Processes a control batch, or `None` if its marker was removed before. Returns whether no
+    /// batch of its transaction remains, and the transaction if it was aborted and some do.
     pub(super) fn control(
         &mut self,
         batch: &BatchHeader,

@@ -17,7 +17,8 @@ use crate::transactions::{self, AbortedTransaction};
 /// The suffix of incomplete files.
 pub(super) const CLEANED: &str = ".cleaned";
 
-/// Disk space in bytes to leave free for other uses, or the size of the new segment if that is smaller.
+/// Disk space in bytes to leave free for other uses, or the size of the new segment if that is
+/// smaller.
 const MIN_FREE_BYTES: u64 = 64 << 20;
 
 /// A segment that is being written.
@@ -87,8 +88,9 @@ impl NewSegment {
         Ok(())
     }
 
-    /// Fails if the disk has too little space for the segment to grow to `size` bytes. The old segments are removed only after the new one
-    /// is complete, and other writes must not fail because of a full disk until then.
+    /// Fails if the disk has too little space for the segment to grow to `size` bytes. The old
+    /// segments are removed only after the new one is complete, and other writes must not fail
+    /// because of a full disk until then.
     fn check_disk_space(&self, size: u64) -> Result<(), DiskError> {
         let path = self.file.path();
         let free = disk::room(path)?;
@@ -100,8 +102,8 @@ impl NewSegment {
         Err(DiskError { action: "write", path: path.to_path_buf(), source })
     }
 
-    /// Writes the indexes and flushes the segment with its file names. The indexes stay in memory, because the files are about to be
-    /// renamed.
+    /// Writes the indexes and flushes the segment with its file names. The indexes stay in memory,
+    /// because the files are about to be renamed.
     pub(super) fn complete(
         mut self,
         directory: &Path,

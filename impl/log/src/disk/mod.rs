@@ -1,5 +1,6 @@
-//! The interface to the file system. This crate creates, reads, writes, flushes, renames and removes every file through this module, so
-//! that tests can replace the disk by one that loses data at a power loss (`simulated`).
+//! The interface to the file system. This crate creates, reads, writes, flushes, renames and
+//! removes every file through this module, so that tests can replace the disk by one that loses
+//! data at a power loss (`simulated`).
 
 mod real;
 #[cfg(feature = "simulated-disk")]
@@ -35,8 +36,8 @@ impl DiskError {
         self.source.kind() == io::ErrorKind::NotFound
     }
 
-    /// Returns whether the disk was full. The existing data is unchanged. This is never true for a failed flush, after which the state of
-    /// the data is unknown.
+    /// Returns whether the disk was full. The existing data is unchanged. This is never true for a
+    /// failed flush, after which the state of the data is unknown.
     pub fn is_out_of_room(&self) -> bool {
         use io::ErrorKind::{QuotaExceeded, StorageFull};
         self.action != FLUSH && matches!(self.source.kind(), StorageFull | QuotaExceeded)
@@ -79,7 +80,8 @@ impl File {
         at("read the length of", &self.path, self.inner.metadata().map(|m| m.len()))
     }
 
-    /// Reads at `position` until `buffer` is full or the file ends. Returns the number of bytes read.
+    /// Reads at `position` until `buffer` is full or the file ends. Returns the number of bytes
+    /// read.
     pub fn read_at(&self, buffer: &mut [u8], position: u64) -> Result<usize> {
         let mut read = 0;
         while read < buffer.len() {
@@ -175,8 +177,8 @@ pub fn modified_ms(path: &Path) -> Result<i64> {
     Ok(modified.duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64))
 }
 
-/// Returns the free space in bytes of the file system that contains `path`: 0 if it cannot store more files, `u64::MAX` if it does not
-/// report its size.
+/// Returns the free space in bytes of the file system that contains `path`: 0 if it cannot store
+/// more files, `u64::MAX` if it does not report its size.
 pub fn room(path: &Path) -> Result<u64> {
     at("look for the room left at", path, device::room(path))
 }
@@ -191,7 +193,8 @@ pub fn canonical(path: &Path) -> Result<PathBuf> {
     at("open", path, device::canonical(path))
 }
 
-/// Replaces the content of `path` by `bytes`, atomically and durably: writes and flushes `path.tmp`, renames it and flushes the directory.
+/// Replaces the content of `path` by `bytes`, atomically and durably: writes and flushes
+/// `path.tmp`, renames it and flushes the directory.
 pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
     let temporary = temporary(path);
     let file = create(&temporary)?;
@@ -201,8 +204,9 @@ pub fn replace(path: &Path, bytes: &[u8]) -> Result<()> {
     sync_parent(path)
 }
 
-/// As [`replace`], but retains the old file as `path.tmp`, which the next call overwrites. A small file can then be replaced even when the
-/// disk is full. If the old file could not be retained, space is reserved again if there is any.
+/// As [`replace`], but retains the old file as `path.tmp`, which the next call overwrites. A small
+/// file can then be replaced even when the disk is full. If the old file could not be retained,
+/// space is reserved again if there is any.
 pub fn replace_in_turn(path: &Path, bytes: &[u8]) -> Result<()> {
     let temporary = temporary(path);
     let file = open_or_create(&temporary)?;
@@ -289,7 +293,8 @@ pub fn sync_dir(path: &Path) -> Result<()> {
     at(FLUSH, path, device::sync_dir(path))
 }
 
-/// Returns the sorted names in a directory. Names that are not UTF-8 are omitted, as Kafka has none.
+/// Returns the sorted names in a directory. Names that are not UTF-8 are omitted, as Kafka has
+/// none.
 pub fn list(path: &Path) -> Result<Vec<String>> {
     let names = at("list", path, device::list(path))?;
     let mut names: Vec<_> = names.into_iter().filter_map(|name| name.into_string().ok()).collect();

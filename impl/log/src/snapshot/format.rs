@@ -1,5 +1,6 @@
-//! The content of a snapshot file (KIP-630): a control batch with the header and, since `kraft.version` 1, the voters (KIP-853); the
-//! records; a control batch with the footer. Offsets in the file start at 0. Every batch has the epoch of the snapshot.
+//! The content of a snapshot file (KIP-630): a control batch with the header and, since
+//! `kraft.version` 1, the voters (KIP-853); the records; a control batch with the footer. Offsets
+//! in the file start at 0. Every batch has the epoch of the snapshot.
 
 use bytes::Bytes;
 use kraftig_wire::batch::control::ControlRecord;

@@ -1,7 +1,9 @@
-//! Snapshots of the metadata log (KIP-630), in its directory: `<end offset>-<epoch>.checkpoint`, mode 0400.
+//! Snapshots of the metadata log (KIP-630), in its directory: `<end offset>-<epoch>.checkpoint`,
+//! mode 0400.
 //!
-//! A snapshot is written, or received from a leader, as a `.part` file, which is renamed once it is complete and flushed. A file with the
-//! final name is therefore complete. To delete a snapshot, it is first renamed to `.deleted`. Existing readers can continue.
+//! A snapshot is written, or received from a leader, as a `.part` file, which is renamed once it is
+//! complete and flushed. A file with the final name is therefore complete. To delete a snapshot, it
+//! is first renamed to `.deleted`. Existing readers can continue.
 
 mod format;
 mod part;
@@ -32,8 +34,8 @@ pub enum SnapshotError {
     /// The file could not be read or written.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// The file is not a complete snapshot. If the log still contains the records that it covers, remove it. Otherwise copy the directory
-    /// of another voter.
+    /// The file is not a complete snapshot. If the log still contains the records that it covers,
+    /// remove it. Otherwise copy the directory of another voter.
     #[error("{}: {fault}", .path.display())]
     Content {
         /// The file.
@@ -85,8 +87,8 @@ pub fn remove_retired(directory: &Path, id: SnapshotId) -> Result<(), DiskError>
     disk::remove(&directory.join(format!("{id}{DELETED}")))
 }
 
-/// Removes incomplete and deleted snapshots, and those from before the log start offset. Called when a node starts. Returns the remaining
-/// snapshots, the oldest first.
+/// Removes incomplete and deleted snapshots, and those from before the log start offset. Called
+/// when a node starts. Returns the remaining snapshots, the oldest first.
 pub fn clean(directory: &Path, log_start: Offset) -> Result<Vec<SnapshotId>, DiskError> {
     let mut left = Vec::new();
     let names = match disk::list(directory) {

@@ -54,7 +54,8 @@ impl Part {
         id: SnapshotId,
         maker: Maker,
     ) -> Result<Self, DiskError> {
-        // Kafka uses a random number here. A constant is sufficient, because a snapshot is never created twice at the same time.
+        // Kafka uses a random number here. A constant is sufficient, because a snapshot is never
+        // created twice at the same time.
         let name = format!("{:020}-{:010}-{}.checkpoint{PART}", id.end.0, id.epoch.0, maker as u8);
         let path = directory.join(name);
         disk::remove(&path)?;

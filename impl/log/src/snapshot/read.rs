@@ -46,8 +46,8 @@ impl SnapshotFile {
         Ok(bytes.into())
     }
 
-    /// Returns the header and an iterator over the records. The records are read batch by batch. Only the end of the iterator shows that
-    /// the snapshot is complete.
+    /// Returns the header and an iterator over the records. The records are read batch by batch.
+    /// Only the end of the iterator shows that the snapshot is complete.
     pub fn contents(&self) -> Result<(SnapshotHeader, Contents<'_>), SnapshotError> {
         let mut contents = Contents::new(&self.file, self.len);
         let header = contents.header()?;
@@ -70,7 +70,8 @@ impl<'a> Contents<'a> {
         Self { file, len, position: 0, decoder: Decoder::default(), done: false }
     }
 
-    /// Reads the header, which is the first batch. Records before it are an error, so that none are skipped.
+    /// Reads the header, which is the first batch. Records before it are an error, so that none are
+    /// skipped.
     fn header(&mut self) -> Result<SnapshotHeader, SnapshotError> {
         self.next_batch()?;
         let header = self.decoder.header();

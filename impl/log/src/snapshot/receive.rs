@@ -40,7 +40,8 @@ impl SnapshotReceiver {
         Ok(self.part.append(bytes)?)
     }
 
-    /// Completes the snapshot after the last chunk. Fails and removes the file if it is damaged or incomplete.
+    /// Completes the snapshot after the last chunk. Fails and removes the file if it is damaged or
+    /// incomplete.
     pub fn seal(self) -> Result<SealedSnapshot, SnapshotError> {
         read_to_end(self.part.file())?;
         Ok(self.part.seal()?)

@@ -14,7 +14,8 @@ pub struct SnapshotWriter {
 }
 
 impl SnapshotWriter {
-    /// Starts a snapshot at `now` (ms) in the directory of the metadata log. Returns `None` if it exists.
+    /// Starts a snapshot at `now` (ms) in the directory of the metadata log. Returns `None` if it
+    /// exists.
     pub fn create(
         directory: &Path,
         id: SnapshotId,

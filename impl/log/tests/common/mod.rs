@@ -14,7 +14,8 @@ use tempfile::TempDir;
 
 pub(crate) const TOPIC: TopicId = TopicId(Uuid([7; 16]));
 
-/// Returns a configuration with small segments and indexes, so that a little data fills several of them.
+/// Returns a configuration with small segments and indexes, so that a little data fills several of
+/// them.
 pub(crate) fn small() -> LogConfig {
     LogConfig {
         segment_bytes: 1000,

@@ -1,4 +1,5 @@
-//! Tests compaction: which records are retained, the use of the log in the meantime, and power losses.
+//! Tests compaction: which records are retained, the use of the log in the meantime, and power
+//! losses.
 
 #[path = "../common/mod.rs"]
 mod common;
@@ -272,7 +273,8 @@ fn transactions() {
     let expected = [(0, "a", "before"), (7, "b", "after"), (8, "c", "after")];
     let expected = expected.map(|(o, k, v)| (o, k.to_owned(), Some(v.to_owned())));
     assert_eq!(records(&mut log), expected);
-    // The last batch of each producer is retained without records, and both markers are retained while their transactions may be read.
+    // The last batch of each producer is retained without records, and both markers are retained
+    // while their transactions may be read.
     assert_eq!(offsets(&mut log), [(1, 1), (3, 0), (4, 0), (5, 1), (6, 1), (7, 1), (8, 1)]);
     let fetched = log.fetch(0, usize::MAX, true, 9).unwrap();
     assert_eq!(log.aborted_transactions(0, &fetched).unwrap().len(), 1);
@@ -382,7 +384,8 @@ fn the_log_goes_on_meanwhile() {
         compaction.next_segment(&mut |_| true).unwrap().unwrap()
     };
 
-    // Reads a slice of an old segment, and appends to the log before the files of the new segment are renamed.
+    // Reads a slice of an old segment, and appends to the log before the files of the new segment
+    // are renamed.
     let old = log.read(0, usize::MAX, true, i64::MAX).unwrap().unwrap();
     let bytes = old.read().unwrap();
     let mut compaction = begin(&mut log);

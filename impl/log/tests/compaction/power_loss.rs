@@ -10,8 +10,8 @@ fn seeds() -> u64 {
     3 * times.unwrap_or(Ok(1)).expect("POWER_LOSS_TIMES is a number")
 }
 
-/// Compacts twice, so that tombstones are removed, too, and cuts the power at every change. Returns the number of changes, or the lost
-/// data.
+/// Compacts twice, so that tombstones are removed, too, and cuts the power at every change. Returns
+/// the number of changes, or the lost data.
 fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
     let path = Path::new("/simulated").join(name);
     let left = Path::new("/simulated").join(format!("{name}-left"));

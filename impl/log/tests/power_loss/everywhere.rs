@@ -16,8 +16,8 @@ pub(crate) struct Counted {
     pub(crate) changes: u64,
 }
 
-/// Cuts the power at every change of a run and checks the recovery with `seeds` different outcomes. If `again` is set, also cuts the power
-/// at every change of the recovery from the first outcome.
+/// Cuts the power at every change of a run and checks the recovery with `seeds` different outcomes.
+/// If `again` is set, also cuts the power at every change of the recovery from the first outcome.
 pub(crate) fn everywhere(
     name: &str,
     kind: Kind,

@@ -1,5 +1,6 @@
-//! Tests a log, its checkpoints and `quorum-state` on a simulated disk: cuts the power at every change of a run, and again at every change
-//! of the recovery. `POWER_LOSS_TIMES=10 cargo test -p kraftig-log --test power_loss` runs ten times as many cases.
+//! Tests a log, its checkpoints and `quorum-state` on a simulated disk: cuts the power at every
+//! change of a run, and again at every change of the recovery.
+//! `POWER_LOSS_TIMES=10 cargo test -p kraftig-log --test power_loss` runs ten times as many cases.
 
 mod everywhere;
 mod expected;
@@ -23,7 +24,8 @@ fn times() -> u64 {
     }
 }
 
-/// Cuts the power at every change of one run and of its recoveries. There must be more than `least` changes.
+/// Cuts the power at every change of one run and of its recoveries. There must be more than `least`
+/// changes.
 fn one_run(name: &str, kind: Kind, steps: &[Step], least: u64) {
     let seeds = 6 * times();
     let counted = everywhere(name, kind, steps, seeds, None, true).unwrap();

@@ -8,7 +8,8 @@ use crate::failure::Failure;
 use crate::store::{Kind, Store, TOPIC};
 
 impl Store<'_> {
-    /// Opens the log after a power loss. All acknowledged data must exist, and no data that was never written.
+    /// Opens the log after a power loss. All acknowledged data must exist, and no data that was
+    /// never written.
     pub(crate) fn recover(&self, expected: &Expected) -> Result<Log, Failure> {
         let mut log = self.open()?;
         let lost = |what: String| Err(Failure::Lost(what));
@@ -28,9 +29,10 @@ impl Store<'_> {
         if expected.replacing == Some(start) && start == end {
             return Ok(log);
         }
-        // Each segment is an entry of its directory, and each entry may be lost while nothing is acknowledged: if a partition created its
-        // second segment before its first flush, only the second may exist. A flush makes all names durable, so acknowledged data is never
-        // before the log start offset.
+        // Each segment is an entry of its directory, and each entry may be lost while nothing is
+        // acknowledged: if a partition created its second segment before its first flush, only the
+        // second may exist. A flush makes all names durable, so acknowledged data is never before
+        // the log start offset.
         let nothing_safe = self.kind == Kind::Partition && expected.flushed <= expected.start;
         let late = start > expected.start && !nothing_safe;
         if late || start < expected.start_in_checkpoint {
@@ -50,8 +52,8 @@ impl Store<'_> {
             let mut all = all.iter().filter(|batch| batch.base >= expected.start);
             match self.kind {
                 Kind::Metadata => found.iter().all(|batch| all.next() == Some(batch)),
-                // A complete segment may be lost although a later one is not, as long as nothing in it is acknowledged: offsets may be
-                // missing in a partition.
+                // A complete segment may be lost although a later one is not, as long as nothing in
+                // it is acknowledged: offsets may be missing in a partition.
                 Kind::Partition => found.iter().all(|batch| all.any(|one| one == batch)),
             }
         };
@@ -68,7 +70,8 @@ impl Store<'_> {
         Ok(log)
     }
 
-    /// Recovers and continues the run: data that is acknowledged after a recovery must be as durable as before.
+    /// Recovers and continues the run: data that is acknowledged after a recovery must be as
+    /// durable as before.
     pub(crate) fn go_on(&self, expected: &mut Expected) -> Result<(), Failure> {
         let mut log = self.recover(expected)?;
         log.assign_topic_id(TOPIC)?;

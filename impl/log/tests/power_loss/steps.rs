@@ -7,15 +7,18 @@ pub(crate) enum Step {
     Flush,
     /// Start the next leader epoch.
     NextEpoch,
-    /// Start with the first leader epoch again, as if the metadata log had been restored from a backup.
+    /// Start with the first leader epoch again, as if the metadata log had been restored from a
+    /// backup.
     FirstEpoch,
     /// Truncate this number of batches.
     Truncate(usize),
     /// Increase the log start offset by this number of batches.
     AdvanceStart(usize),
-    /// Apply retention that keeps this number of batches, as far as complete segments can be deleted.
+    /// Apply retention that keeps this number of batches, as far as complete segments can be
+    /// deleted.
     Expire(usize),
-    /// Increase the log start offset of the metadata log by this number of batches, after a snapshot.
+    /// Increase the log start offset of the metadata log by this number of batches, after a
+    /// snapshot.
     Clean(usize),
     /// Replace the metadata log by a snapshot whose end is this number of offsets later.
     Replace(i64),

@@ -8,8 +8,8 @@ use serde_json::{Map, Value, json};
 use super::LoginModule;
 use crate::oauth::Extensions;
 
-/// The expiration time of unsecured tokens, in seconds: the year 2200. They are for tests, so nothing is gained by renewing them. A later
-/// time would exceed the range of Java's clock in ns.
+/// The expiration time of unsecured tokens, in seconds: the year 2200. They are for tests, so
+/// nothing is gained by renewing them. A later time would exceed the range of Java's clock in ns.
 const EXPIRATION: i64 = 7_258_118_400;
 
 /// Returns the Java class of a mechanism's login module.
@@ -25,8 +25,8 @@ pub fn class_of(mechanism: Mechanism) -> &'static str {
     }
 }
 
-/// Returns the credentials of a client, or `None` if the login module has none: servers need only users or validators. The error is the
-/// violated rule.
+/// Returns the credentials of a client, or `None` if the login module has none: servers need only
+/// users or validators. The error is the violated rule.
 pub fn login(mechanism: Mechanism, module: &LoginModule) -> Result<Option<Login>, String> {
     let option = |name: &str| module.options.get(name).cloned();
     if mechanism == Mechanism::OauthBearer {
@@ -49,7 +49,8 @@ pub fn login(mechanism: Mechanism, module: &LoginModule) -> Result<Option<Login>
     }))
 }
 
-/// Returns a token without a signature, whose claims are in the options, or `None` without such options.
+/// Returns a token without a signature, whose claims are in the options, or `None` without such
+/// options.
 fn unsecured_token(module: &LoginModule) -> Result<Option<String>, String> {
     let mut claims = Map::new();
     for (option, value) in &module.options {

@@ -1,7 +1,7 @@
 //! Login modules, as `sasl.jaas.config` and JAAS files contain them.
 //!
-//! Both have the syntax of Java's `StreamTokenizer`, with its peculiarities: an unquoted value cannot begin with a digit, and a slash outside
-//! of quotation marks begins a comment.
+//! Both have the syntax of Java's `StreamTokenizer`, with its peculiarities: an unquoted value
+//! cannot begin with a digit, and a slash outside of quotation marks begins a comment.
 
 mod file;
 mod login;

@@ -124,7 +124,8 @@ impl<'a> Tokens<'a> {
         }
     }
 
-    /// Reads the rest of a text in quotation marks. Java also ends it at a line break, which is always a mistake.
+    /// Reads the rest of a text in quotation marks. Java also ends it at a line break, which is
+    /// always a mistake.
     fn quoted(&mut self, mark: char, start: Position) -> Result<String, JaasError> {
         let mut text = String::new();
         loop {

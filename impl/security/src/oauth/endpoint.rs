@@ -17,7 +17,8 @@ const REFRESH: &str = "sasl.oauthbearer.jwks.endpoint.refresh.ms";
 const RETRY: &str = "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms";
 const MAX_RETRY: &str = "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms";
 
-/// Minimum time between two updates that tokens with unknown keys cause. Every client can send such tokens.
+/// Minimum time between two updates that tokens with unknown keys cause. Every client can send such
+/// tokens.
 const MIN_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum time between two reads, whatever the configuration says.
 const MIN_DELAY: Duration = Duration::from_millis(100);

@@ -44,7 +44,8 @@ pub(super) enum Rejection {
     Invalid(OauthError),
 }
 
-/// Verifies the signature of a token by the keys with the id that it names, or by all keys if it names none.
+/// Verifies the signature of a token by the keys with the id that it names, or by all keys if it
+/// names none.
 pub(super) fn verify(keys: &[Key], token: &Token<'_>) -> Result<(), Rejection> {
     let invalid = |reason: &str| Rejection::Invalid(OauthError::invalid_token(reason));
     let name = token.algorithm().map_err(Rejection::Invalid)?;

@@ -1,4 +1,5 @@
-//! Validation and retrieval of the tokens of OAUTHBEARER (RFC 7628), which are JSON Web Tokens (RFC 7519).
+//! Validation and retrieval of the tokens of OAUTHBEARER (RFC 7628), which are JSON Web Tokens (RFC
+//! 7519).
 
 mod endpoint;
 mod error;
@@ -44,14 +45,16 @@ enum Rules {
 pub struct Claims {
     /// The name of the principal.
     pub principal: String,
-    /// The time at which the token expires, in milliseconds since 1970. It may have passed: clocks can differ.
+    /// The time at which the token expires, in milliseconds since 1970. It may have passed: clocks
+    /// can differ.
     pub expires_at_ms: i64,
 }
 
 impl Validator {
-    /// Reads the settings `sasl.oauthbearer.*` and `sasl.server.callback.handler.class`, and the options of the login module, which have
-    /// the prefix `jaas.`. Blocks until it has the keys for signed tokens. Those of a server are
-    /// updated on another thread until the validator is dropped.
+    /// Reads the settings `sasl.oauthbearer.*` and `sasl.server.callback.handler.class`, and the
+    /// options of the login module, which have the prefix `jaas.`. Blocks until it has the keys for
+    /// signed tokens. Those of a server are updated on another thread until the validator is
+    /// dropped.
     pub fn new(settings: &Settings) -> Result<Self, SettingError> {
         let is_set = |key| settings.get(key).is_some_and(|value| !value.trim().is_empty());
         let handler = settings.get(HANDLER).unwrap_or_default();
@@ -65,7 +68,8 @@ impl Validator {
                 format!("Set it to {SIGNED} for signed tokens."),
             ));
         }
-        // Kafka would accept the tokens that every client can create, although the server's keys are known.
+        // Kafka would accept the tokens that every client can create, although the server's keys
+        // are known.
         if is_set(URL) {
             return Err(settings.error(
                 URL,

@@ -16,7 +16,8 @@ pub(super) struct Signed {
     endpoint: Endpoint,
     /// `None` accepts every issuer.
     issuer: Option<String>,
-    /// The audiences, of which the token must name one. If there are none, every audience is accepted.
+    /// The audiences, of which the token must name one. If there are none, every audience is
+    /// accepted.
     audiences: Vec<String>,
     principal_claim: String,
     clock_skew_ms: i64,
@@ -29,7 +30,8 @@ impl Signed {
         let audiences = text(AUDIENCE).unwrap_or_default().split(',').map(str::trim);
         let audiences: Vec<String> =
             audiences.filter(|name| !name.is_empty()).map(str::to_owned).collect();
-        // A server signs tokens for many services. Without these rules, each of the services could act as its users.
+        // A server signs tokens for many services. Without these rules, each of the services could
+        // act as its users.
         for (key, is_set, claim) in
             [(ISSUER, issuer.is_some(), "issuer"), (AUDIENCE, !audiences.is_empty(), "audience")]
         {

@@ -54,7 +54,8 @@ impl<'a> Token<'a> {
         }
     }
 
-    /// Returns a claim with a time, in milliseconds since 1970, or `None` if the token has no such claim.
+    /// Returns a claim with a time, in milliseconds since 1970, or `None` if the token has no such
+    /// claim.
     pub(super) fn time_ms(&self, claim: &str) -> Result<Option<i64>, OauthError> {
         match self.claims.get(claim) {
             None | Some(Value::Null) => Ok(None),

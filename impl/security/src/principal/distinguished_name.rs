@@ -19,7 +19,8 @@ const KEYWORDS: [(&str, &str); 9] = [
     ("0.9.2342.19200300.100.1.25", "DC"),
 ];
 
-/// Returns a name in the form of RFC 2253, such as `CN=Alice,OU=Data Team,O=Kit\, Inc.,C=DE`, as `X500Principal.getName` does.
+/// Returns a name in the form of RFC 2253, such as `CN=Alice,OU=Data Team,O=Kit\, Inc.,C=DE`, as
+/// `X500Principal.getName` does.
 pub(crate) fn rfc2253(name: &X509Name<'_>) -> String {
     let mut parts: Vec<String> = name
         .iter_rdn()

@@ -4,7 +4,8 @@ use fancy_regex::Captures;
 
 use crate::JavaPattern;
 
-/// The replacement of a mapping rule, in Java's syntax: `$1` and `${name}` refer to groups, and `\` escapes a character.
+/// The replacement of a mapping rule, in Java's syntax: `$1` and `${name}` refer to groups, and `\`
+/// escapes a character.
 #[derive(Clone, Debug)]
 pub(super) struct Replacement {
     parts: Vec<Part>,
@@ -58,8 +59,9 @@ impl Replacement {
     }
 }
 
-/// Parses a reference at the start of a text. Returns the group and the length of the reference. A reference has as many digits as an
-/// existing group. As in Kafka, `$9` is text if the pattern has fewer groups, but an error if it has none.
+/// Parses a reference at the start of a text. Returns the group and the length of the reference. A
+/// reference has as many digits as an existing group. As in Kafka, `$9` is text if the pattern has
+/// fewer groups, but an error if it has none.
 fn parse_group(text: &str, pattern: &JavaPattern) -> Option<(usize, usize)> {
     if let Some((name, _)) = text.strip_prefix('{').and_then(|text| text.split_once('}')) {
         let group = pattern.group(name)?;

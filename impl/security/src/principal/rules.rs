@@ -30,8 +30,8 @@ enum Case {
 pub struct NoMatchingRule(pub String);
 
 impl MappingRules {
-    /// Parses rules, separated by commas: `DEFAULT` or `RULE:pattern/replacement/`, followed by `L` or `U` to change the case. An error
-    /// describes the first invalid rule.
+    /// Parses rules, separated by commas: `DEFAULT` or `RULE:pattern/replacement/`, followed by `L`
+    /// or `U` to change the case. An error describes the first invalid rule.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut rules = Vec::new();
         let mut rest = text.trim();
@@ -74,7 +74,8 @@ impl Rule {
         if !pattern.matches(name)? {
             return Ok(None);
         }
-        // As Kafka, this replaces what the pattern finds, which can be less than the whole name: `(.*?)` finds as little as possible.
+        // As Kafka, this replaces what the pattern finds, which can be less than the whole name:
+        // `(.*?)` finds as little as possible.
         let replaced = pattern.replace_all(name, |groups| replacement.expand(groups))?;
         Ok(Some(match case {
             Case::Keep => replaced,

@@ -14,9 +14,11 @@ const PRIVATE_KEY: u32 = 1;
 const TRUSTED_CERTIFICATE: u32 = 2;
 const SECRET_KEY: u32 = 3;
 
-/// Parses a store. Without a password, its integrity is not checked. Without `key_password`, private keys are not decrypted.
+/// Parses a store. Without a password, its integrity is not checked. Without `key_password`,
+/// private keys are not decrypted.
 ///
-/// Format: magic, version, number of entries, entries, and a digest of the password and everything before. Numbers are big-endian.
+/// Format: magic, version, number of entries, entries, and a digest of the password and everything
+/// before. Numbers are big-endian.
 pub(super) fn parse(
     bytes: &[u8],
     password: Option<&str>,

@@ -136,7 +136,8 @@ pub(crate) fn has_trust_store(settings: &Settings) -> bool {
         .any(|key| value(settings, key).is_some())
 }
 
-/// Parses a JKS, JCEKS or PKCS12 store. The content determines the format, as in Java. Without `key_password`, private keys are not decrypted.
+/// Parses a JKS, JCEKS or PKCS12 store. The content determines the format, as in Java. Without
+/// `key_password`, private keys are not decrypted.
 fn parse(
     bytes: &[u8],
     password: Option<&str>,

@@ -24,8 +24,8 @@ const MAX_UNREAD_BYTES: u64 = 64 << 10;
 
 /// A server's configuration for each key exchange.
 ///
-/// rustls prefers secp384r1 whatever the order of the groups is. This takes several times as long as X25519 and secp256r1, and one more
-/// round trip with most clients.
+/// rustls prefers secp384r1 whatever the order of the groups is. This takes several times as long
+/// as X25519 and secp256r1, and one more round trip with most clients.
 #[derive(Clone, Debug)]
 pub(super) struct Configs {
     /// For X25519 and secp256r1.
@@ -86,8 +86,8 @@ impl Configs {
     }
 }
 
-/// Closes a connection after the last message has been sent. Closing it with unread data could discard this message, so the client gets
-/// some time to close it first.
+/// Closes a connection after the last message has been sent. Closing it with unread data could
+/// discard this message, so the client gets some time to close it first.
 pub(super) async fn close(mut stream: TcpStream) {
     let drain = async {
         stream.shutdown().await?;

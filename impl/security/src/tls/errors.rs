@@ -6,8 +6,8 @@ use rustls::{AlertDescription, CertificateError, Error, InvalidMessage, PeerInco
 
 use super::trust::Role;
 
-/// Replaces an error of a TLS connection to a server by one that names the cause. With TLS 1.3, a client notices at its first read that the
-/// server has rejected its certificate.
+/// Replaces an error of a TLS connection to a server by one that names the cause. With TLS 1.3, a
+/// client notices at its first read that the server has rejected its certificate.
 pub fn explain(error: io::Error) -> io::Error {
     explain_peer(error, Role::Server)
 }

@@ -67,7 +67,8 @@ fn warn_of_unusable_signatures(identity: &Identity, source: &str) {
 
 impl ResolvesServerCert for Keys {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        // If no key has a common signature scheme, the handshake fails with this reason only if it has a key.
+        // If no key has a common signature scheme, the handshake fails with this reason only if it
+        // has a key.
         self.with_scheme(hello.signature_schemes()).next().or(self.0.first()).cloned()
     }
 }

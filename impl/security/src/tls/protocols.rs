@@ -22,7 +22,8 @@ pub(super) struct Protocols {
 }
 
 impl Protocols {
-    /// Reads the versions and cipher suites. Those that Java has, but rustls does not, are ignored if others are left.
+    /// Reads the versions and cipher suites. Those that Java has, but rustls does not, are ignored
+    /// if others are left.
     pub(super) fn new(settings: &Settings) -> Result<Self, SettingError> {
         let versions = versions(settings)?;
         let suites = cipher_suites(settings)?;

@@ -8,7 +8,8 @@ use rustls::{ClientConfig, ClientConnection, Connection, Error, ServerConfig, Se
 use super::errors::describe;
 use super::trust::Role;
 
-/// Performs a handshake between a client and a server. An error describes why one of them rejects the other.
+/// Performs a handshake between a client and a server. An error describes why one of them rejects
+/// the other.
 pub(super) fn handshake(
     client: Arc<ClientConfig>,
     server: Arc<ServerConfig>,

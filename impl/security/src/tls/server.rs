@@ -43,7 +43,8 @@ pub struct Server {
 pub struct Peer {
     /// The encrypted connection.
     pub stream: TlsStream<TcpStream>,
-    /// The name of the client's principal by `ssl.principal.mapping.rules`, or `None` without a client certificate.
+    /// The name of the client's principal by `ssl.principal.mapping.rules`, or `None` without a
+    /// client certificate.
     pub principal: Option<String>,
 }
 
@@ -105,7 +106,8 @@ impl Server {
         self.rules.apply(&rfc2253(certificate.subject())).map_err(io::Error::other)
     }
 
-    /// Checks by a handshake in memory that `client` accepts this server, and that the server accepts `client`.
+    /// Checks by a handshake in memory that `client` accepts this server, and that the server
+    /// accepts `client`.
     pub fn check_trust(&self, client: &Client) -> Result<(), SettingError> {
         let client = Arc::new(client.config_for_any_host());
         rehearsal::handshake(client, self.configs.usual()).map_err(|reason| {
@@ -118,7 +120,8 @@ impl Server {
         })
     }
 
-    /// Checks whether a running listener can change to the configuration `new` (`ssl.allow.dn.changes`, `ssl.allow.san.changes`).
+    /// Checks whether a running listener can change to the configuration `new`
+    /// (`ssl.allow.dn.changes`, `ssl.allow.san.changes`).
     pub fn check_change_to(&self, new: &Self) -> Result<(), SettingError> {
         let settings = &new.settings;
         let reject = |key, rule, way_out: String| Err(settings.error(key, rule, way_out));
@@ -179,7 +182,8 @@ fn client_verifier(
     Ok(Arc::new(ClientVerifier { trust, is_required }))
 }
 
-/// Logs a warning if a chain does not lead to the trust store. Clients that know only the CA would reject it.
+/// Logs a warning if a chain does not lead to the trust store. Clients that know only the CA would
+/// reject it.
 fn warn_of_incomplete_chains(keys: &Keys, trust: &Trust) {
     for key in &keys.0 {
         let Some(Ok(last)) = key.cert.last().map(parse) else { continue };

@@ -1,4 +1,5 @@
-//! `ApiVersions` (key 18): returns the supported APIs, versions and features (KIP-35, KIP-511, KIP-584).
+//! `ApiVersions` (key 18): returns the supported APIs, versions and features (KIP-35, KIP-511,
+//! KIP-584).
 
 use kraftig_spec::controller::{FEATURES, KRAFT_VERSION};
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
@@ -36,8 +37,8 @@ pub(super) fn handle(
             ..ApiVersionsResponse::default()
         };
     }
-    // Requests are forwarded unchanged, so only versions that the active controller supports are advertised (KIP-590). The connection for
-    // heartbeats always leads to it.
+    // Requests are forwarded unchanged, so only versions that the active controller supports are
+    // advertised (KIP-590). The connection for heartbeats always leads to it.
     let controller = broker.to_controller_alone.served();
     let offered = |api: &Api| match &controller {
         Some(served) if api.is_forwarded_on(&context.listener) => {
@@ -86,7 +87,8 @@ pub(super) fn handle(
     response
 }
 
-/// Returns the response to an unsupported version, in version 0. The client retries with a supported version.
+/// Returns the response to an unsupported version, in version 0. The client retries with a
+/// supported version.
 pub(super) fn unsupported_version() -> ApiVersionsResponse {
     ApiVersionsResponse {
         error_code: ErrorCode::UNSUPPORTED_VERSION.0,
@@ -98,8 +100,8 @@ pub(super) fn unsupported_version() -> ApiVersionsResponse {
 fn api_version(api: &Api) -> ApiVersion {
     ApiVersion {
         api_key: api.key,
-        // Versions 0 to 2 were removed in 4.0. But librdkafka before 2.6 uses obsolete formats unless version 0 is advertised
-        // (KAFKA-18659).
+        // Versions 0 to 2 were removed in 4.0. But librdkafka before 2.6 uses obsolete formats
+        // unless version 0 is advertised (KAFKA-18659).
         min_version: if api.key == ProduceRequest::KEY { 0 } else { api.min_version },
         max_version: api.max_version,
     }

@@ -1,5 +1,5 @@
-//! Requests that change configurations. The receiving broker processes its own part first, and then forwards the rest to the active
-//! controller.
+//! Requests that change configurations. The receiving broker processes its own part first, and then
+//! forwards the rest to the active controller.
 
 use std::collections::{BTreeMap, HashSet};
 

@@ -1,4 +1,5 @@
-//! Forwards client requests to the active controller, on this node or in an Envelope to another one (KIP-590).
+//! Forwards client requests to the active controller, on this node or in an Envelope to another one
+//! (KIP-590).
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
@@ -14,11 +15,11 @@ use crate::controller::{ControllerError, ControllerHandle, Question, envelope};
 use crate::net::client::{ClientError, Connection};
 use crate::net::{Principal, RequestContext, RequestError};
 
-/// Returns the active controller's response to a client's request. The inner error is sent to the client. The outer error closes the
-/// client's connection.
+/// Returns the active controller's response to a client's request. The inner error is sent to the
+/// client. The outer error closes the client's connection.
 ///
-/// If the active controller is on this node, `handle` processes the decoded request. Otherwise `request` is sent: its header and body as
-/// they were received.
+/// If the active controller is on this node, `handle` processes the decoded request. Otherwise
+/// `request` is sent: its header and body as they were received.
 pub(super) async fn forward<'a>(
     call: &Call<'_>,
     request: Bytes,
@@ -36,7 +37,8 @@ pub(super) async fn forward<'a>(
     let forward = Forward { handle, envelope };
     Ok(match broker.to_controller.send_request(&forward, broker.request_timeout()).await {
         Ok(Ok(frame)) => Ok(frame),
-        // The active controller has changed since the client requested the API versions. The client requests them again when it reconnects.
+        // The active controller has changed since the client requested the API versions. The client
+        // requests them again when it reconnects.
         Ok(Err(ErrorCode::UNSUPPORTED_VERSION)) => {
             return Err(RequestError::ControllerVersion(*version));
         }
@@ -82,7 +84,8 @@ fn framed(response: &Bytes) -> Result<BytesMut, ErrorCode> {
     Ok(frame)
 }
 
-/// Returns the frame of a response, `None` if another controller is active, or an error of the envelope.
+/// Returns the frame of a response, `None` if another controller is active, or an error of the
+/// envelope.
 fn frame(
     response: Result<ControllerResponse, RequestError>,
 ) -> Result<Option<BytesMut>, ErrorCode> {
@@ -115,7 +118,8 @@ async fn handle(
     frame(handle(Call::new(services, &context, &header, reader)).await)
 }
 
-/// Handles an Envelope. The request in it belongs to a client, not to the broker that sends the Envelope.
+/// Handles an Envelope. The request in it belongs to a client, not to the broker that sends the
+/// Envelope.
 pub(super) async fn open(call: &Call<'_>, request: EnvelopeRequest) -> EnvelopeResponse {
     let response = async {
         let principal = request.request_principal.as_ref().and_then(Principal::decode);

@@ -49,7 +49,8 @@ pub(super) enum Handler {
     Controller {
         /// Handles a request on a controller.
         handle: for<'a> fn(Call<'a>) -> Reply<'a, ControllerResponse>,
-        /// Forwards a request to the active controller. The bytes are those of its header and body, for a controller on another node.
+        /// Forwards a request to the active controller. The bytes are those of its header and body,
+        /// for a controller on another node.
         forward: for<'a> fn(Call<'a>, Bytes) -> Reply<'a, BytesMut>,
     },
 }
@@ -150,7 +151,8 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Decodes the request. Afterwards only the request refers to the frame: this allows appending records without a copy.
+    /// Decodes the request. Afterwards only the request refers to the frame: this allows appending
+    /// records without a copy.
     pub(super) fn decode<R: Request>(&mut self) -> Result<R, DecodeError> {
         let mut body = std::mem::replace(&mut self.body, Reader::new(Bytes::new()));
         R::decode(&mut body, self.version)
@@ -180,7 +182,8 @@ impl<'a> Call<'a> {
         Access::new(self.broker, self.context, R::KEY, self.version)
     }
 
-    /// Excludes a request from all quotas if a follower has sent it. `replica_id` is the id that the client claims to have, or negative.
+    /// Excludes a request from all quotas if a follower has sent it. `replica_id` is the id that
+    /// the client claims to have, or negative.
     pub(super) fn exempt_follower<R: Request>(&self, replica_id: i32) {
         if replica_id >= 0
             && let Some(usage) = &self.usage
@@ -221,8 +224,8 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Returns the response of a controller to a request that it does not process. Another controller may decide differently if this one is
-    /// not active, because its ACLs may be old.
+    /// Returns the response of a controller to a request that it does not process. Another
+    /// controller may decide differently if this one is not active, because its ACLs may be old.
     pub(super) fn refuse<R: Request>(
         &self,
         response: &R::Response,
@@ -276,8 +279,8 @@ macro_rules! node {
 }
 pub(super) use node;
 
-/// Defines a row for an API that only the active controller handles. `$result` is a response or a `ControllerError`, which `$rejection`
-/// converts to a response.
+/// Defines a row for an API that only the active controller handles. `$result` is a response or a
+/// `ControllerError`, which `$rejection` converts to a response.
 macro_rules! controller {
     ($listeners:expr, $type:ty, |$call:ident, $request:ident| $result:expr, |$error:ident| $rejection:expr) => {{
         fn handle<'a>(

@@ -1,6 +1,7 @@
 //! The APIs of this node: from a frame to the handler and back.
 //!
-//! [`table`] has one row for each API. Dispatch, `ApiVersions`, forwarding, Envelope and the documentation read it.
+//! [`table`] has one row for each API. Dispatch, `ApiVersions`, forwarding, Envelope and the
+//! documentation read it.
 
 mod api_versions;
 mod authorization;
@@ -44,10 +45,11 @@ use handler::{Call, Handler, Listeners};
 pub(crate) use requests::{Phase, Requests};
 pub(crate) use table::documentation;
 
-/// Maximum number of topics and partitions without records in a Produce request. Each needs a hundred times its encoded size, but the
-/// memory for the request is reserved by its size.
+/// Maximum number of topics and partitions without records in a Produce request. Each needs a
+/// hundred times its encoded size, but the memory for the request is reserved by its size.
 const MAX_EMPTY: usize = 1000;
-/// Less than the minimum size of a partition's records, counted for the partition and for its topic.
+/// Less than the minimum size of a partition's records, counted for the partition and for its
+/// topic.
 const RECORDS_BYTES: usize = 32;
 
 /// Handles the requests of all listeners.
@@ -59,7 +61,8 @@ pub(crate) struct Services {
 }
 
 impl Services {
-    /// Returns the usage of a request if there are quotas, unless a node of the cluster has sent it.
+    /// Returns the usage of a request if there are quotas, unless a node of the cluster has sent
+    /// it.
     fn usage<'a>(
         &'a self,
         header: &RequestHeader,
@@ -108,7 +111,8 @@ impl Service for Services {
     ) -> Result<Option<Answer>, RequestError> {
         let key = frame.first_chunk().map(|key| i16::from_be_bytes(*key));
         let api = key.and_then(table::by_key).filter(|api| api.is_served_on(&context.listener));
-        // Another node receives the same bytes. Other requests must not be retained here: see `Call::decode`.
+        // Another node receives the same bytes. Other requests must not be retained here: see
+        // `Call::decode`.
         let is_forwarded = api.is_some_and(|api| api.is_forwarded_on(&context.listener));
         let request = if is_forwarded { frame.clone() } else { Bytes::new() };
         let size = frame.len();

@@ -103,7 +103,8 @@ impl ApiRequests {
         (self.min_version..).zip(counts).filter(|(_, count)| *count > 0)
     }
 
-    /// Returns quantiles of the recent times, given in thousandths, or `None` if there were no recent requests.
+    /// Returns quantiles of the recent times, given in thousandths, or `None` if there were no
+    /// recent requests.
     pub(crate) fn quantiles<const N: usize>(
         &self,
         phase: Phase,

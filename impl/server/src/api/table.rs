@@ -1,9 +1,11 @@
 //! The table of all APIs, ordered by key.
 //!
-//! A row defines the listeners and the handler of an API, and its remark in `docs/apis.md`. `node!` runs the handler on the receiving node.
-//! `controller!` runs it on the active controller: brokers forward the request in an Envelope, and the second function creates the response
-//! if the first one fails or if no controller is reachable in time. `waiting_for` sets what requests may wait for, for a long time.
-//! `overlapping` allows concurrent requests on one connection. `reading` marks requests that have no effect but their response.
+//! A row defines the listeners and the handler of an API, and its remark in `docs/apis.md`. `node!`
+//! runs the handler on the receiving node. `controller!` runs it on the active controller: brokers
+//! forward the request in an Envelope, and the second function creates the response if the first
+//! one fails or if no controller is reachable in time. `waiting_for` sets what requests may wait
+//! for, for a long time. `overlapping` allows concurrent requests on one connection. `reading`
+//! marks requests that have no effect but their response.
 
 use kraftig_wire::messages as wire;
 use tokio::sync::Semaphore;
@@ -32,7 +34,8 @@ use crate::coordinator::{
 use crate::net::WaitsFor;
 use crate::quotas;
 
-/// Each request waits for all disks. Only one is processed at a time, because each would block a thread if a disk stalls.
+/// Each request waits for all disks. Only one is processed at a time, because each would block a
+/// thread if a disk stalls.
 static DESCRIBING_LOG_DIRS: Semaphore = Semaphore::const_new(1);
 
 const DELEGATION_TOKENS: &str =

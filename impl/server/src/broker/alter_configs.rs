@@ -1,5 +1,6 @@
-//! Changes of configurations that the broker handles before it forwards the request to the controller: it validates changes of its
-//! own configuration, which only it knows (KIP-226), and sets the levels of its loggers (KIP-412).
+//! Changes of configurations that the broker handles before it forwards the request to the
+//! controller: it validates changes of its own configuration, which only it knows (KIP-226), and
+//! sets the levels of its loggers (KIP-412).
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
@@ -18,8 +19,9 @@ use crate::config::{dynamic, security_key};
 use crate::controller::ControllerError;
 use crate::controller::alter_configs::alter_loggers;
 
-/// Returns the results of the resources that are not forwarded to the controller, by their positions in the request. `authorize` returns an
-/// error for a resource that the client may not change.
+/// Returns the results of the resources that are not forwarded to the controller, by their
+/// positions in the request. `authorize` returns an error for a resource that the client may not
+/// change.
 pub fn check(
     broker: &Broker,
     request: &AlterConfigs,
@@ -124,7 +126,8 @@ fn check_broker(broker: &Broker, altered: &AlteredResource) -> Result<(), Contro
         ConfigChanges::Each(changes) => {
             let now = image.configs.get(resource).into_iter().flatten();
             let now = now.map(|(key, value)| (key.to_string(), value.to_string())).collect();
-            // An earlier release may have set what is no longer legal. It has no effect, and must not prevent other changes.
+            // An earlier release may have set what is no longer legal. It has no effect, and must
+            // not prevent other changes.
             let mut set = dynamic::legal(now, is_own, &mut |_| {});
             for change in changes {
                 let of_list = match change.operation {

@@ -24,8 +24,8 @@ use crate::quotas::{self, ClientUsage};
 /// Maximum number of topics that are being created. Clients have to retry for further ones.
 const MAX_AT_ONCE: usize = 1000;
 
-/// Starts to create topics for a client or for this broker, except those that are being created already. The task ends when the
-/// controller has responded. `None` if there is nothing to create.
+/// Starts to create topics for a client or for this broker, except those that are being created
+/// already. The task ends when the controller has responded. `None` if there is nothing to create.
 pub(crate) fn create(
     broker: &Arc<Broker>,
     names: &[&str],
@@ -116,8 +116,8 @@ fn topic(config: &Config, name: &str) -> CreatableTopic {
     CreatableTopic { name: Str::from(name), ..topic }
 }
 
-/// Topics to create. The request of a client is forwarded with its identity, so that the controller can authorize it
-/// and apply its quota.
+/// Topics to create. The request of a client is forwarded with its identity, so that the controller
+/// can authorize it and apply its quota.
 struct Creation<'a> {
     broker: &'a Broker,
     request: CreateTopicsRequest,
@@ -161,7 +161,8 @@ impl Question for Creation<'_> {
     }
 }
 
-/// Log once that consumer groups or transactions are not served, because each client repeats the search for its coordinator.
+/// Log once that consumer groups or transactions are not served, because each client repeats the
+/// search for its coordinator.
 static LOGGED: [Once; 2] = [Once::new(), Once::new()];
 
 /// Sends the request to the active controller.

@@ -14,8 +14,8 @@ use crate::net::Principal;
 /// The first version with the requester of a token.
 const REQUESTER_SINCE: i16 = 3;
 
-/// Returns the tokens that the requested principals are involved in, or all tokens. The authorizer removes those that the client may not
-/// see.
+/// Returns the tokens that the requested principals are involved in, or all tokens. The authorizer
+/// removes those that the client may not see.
 pub fn handle(
     image: &Image,
     tokens: &DelegationTokens,

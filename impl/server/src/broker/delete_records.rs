@@ -1,4 +1,5 @@
-//! `DeleteRecords` (key 21, KIP-107): raises log start offsets. Deleted records do not reappear after a crash.
+//! `DeleteRecords` (key 21, KIP-107): raises log start offsets. Deleted records do not reappear
+//! after a crash.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -83,7 +84,8 @@ pub async fn handle(
     DeleteRecordsResponse { topics, ..DeleteRecordsResponse::default() }
 }
 
-/// Waits until the log start offsets of all live replicas are at least `offset`. Returns the lowest one.
+/// Waits until the log start offsets of all live replicas are at least `offset`. Returns the lowest
+/// one.
 async fn followed(partition: &Partition, offset: i64) -> Result<i64, ErrorCode> {
     let waiter = Waiter { partition, signal: Arc::new(Notify::new()) };
     partition.subscribe(&waiter.signal, true);

@@ -1,4 +1,5 @@
-//! `DescribeCluster`: returns the brokers, or on a controller listener the controllers (KIP-700, KIP-919).
+//! `DescribeCluster`: returns the brokers, or on a controller listener the controllers (KIP-700,
+//! KIP-919).
 
 use kraftig_spec::controller::MetadataVersion;
 use kraftig_spec::controller::record::Endpoint;

@@ -1,5 +1,6 @@
-//! `DescribeConfigs` (key 32): returns the configurations of topics, of this node and its loggers, of groups and of client metrics
-//! subscriptions, with the source of each value (KIP-133, KIP-226, KIP-569).
+//! `DescribeConfigs` (key 32): returns the configurations of topics, of this node and its loggers,
+//! of groups and of client metrics subscriptions, with the source of each value (KIP-133, KIP-226,
+//! KIP-569).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -26,7 +27,8 @@ use crate::config::definitions::{self, Definition, Update};
 use crate::config::{Config, Properties, security_key};
 use crate::loggers;
 
-/// The resource types that have configurations. A request with any other type is refused as a whole.
+/// The resource types that have configurations. A request with any other type is refused as a
+/// whole.
 const RESOURCES: [i8; 5] = [
     TOPIC_RESOURCE,
     BROKER_RESOURCE,
@@ -171,8 +173,9 @@ fn results(
     entries.into_iter().map(result).collect()
 }
 
-/// Returns the configurations of the resource that Kafka 4.2 does not know, because they were set in an earlier release: those that
-/// `known` lacks. Like Kafka, this returns their names without the values.
+/// Returns the configurations of the resource that Kafka 4.2 does not know, because they were set
+/// in an earlier release: those that `known` lacks. Like Kafka, this returns their names without
+/// the values.
 fn removed(
     image: &Image,
     (resource_type, name): (i8, &str),
@@ -244,8 +247,9 @@ fn all_brokers(broker: &Broker, image: &Image) -> Vec<DescribeConfigsResourceRes
     set[0].iter().map(entry).collect()
 }
 
-/// Returns a key of the broker with all sources of its value that `is_shown` selects, in order of precedence. `at_start` is the
-/// configuration at startup. The other two are the dynamic configurations of all brokers and of this one.
+/// Returns a key of the broker with all sources of its value that `is_shown` selects, in order of
+/// precedence. `at_start` is the configuration at startup. The other two are the dynamic
+/// configurations of all brokers and of this one.
 fn broker_key(
     at_start: &Config,
     [of_all, own]: &[Properties; 2],
@@ -284,7 +288,8 @@ fn broker_key(
             }
         }
     }
-    // The list starts with the first source that sets this key itself. The ones before it set only synonyms of the key.
+    // The list starts with the first source that sets this key itself. The ones before it set only
+    // synonyms of the key.
     let first = synonyms.iter().position(|synonym| synonym.name == key);
     synonyms.drain(..first.unwrap_or(synonyms.len()));
     let is_changeable = |one: &Definition| one.update != Update::ReadOnly;

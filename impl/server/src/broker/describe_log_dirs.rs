@@ -1,5 +1,5 @@
-//! `DescribeLogDirs` (key 35): returns the replicas in this broker's log directories and the available disk space (KIP-113,
-//! KIP-827).
+//! `DescribeLogDirs` (key 35): returns the replicas in this broker's log directories and the
+//! available disk space (KIP-113, KIP-827).
 
 use std::collections::{BTreeMap, HashSet};
 use std::path::Path;
@@ -69,7 +69,8 @@ pub fn handle(
 
 type Topics = BTreeMap<Arc<str>, Vec<DescribeLogDirsPartition>>;
 
-/// Describes a log directory. `topics` are its served replicas. `None` if the directory is unreadable.
+/// Describes a log directory. `topics` are its served replicas. `None` if the directory is
+/// unreadable.
 fn describe(
     path: &Path,
     mut topics: Topics,
@@ -99,7 +100,8 @@ fn describe(
     })
 }
 
-/// Returns the replicas that were being moved to this directory. They are not served, so their sizes are read from the files.
+/// Returns the replicas that were being moved to this directory. They are not served, so their
+/// sizes are read from the files.
 fn futures(path: &Path) -> Result<Vec<(String, DescribeLogDirsPartition)>, DiskError> {
     let mut found = Vec::new();
     for name in disk::list(path)? {

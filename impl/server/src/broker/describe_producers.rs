@@ -1,4 +1,5 @@
-//! `DescribeProducers` (key 61, KIP-664): returns the producer states of partitions, including open transactions.
+//! `DescribeProducers` (key 61, KIP-664): returns the producer states of partitions, including open
+//! transactions.
 
 use std::collections::HashSet;
 

@@ -1,4 +1,5 @@
-//! `DescribeTopicPartitions`: returns topics by name, with a limited number of partitions per response (KIP-966).
+//! `DescribeTopicPartitions`: returns topics by name, with a limited number of partitions per
+//! response (KIP-966).
 
 use std::collections::BTreeSet;
 
@@ -17,8 +18,8 @@ use kraftig_wire::{ErrorCode, Message, Str};
 use super::metadata::View;
 use super::{Broker, RequestContext, TOPIC_OPERATIONS, is_internal, is_topic_name};
 
-/// Returns the requested topics, or all topics, from the cursor on. If they exceed the limit, the response contains the next
-/// cursor.
+/// Returns the requested topics, or all topics, from the cursor on. If they exceed the limit, the
+/// response contains the next cursor.
 pub fn handle(
     broker: &Broker,
     context: &RequestContext,

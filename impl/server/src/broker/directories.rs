@@ -1,4 +1,5 @@
-//! Reports this broker's log directories and the directory of each replica to the controller (KIP-858).
+//! Reports this broker's log directories and the directory of each replica to the controller
+//! (KIP-858).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,8 +41,8 @@ pub(crate) async fn assign(broker: Arc<Broker>) {
     }
 }
 
-/// Repeats the registration of the broker when its registration has no log directories, but the cluster supports them. Then it was
-/// created with a lower `metadata.version`.
+/// Repeats the registration of the broker when its registration has no log directories, but the
+/// cluster supports them. Then it was created with a lower `metadata.version`.
 pub(crate) async fn register_again(broker: Arc<Broker>, registration: BrokerRegistrationRequest) {
     let needed = || needs_directories(&broker.metadata.load(), broker.id());
     let mut shown = broker.controller.shown();

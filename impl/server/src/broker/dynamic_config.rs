@@ -1,5 +1,5 @@
-//! The current configuration of this node: that of its file, with the dynamic configurations of all brokers and of this one
-//! (KIP-226).
+//! The current configuration of this node: that of its file, with the dynamic configurations of all
+//! brokers and of this one (KIP-226).
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -48,7 +48,8 @@ impl DynamicConfig {
         self.current.load_full()
     }
 
-    /// Returns the valid dynamic configurations of all brokers and of this one. Calls `refused` with the error of each invalid one.
+    /// Returns the valid dynamic configurations of all brokers and of this one. Calls `refused`
+    /// with the error of each invalid one.
     fn legal(&self, image: &Image, refused: &mut dyn FnMut(&ConfigError)) -> [Properties; 2] {
         let mut legal = |resource, is_own| {
             let set = image.configs.get(&resource).into_iter().flatten();
@@ -142,7 +143,8 @@ impl DynamicConfig {
         }
     }
 
-    /// Creates the limits of the controllers' or the brokers' listeners. They follow the configuration.
+    /// Creates the limits of the controllers' or the brokers' listeners. They follow the
+    /// configuration.
     pub fn limits(&self, of_controllers: bool) -> Arc<Limits> {
         let mut all = self.limits.lock().unwrap_or_else(PoisonError::into_inner);
         let limits = Limits::new(&self.current(), of_controllers);
@@ -195,8 +197,8 @@ impl DynamicConfig {
     }
 }
 
-/// Returns the configurations of a resource that were written between two images, even those with the same value: it may name a file
-/// whose content has changed.
+/// Returns the configurations of a resource that were written between two images, even those with
+/// the same value: it may name a file whose content has changed.
 fn written<'a>(old: &'a Image, new: &'a Image, resource: &ConfigResource) -> Vec<&'a str> {
     let (old, new) = (old.configs.get(resource), new.configs.get(resource));
     let is_same =

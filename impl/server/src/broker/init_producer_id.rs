@@ -1,4 +1,5 @@
-//! `InitProducerId` (key 22) without a transactional id: assigns ids to idempotent producers (KIP-98).
+//! `InitProducerId` (key 22) without a transactional id: assigns ids to idempotent producers
+//! (KIP-98).
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,8 +16,9 @@ const MAX_WAIT: Duration = Duration::from_secs(1);
 /// Delay before the next request after the controller refused a block.
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 
-/// The producer ids that the controller has allocated to this broker. The next block is requested in the background when 90 % of
-/// the current one are used, so that producers rarely wait for the controller.
+/// The producer ids that the controller has allocated to this broker. The next block is requested
+/// in the background when 90 % of the current one are used, so that producers rarely wait for the
+/// controller.
 #[derive(Clone, Debug, Default)]
 pub struct ProducerIds(Arc<Shared>);
 
@@ -48,7 +50,8 @@ impl Blocks {
         self.current.next()
     }
 
-    /// Whether the caller has to request a block: there is none after the current one, and no request is pending.
+    /// Whether the caller has to request a block: there is none after the current one, and no
+    /// request is pending.
     fn start_fetching(&mut self) -> bool {
         let due = self.current.start > self.prefetch_at || self.current.is_empty();
         let may_request = self.backoff_until.is_none_or(|until| until <= Instant::now());
@@ -59,8 +62,8 @@ impl Blocks {
 }
 
 impl ProducerIds {
-    /// Returns a unique producer id, or `None` if the controller allocates no block in time. `allocate` requests a block. It is
-    /// called only if necessary.
+    /// Returns a unique producer id, or `None` if the controller allocates no block in time.
+    /// `allocate` requests a block. It is called only if necessary.
     pub(crate) async fn next<E: Send + 'static>(
         &self,
         allocate: impl Future<Output = Result<Range<i64>, E>> + Send + 'static,
@@ -99,7 +102,8 @@ impl ProducerIds {
     }
 }
 
-/// Assigns a new id to a producer without transactions. `allocate` requests a block of ids from the controller.
+/// Assigns a new id to a producer without transactions. `allocate` requests a block of ids from the
+/// controller.
 pub async fn handle<E: Send + 'static>(
     ids: &ProducerIds,
     request: InitProducerIdRequest,

@@ -1,4 +1,5 @@
-//! The current leader of a partition, for clients that contacted the wrong broker or have an older leader epoch (KIP-951).
+//! The current leader of a partition, for clients that contacted the wrong broker or have an older
+//! leader epoch (KIP-951).
 
 use arc_swap::ArcSwap;
 use kraftig_spec::controller::record::Endpoint;
@@ -13,7 +14,8 @@ use crate::storage::{Partition, TopicRef};
 pub struct Leaders<'a> {
     /// The current metadata.
     pub metadata: &'a ArcSwap<Image>,
-    /// The name of the client's listener. It reaches other brokers through their listener of the same name.
+    /// The name of the client's listener. It reaches other brokers through their listener of the
+    /// same name.
     pub listener: &'a str,
 }
 
@@ -25,7 +27,8 @@ pub(super) struct CurrentLeader {
 }
 
 impl Leaders<'_> {
-    /// Returns the leader. The state of a `hosted` partition takes precedence, because it may be newer than the image.
+    /// Returns the leader. The state of a `hosted` partition takes precedence, because it may be
+    /// newer than the image.
     pub(super) fn find(
         &self,
         topic: TopicRef<'_>,

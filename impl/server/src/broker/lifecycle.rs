@@ -20,7 +20,8 @@ use crate::quorum::{Contact, Peer};
 const REGISTRATION_RETRY: Duration = Duration::from_millis(100);
 /// Delay before the next heartbeat while the broker waits to be unfenced or to shut down.
 const HEARTBEAT_RETRY: Duration = Duration::from_millis(50);
-/// Time without a response from a controller until the first warning, and the interval of further warnings.
+/// Time without a response from a controller until the first warning, and the interval of further
+/// warnings.
 const SILENCE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(10));
 /// Maximum duration of a controlled shutdown, as in Kafka.
 const MAX_SHUTDOWN: Duration = Duration::from_mins(5);
@@ -132,8 +133,8 @@ pub(crate) async fn register(
     }
 }
 
-/// Sends the registration to the active controller. Without a response, logs the controllers and the reason why each has not
-/// responded.
+/// Sends the registration to the active controller. Without a response, logs the controllers and
+/// the reason why each has not responded.
 async fn send_registration(
     broker: &Broker,
     registration: &BrokerRegistrationRequest,
@@ -168,7 +169,8 @@ fn described(contacts: &[(Peer, Contact)], leader: Option<NodeId>) -> String {
     described.collect::<Vec<_>>().join("; ")
 }
 
-/// Waits until the registered broker with this epoch is unfenced in this node's metadata. Its partitions are already open.
+/// Waits until the registered broker with this epoch is unfenced in this node's metadata. Its
+/// partitions are already open.
 pub(crate) async fn serve(broker: &Broker, epoch: i64) {
     broker.controller.broker_is_registered(Offset(epoch));
     let mut shown = broker.controller.shown();
@@ -182,7 +184,8 @@ pub(crate) async fn serve(broker: &Broker, epoch: i64) {
     loop {
         match heartbeat(broker, Stage::Joining, session(broker)).await {
             Ok(reply) if Stage::Joining.after(Answer::Heartbeat(reply)) == Stage::Serving => {
-                // The broker may be fenced again before it has replayed that it was unfenced, so the heartbeats continue.
+                // The broker may be fenced again before it has replayed that it was unfenced, so
+                // the heartbeats continue.
                 let shown = shown.wait_for(|_| serves());
                 if tokio::time::timeout(interval(broker), shown).await.is_ok() {
                     trouble.resolved("this broker serves");
@@ -196,15 +199,17 @@ pub(crate) async fn serve(broker: &Broker, epoch: i64) {
     }
 }
 
-/// Sends a heartbeat every `broker.heartbeat.interval.ms`. Sends one immediately to a new controller, when a log directory fails,
-/// when another broker waits for this one, and when this broker is fenced. Never returns.
+/// Sends a heartbeat every `broker.heartbeat.interval.ms`. Sends one immediately to a new
+/// controller, when a log directory fails, when another broker waits for this one, and when this
+/// broker is fenced. Never returns.
 pub(crate) async fn keep_alive(broker: Arc<Broker>) {
     let interval = interval(&broker);
     let channel = &broker.to_controller_alone;
     let mut seen = channel.leadership();
     let mut trouble = Trouble::default();
     loop {
-        // Created before the heartbeat that reports the failed directories, so that no failure is missed.
+        // Created before the heartbeat that reports the failed directories, so that no failure is
+        // missed.
         let failed = broker.replicas.directory_offline();
         let reported = broker.metadata.load().end;
         match heartbeat(&broker, Stage::Serving, session(&broker)).await {
@@ -222,8 +227,8 @@ pub(crate) async fn keep_alive(broker: Arc<Broker>) {
     }
 }
 
-/// Returns when metadata after `reported` requires a heartbeat: another broker waits until this one has replayed it, or this broker is
-/// fenced although it is running.
+/// Returns when metadata after `reported` requires a heartbeat: another broker waits until this one
+/// has replayed it, or this broker is fenced although it is running.
 async fn needed(broker: &Broker, reported: Offset) {
     // Limits the rate of heartbeats while the metadata changes continuously.
     tokio::time::sleep(HEARTBEAT_RETRY).await;
@@ -241,8 +246,9 @@ async fn needed(broker: &Broker, reported: Offset) {
     }
 }
 
-/// Performs a controlled shutdown: the controller elects other leaders and fences the broker. If no controller responds for the
-/// session timeout, the broker stops anyway and is fenced when its session expires.
+/// Performs a controlled shutdown: the controller elects other leaders and fences the broker. If no
+/// controller responds for the session timeout, the broker stops anyway and is fenced when its
+/// session expires.
 pub(crate) async fn leave(broker: &Broker) {
     broker.begin_leaving();
     let until = Instant::now() + MAX_SHUTDOWN;
@@ -265,7 +271,8 @@ pub(crate) async fn leave(broker: &Broker) {
                     "The controlled shutdown has not finished within {most} s. Stopping anyway"
                 );
             }
-            // With many partitions, the response of this node's own controller may take longer than the session timeout.
+            // With many partitions, the response of this node's own controller may take longer than
+            // the session timeout.
             Err(Failure::NoAnswer(_))
                 if broker.to_controller_alone.leadership().1 == Some(broker.id())
                     && !broker.controller.has_ended()

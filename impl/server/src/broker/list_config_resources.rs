@@ -1,4 +1,5 @@
-//! `ListConfigResources` (key 74, KIP-1142), or in version 0 `ListClientMetricsResources` (KIP-714).
+//! `ListConfigResources` (key 74, KIP-1142), or in version 0 `ListClientMetricsResources`
+//! (KIP-714).
 
 use kraftig_spec::controller::record::CLIENT_METRICS_RESOURCE;
 use kraftig_spec::controller::{self, Image};

@@ -26,9 +26,11 @@ const SPECIAL: [(i64, i16, Wanted); 6] = [
     (-1, 1, Wanted::Latest),
     (-2, 1, Wanted::Earliest),
     (-3, 7, Wanted::MaxTimestamp),
-    // The earliest offset on local disks (KIP-405). Without tiered storage this is the log start offset.
+    // The earliest offset on local disks (KIP-405). Without tiered storage this is the log start
+    // offset.
     (-4, 8, Wanted::Earliest),
-    // The latest offset in tiered storage (KIP-1005), and the earliest one that is not in tiered storage (KIP-1023).
+    // The latest offset in tiered storage (KIP-1005), and the earliest one that is not in tiered
+    // storage (KIP-1023).
     (-5, 9, Wanted::Tiered),
     (-6, 11, Wanted::Tiered),
 ];

@@ -27,8 +27,8 @@ pub(super) struct View<'a> {
     pub(super) topic_operations: i32,
 }
 
-/// Returns the brokers and the requested topics. The response does not contain automatically created topics, so the client has to
-/// retry.
+/// Returns the brokers and the requested topics. The response does not contain automatically
+/// created topics, so the client has to retry.
 pub fn handle(
     broker: &Arc<Broker>,
     context: &RequestContext,
@@ -95,7 +95,8 @@ fn refuse(topics: &[MetadataRequestTopic]) -> MetadataResponse {
     MetadataResponse { topics: topics.iter().map(refused).collect(), ..MetadataResponse::default() }
 }
 
-/// Returns the existing topics, followed by the missing ones. Those are created on behalf of `creator`, if there is one.
+/// Returns the existing topics, followed by the missing ones. Those are created on behalf of
+/// `creator`, if there is one.
 fn topics_by_name(
     broker: &Arc<Broker>,
     view: &View<'_>,

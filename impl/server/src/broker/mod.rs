@@ -60,10 +60,12 @@ use init_producer_id::ProducerIds;
 use leaders::Leaders;
 use transactions::Transactions;
 
-/// Number of connections to the active controller for forwarded requests. This many can be processed concurrently.
+/// Number of connections to the active controller for forwarded requests. This many can be
+/// processed concurrently.
 const CONTROLLER_CONNECTIONS: usize = 16;
 
-/// All operations on the cluster as a bit field (KIP-430). With an authorizer, its rules remove those that the client lacks.
+/// All operations on the cluster as a bit field (KIP-430). With an authorizer, its rules remove
+/// those that the client lacks.
 const CLUSTER_OPERATIONS: i32 = 0b1_1111_1010_0000;
 /// All operations on a topic.
 const TOPIC_OPERATIONS: i32 = 0b1101_1111_1000;
@@ -87,15 +89,19 @@ pub struct Broker {
     pub metadata: Arc<ArcSwap<Image>>,
     /// The partitions of this node.
     pub replicas: Arc<ReplicaManager>,
-    /// The controller of this node, active or not. On a node that is only a broker, it just replays the metadata.
+    /// The controller of this node, active or not. On a node that is only a broker, it just replays
+    /// the metadata.
     pub controller: ControllerHandle,
     /// The connection to the active controller for requests of clients and of this broker.
     pub to_controller: ControllerChannel,
-    /// A separate connection for the registration and the heartbeats, which must not wait for other requests.
+    /// A separate connection for the registration and the heartbeats, which must not wait for other
+    /// requests.
     pub to_controller_alone: ControllerChannel,
-    /// A separate connection for blocks of producer ids, which must not wait for the requests of clients.
+    /// A separate connection for blocks of producer ids, which must not wait for the requests of
+    /// clients.
     to_controller_for_ids: ControllerChannel,
-    /// A separate connection for ISR changes. Their responses arrive after the commit, and heartbeats must not wait for that.
+    /// A separate connection for ISR changes. Their responses arrive after the commit, and
+    /// heartbeats must not wait for that.
     pub(crate) to_controller_for_isrs: ControllerChannel,
     /// The metadata quorum.
     pub quorum: QuorumHandle,
@@ -201,8 +207,8 @@ impl Broker {
         Leaders { metadata: &self.metadata, listener: &context.listener.name }
     }
 
-    /// Returns the controller id for clients. This can be any unfenced broker, because all of them forward requests to the
-    /// controller (KIP-590). It is this one, or -1 while it is fenced.
+    /// Returns the controller id for clients. This can be any unfenced broker, because all of them
+    /// forward requests to the controller (KIP-590). It is this one, or -1 while it is fenced.
     fn controller_id(&self, image: &Image) -> i32 {
         let serves = |id| image.brokers.get(&id).is_some_and(|broker| !broker.fenced);
         Some(self.id()).filter(|id| serves(*id)).map_or(-1, |id| id.0)
@@ -236,8 +242,8 @@ pub(crate) fn endpoint<'a>(end_points: &'a [Endpoint], listener: &str) -> Option
     end_points.iter().find(|endpoint| endpoint.name == listener)
 }
 
-/// Returns the partition of `__consumer_offsets` for a group, or that of `__transaction_state` for a transactional id. It depends
-/// on the Java hash of the id.
+/// Returns the partition of `__consumer_offsets` for a group, or that of `__transaction_state` for
+/// a transactional id. It depends on the Java hash of the id.
 pub(crate) fn partition_of(id: &str, count: usize) -> i32 {
     let hash = id
         .encode_utf16()

@@ -1,5 +1,5 @@
-//! `OffsetForLeaderEpoch` (key 23): returns the end offset of a leader epoch, so that a client can detect truncation of records
-//! that it has read (KIP-320).
+//! `OffsetForLeaderEpoch` (key 23): returns the end offset of a leader epoch, so that a client can
+//! detect truncation of records that it has read (KIP-320).
 
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::offset_for_leader_epoch_request::{

@@ -37,8 +37,8 @@ const CURRENT_LEADER_VERSION: i16 = 10;
 const ADMIN_CLIENT_ID: &str = "__admin_client";
 /// Maximum decompressed size of a batch that is prepared without a permit from `EXPANDING`.
 const DECOMPRESSED: usize = 4 << 20;
-/// Limits the number of larger batches that are prepared at the same time. Otherwise small requests could use all processors and a
-/// lot of memory.
+/// Limits the number of larger batches that are prepared at the same time. Otherwise small requests
+/// could use all processors and a lot of memory.
 static EXPANDING: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(half_of_cores()));
 
 /// The response to a Produce request.
@@ -86,8 +86,9 @@ impl ProduceOptions {
     }
 }
 
-/// Appends the records to all partitions, and then waits until they are replicated and flushed as `acks` and the topics require.
-/// Before the wait, calls `release` to release the memory of the request.
+/// Appends the records to all partitions, and then waits until they are replicated and flushed as
+/// `acks` and the topics require. Before the wait, calls `release` to release the memory of the
+/// request.
 pub async fn handle(
     replicas: &ReplicaManager,
     transactions: &Transactions,
@@ -149,7 +150,8 @@ impl Produce<'_> {
     ) -> BytesMut {
         let mut buffer = BytesMut::new();
         for TopicProduceData { name: given, topic_id, partition_data } in topics {
-            // Copied, so that only the records refer to the buffer of the request. Then they need not be copied.
+            // Copied, so that only the records refer to the buffer of the request. Then they need
+            // not be copied.
             let name = given.detach();
             drop(given);
             let topic = self.options.topic(&name, topic_id);
@@ -181,7 +183,8 @@ impl Produce<'_> {
         buffer
     }
 
-    /// Counts the outcome of an append and stores what it has to wait for. Returns the response for the partition, which a failed wait changes.
+    /// Counts the outcome of an append and stores what it has to wait for. Returns the response for
+    /// the partition, which a failed wait changes.
     fn record(
         &mut self,
         position: Position,
@@ -326,8 +329,9 @@ async fn verify(
     positions.into_iter().zip(guards).collect()
 }
 
-/// Returns the error for a batch whose transaction could not be verified. Older producers do not retry after the specific errors.
-/// They retry after `NOT_ENOUGH_REPLICAS`, which also does not make them look for another leader.
+/// Returns the error for a batch whose transaction could not be verified. Older producers do not
+/// retry after the specific errors. They retry after `NOT_ENOUGH_REPLICAS`, which also does not
+/// make them look for another leader.
 fn unverified(error: ErrorCode, support: Support) -> Refusal {
     match error {
         ErrorCode::INVALID_TXN_STATE => {

@@ -1,5 +1,5 @@
-//! `SaslHandshake` and `SaslAuthenticate` (keys 17 and 36) on a listener without SASL. The errors inform a client that is
-//! configured for SASL.
+//! `SaslHandshake` and `SaslAuthenticate` (keys 17 and 36) on a listener without SASL. The errors
+//! inform a client that is configured for SASL.
 
 use kraftig_wire::messages::sasl_authenticate_response::SaslAuthenticateResponse;
 use kraftig_wire::messages::sasl_handshake_response::SaslHandshakeResponse;

@@ -40,8 +40,8 @@ struct Appended {
     commit: Option<Commit>,
 }
 
-/// Appends the markers to their partitions. Returns when all in-sync replicas have them, or after `patience`. The coordinator on
-/// this node calls this function directly.
+/// Appends the markers to their partitions. Returns when all in-sync replicas have them, or after
+/// `patience`. The coordinator on this node calls this function directly.
 pub async fn handle(
     replicas: &ReplicaManager,
     transactions: &Transactions,
@@ -81,7 +81,8 @@ pub async fn handle(
             }
         }
     }
-    // Waits for each one separately, so that a slow partition does not delay the offsets of other groups.
+    // Waits for each one separately, so that a slow partition does not delay the offsets of other
+    // groups.
     let mut waiting = JoinSet::new();
     for Written { marker, topic, index, appended } in written {
         let Appended { offset, flush, commit } = appended;

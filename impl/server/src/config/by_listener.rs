@@ -1,4 +1,5 @@
-//! Keys for a single listener: `listener.name.NAME.KEY`, with the name in lower case. Those for security are in [`super::security`].
+//! Keys for a single listener: `listener.name.NAME.KEY`, with the name in lower case. Those for
+//! security are in [`super::security`].
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,8 @@ pub(super) const PREFIX: &str = "listener.name.";
 const CONNECTIONS: &str = "max.connections";
 const CREATION_RATE: &str = "max.connection.creation.rate";
 
-/// Returns the limits of each listener. Missing keys default to those for all listeners. Keys without an effect are added to `warnings`.
+/// Returns the limits of each listener. Missing keys default to those for all listeners. Keys
+/// without an effect are added to `warnings`.
 pub(super) fn limits(
     properties: &Properties,
     values: &Values,
@@ -57,7 +59,8 @@ pub(super) fn limits(
     Ok(limits)
 }
 
-/// Returns a warning if a key has no effect on a listener with this protocol. Values are not logged, because they may be secrets.
+/// Returns a warning if a key has no effect on a listener with this protocol. Values are not
+/// logged, because they may be secrets.
 fn warning<'a>(key: &str, own: &'a str, protocol: SecurityProtocol) -> Option<String> {
     let Some(definition) = definition_of(key) else {
         let known = definitions::broker().iter().map(|definition| definition.name);

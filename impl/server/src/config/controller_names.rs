@@ -13,7 +13,8 @@ pub(super) struct Missing {
     pub(super) is_typo: bool,
 }
 
-/// Returns the first controller listener that is missing in `listeners`, regardless of other errors.
+/// Returns the first controller listener that is missing in `listeners`, regardless of other
+/// errors.
 pub(super) fn missing(values: &Values) -> Option<Missing> {
     if values.list("process.roles").iter().all(|role| role != "controller") {
         return None;

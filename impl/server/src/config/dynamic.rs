@@ -1,4 +1,5 @@
-//! Dynamic configuration (KIP-226): keys that the metadata log sets for all brokers or for a single one while the node runs.
+//! Dynamic configuration (KIP-226): keys that the metadata log sets for all brokers or for a single
+//! one while the node runs.
 
 use super::definitions::{self, Rule, Update, synonyms};
 pub(crate) use super::providers::conceal_variables;
@@ -64,7 +65,8 @@ impl Config {
     }
 }
 
-/// Checks whether the keys can be set dynamically to these values, for one broker (`is_own`) or for all.
+/// Checks whether the keys can be set dynamically to these values, for one broker (`is_own`) or for
+/// all.
 pub fn check(properties: &Properties, is_own: bool) -> Result<(), ConfigError> {
     let find = |rule: &str, is_wrong: &dyn Fn(&str) -> bool| {
         let keys = properties.keys().map(String::as_str);
@@ -102,8 +104,8 @@ pub fn check(properties: &Properties, is_own: bool) -> Result<(), ConfigError> {
     Ok(())
 }
 
-/// Returns the keys that can be set dynamically. The metadata may contain invalid ones, because a dedicated controller does not know the
-/// keys of brokers.
+/// Returns the keys that can be set dynamically. The metadata may contain invalid ones, because a
+/// dedicated controller does not know the keys of brokers.
 pub fn legal(
     properties: Properties,
     is_own: bool,

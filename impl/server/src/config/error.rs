@@ -21,7 +21,8 @@ pub(super) fn config_error(
     ConfigError { key: key.to_owned(), value, rule: rule.into(), way_out: way_out.into() }
 }
 
-/// Whether the value of a key must not be shown. Unknown keys count as secret, because plugins and login modules have passwords, too.
+/// Whether the value of a key must not be shown. Unknown keys count as secret, because plugins and
+/// login modules have passwords, too.
 pub(super) fn is_secret(key: &str) -> bool {
     definitions::resolve(key).is_none_or(definitions::Definition::is_sensitive)
         && !is_of_authorizer(key)

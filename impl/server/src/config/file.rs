@@ -1,4 +1,5 @@
-//! Reads `server.properties` in several encodings, and detects syntax of other formats that Kafka's does not have.
+//! Reads `server.properties` in several encodings, and detects syntax of other formats that Kafka's
+//! does not have.
 
 use std::fmt::Write;
 
@@ -27,14 +28,16 @@ pub enum FileError {
     Syntax(#[from] PropertiesError),
 }
 
-/// Parses properties. As in Java, the bytes are ISO 8859-1, other characters are written as `\uXXXX`, and the last value of a duplicate key
-/// counts. [`parse_file`] also supports byte-order marks.
+/// Parses properties. As in Java, the bytes are ISO 8859-1, other characters are written as
+/// `\uXXXX`, and the last value of a duplicate key counts. [`parse_file`] also supports byte-order
+/// marks.
 pub fn parse_properties(bytes: &[u8]) -> Result<Properties, PropertiesError> {
     let text: String = bytes.iter().copied().map(char::from).collect();
     Ok(properties::parse(&text)?.into_iter().map(|one| (one.key, one.value)).collect())
 }
 
-/// Parses a file in the encoding of its byte-order mark. Without one, works like [`parse_properties`].
+/// Parses a file in the encoding of its byte-order mark. Without one, works like
+/// [`parse_properties`].
 pub fn parse_file(bytes: &[u8]) -> Result<Properties, FileError> {
     let all = properties::parse(&properties::decode(bytes, Encoding::Latin1)?)?;
     // After a crash, a file may end with zeros.

@@ -15,7 +15,8 @@ pub struct GroupsConfig {
     pub groups: Config,
     /// Whether `group.coordinator.rebalance.protocols` contains `consumer` (KIP-848).
     pub serves_consumer_protocol: bool,
-    /// `group.coordinator.append.linger.ms`: the maximum time to wait for more records in a batch. `None` means no additional delay.
+    /// `group.coordinator.append.linger.ms`: the maximum time to wait for more records in a batch.
+    /// `None` means no additional delay.
     pub append_linger: Option<Duration>,
     /// `offsets.commit.timeout.ms`: the timeout for the commit of a request's records.
     pub commit_timeout: Duration,

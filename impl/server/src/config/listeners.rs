@@ -58,7 +58,8 @@ pub struct Listener {
     pub name: String,
     /// The security protocol.
     pub protocol: SecurityProtocol,
-    /// The host without the brackets of an IPv6 address. If empty, the node listens on all interfaces, or advertises its host name.
+    /// The host without the brackets of an IPv6 address. If empty, the node listens on all
+    /// interfaces, or advertises its host name.
     pub host: String,
     /// The port. The node listens on any free port for 0.
     pub port: u16,
@@ -79,7 +80,8 @@ impl fmt::Display for Listener {
 pub struct Listeners {
     /// `listeners`: the addresses for clients, brokers and controllers.
     pub all: Vec<Listener>,
-    /// The addresses for brokers and clients: `advertised.listeners`, or else `listeners`, without those of controllers.
+    /// The addresses for brokers and clients: `advertised.listeners`, or else `listeners`, without
+    /// those of controllers.
     pub advertised_broker: Vec<Listener>,
     /// The advertised addresses of the controller, in the order of `controller.listener.names`.
     pub advertised_controller: Vec<Listener>,
@@ -130,7 +132,8 @@ impl Listeners {
     }
 }
 
-/// Returns the advertised address of a controller listener. If it listens on all interfaces, the node advertises its host name.
+/// Returns the advertised address of a controller listener. If it listens on all interfaces, the
+/// node advertises its host name.
 fn advertised_controller(
     name: &str,
     all: &[Listener],
@@ -185,7 +188,8 @@ fn protocols(
     Ok(protocols)
 }
 
-/// Describes how to set the protocol of a listener. The map replaces the default one, so it must contain all listeners.
+/// Describes how to set the protocol of a listener. The map replaces the default one, so it must
+/// contain all listeners.
 fn name_protocol(values: &Values, name: &str) -> String {
     if values.is_set(MAP) {
         return format!("Add {name}:PLAINTEXT to {MAP}");
@@ -270,7 +274,8 @@ fn split_endpoint(text: &str) -> Result<(&str, &str, u16), NoHostPort> {
     Ok((name, host, parse_port(port)?))
 }
 
-/// Checks the ports. Two listeners can share one only if one has an IPv4 and the other an IPv6 address (KIP-797).
+/// Checks the ports. Two listeners can share one only if one has an IPv4 and the other an IPv6
+/// address (KIP-797).
 fn check_ports(entries: &[String], listeners: &[Listener]) -> Result<(), ConfigError> {
     let shown = format!("[{}]", entries.join(", "));
     let refuse = |rule: String| {

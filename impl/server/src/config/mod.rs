@@ -1,8 +1,10 @@
-//! The configuration: `server.properties` of Kafka 4.2 and `--override key=value`, parsed and validated as a [`Config`].
+//! The configuration: `server.properties` of Kafka 4.2 and `--override key=value`, parsed and
+//! validated as a [`Config`].
 //!
-//! The table in [`definitions`] has a row for each key. Each value is checked on its own, then together with others ([`rules`]). Errors
-//! contain Kafka's message and a fix. Unknown keys cause warnings, because they may be [typing errors](typos). A valid configuration may
-//! still require features that this node does not support: see [`Config::check_served`].
+//! The table in [`definitions`] has a row for each key. Each value is checked on its own, then
+//! together with others ([`rules`]). Errors contain Kafka's message and a fix. Unknown keys cause
+//! warnings, because they may be [typing errors](typos). A valid configuration may still require
+//! features that this node does not support: see [`Config::check_served`].
 
 mod by_listener;
 mod controller_names;
@@ -65,7 +67,8 @@ impl Roles {
     pub const BROKER: Self = Self { broker: true, controller: false };
 }
 
-/// Reads a file and `overrides`, and resolves the variables of config providers. Adds possible mistakes to `warnings`.
+/// Reads a file and `overrides`, and resolves the variables of config providers. Adds possible
+/// mistakes to `warnings`.
 pub fn read(
     path: &Path,
     overrides: &[(String, String)],
@@ -104,8 +107,8 @@ fn read_file(path: &Path, warnings: &mut Vec<String>) -> Result<Properties, Load
     Ok(properties)
 }
 
-/// Replaces variables by the values of config providers, and adds the JAAS file that the Java options name.
-/// [`Config::from_properties`] does not do that.
+/// Replaces variables by the values of config providers, and adds the JAAS file that the Java
+/// options name. [`Config::from_properties`] does not do that.
 pub fn resolve(properties: &mut Properties, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
     providers::check_passwords(properties)?;
     providers::resolve(properties, &providers::environment, warnings)?;
@@ -235,8 +238,9 @@ impl Config {
         Ok(config)
     }
 
-    /// Returns the value of a key in [`definitions::broker`], or its default, in the form of `DescribeConfigs`. Returns `None` for unknown
-    /// keys and for keys without a value. The value may be a secret: see [`definitions::Definition::is_sensitive`].
+    /// Returns the value of a key in [`definitions::broker`], or its default, in the form of
+    /// `DescribeConfigs`. Returns `None` for unknown keys and for keys without a value. The value
+    /// may be a secret: see [`definitions::Definition::is_sensitive`].
     pub fn value(&self, key: &str) -> Option<String> {
         self.values.show(key)
     }

@@ -1,8 +1,9 @@
-//! Variables in values, `${provider:[path:]key}`, and the config providers that resolve them (KIP-297, KIP-421): the environment,
-//! properties files, and directories with a file for each key.
+//! Variables in values, `${provider:[path:]key}`, and the config providers that resolve them
+//! (KIP-297, KIP-421): the environment, properties files, and directories with a file for each key.
 //!
-//! There are two differences to Kafka. It leaves unknown variables unchanged, and would create a log directory with the name `${env:DATA}`
-//! or accept it as a password; here they are errors. It also supports other Java classes.
+//! There are two differences to Kafka. It leaves unknown variables unchanged, and would create a
+//! log directory with the name `${env:DATA}` or accept it as a password; here they are errors. It
+//! also supports other Java classes.
 
 use std::fs;
 use std::io::{self, Read};
@@ -50,7 +51,8 @@ impl<'a> Variable<'a> {
     }
 }
 
-/// Replaces the variables in all values. `environment` returns the value of an environment variable.
+/// Replaces the variables in all values. `environment` returns the value of an environment
+/// variable.
 pub(super) fn resolve(
     properties: &mut Properties,
     environment: &dyn Fn(&str) -> Option<String>,
@@ -189,7 +191,8 @@ impl Unresolved {
         } else if text.chars().all(is_plain) {
             (format!("a variable has no value: {why}"), way_out)
         } else {
-            // Without its closing brace, a variable extends to the next one, possibly over passwords.
+            // Without its closing brace, a variable extends to the next one, possibly over
+            // passwords.
             let way_out = "End each variable with a brace, as in ${env:NAME}.";
             ("a variable has no value".to_owned(), way_out.to_owned())
         }

@@ -28,8 +28,8 @@ pub(super) fn replacement(key: &str) -> Option<&'static str> {
     REPLACED.iter().find(|(removed, _)| *removed == key).map(|(_, instead)| *instead)
 }
 
-/// Returns an error if the configuration is for a broker with `ZooKeeper`. It contains all lines that are necessary for a new cluster of
-/// one node.
+/// Returns an error if the configuration is for a broker with `ZooKeeper`. It contains all lines
+/// that are necessary for a new cluster of one node.
 pub(super) fn check_zookeeper(properties: &Properties) -> Result<(), ConfigError> {
     let has = |prefix: &str| properties.keys().any(|key| key.starts_with(prefix));
     let is_of_broker = properties.contains_key("broker.id") && !has("controller.");
@@ -96,8 +96,8 @@ mod tests {
     use super::super::{Config, Voter, definitions, parse_properties};
     use super::*;
 
-    /// The `server.properties` of Kafka 3.9, one for a cluster with named listeners, and those that container images generate from
-    /// environment variables.
+    /// The `server.properties` of Kafka 3.9, one for a cluster with named listeners, and those that
+    /// container images generate from environment variables.
     const FILES: [&str; 6] = [
         "broker.id=0\nnum.network.threads=3\nlog.dirs=/tmp/kafka-logs\noffsets.topic.replication.factor=1\nzookeeper.connect=localhost:2181\nzookeeper.connection.timeout.ms=18000\ngroup.initial.rebalance.delay.ms=0",
         "zookeeper.connect=a:2181\nbroker.id=-1\nlisteners=IN://:9092,CONTROLLER://:9093\nadvertised.listeners=IN://a:9092\nlistener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT\ninter.broker.listener.name=IN\ncontrol.plane.listener.name=CONTROLLER",

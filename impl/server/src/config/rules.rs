@@ -199,7 +199,8 @@ fn quorum(config: &Config, values: &Values, warnings: &mut Vec<String>) -> Resul
     Ok(())
 }
 
-/// Adds a warning if this controller does not listen at its address in the voter set, where other nodes connect. Kafka does not check that.
+/// Adds a warning if this controller does not listen at its address in the voter set, where other
+/// nodes connect. Kafka does not check that.
 fn own_port(config: &Config, warnings: &mut Vec<String>) {
     let Listeners { all, advertised_broker, advertised_controller, .. } = &config.listeners;
     let own = |listener: &&Listener| config.listeners.is_controller(listener);

@@ -51,7 +51,8 @@ pub struct MetadataLogConfig {
     pub max_record_bytes_between_snapshots: i64,
     /// `metadata.log.max.snapshot.interval.ms`. 0 disables snapshots by time.
     pub max_snapshot_interval_ms: i64,
-    /// `metadata.max.idle.interval.ms`: the interval between `NoOpRecord`s of an idle leader. 0 disables them.
+    /// `metadata.max.idle.interval.ms`: the interval between `NoOpRecord`s of an idle leader. 0
+    /// disables them.
     pub max_idle_interval_ms: i32,
     /// `internal.metadata.max.batch.size.in.bytes`.
     pub max_batch_bytes: i32,
@@ -82,7 +83,8 @@ pub struct ElectionConfig {
     pub auto_rebalance_enable: bool,
     /// `leader.imbalance.check.interval.seconds`: the interval of these elections.
     pub imbalance_check_interval_s: i64,
-    /// `unclean.leader.election.interval.ms`: the interval of unclean elections for partitions without a leader, if their topics allow it.
+    /// `unclean.leader.election.interval.ms`: the interval of unclean elections for partitions
+    /// without a leader, if their topics allow it.
     pub unclean_interval_ms: i64,
 }
 
@@ -99,7 +101,8 @@ impl ElectionConfig {
 /// The registration of a broker, and the limits of its requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerConfig {
-    /// `broker.session.timeout.ms`: the controller fences a broker after this time without a heartbeat.
+    /// `broker.session.timeout.ms`: the controller fences a broker after this time without a
+    /// heartbeat.
     pub session_timeout_ms: i32,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval_ms: i32,
@@ -109,7 +112,8 @@ pub struct BrokerConfig {
     pub fetch_max_bytes: i32,
     /// `max.incremental.fetch.session.cache.slots`: the maximum number of fetch sessions.
     pub fetch_session_slots: i32,
-    /// `max.request.partition.size.limit`: the maximum number of partitions in a `DescribeTopicPartitions` response.
+    /// `max.request.partition.size.limit`: the maximum number of partitions in a
+    /// `DescribeTopicPartitions` response.
     pub request_partition_limit: i32,
     /// `delete.topic.enable`.
     pub delete_topic_enable: bool,
@@ -117,12 +121,14 @@ pub struct BrokerConfig {
     pub request_timeout_ms: i32,
     /// `controlled.shutdown.enable`.
     pub controlled_shutdown_enable: bool,
-    /// `producer.id.expiration.ms`: the state of a producer is removed after this time without records.
+    /// `producer.id.expiration.ms`: the state of a producer is removed after this time without
+    /// records.
     pub producer_id_expiration_ms: i32,
-    /// `transaction.partition.verification.enable`: whether to verify a transaction with its coordinator before the first batch is
-    /// appended.
+    /// `transaction.partition.verification.enable`: whether to verify a transaction with its
+    /// coordinator before the first batch is appended.
     pub verifies_transactions: bool,
-    /// `add.partitions.to.txn.retry.backoff.ms`: the delay before a request that adds a partition to a transaction is retried.
+    /// `add.partitions.to.txn.retry.backoff.ms`: the delay before a request that adds a partition
+    /// to a transaction is retried.
     pub add_partitions_retry_ms: i32,
     /// `add.partitions.to.txn.retry.backoff.max.ms`: the maximum total time of the retries.
     pub add_partitions_retry_max_ms: i32,
@@ -169,16 +175,19 @@ pub struct ListenerLimits {
 pub struct SocketConfig {
     /// `socket.request.max.bytes`.
     pub request_max_bytes: i32,
-    /// `socket.send.buffer.bytes`. The default, -1, uses the operating system's buffers, which grow with the connection: a consumer needs a
-    /// third less CPU time than with Kafka's default of 100 KiB.
+    /// `socket.send.buffer.bytes`. The default, -1, uses the operating system's buffers, which grow
+    /// with the connection: a consumer needs a third less CPU time than with Kafka's default of 100
+    /// KiB.
     pub send_buffer_bytes: i32,
-    /// `socket.receive.buffer.bytes`, with the same default: a large request then needs fewer reads.
+    /// `socket.receive.buffer.bytes`, with the same default: a large request then needs fewer
+    /// reads.
     pub receive_buffer_bytes: i32,
     /// `socket.listen.backlog.size`.
     pub listen_backlog_size: i32,
     /// `max.connections`, separately for all broker listeners and all controller listeners.
     pub max_connections: i32,
-    /// `max.connection.creation.rate`, separately for all broker listeners and all controller listeners.
+    /// `max.connection.creation.rate`, separately for all broker listeners and all controller
+    /// listeners.
     pub max_connection_creation_rate: i32,
     /// The limits of each listener by name.
     pub by_listener: BTreeMap<String, ListenerLimits>,
@@ -188,7 +197,8 @@ pub struct SocketConfig {
     pub max_connections_per_ip_overrides: Vec<(String, i32)>,
     /// `connections.max.idle.ms`. Negative for no limit.
     pub connections_max_idle_ms: i64,
-    /// `queued.max.request.bytes`. Values below 1 select this node's own limit: 256 MiB, or twice the size of the largest request.
+    /// `queued.max.request.bytes`. Values below 1 select this node's own limit: 256 MiB, or twice
+    /// the size of the largest request.
     pub queued_max_request_bytes: i64,
     /// `num.network.threads`.
     pub num_network_threads: i32,
@@ -261,7 +271,8 @@ impl TopicDefaults {
     }
 }
 
-/// `log.*` and related keys that apply to all partitions, or to those whose topic does not override them.
+/// `log.*` and related keys that apply to all partitions, or to those whose topic does not override
+/// them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogConfig {
     /// `log.roll.ms`, or `log.roll.hours`.
@@ -278,11 +289,13 @@ pub struct LogConfig {
     pub flush_start_offset_checkpoint_interval_ms: i32,
     /// `log.initial.task.delay.ms`: the delay of the first retention check and flush after a start.
     pub initial_task_delay_ms: i64,
-    /// `num.recovery.threads.per.data.dir`: the number of threads that open the partitions of a log directory. `None` if it is not set.
+    /// `num.recovery.threads.per.data.dir`: the number of threads that open the partitions of a log
+    /// directory. `None` if it is not set.
     pub recovery_threads: Option<i32>,
 }
 
-/// `log.cleaner.*`: the resources for compaction. The configuration of a topic determines when its log is compacted.
+/// `log.cleaner.*`: the resources for compaction. The configuration of a topic determines when its
+/// log is compacted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CleanerConfig {
     /// `log.cleaner.enable`.
@@ -295,7 +308,8 @@ pub struct CleanerConfig {
     pub dedupe_buffer_load_factor: f64,
     /// `log.cleaner.io.buffer.size`, in total for all threads.
     pub io_buffer_size: i32,
-    /// `log.cleaner.io.max.bytes.per.second`: the limit for reads and writes, in total for all threads.
+    /// `log.cleaner.io.max.bytes.per.second`: the limit for reads and writes, in total for all
+    /// threads.
     pub io_max_bytes_per_second: f64,
     /// `log.cleaner.backoff.ms`: the delay before the next check if no log needs compaction.
     pub backoff_ms: i64,

@@ -13,7 +13,8 @@ pub struct TransactionsConfig {
     pub transactions: Config,
     /// `transaction.state.log.load.buffer.size`: the read size while transactions are loaded.
     pub load_buffer_bytes: usize,
-    /// `transaction.remove.expired.transaction.cleanup.interval.ms`: the interval of checks for expired transactional ids.
+    /// `transaction.remove.expired.transaction.cleanup.interval.ms`: the interval of checks for
+    /// expired transactional ids.
     pub expiration_check_interval: Duration,
 }
 

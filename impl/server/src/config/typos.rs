@@ -5,7 +5,8 @@ use super::{ConfigError, Properties, by_listener, definitions, providers, remove
 /// Maximum number of letters that a typing error adds, removes, replaces or swaps.
 const MAX_TYPO_LETTERS: usize = 3;
 
-/// Returns the most similar candidate if a typing error explains the difference. Upper case, `_` and `-` are ignored.
+/// Returns the most similar candidate if a typing error explains the difference. Upper case, `_`
+/// and `-` are ignored.
 pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let plain = |text: &str| -> Vec<char> {
         text.to_lowercase().chars().map(|c| if matches!(c, '_' | '-') { '.' } else { c }).collect()
@@ -25,7 +26,8 @@ pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
     near.min_by_key(|(distance, _)| *distance).map(|(_, candidate)| candidate)
 }
 
-/// Returns the number of letters that must be added, removed, replaced, or swapped with their neighbor.
+/// Returns the number of letters that must be added, removed, replaced, or swapped with their
+/// neighbor.
 fn distance(one: &[char], other: &[char]) -> usize {
     let mut before: Vec<usize> = Vec::new();
     let mut last: Vec<usize> = (0..=other.len()).collect();
@@ -41,7 +43,8 @@ fn distance(one: &[char], other: &[char]) -> usize {
     last[other.len()]
 }
 
-/// The keys of Kafka's authorizer. The table of keys does not contain them, because `DescribeConfigs` does not know them.
+/// The keys of Kafka's authorizer. The table of keys does not contain them, because
+/// `DescribeConfigs` does not know them.
 const AUTHORIZER_KEYS: [&str; 2] = ["super.users", "allow.everyone.if.no.acl.found"];
 /// Prefixes of the keys of other plugins that are part of Kafka.
 const PLUGIN_PREFIXES: [&str; 3] = ["rsm.config.", "rlmm.config.", "metrics.jmx."];
@@ -85,7 +88,8 @@ impl Unknown {
         found
     }
 
-    /// Returns a warning for each typing error, and one for all other keys, which may be intended for other programs.
+    /// Returns a warning for each typing error, and one for all other keys, which may be intended
+    /// for other programs.
     pub(super) fn warnings(&self) -> Vec<String> {
         let mut warnings = self.typos.clone();
         if !self.others.is_empty() {

@@ -10,8 +10,9 @@ use super::{Config, ConfigError, config_error};
 const SELECTOR: &str = "replica.selector.class";
 
 impl Config {
-    /// Checks whether this node supports all features that the configuration requires. Unsupported ones are errors, because a node without
-    /// the configured security or quorum would be dangerous.
+    /// Checks whether this node supports all features that the configuration requires. Unsupported
+    /// ones are errors, because a node without the configured security or quorum would be
+    /// dangerous.
     pub fn check_served(&self) -> Result<(), ConfigError> {
         let selector = self.values.text(SELECTOR).filter(|class| *class != RACK_AWARE);
         if selector.is_some() {
@@ -33,7 +34,8 @@ impl Config {
     }
 }
 
-/// Checks the value of a key for which only the default is supported. `key` may have the prefix of a listener.
+/// Checks the value of a key for which only the default is supported. `key` may have the prefix of
+/// a listener.
 fn check_default(
     definition: &Definition,
     key: &str,

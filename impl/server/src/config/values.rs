@@ -55,7 +55,8 @@ impl Values {
         Ok(Self { values })
     }
 
-    /// Returns these values with those of `properties` whose keys begin with `prefix` and belong to a key that `is_wanted` selects.
+    /// Returns these values with those of `properties` whose keys begin with `prefix` and belong to
+    /// a key that `is_wanted` selects.
     pub(super) fn with_prefixed(
         &self,
         properties: &Properties,
@@ -136,7 +137,8 @@ impl Values {
         }
     }
 
-    /// Returns the value in the form of `DescribeConfigs`. Returns `None` for unknown keys and for keys without a value.
+    /// Returns the value in the form of `DescribeConfigs`. Returns `None` for unknown keys and for
+    /// keys without a value.
     pub(super) fn show(&self, key: &str) -> Option<String> {
         self.values[definitions::position(key)?].0.show()
     }
@@ -203,7 +205,8 @@ pub(super) fn check_text(definition: &Definition, text: &str) -> Result<(), Conf
     parse(definition, text, &mut Vec::new()).map(drop)
 }
 
-/// Parses the integer value of `key`, which is an alias of the key `definition` and has the same rule.
+/// Parses the integer value of `key`, which is an alias of the key `definition` and has the same
+/// rule.
 pub(super) fn int_of(key: &str, definition: &str, text: &str) -> Result<i32, ConfigError> {
     let found = definitions::find(definition).unwrap_or_else(|| panic!("no key {definition}"));
     match parse(found, text, &mut Vec::new()) {
@@ -220,7 +223,8 @@ fn renamed(error: ConfigError, definition: &str, key: &str) -> ConfigError {
     ConfigError { key: key.to_owned(), way_out: error.way_out.replace(definition, key), ..error }
 }
 
-/// Parses a number like Java's `Double.parseDouble`, except for hexadecimal ones: a suffix `d` or `f` is valid, `inf` is not.
+/// Parses a number like Java's `Double.parseDouble`, except for hexadecimal ones: a suffix `d` or
+/// `f` is valid, `inf` is not.
 fn parse_double(text: &str) -> Option<f64> {
     match text.trim_start_matches(['+', '-']) {
         "NaN" => return Some(f64::NAN),

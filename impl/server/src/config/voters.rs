@@ -87,8 +87,8 @@ pub(super) fn parse_port(text: &str) -> Result<u16, NoHostPort> {
     text.parse().map_err(|_| NoHostPort::Port(text.to_owned()))
 }
 
-/// Parses `host:port` or `[host]:port`. The last colon is the separator, so an IPv6 address needs no brackets. As in Kafka, the name of a
-/// listener can precede: `NAME://host:port`.
+/// Parses `host:port` or `[host]:port`. The last colon is the separator, so an IPv6 address needs
+/// no brackets. As in Kafka, the name of a listener can precede: `NAME://host:port`.
 fn parse_host_port(text: &str) -> Result<HostPort, NoHostPort> {
     let address = match trim(text).split_once("://") {
         Some((name, address)) if is_host(name) && !name.contains(':') => address,
@@ -103,7 +103,8 @@ fn parse_host_port(text: &str) -> Result<HostPort, NoHostPort> {
     Ok(HostPort { host: host.to_owned(), port: parse_port(port)? })
 }
 
-/// Whether the text contains only characters that Kafka accepts in a host: letters, digits, and the punctuation of names and addresses.
+/// Whether the text contains only characters that Kafka accepts in a host: letters, digits, and the
+/// punctuation of names and addresses.
 pub(super) fn is_host(text: &str) -> bool {
     text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-%._:".contains(&byte))
 }

@@ -1,4 +1,5 @@
-//! The handler of `AlterClientQuotas` (key 49, KIP-546, KIP-612). Quotas are stored but not enforced yet.
+//! The handler of `AlterClientQuotas` (key 49, KIP-546, KIP-612). Quotas are stored but not
+//! enforced yet.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

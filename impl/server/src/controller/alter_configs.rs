@@ -1,5 +1,5 @@
-//! The handlers of `AlterConfigs` (key 33) and `IncrementalAlterConfigs` (key 44, KIP-339), for topics, brokers, groups, client metrics
-//! subscriptions and this node's loggers (KIP-412).
+//! The handlers of `AlterConfigs` (key 33) and `IncrementalAlterConfigs` (key 44, KIP-339), for
+//! topics, brokers, groups, client metrics subscriptions and this node's loggers (KIP-412).
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -160,8 +160,8 @@ pub fn refuse<R: AlterRequest>(request: &R, error: &ControllerError) -> R::Respo
     R::respond(resources.map(|altered| (altered.resource, Some(error.clone()))).collect())
 }
 
-/// Returns the invalid regular expressions in a request. Compiling all expressions of a large request can take seconds, which must not
-/// block the controller.
+/// Returns the invalid regular expressions in a request. Compiling all expressions of a large
+/// request can take seconds, which must not block the controller.
 fn invalid_expressions(request: &AlterConfigs) -> HashSet<String> {
     let invalid = RefCell::new(HashSet::new());
     let check = |text: &str| {

@@ -1,4 +1,5 @@
-//! The handler of `AlterPartition` (key 56, KIP-497), with which leaders change the ISRs of their partitions.
+//! The handler of `AlterPartition` (key 56, KIP-497), with which leaders change the ISRs of their
+//! partitions.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! The handler of `AlterPartitionReassignments` (key 45, KIP-455, KIP-860). It responds when the decision is committed, which can be before
-//! the new replicas have caught up.
+//! The handler of `AlterPartitionReassignments` (key 45, KIP-455, KIP-860). It responds when the
+//! decision is committed, which can be before the new replicas have caught up.
 
 use kraftig_spec::controller::{AlterReassignments, ApiError, Reassignment};
 use kraftig_spec::types::NodeId;

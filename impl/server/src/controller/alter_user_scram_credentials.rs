@@ -1,4 +1,5 @@
-//! The handler of `AlterUserScramCredentials` (key 51, KIP-554). Only the keys that a server needs are stored, not the passwords.
+//! The handler of `AlterUserScramCredentials` (key 51, KIP-554). Only the keys that a server needs
+//! are stored, not the passwords.
 
 use std::collections::BTreeSet;
 
@@ -54,7 +55,8 @@ fn result(user: Str, error: Option<ControllerError>) -> AlterUserScramCredential
     }
 }
 
-/// Derives the stored credential from a salted password. With an unknown mechanism it has no keys: the controller rejects it.
+/// Derives the stored credential from a salted password. With an unknown mechanism it has no keys:
+/// the controller rejects it.
 fn credential(upsertion: &ScramCredentialUpsertion) -> ScramCredential {
     let (salt, iterations) = (upsertion.salt.to_vec(), upsertion.iterations);
     match ScramHash::find(upsertion.mechanism) {

@@ -163,7 +163,8 @@ impl Changes {
     }
 }
 
-/// Describes a changed configuration. The values of broker configurations are omitted, as they may be passwords.
+/// Describes a changed configuration. The values of broker configurations are omitted, as they may
+/// be passwords.
 fn described(resource_type: i8, resource: &str, name: &str, value: Option<&str>) -> String {
     let kind = match resource_type {
         TOPIC_RESOURCE => "topic",

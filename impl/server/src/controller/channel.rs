@@ -15,13 +15,15 @@ use crate::config::Config;
 use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::quorum::{QuorumHandle, QuorumStatus};
 
-/// Delay before a request is sent again to a controller that failed or is not active, unless another one is elected first.
+/// Delay before a request is sent again to a controller that failed or is not active, unless
+/// another one is elected first.
 const RETRY: Duration = Duration::from_millis(50);
-/// Time to wait for a pending response after another controller was elected. A resigning controller still sends the responses to its
-/// decisions.
+/// Time to wait for a pending response after another controller was elected. A resigning controller
+/// still sends the responses to its decisions.
 const GRACE: Duration = Duration::from_millis(100);
-/// Time to wait for a pending response after the same controller was elected again. If it only lost an election, it will respond. But if
-/// its host failed, a new process may have replaced it, which does not know the request, and the old connection may never be closed.
+/// Time to wait for a pending response after the same controller was elected again. If it only lost
+/// an election, it will respond. But if its host failed, a new process may have replaced it, which
+/// does not know the request, and the old connection may never be closed.
 const LONG_GRACE: Duration = Duration::from_secs(2);
 
 /// A request to the active controller.
@@ -75,8 +77,8 @@ pub struct NoAnswer(pub Duration);
 
 /// Sends requests to the active controller and retries them until it responds.
 ///
-/// A controller handles the requests of one connection in order. With several connections, simultaneous requests are decided and flushed
-/// together.
+/// A controller handles the requests of one connection in order. With several connections,
+/// simultaneous requests are decided and flushed together.
 pub struct ControllerChannel {
     /// This node, if it is a controller.
     local: Option<(NodeId, ControllerHandle)>,
@@ -122,15 +124,16 @@ impl ControllerChannel {
         }
     }
 
-    /// Also configures connections so that the operating system does not resend data of abandoned requests.
+    /// Also configures connections so that the operating system does not resend data of abandoned
+    /// requests.
     #[must_use]
     pub fn resetting(mut self) -> Self {
         self.options.resets = true;
         self
     }
 
-    /// Sends a request until an active controller responds. After a lost connection the request is repeated, so it may have been executed
-    /// before, as in Kafka.
+    /// Sends a request until an active controller responds. After a lost connection the request is
+    /// repeated, so it may have been executed before, as in Kafka.
     pub async fn send_request<Q: Question>(
         &self,
         question: &Q,
@@ -230,7 +233,8 @@ impl ControllerChannel {
     fn take_idle(&self, seen: Leadership) -> Option<Connection> {
         let mut idle = self.idle.lock().unwrap_or_else(PoisonError::into_inner);
         if idle.to != seen {
-            // Connections to a former leader are useless, even if the same node leads again: it may be a new process.
+            // Connections to a former leader are useless, even if the same node leads again: it may
+            // be a new process.
             *idle = Idle { to: seen, connections: Vec::new() };
         }
         idle.connections.pop()
@@ -244,8 +248,8 @@ impl ControllerChannel {
     }
 }
 
-/// Waits until the response of a former leader can no longer be expected: for a short time after another node is elected, or for
-/// `long_grace` after the same one is elected again.
+/// Waits until the response of a former leader can no longer be expected: for a short time after
+/// another node is elected, or for `long_grace` after the same one is elected again.
 async fn until_superseded(
     mut status: watch::Receiver<QuorumStatus>,
     seen: Leadership,

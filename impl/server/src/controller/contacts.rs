@@ -1,7 +1,8 @@
 //! Records heartbeats that arrive while the controller's task is busy.
 //!
-//! The response to a heartbeat waits until all earlier decisions are committed, and a broker has only one heartbeat in progress. With many
-//! partitions this can take longer than the session timeout. A slow controller must not fence running brokers.
+//! The response to a heartbeat waits until all earlier decisions are committed, and a broker has
+//! only one heartbeat in progress. With many partitions this can take longer than the session
+//! timeout. A slow controller must not fence running brokers.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -38,7 +39,8 @@ impl Contacts {
         });
     }
 
-    /// Removes brokers without a heartbeat in progress. Called while the controller is inactive and has no sessions.
+    /// Removes brokers without a heartbeat in progress. Called while the controller is inactive and
+    /// has no sessions.
     pub(super) fn forget(&self) {
         self.lock().retain(|_, contact| contact.waiting > 0);
     }

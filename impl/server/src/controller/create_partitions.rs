@@ -1,4 +1,5 @@
-//! The handler of `CreatePartitions` (key 37, KIP-195). It responds when the partitions are committed and, on a combined node, usable.
+//! The handler of `CreatePartitions` (key 37, KIP-195). It responds when the partitions are
+//! committed and, on a combined node, usable.
 
 use kraftig_spec::controller::{ApiError, CreatePartitions, MorePartitions};
 use kraftig_spec::types::NodeId;

@@ -1,4 +1,5 @@
-//! The handler of `CreateTopics` (key 19, KIP-4). It responds when the topics are committed and, on a combined node, usable.
+//! The handler of `CreateTopics` (key 19, KIP-4). It responds when the topics are committed and, on
+//! a combined node, usable.
 
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_spec::controller::{CreatableTopic, CreateTopics, CreatedTopic};

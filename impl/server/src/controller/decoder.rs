@@ -1,5 +1,5 @@
-//! Decodes metadata records. Most records of a large cluster are partitions that differ only in their topics and numbers, so their common
-//! part is decoded once.
+//! Decodes metadata records. Most records of a large cluster are partitions that differ only in
+//! their topics and numbers, so their common part is decoded once.
 
 use kraftig_spec::controller::Record;
 use kraftig_spec::types::{TopicId, Uuid};
@@ -7,7 +7,8 @@ use kraftig_wire::DecodeError;
 
 use super::records;
 
-/// The first bytes of a partition record: the version of the frame and the record type. The record's version follows in one byte.
+/// The first bytes of a partition record: the version of the frame and the record type. The
+/// record's version follows in one byte.
 const FRAME: [u8; 2] = [1, 3];
 /// The position of the partition number.
 const NUMBER: usize = 3;

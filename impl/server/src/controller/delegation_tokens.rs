@@ -1,4 +1,5 @@
-//! The handlers of `CreateDelegationToken`, `RenewDelegationToken` and `ExpireDelegationToken` (keys 38 to 40, KIP-48).
+//! The handlers of `CreateDelegationToken`, `RenewDelegationToken` and `ExpireDelegationToken`
+//! (keys 38 to 40, KIP-48).
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -39,7 +40,8 @@ pub fn hmac(secret_key: &str, token_id: &str) -> Vec<u8> {
     mac.chain_update(token_id).finalize().into_bytes().to_vec()
 }
 
-/// The configuration of the delegation tokens, and an index of their HMACs: requests identify a token by its HMAC.
+/// The configuration of the delegation tokens, and an index of their HMACs: requests identify a
+/// token by its HMAC.
 pub struct DelegationTokens {
     config: TokenConfig,
     index: Mutex<Index>,

@@ -1,5 +1,5 @@
-//! The handler of `DescribeQuorum`: the leader of the metadata quorum, the voters and observers, and their positions (KIP-595, KIP-836,
-//! KIP-853).
+//! The handler of `DescribeQuorum`: the leader of the metadata quorum, the voters and observers,
+//! and their positions (KIP-595, KIP-836, KIP-853).
 
 use kraftig_spec::controller::record::Endpoint;
 use kraftig_spec::types::{NodeId, Offset, ReplicaKey};

@@ -9,7 +9,8 @@ use kraftig_wire::{ErrorCode, Str};
 
 use super::{ControllerError, ControllerHandle, within};
 
-/// The first version with an error for the whole response. Earlier ones can only elect preferred leaders.
+/// The first version with an error for the whole response. Earlier ones can only elect preferred
+/// leaders.
 const ERROR_SINCE: i16 = 1;
 
 /// Elects leaders and returns when they are committed, with a result for each partition.

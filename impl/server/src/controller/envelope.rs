@@ -1,4 +1,5 @@
-//! Forwards client requests to another controller. Each is wrapped in an `Envelope` request with the client's principal (KIP-590).
+//! Forwards client requests to another controller. Each is wrapped in an `Envelope` request with
+//! the client's principal (KIP-590).
 
 use std::net::IpAddr;
 
@@ -24,7 +25,8 @@ pub(crate) fn wrap(
     })
 }
 
-/// Returns the response to the wrapped request, or an error of the envelope. `None` means that the controller is not active.
+/// Returns the response to the wrapped request, or an error of the envelope. `None` means that the
+/// controller is not active.
 pub(crate) async fn send(
     connection: &Connection,
     envelope: &EnvelopeRequest,
@@ -39,7 +41,8 @@ pub(crate) async fn send(
 
 /// Returns the response in an envelope if its correlation id matches the request.
 fn unwrapped(request: &Bytes, response: Option<Bytes>) -> Result<Bytes, ErrorCode> {
-    // The correlation id follows the key and the version in the request. It is the first field of the response.
+    // The correlation id follows the key and the version in the request. It is the first field of
+    // the response.
     let correlation_id = request.get(4..8);
     response.filter(|data| data.get(..4) == correlation_id).ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)
 }

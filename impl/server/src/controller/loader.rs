@@ -37,8 +37,9 @@ pub(super) struct Loader {
 pub(super) enum Begins {
     /// When all records below the known high watermark are replayed.
     Known,
-    /// For a broker: when the record of its registration is replayed, whose offset arrives here. The high watermark is not sufficient,
-    /// because it never exceeds the end of this node's own log, and partitions without metadata would be set aside.
+    /// For a broker: when the record of its registration is replayed, whose offset arrives here.
+    /// The high watermark is not sufficient, because it never exceeds the end of this node's own
+    /// log, and partitions without metadata would be set aside.
     At(watch::Receiver<Option<Offset>>),
 }
 
@@ -89,7 +90,8 @@ impl Loader {
                 self.voters = batch.voters;
             }
             self.snapshots.applied(batch.size);
-            // The records of an open transaction have no effect yet, so a snapshot cannot represent the state at this offset.
+            // The records of an open transaction have no effect yet, so a snapshot cannot represent
+            // the state at this offset.
             if self.is_loaded && self.committed.transaction_begin().is_none() {
                 let id = SnapshotId { end: self.end, epoch: batch.epoch };
                 let (image, time) = (self.committed.image(), batch.timestamp_ms);
@@ -164,7 +166,8 @@ impl Loader {
 
     fn publish(&mut self) {
         self.committed.finish_loading();
-        // A broker opens its partitions before it reports its registration here. Its controller may be active earlier.
+        // A broker opens its partitions before it reports its registration here. Its controller may
+        // be active earlier.
         let is_open = match &self.begins {
             Begins::Known => true,
             Begins::At(offset) => offset.borrow().is_some(),
@@ -173,8 +176,8 @@ impl Loader {
     }
 }
 
-/// Replays a committed record. A record that cannot be replayed is skipped: this node may run an older release than the active controller,
-/// and must still follow and vote.
+/// Replays a committed record. A record that cannot be replayed is skipped: this node may run an
+/// older release than the active controller, and must still follow and vote.
 fn replay(
     metadata: &mut Metadata,
     record: &Record,

@@ -1,5 +1,6 @@
-//! Handlers for the requests of other nodes to the active controller: registration and heartbeats of brokers, blocks of producer ids, log
-//! directories of replicas (KIP-631, KIP-730, KIP-858), and registration of controllers (KIP-919).
+//! Handlers for the requests of other nodes to the active controller: registration and heartbeats
+//! of brokers, blocks of producer ids, log directories of replicas (KIP-631, KIP-730, KIP-858), and
+//! registration of controllers (KIP-919).
 
 use kraftig_spec::controller::record::{Endpoint, RegisterController, SupportedFeature};
 use kraftig_spec::controller::{
@@ -68,8 +69,8 @@ pub async fn register_broker(
             BrokerRegistrationResponse { broker_epoch, ..BrokerRegistrationResponse::default() }
         }
         Err(error) => {
-            // The response has no field for the message, so it is logged here. Two errors are expected: a broker retries while its former
-            // session has not expired.
+            // The response has no field for the message, so it is logged here. Two errors are
+            // expected: a broker retries while its former session has not expired.
             let may_pass = [ErrorCode::NOT_CONTROLLER, ErrorCode::DUPLICATE_BROKER_REGISTRATION];
             if !may_pass.contains(&error.code) {
                 tracing::warn!("broker {id} is not registered: {error}");

@@ -1,8 +1,9 @@
 //! Drives [`kraftig_spec::controller`]: one task owns the metadata of the cluster.
 //!
-//! The task replays committed records, and a second task publishes the resulting [`Image`] to the rest of the node. While the node leads
-//! the quorum, the controller also processes requests from a bounded queue. [`kraftig_spec::controller::step`] decides on each, with the
-//! metadata that includes all appended records. The response is sent when the records are committed and applied.
+//! The task replays committed records, and a second task publishes the resulting [`Image`] to the
+//! rest of the node. While the node leads the quorum, the controller also processes requests from a
+//! bounded queue. [`kraftig_spec::controller::step`] decides on each, with the metadata that
+//! includes all appended records. The response is sent when the records are committed and applied.
 
 pub mod alter_client_quotas;
 pub mod alter_configs;
@@ -80,7 +81,8 @@ const CHANGE_RETRY: Duration = Duration::from_millis(10);
 /// A retry needs this much time before the timeout, so that its error can be returned.
 const MIN_RETRY_TIME: Duration = Duration::from_millis(200);
 
-/// Applies a new image on this node before it is published. The arguments are the previous and the new image. It may block.
+/// Applies a new image on this node before it is published. The arguments are the previous and the
+/// new image. It may block.
 pub type Apply = Box<dyn FnMut(&Image, &Image) + Send>;
 
 /// The options of the controller.
@@ -93,7 +95,8 @@ pub struct ControllerOptions {
     pub apply: Apply,
     /// The options for snapshots of the metadata.
     pub snapshots: SnapshotOptions,
-    /// Whether the node is a broker. It then publishes the metadata only after its own registration.
+    /// Whether the node is a broker. It then publishes the metadata only after its own
+    /// registration.
     pub is_broker: bool,
     /// The trace of its decisions.
     pub tracer: Tracer,
@@ -111,15 +114,17 @@ pub struct DecisionOptions {
     pub session_timeout_ms: i64,
     /// `metadata.max.idle.interval.ms`; 0 for no `NoOpRecord`s.
     pub max_idle_interval_ms: u64,
-    /// Interval between elections of preferred leaders (`leader.imbalance.check.interval.seconds`). `None` if they are disabled
-    /// (`auto.leader.rebalance.enable`).
+    /// Interval between elections of preferred leaders (`leader.imbalance.check.interval.seconds`).
+    /// `None` if they are disabled (`auto.leader.rebalance.enable`).
     pub preferred_election_interval: Option<Duration>,
     /// Interval between unclean elections for partitions without a leader, if their topics allow it
     /// (`unclean.leader.election.interval.ms`).
     pub unclean_election_interval: Duration,
-    /// Interval between removals of expired delegation tokens (`delegation.token.expiry.check.interval.ms`). `None` if tokens are disabled.
+    /// Interval between removals of expired delegation tokens
+    /// (`delegation.token.expiry.check.interval.ms`). `None` if tokens are disabled.
     pub token_expiry_check_interval: Option<Duration>,
-    /// Maximum size of a batch (`internal.metadata.max.batch.size.in.bytes`). It must fit into a segment of the log.
+    /// Maximum size of a batch (`internal.metadata.max.batch.size.in.bytes`). It must fit into a
+    /// segment of the log.
     pub max_batch_bytes: usize,
 }
 
@@ -189,12 +194,14 @@ pub async fn within<R>(
 
 type Reply = oneshot::Sender<Result<Response, ControllerError>>;
 
-/// An entry of the controller's queue. If this controller is not active, the entry is dropped, which closes its reply channel.
+/// An entry of the controller's queue. If this controller is not active, the entry is dropped,
+/// which closes its reply channel.
 enum Request {
     /// An event to decide on.
     Decide {
         event: Event,
-        /// The invalid regular expressions in the event. Compiling one takes too long for the controller's task.
+        /// The invalid regular expressions in the event. Compiling one takes too long for the
+        /// controller's task.
         invalid_expressions: HashSet<String>,
         reply: Reply,
     },
@@ -239,13 +246,15 @@ impl ControllerHandle {
         *self.active.borrow()
     }
 
-    /// Whether the controller's task has ended, for example after a disk error. It sends no more responses then.
+    /// Whether the controller's task has ended, for example after a disk error. It sends no more
+    /// responses then.
     pub fn has_ended(&self) -> bool {
         self.requests.is_closed()
     }
 
-    /// Changes a voter of the quorum. If nothing of this epoch is committed yet, or another change is in progress, retries until the
-    /// timeout `within`. Does not wait for a new voter that has not caught up, because that would block other changes.
+    /// Changes a voter of the quorum. If nothing of this epoch is committed yet, or another change
+    /// is in progress, retries until the timeout `within`. Does not wait for a new voter that has
+    /// not caught up, because that would block other changes.
     pub async fn change_voters(
         &self,
         change: ChangeVoters,
@@ -275,7 +284,8 @@ impl ControllerHandle {
         }
     }
 
-    /// Returns a receiver for the end offset of the image that is applied on this node and published.
+    /// Returns a receiver for the end offset of the image that is applied on this node and
+    /// published.
     pub fn shown(&self) -> watch::Receiver<Offset> {
         self.shown.clone()
     }
@@ -285,7 +295,8 @@ impl ControllerHandle {
         self.recently_fenced.contains(broker)
     }
 
-    /// Notifies the controller that this node's broker is registered by the record at `offset` and its partitions are open.
+    /// Notifies the controller that this node's broker is registered by the record at `offset` and
+    /// its partitions are open.
     pub fn broker_is_registered(&self, offset: Offset) {
         self.registered.send_replace(Some(offset));
     }
@@ -300,7 +311,8 @@ impl ControllerHandle {
         self.active.clone().wait_for(|active| *active).await.is_ok()
     }
 
-    /// Stops the task. Pending decisions have a short time to be committed. All other requests fail with `NOT_CONTROLLER`.
+    /// Stops the task. Pending decisions have a short time to be committed. All other requests fail
+    /// with `NOT_CONTROLLER`.
     pub fn stop(&self) {
         self.stop.notify_one();
     }

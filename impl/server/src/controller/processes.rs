@@ -1,7 +1,8 @@
 //! Tracks the connections of brokers to detect that a process has ended.
 //!
-//! The operating system closes the connections of a killed process immediately. A restarted broker therefore need not wait until the
-//! session of its former process has expired. A connection may also break while the process runs, but then the next request arrives soon.
+//! The operating system closes the connections of a killed process immediately. A restarted broker
+//! therefore need not wait until the session of its former process has expired. A connection may
+//! also break while the process runs, but then the next request arrives soon.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -18,7 +19,8 @@ use crate::net::{ConnectionContext, RequestContext};
 pub enum Sender {
     /// This process.
     Here,
-    /// A process with a connection to this node. The reference is valid while the connection is open.
+    /// A process with a connection to this node. The reference is valid while the connection is
+    /// open.
     There(Weak<ConnectionContext>),
 }
 
@@ -37,7 +39,8 @@ impl Sender {
 /// The last request of each broker, with its registration.
 #[derive(Debug)]
 pub(super) struct Processes {
-    /// A running broker sends the next request within this time, even after a lost connection or an election.
+    /// A running broker sends the next request within this time, even after a lost connection or an
+    /// election.
     max_interval: Duration,
     requests: Mutex<Requests>,
     /// Notified when a connection that carried heartbeats closes.
@@ -51,7 +54,8 @@ struct Requests {
 }
 
 impl Requests {
-    /// Returns the last contact with a registration, and the time of it or of the start of the silence.
+    /// Returns the last contact with a registration, and the time of it or of the start of the
+    /// silence.
     fn last(&self, broker: NodeId, epoch: i64) -> (LastHeard, Instant) {
         match self.brokers.get(&broker).filter(|last| last.epoch == epoch) {
             Some(last) if last.sender.is_disconnected() => (LastHeard::Disconnected, last.at),
@@ -89,7 +93,8 @@ impl Processes {
         }
     }
 
-    /// Waits until the connection of a broker was closed, or the controller became active, since the last call.
+    /// Waits until the connection of a broker was closed, or the controller became active, since
+    /// the last call.
     pub(super) async fn disconnected(&self) {
         self.disconnected.notified().await;
     }
@@ -105,7 +110,8 @@ impl Processes {
         has_ended(last, matches!(successor, Sender::Here), since.elapsed() > self.max_interval)
     }
 
-    /// Handles the activation of the controller. Brokers may have used another controller since their last request here.
+    /// Handles the activation of the controller. Brokers may have used another controller since
+    /// their last request here.
     pub(super) fn reset(&self) {
         *self.lock() = Requests { since: Instant::now(), brokers: BTreeMap::new() };
         self.disconnected.notify_one();

@@ -1,7 +1,7 @@
 //! Applies committed images on this node and publishes them.
 //!
-//! This is a separate task. Creating and deleting partitions can wait for slow disks and for appends in progress, which must not delay
-//! decisions for other nodes.
+//! This is a separate task. Creating and deleting partitions can wait for slow disks and for
+//! appends in progress, which must not delay decisions for other nodes.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,7 +17,8 @@ use super::driver::Respond;
 use super::recently_fenced::RecentlyFenced;
 use super::{Apply, invalid_acls};
 
-/// Maximum time that a response waits for the disks of this node. Clients of other brokers do not depend on them.
+/// Maximum time that a response waits for the disks of this node. Clients of other brokers do not
+/// depend on them.
 const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// The handle of the task. After a drop, the task completes its work and ends.
@@ -32,7 +33,8 @@ struct ReceivedUpdates {
 /// The pending work of the task.
 #[derive(Default)]
 struct Next {
-    /// The latest image, and whether the partitions of this node are open. It includes the changes of earlier images that were skipped.
+    /// The latest image, and whether the partitions of this node are open. It includes the changes
+    /// of earlier images that were skipped.
     image: Option<(Image, bool)>,
     /// Responses to send when the image is published.
     responses: Vec<Respond>,
@@ -53,12 +55,14 @@ pub(super) fn start(
 }
 
 impl Publisher {
-    /// Publishes an image, unless a later one replaces it first. `is_open`: whether the partitions of this node can be changed.
+    /// Publishes an image, unless a later one replaces it first. `is_open`: whether the partitions
+    /// of this node can be changed.
     pub(super) fn publish(&self, image: Image, is_open: bool) {
         self.update(|next| next.image = Some((image, is_open)));
     }
 
-    /// Sends a response when all earlier images are published, or after a timeout: its content is already committed.
+    /// Sends a response when all earlier images are published, or after a timeout: its content is
+    /// already committed.
     pub(super) fn respond(&self, respond: Respond) {
         let send = |pending: &Mutex<Option<Respond>>| {
             let respond = pending.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -121,7 +125,8 @@ impl Publishing {
 
     fn publish(&mut self, new: Image, is_open: bool) {
         let old = self.published.load_full();
-        // Records of a newer metadata version may describe topics that this node cannot read. Their partitions must not be deleted.
+        // Records of a newer metadata version may describe topics that this node cannot read. Their
+        // partitions must not be deleted.
         let may_apply = is_open && new.metadata_version().is_none_or(MetadataVersion::is_supported);
         let is_first = may_apply && self.applied.is_none();
         if new.end == old.end && old.end != Offset::ZERO && !is_first {

@@ -1,7 +1,7 @@
 //! Recently fenced brokers. `Metadata` still lists them.
 //!
-//! librdkafka closes a broker that a response no longer lists. If the same response names other leaders for that broker's partitions, it
-//! writes to them only a second later (seen with 2.16).
+//! librdkafka closes a broker that a response no longer lists. If the same response names other
+//! leaders for that broker's partitions, it writes to them only a second later (seen with 2.16).
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};

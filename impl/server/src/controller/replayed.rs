@@ -30,7 +30,8 @@ impl Replayed {
         self.unclean_elections.load(Ordering::Relaxed)
     }
 
-    /// Counts a record if it is an unclean election. Called before the record is replayed on `image`.
+    /// Counts a record if it is an unclean election. Called before the record is replayed on
+    /// `image`.
     pub(super) fn count_election(&self, record: &Record, image: &Image) {
         if let Record::PartitionChange(change) = record
             && is_unclean(change, image)

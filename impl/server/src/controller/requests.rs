@@ -60,7 +60,8 @@ requests! {
     create_delegation_token: CreateDelegationToken(CreateDelegationToken) -> DelegationToken;
     /// Extends the time until a delegation token expires. Returns the new time.
     renew_delegation_token: RenewDelegationToken(RenewDelegationToken) -> i64;
-    /// Changes the time at which a delegation token expires, or removes the token. Returns the new time.
+    /// Changes the time at which a delegation token expires, or removes the token. Returns the new
+    /// time.
     expire_delegation_token: ExpireDelegationToken(ExpireDelegationToken) -> i64;
     /// Changes the levels of features. Returns the new `kraft.version`, if the request changes it.
     change_features: ChangeFeatures(ChangeFeatures) -> Option<i16>;
@@ -81,8 +82,8 @@ impl ControllerHandle {
         Ok(expect!(self.decide(Event::CreateAcls(CreateAcls { acls })).await?, CreateAcls))
     }
 
-    /// Changes configurations. Returns a result for each resource. `invalid_expressions` contains the invalid regular expressions in the
-    /// request.
+    /// Changes configurations. Returns a result for each resource. `invalid_expressions` contains
+    /// the invalid regular expressions in the request.
     pub async fn alter_configs(
         &self,
         request: AlterConfigs,

@@ -16,8 +16,8 @@ use super::records::{self, RecordError};
 use super::replayed::Replayed;
 use crate::quorum::Voters;
 
-/// Free disk space, in bytes, that a snapshot must leave. A node whose disk was full needs as much before it takes part in the quorum
-/// again, plus a batch that is about to be written.
+/// Free disk space, in bytes, that a snapshot must leave. A node whose disk was full needs as much
+/// before it takes part in the quorum again, plus a batch that is about to be written.
 const MIN_FREE_BYTES: u64 = (32 << 20) + MAX_BATCH as u64;
 /// Number of bytes between two checks of the free disk space.
 const CHECK_INTERVAL_BYTES: usize = 1 << 20;
@@ -35,8 +35,8 @@ pub struct SnapshotOptions {
 /// Publishes a completed snapshot under its final name.
 pub(super) type Publish = Arc<dyn Fn(SealedSnapshot) + Send + Sync>;
 
-/// Why a snapshot was not written. The node continues, as the log still has all records. It retries when the next snapshot is due; Kafka
-/// retries only after a restart.
+/// Why a snapshot was not written. The node continues, as the log still has all records. It retries
+/// when the next snapshot is due; Kafka retries only after a restart.
 #[derive(Debug, thiserror::Error)]
 enum SnapshotFailure {
     #[error(transparent)]
@@ -89,8 +89,9 @@ impl Snapshots {
             || self.options.interval.is_some_and(|interval| now >= self.last + interval)
     }
 
-    /// Starts a snapshot of `image` if it is due, none is in progress, and the image lacks no record. `id` is the position in the log,
-    /// `timestamp` that of the last record in milliseconds, and `voters` are the voters in the log, if any.
+    /// Starts a snapshot of `image` if it is due, none is in progress, and the image lacks no
+    /// record. `id` is the position in the log, `timestamp` that of the last record in
+    /// milliseconds, and `voters` are the voters in the log, if any.
     pub(super) fn take_if_due(
         &mut self,
         now: Instant,
@@ -127,7 +128,8 @@ impl Snapshots {
     }
 }
 
-/// Writes a snapshot without publishing it. Returns `None` if it exists already, or if there is nothing to write.
+/// Writes a snapshot without publishing it. Returns `None` if it exists already, or if there is
+/// nothing to write.
 fn write(
     directory: &Path,
     image: &Image,

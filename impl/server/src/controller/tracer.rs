@@ -42,7 +42,8 @@ impl Tracer {
         Ok(Self { file: Some(file), event: None })
     }
 
-    /// Records that the controller became active at `offset`, in an epoch that begins at `epoch_start`.
+    /// Records that the controller became active at `offset`, in an epoch that begins at
+    /// `epoch_start`.
     pub(super) fn activated(
         &mut self,
         epoch: Epoch,
@@ -110,7 +111,8 @@ impl Tracer {
 pub fn stored(image: &Image) -> Vec<Stored> {
     let version = image.metadata_version().unwrap_or(MetadataVersion::LATEST);
     let records = snapshot_records(image);
-    // Unknown records of newer nodes cannot be serialized. The controller makes no decisions with them.
+    // Unknown records of newer nodes cannot be serialized. The controller makes no decisions with
+    // them.
     let stored = records.filter_map(|record| records::encode(&record, version).ok());
     stored.map(|record| Stored(record.to_vec())).collect()
 }

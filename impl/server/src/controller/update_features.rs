@@ -128,7 +128,8 @@ impl Controllers<'_> {
         }
     }
 
-    /// Returns this node as a voter. Without a registration, the endpoints come from the configuration.
+    /// Returns this node as a voter. Without a registration, the endpoints come from the
+    /// configuration.
     fn own(&self, replica: ReplicaKey) -> Voter {
         let registered = self.image.controllers.get(&replica.id).map(|it| it.end_points.clone());
         let configured = || self.quorum.voters().get(replica.id).map(|it| it.endpoints.clone());

@@ -1,6 +1,7 @@
-//! Handlers for `AddRaftVoter`, `RemoveRaftVoter` and `UpdateRaftVoter`, and the upgrade from static voters (KIP-853, KIP-1186). The
-//! protocol in `kraftig-spec` decides whether the voters change. This module checks the other fields of the requests, in the same order as
-//! Apache Kafka, and creates the error messages.
+//! Handlers for `AddRaftVoter`, `RemoveRaftVoter` and `UpdateRaftVoter`, and the upgrade from
+//! static voters (KIP-853, KIP-1186). The protocol in `kraftig-spec` decides whether the voters
+//! change. This module checks the other fields of the requests, in the same order as Apache Kafka,
+//! and creates the error messages.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -55,7 +56,8 @@ pub struct VoterChanges {
     received_updates: Mutex<ReceivedUpdates>,
 }
 
-/// The static voters that sent their endpoints. They send them to every new leader, so those of earlier epochs may be outdated.
+/// The static voters that sent their endpoints. They send them to every new leader, so those of
+/// earlier epochs may be outdated.
 #[derive(Debug, Default)]
 struct ReceivedUpdates {
     /// The epoch in which they were received.
@@ -93,9 +95,10 @@ impl VoterChanges {
         }
     }
 
-    /// Handles `UpdateRaftVoter`, with which followers send their listeners and supported versions to the leader. The response is sent when
-    /// the change is in the log. The endpoints of static voters are stored in memory for the upgrade to `kraft.version` 1. `endpoint`
-    /// returns the address of a node for the sender.
+    /// Handles `UpdateRaftVoter`, with which followers send their listeners and supported versions
+    /// to the leader. The response is sent when the change is in the log. The endpoints of static
+    /// voters are stored in memory for the upgrade to `kraft.version` 1. `endpoint` returns the
+    /// address of a node for the sender.
     pub async fn update_raft_voter(
         &self,
         request: &UpdateRaftVoterRequest,
@@ -116,8 +119,9 @@ impl VoterChanges {
         }
     }
 
-    /// Handles `AddRaftVoter`: requests the supported versions of the new voter, checks that it has caught up, and adds it. As in Kafka,
-    /// `controller.quorum.request.timeout.ms` limits the total time, whatever timeout the request has.
+    /// Handles `AddRaftVoter`: requests the supported versions of the new voter, checks that it has
+    /// caught up, and adds it. As in Kafka, `controller.quorum.request.timeout.ms` limits the total
+    /// time, whatever timeout the request has.
     pub async fn add_raft_voter(
         &self,
         request: &AddRaftVoterRequest,
@@ -164,8 +168,9 @@ impl VoterChanges {
                         ..AddRaftVoterResponse::default()
                     });
                 }
-                // Apache Kafka fails at once (KAFKA-17147). A new leader may not have received a fetch from a replica that has caught up,
-                // so retry. Other changes can proceed in the meantime.
+                // Apache Kafka fails at once (KAFKA-17147). A new leader may not have received a
+                // fetch from a replica that has caught up, so retry. Other changes can proceed in
+                // the meantime.
                 Err(ChangeError::Refused(VoterChangeError::Lagging))
                     if Instant::now() + MIN_RETRY_TIME < end =>
                 {
@@ -252,8 +257,8 @@ impl VoterChanges {
         changed.await.map_err(code)
     }
 
-    /// Writes the static voters, including this node (`own`), to the log: `kraft.version` 1. With `dry_run`, only checks whether that is
-    /// possible.
+    /// Writes the static voters, including this node (`own`), to the log: `kraft.version` 1. With
+    /// `dry_run`, only checks whether that is possible.
     pub(crate) async fn upgrade(&self, own: Voter, dry_run: bool) -> Result<(), ControllerError> {
         let all = {
             let mut received_updates =
@@ -289,7 +294,8 @@ impl VoterChanges {
         })
     }
 
-    /// Checks the fields that additions and removals share, in the same order as Apache Kafka. Returns the voter.
+    /// Checks the fields that additions and removals share, in the same order as Apache Kafka.
+    /// Returns the voter.
     async fn checked_voter(
         &self,
         cluster_id: Option<&Str>,

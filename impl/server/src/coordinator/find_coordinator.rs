@@ -1,4 +1,5 @@
-//! `FindCoordinator` (key 10): returns the coordinator of a group or a transactional id. Share groups have no coordinator yet.
+//! `FindCoordinator` (key 10): returns the coordinator of a group or a transactional id. Share
+//! groups have no coordinator yet.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +28,8 @@ const NOT_AVAILABLE_TEXT: Str = Str::from_static("The coordinator is not availab
 /// Kafka's error message for success.
 const NONE_TEXT: Str = Str::from_static("NONE");
 
-/// How long a request waits for a topic that it has caused to be created. Clients would take longer to retry.
+/// How long a request waits for a topic that it has caused to be created. Clients would take longer
+/// to retry.
 const CREATION: Duration = Duration::from_millis(500);
 
 /// The broker that coordinates a key.
@@ -106,7 +108,8 @@ pub async fn handle(
     }
 }
 
-/// Returns the leader of the key's partition in the coordinator's topic, if it is alive and has an address for the listener.
+/// Returns the leader of the key's partition in the coordinator's topic, if it is alive and has an
+/// address for the listener.
 fn find(image: &Image, listener: &str, topic: &str, id: &str) -> Option<Found> {
     let partitions = &image.topic(topic)?.partitions;
     let leader = partitions.get(&partition_of(id, partitions.len()))?.leader?;
@@ -122,7 +125,8 @@ pub(super) async fn create_topic(broker: &Arc<Broker>, topic: &str) {
     let created = auto_create::create(broker, &[topic], None);
     let created = async {
         if let Some(answered) = created {
-            // The response arrives when this broker has the topic, or when the controller has refused to create it.
+            // The response arrives when this broker has the topic, or when the controller has
+            // refused to create it.
             let _ = answered.await;
         } else {
             let _ = shown.wait_for(is_there).await;

@@ -1,6 +1,7 @@
 //! The coordinators of consumer groups and transactions.
 //!
-//! Both are [state machines](runtime::StateMachine) in one [runtime], which writes their changes to an internal topic.
+//! Both are [state machines](runtime::StateMachine) in one [runtime], which writes their changes to
+//! an internal topic.
 
 mod concurrently;
 pub mod find_coordinator;

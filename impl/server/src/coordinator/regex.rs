@@ -1,4 +1,5 @@
-//! Regular expressions in the syntax of RE2, which Kafka uses. The `regex` crate supports it, except for quotes.
+//! Regular expressions in the syntax of RE2, which Kafka uses. The `regex` crate supports it,
+//! except for quotes.
 
 use std::borrow::Cow;
 
@@ -24,7 +25,8 @@ pub(super) fn compile(regex: &str) -> Result<Regex, regex::Error> {
     limited(&format!("^(?:{regex})$"))
 }
 
-/// Escapes the text between `\Q` and `\E`, which RE2 takes literally. Java's `Pattern.quote` writes this form.
+/// Escapes the text between `\Q` and `\E`, which RE2 takes literally. Java's `Pattern.quote` writes
+/// this form.
 fn unquoted(regex: &str) -> Cow<'_, str> {
     if !regex.contains(r"\Q") {
         return Cow::Borrowed(regex);

@@ -83,7 +83,8 @@ async fn answer(stream: &mut TcpStream, observed: &Observed) -> io::Result<()> {
     stream.shutdown().await
 }
 
-/// Reads the head of a request and returns its first line, or `None` if the head is incomplete or too long.
+/// Reads the head of a request and returns its first line, or `None` if the head is incomplete or
+/// too long.
 async fn read_head(stream: &mut TcpStream) -> io::Result<Option<String>> {
     let mut head = Vec::new();
     while !head.windows(4).any(|end| end == b"\r\n\r\n") {

@@ -32,7 +32,8 @@ pub(crate) fn bind(config: &Config) -> Result<Option<TcpListener>, ConfigError> 
         rule,
         way_out: way_out.to_owned(),
     };
-    // Without a host, listen on every interface, as in `listeners`. The second address is for machines without IPv6.
+    // Without a host, listen on every interface, as in `listeners`. The second address is for
+    // machines without IPv6.
     let written = if value.starts_with(':') {
         vec![format!("[::]{value}"), format!("0.0.0.0{value}")]
     } else {
@@ -78,7 +79,8 @@ pub(crate) struct Metrics {
 struct Observed {
     services: Arc<Services>,
     stage: AtomicU8,
-    /// The traffic of the last scrape. The sum of all partitions may briefly miss a partition that is being deleted.
+    /// The traffic of the last scrape. The sum of all partitions may briefly miss a partition that
+    /// is being deleted.
     traffic: Mutex<[u64; COUNTS]>,
     idle: figures::Idle,
     /// Permits for scrapes.

@@ -6,7 +6,8 @@ use std::io;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
-/// Maximum size of the buffered text in bytes. With many partitions, a page has hundreds of megabytes.
+/// Maximum size of the buffered text in bytes. With many partitions, a page has hundreds of
+/// megabytes.
 const KEPT: usize = 64 << 10;
 
 /// A page that is being sent to a client.

@@ -1,6 +1,7 @@
 //! The operations on topics that the authorizer has allowed a client.
 //!
-//! Producers and consumers repeat the same few in every request. With 10,000 ACLs, deciding again costs 2 % of a request with one batch.
+//! Producers and consumers repeat the same few in every request. With 10,000 ACLs, deciding again
+//! costs 2 % of a request with one batch.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

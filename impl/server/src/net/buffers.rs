@@ -1,6 +1,7 @@
 //! Receive buffers of large requests, kept for reuse.
 //!
-//! The system has to clear the memory of a new buffer first. That takes a third of the processor time of a Produce request of 1 MB.
+//! The system has to clear the memory of a new buffer first. That takes a third of the processor
+//! time of a Produce request of 1 MB.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -22,7 +23,8 @@ struct Unused {
     buffers: Vec<BytesMut>,
     /// The capacity of all buffers.
     bytes: usize,
-    /// The number of buffers at the beginning that were not used since the last call of `free_idle`.
+    /// The number of buffers at the beginning that were not used since the last call of
+    /// `free_idle`.
     idle: usize,
     /// Whether a call of `free_idle` is scheduled.
     is_scheduled: bool,
@@ -37,7 +39,8 @@ impl Buffers {
         Some(unused.remove(index))
     }
 
-    /// Stores a buffer, unless the total would exceed `limit` bytes. Returns whether `free_idle` has to be scheduled.
+    /// Stores a buffer, unless the total would exceed `limit` bytes. Returns whether `free_idle`
+    /// has to be scheduled.
     pub(super) fn put(&self, mut buffer: BytesMut, limit: usize) -> bool {
         buffer.clear();
         // Reclaims the space before the records.
@@ -60,7 +63,8 @@ impl Buffers {
         }
     }
 
-    /// Frees the buffers that were not used since the last call. Returns whether it has to be called again.
+    /// Frees the buffers that were not used since the last call. Returns whether it has to be
+    /// called again.
     pub(super) fn free_idle(&self) -> bool {
         let mut unused = self.lock();
         for _ in 0..unused.idle {

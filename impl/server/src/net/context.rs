@@ -40,7 +40,8 @@ impl RequestContext {
         self.peer.port() == 0
     }
 
-    /// Returns the client's identity for the authorizer. It is stored for the next request of the connection.
+    /// Returns the client's identity for the authorizer. It is stored for the next request of the
+    /// connection.
     pub(crate) fn identity(&self) -> Arc<Identity> {
         let identity = &self.connection.identity;
         let ip = self.peer.ip();
@@ -96,7 +97,8 @@ pub struct ConnectionContext {
     on_close: OnceLock<Arc<Notify>>,
     /// Milliseconds for which the connection is not read after the next response.
     pause_ms: AtomicU64,
-    /// The client of the last authorized request. Requests that a broker forwards have different ones.
+    /// The client of the last authorized request. Requests that a broker forwards have different
+    /// ones.
     identity: ArcSwapOption<Identity>,
 }
 
@@ -109,8 +111,8 @@ impl Drop for ConnectionContext {
 }
 
 impl ConnectionContext {
-    /// Makes the memory of a request available to others while the request is pending. Nothing else may refer to its receive
-    /// buffer.
+    /// Makes the memory of a request available to others while the request is pending. Nothing else
+    /// may refer to its receive buffer.
     pub(crate) fn release(&self, buffer: BytesMut) {
         *self.released.lock().unwrap_or_else(PoisonError::into_inner) = Some(buffer);
     }
@@ -120,8 +122,8 @@ impl ConnectionContext {
         self.released.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// Sets whether the current request has to stop waiting for other members of its group. The connection's task has to poll the request
-    /// afterwards.
+    /// Sets whether the current request has to stop waiting for other members of its group. The
+    /// connection's task has to poll the request afterwards.
     pub(super) fn set_cancelled(&self, is_cancelled: bool) {
         self.is_cancelled.store(is_cancelled, Ordering::Relaxed);
     }
@@ -139,13 +141,15 @@ impl ConnectionContext {
         self.on_close.get_or_init(|| notify.clone());
     }
 
-    /// Requests that the connection is not read for `time` after the next response. Of several calls, the longest time applies.
+    /// Requests that the connection is not read for `time` after the next response. Of several
+    /// calls, the longest time applies.
     pub(crate) fn pause(&self, time: Duration) {
         let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         self.pause_ms.fetch_max(ms, Ordering::Relaxed);
     }
 
-    /// Returns the time for which the connection must not be read now, or `None` if no pause was requested since the last call.
+    /// Returns the time for which the connection must not be read now, or `None` if no pause was
+    /// requested since the last call.
     pub(super) fn take_pause(&self) -> Option<Duration> {
         // Most connections are never paused, and reading is cheaper than writing.
         if self.pause_ms.load(Ordering::Relaxed) == 0 {
@@ -154,13 +158,15 @@ impl ConnectionContext {
         Some(Duration::from_millis(self.pause_ms.swap(0, Ordering::Relaxed)))
     }
 
-    /// Sends a message to a queue. Messages of overlapping requests are sent in the order of the calls.
+    /// Sends a message to a queue. Messages of overlapping requests are sent in the order of the
+    /// calls.
     pub(crate) async fn send<T>(
         &self,
         queue: &mpsc::Sender<T>,
         message: T,
     ) -> Result<(), SendError<T>> {
-        // When a full queue has capacity again, a new sender could overtake one that has not been woken yet.
+        // When a full queue has capacity again, a new sender could overtake one that has not been
+        // woken yet.
         let _guard = self.sending.lock().await;
         queue.send(message).await
     }
@@ -194,8 +200,8 @@ impl Principal {
         token_authenticated: false,
     };
 
-    /// Decodes a principal in the format of `DefaultKafkaPrincipalBuilder`: the version, then the message. Returns `None` if `bytes` are
-    /// invalid.
+    /// Decodes a principal in the format of `DefaultKafkaPrincipalBuilder`: the version, then the
+    /// message. Returns `None` if `bytes` are invalid.
     pub fn decode(bytes: &Bytes) -> Option<Self> {
         let version = i16::from_be_bytes(*bytes.first_chunk()?);
         let mut reader = Reader::new(bytes.slice(2..));

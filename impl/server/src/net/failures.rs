@@ -1,5 +1,5 @@
-//! Log lines for failed authentications: at most one per minute for each address and reason, because health checks of load balancers and
-//! misconfigured clients fail every few seconds.
+//! Log lines for failed authentications: at most one per minute for each address and reason,
+//! because health checks of load balancers and misconfigured clients fail every few seconds.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 const INTERVAL: Duration = Duration::from_mins(1);
 /// Maximum number of addresses and reasons. Above, new ones are not logged.
 const MAX_ENTRIES: usize = 1000;
-/// Maximum number of reasons of an address. Further ones count as one: a client can cause any number of them, and must not hide the failures
-/// of others.
+/// Maximum number of reasons of an address. Further ones count as one: a client can cause any
+/// number of them, and must not hide the failures of others.
 const MAX_REASONS: usize = 10;
 /// Maximum number of characters of a reason. It can contain names that the client has sent.
 const MAX_REASON_LENGTH: usize = 500;
@@ -28,8 +28,8 @@ struct Repeated {
 }
 
 impl Failures {
-    /// Logs a failed authentication of `peer`, unless the same was logged recently. `local` is the address that the client connected to.
-    /// `action` is `authentication` or `re-authentication`.
+    /// Logs a failed authentication of `peer`, unless the same was logged recently. `local` is the
+    /// address that the client connected to. `action` is `authentication` or `re-authentication`.
     pub(super) fn report(
         &self,
         action: &str,

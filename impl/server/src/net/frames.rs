@@ -10,7 +10,8 @@ use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::slot::{ConnectionSlot, GaveUp, SMALL};
 
-/// Maximum size of the buffer that is allocated for a frame before its bytes arrive. Above, the buffer grows with the received bytes.
+/// Maximum size of the buffer that is allocated for a frame before its bytes arrive. Above, the
+/// buffer grows with the received bytes.
 const UNPROVEN_BYTES: usize = 128 << 10;
 
 /// The reason why no frame can be read.
@@ -47,7 +48,8 @@ pub(super) struct Head {
 /// Reads frames from a stream.
 #[derive(Debug)]
 pub(super) struct Frames {
-    /// Received bytes of the next frames. At most [`SMALL`], unless the body of a larger frame is being read.
+    /// Received bytes of the next frames. At most [`SMALL`], unless the body of a larger frame is
+    /// being read.
     buffer: BytesMut,
     limit: usize,
 }
@@ -130,8 +132,9 @@ impl Frames {
         bytes
     }
 
-    /// Returns the frame of this head without its size field. It shares no memory with later frames: this allows appending records without
-    /// a copy, and a pending request retains no other data.
+    /// Returns the frame of this head without its size field. It shares no memory with later
+    /// frames: this allows appending records without a copy, and a pending request retains no other
+    /// data.
     pub(super) async fn body(
         &mut self,
         head: Head,

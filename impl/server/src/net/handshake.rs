@@ -14,10 +14,12 @@ use super::slot::ConnectionSlot;
 use super::stream::{ClientStream, Encrypted, Unencrypted};
 use super::{Principal, RequestContext};
 
-/// Timeout of a handshake. Without it, a client that sends nothing would occupy a connection until `connections.max.idle.ms`.
+/// Timeout of a handshake. Without it, a client that sends nothing would occupy a connection until
+/// `connections.max.idle.ms`.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Performs the TLS handshake if the listener uses TLS, and sets the principal of a client with a certificate. Returns `None` if it fails.
+/// Performs the TLS handshake if the listener uses TLS, and sets the principal of a client with a
+/// certificate. Returns `None` if it fails.
 pub(super) async fn accept(
     stream: TcpStream,
     context: &mut RequestContext,

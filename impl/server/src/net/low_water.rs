@@ -1,6 +1,7 @@
 //! The number of bytes that a socket has to receive before its reader is woken (`SO_RCVLOWAT`).
 //!
-//! A large request arrives in many parts. Waking a thread for each of them costs more than its decryption.
+//! A large request arrives in many parts. Waking a thread for each of them costs more than its
+//! decryption.
 
 use std::os::fd::AsRawFd;
 use std::pin::Pin;
@@ -12,9 +13,11 @@ use tokio::time::{Sleep, sleep};
 
 /// The highest mark: the default size of the largest batch.
 const MAX_BYTES: usize = 1 << 20;
-/// Number of large requests for which a receive buffer has space. The client can send further ones while the first is processed.
+/// Number of large requests for which a receive buffer has space. The client can send further ones
+/// while the first is processed.
 const BUFFERED_REQUESTS: usize = 4;
-/// Time after which any byte wakes the reader. A slow client must not appear to stall, and a small receive buffer may never hold enough.
+/// Time after which any byte wakes the reader. A slow client must not appear to stall, and a small
+/// receive buffer may never hold enough.
 const MAX_DELAY: Duration = Duration::from_millis(10);
 
 /// The low-water mark of a socket.
@@ -29,7 +32,8 @@ pub(super) struct LowWater {
 }
 
 impl LowWater {
-    /// Delays the next wakeup of the task until there are `expected_bytes`, which the client has to send before it gets a response.
+    /// Delays the next wakeup of the task until there are `expected_bytes`, which the client has to
+    /// send before it gets a response.
     pub(super) fn wait_for(
         &mut self,
         socket: &TcpStream,
@@ -43,8 +47,9 @@ impl LowWater {
         self.set(socket, is_in_time.then_some(bytes));
     }
 
-    /// Linux enlarges the receive buffer to the highest mark so far, unless `socket.receive.buffer.bytes` has set its size. Setting the
-    /// size here would end that growth, and is limited to 208 KiB on many systems.
+    /// Linux enlarges the receive buffer to the highest mark so far, unless
+    /// `socket.receive.buffer.bytes` has set its size. Setting the size here would end that growth,
+    /// and is limited to 208 KiB on many systems.
     fn enlarge_buffer(&mut self, socket: &TcpStream, request_bytes: usize) {
         if request_bytes > self.request_bytes {
             self.request_bytes = request_bytes.next_power_of_two();
@@ -70,8 +75,8 @@ impl LowWater {
         }
         let value = bytes.unwrap_or(1) as libc::c_int;
         #[allow(unsafe_code, reason = "neither socket2 nor rustix has this option")]
-        // SAFETY: the socket is open, and the system reads `value` only during the call. Where the option is not supported, the mark
-        // stays at one byte.
+        // SAFETY: the socket is open, and the system reads `value` only during the call. Where the
+        // option is not supported, the mark stays at one byte.
         unsafe {
             libc::setsockopt(
                 socket.as_raw_fd(),

@@ -1,8 +1,9 @@
 //! Listeners and connections.
 //!
-//! Each connection has one task. It reads a request, processes it, sends the response, and then reads the next request, as in Kafka. So
-//! responses are in order, and pipelined requests wait in the socket. Only requests that [may overlap](Service::may_overlap) are processed
-//! concurrently. An invalid request can close only its own connection.
+//! Each connection has one task. It reads a request, processes it, sends the response, and then
+//! reads the next request, as in Kafka. So responses are in order, and pipelined requests wait in
+//! the socket. Only requests that [may overlap](Service::may_overlap) are processed concurrently.
+//! An invalid request can close only its own connection.
 
 mod allowed_topics;
 mod answer;
@@ -132,7 +133,8 @@ impl Bound {
         self.address
     }
 
-    /// Serves connections from the end of `start` on, until the task is aborted, which closes all of them.
+    /// Serves connections from the end of `start` on, until the task is aborted, which closes all
+    /// of them.
     pub fn serve<S: Service>(
         self,
         start: impl Future<Output = ()> + Send + 'static,

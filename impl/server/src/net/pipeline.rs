@@ -43,7 +43,8 @@ impl<F: Future> Pipeline<F> {
         Some(result)
     }
 
-    /// Waits for another future while the requests continue: one of them may hold a resource that `other` needs.
+    /// Waits for another future while the requests continue: one of them may hold a resource that
+    /// `other` needs.
     pub(super) async fn meanwhile<T>(&mut self, other: impl Future<Output = T>) -> T {
         let mut other = pin!(other);
         poll_fn(|context| {
@@ -56,7 +57,8 @@ impl<F: Future> Pipeline<F> {
         .await
     }
 
-    /// Requests are first polled in their order, so the effects of their first steps are in order as well.
+    /// Requests are first polled in their order, so the effects of their first steps are in order
+    /// as well.
     fn poll(&mut self, context: &mut Context<'_>) {
         for request in self.requests.iter_mut().filter(|request| request.result.is_none()) {
             if let Poll::Ready(result) = request.work.as_mut().poll(context) {

@@ -1,4 +1,5 @@
-//! Resources that connections of one kind share: memory for requests and responses, and processor time for large requests.
+//! Resources that connections of one kind share: memory for requests and responses, and processor
+//! time for large requests.
 
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
@@ -18,11 +19,11 @@ use super::WaitsFor;
 use super::buffers::Buffers;
 use super::slot::{ConnectionSlot, GaveUp};
 
-/// Memory for a request and its response, as a multiple of the request's size. The worst case is empty names. Produce is exempt, because
-/// records are not copied.
+/// Memory for a request and its response, as a multiple of the request's size. The worst case is
+/// empty names. Produce is exempt, because records are not copied.
 const UNFOLDED: usize = 64;
-/// The same for `AlterPartition`, which has no names. Kafka's leaders send one request for all their partitions, and repeat it until they
-/// receive a response.
+/// The same for `AlterPartition`, which has no names. Kafka's leaders send one request for all
+/// their partitions, and repeat it until they receive a response.
 const UNFOLDED_ISRS: usize = 16;
 /// The same for a request that may wait for long: the request alone.
 const UNFOLDED_WAITING: usize = 12;
@@ -35,7 +36,8 @@ const SHRINK_MS: u64 = 10;
 /// Bytes per permit of `Pool::waiting`.
 const UNIT: usize = 1 << 10;
 
-/// Clients, other brokers (if they have a listener of their own) and controllers have separate pools, so that they cannot block each other.
+/// Clients, other brokers (if they have a listener of their own) and controllers have separate
+/// pools, so that they cannot block each other.
 #[derive(Debug)]
 pub(super) struct Pool {
     /// Maximum number of bytes of requests and responses.
@@ -49,18 +51,19 @@ pub(super) struct Pool {
     freed: Notify,
     /// Time of the last attempt to free memory for responses, in ms since the limits were created.
     shrunk: AtomicU64,
-    /// Maximum number of large requests that are processed at the same time. The remaining processors serve other requests.
+    /// Maximum number of large requests that are processed at the same time. The remaining
+    /// processors serve other requests.
     max_permits: usize,
     permits: Semaphore,
     /// Held while a TLS handshake computes.
     handshakes: Semaphore,
-    /// Memory for requests that wait for the controller, as much again as `memory`. Other requests are not blocked while the controller is
-    /// unavailable.
+    /// Memory for requests that wait for the controller, as much again as `memory`. Other requests
+    /// are not blocked while the controller is unavailable.
     waiting: Semaphore,
 }
 
-/// Maximum number of requests whose long computations run at the same time, each on its own thread. The other half of the processors serves
-/// the remaining requests.
+/// Maximum number of requests whose long computations run at the same time, each on its own thread.
+/// The other half of the processors serves the remaining requests.
 pub(crate) fn half_of_cores() -> usize {
     std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).clamp(1, 6))
 }
@@ -72,7 +75,8 @@ pub(super) struct Cost {
     pub(super) held: usize,
     /// Whether the request can keep a processor busy. A fetch does not, and may wait for long.
     is_large: bool,
-    /// Number of `Pool::permits`: the same share of them as of the memory, because the request is decoded while it holds them.
+    /// Number of `Pool::permits`: the same share of them as of the memory, because the request is
+    /// decoded while it holds them.
     permits: u32,
     /// Bytes of `Pool::waiting` while the request waits for the controller.
     waiting: usize,
@@ -99,7 +103,8 @@ impl Pool {
         }
     }
 
-    /// Changes a reservation from `before` to `now` bytes. Returns whether the total is within the limit.
+    /// Changes a reservation from `before` to `now` bytes. Returns whether the total is within the
+    /// limit.
     pub(super) fn change(&self, before: usize, now: usize) -> bool {
         if now < before {
             self.held.fetch_sub(before - now, Ordering::Relaxed);
@@ -111,7 +116,8 @@ impl Pool {
         held <= self.memory
     }
 
-    /// Reserves memory in the order of the calls, and waits until enough is free. The first waiting call runs `reclaim_memory` periodically.
+    /// Reserves memory in the order of the calls, and waits until enough is free. The first waiting
+    /// call runs `reclaim_memory` periodically.
     pub(super) async fn take(&self, bytes: usize, reclaim_memory: impl Fn()) {
         let _next = self.queue.lock().await;
         let mut look = Instant::now();
@@ -147,7 +153,8 @@ impl Pool {
         held.is_ok()
     }
 
-    /// Stores a receive buffer for later requests. Returns whether idle buffers have to be freed from now on.
+    /// Stores a receive buffer for later requests. Returns whether idle buffers have to be freed
+    /// from now on.
     pub(super) fn keep(&self, buffer: BytesMut) -> bool {
         self.buffers.put(buffer, self.memory.saturating_sub(self.held()))
     }
@@ -167,8 +174,9 @@ impl Pool {
         self.held.load(Ordering::Relaxed)
     }
 
-    /// Returns the resources for a request of this API and size, or `None` if the request is too large. A large request that waits for
-    /// nothing is decoded while it holds `permits`, so only its own size is reserved.
+    /// Returns the resources for a request of this API and size, or `None` if the request is too
+    /// large. A large request that waits for nothing is decoded while it holds `permits`, so only
+    /// its own size is reserved.
     pub(super) fn cost(&self, key: i16, size: usize, waits_for: WaitsFor) -> Option<Cost> {
         if key == ProduceRequest::KEY {
             return Some(Cost { held: size, is_large: false, permits: 0, waiting: 0, waits_for });
@@ -193,8 +201,9 @@ impl Pool {
         })
     }
 
-    /// Runs the work of a request, with memory reserved while it waits for the controller. A large request is polled only while it holds
-    /// `permits`, and does not block other connections on its thread. It returns the permits whenever it waits.
+    /// Runs the work of a request, with memory reserved while it waits for the controller. A large
+    /// request is polled only while it holds `permits`, and does not block other connections on its
+    /// thread. It returns the permits whenever it waits.
     pub(super) async fn work<T>(
         &self,
         slot: &ConnectionSlot,
@@ -233,8 +242,9 @@ impl Pool {
         }
     }
 
-    /// Runs a TLS handshake. It needs a permit for its computations, but not while it waits for the client. So many new connections cannot
-    /// occupy all processors, and stalled ones do not delay others.
+    /// Runs a TLS handshake. It needs a permit for its computations, but not while it waits for the
+    /// client. So many new connections cannot occupy all processors, and stalled ones do not delay
+    /// others.
     pub(super) async fn handshake<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {
@@ -326,7 +336,8 @@ mod tests {
         }
     }
 
-    /// The controller does not respond. The sizes cover requests that need `permits` and requests that do not.
+    /// The controller does not respond. The sizes cover requests that need `permits` and requests
+    /// that do not.
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn requests_for_the_controller_do_not_block_others() {
         let limits = limits(100, 16 << 20, &[]);

@@ -1,8 +1,10 @@
-//! Limits of new connections per second: `max.connection.creation.rate`, and `connection_creation_rate` of a host (KIP-612).
+//! Limits of new connections per second: `max.connection.creation.rate`, and
+//! `connection_creation_rate` of a host (KIP-612).
 
 use std::time::{Duration, Instant};
 
-/// Maximum delay before a listener accepts the next connection: Kafka's default for `quota.window.size.seconds`.
+/// Maximum delay before a listener accepts the next connection: Kafka's default for
+/// `quota.window.size.seconds`.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 /// The rate is an average over this time, so that short bursts are not delayed.
 const WINDOW: Duration = Duration::from_secs(10);
@@ -32,7 +34,8 @@ impl CreationRate {
         self.reached.saturating_duration_since(now + WINDOW)
     }
 
-    /// Counts a connection, unless it exceeds the rate. Then returns how long it must be held before it is closed.
+    /// Counts a connection, unless it exceeds the rate. Then returns how long it must be held
+    /// before it is closed.
     pub(super) fn try_count(&mut self, now: Instant) -> Result<(), Duration> {
         let reached = self.reached;
         let delay = self.count(now);

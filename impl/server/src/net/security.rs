@@ -1,4 +1,5 @@
-//! The security of this node's listeners, and of its connections to other nodes. Certificates and users can be replaced while the node runs.
+//! The security of this node's listeners, and of its connections to other nodes. Certificates and
+//! users can be replaced while the node runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -71,7 +72,8 @@ struct Loaded {
 }
 
 impl Security {
-    /// Loads the key stores of all listeners. Fails if one cannot be loaded, or if other brokers would not trust this one.
+    /// Loads the key stores of all listeners. Fails if one cannot be loaded, or if other brokers
+    /// would not trust this one.
     pub fn new(config: &Config) -> Result<Self, ConfigError> {
         if let Some(error) = &config.security.missing_login_module {
             return Err(error.clone());
@@ -133,7 +135,8 @@ impl Security {
         Ok(())
     }
 
-    /// Loads the certificates that a listener had before the node was restarted. Those in the node's file may have expired since.
+    /// Loads the certificates that a listener had before the node was restarted. Those in the
+    /// node's file may have expired since.
     pub(crate) fn restore(&self, new: &Config, name: &str) -> Result<(), ConfigError> {
         self.replace(new, name, load(new, name, &self.java)?);
         Ok(())
@@ -232,7 +235,8 @@ fn load(config: &Config, name: &str, java: &JavaOptions) -> Result<Loaded, Confi
 mod tests {
     use super::*;
 
-    /// Returns the configuration of a node with a key store, and a trust store for connections between brokers.
+    /// Returns the configuration of a node with a key store, and a trust store for connections
+    /// between brokers.
     fn config(key_store: &str, trust_store: &str) -> Config {
         let path = |name| format!("{}/../security/tests/data/{name}", env!("CARGO_MANIFEST_DIR"));
         let properties = [

@@ -22,14 +22,16 @@ pub trait Service: Send + Sync + 'static {
     /// Returns what requests of an API may wait for.
     fn waits_for(&self, key: i16) -> WaitsFor;
 
-    /// Returns whether pipelined requests of an API may be processed concurrently. They may share a disk write, for example. Their changes
-    /// are applied in the order in which they are first polled.
+    /// Returns whether pipelined requests of an API may be processed concurrently. They may share a
+    /// disk write, for example. Their changes are applied in the order in which they are first
+    /// polled.
     fn may_overlap(&self, key: i16) -> bool;
 
     /// Returns whether requests of an API have no effect but their response.
     fn only_reads(&self, key: i16) -> bool;
 
-    /// Returns the response to the request in `frame`, or `None` if the request expects no response. An error closes the connection.
+    /// Returns the response to the request in `frame`, or `None` if the request expects no
+    /// response. An error closes the connection.
     fn answer(
         self: &Arc<Self>,
         context: &mut RequestContext,
@@ -47,7 +49,8 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
-    /// Returns the delegation token with this id, unless it has expired. By default, there are none.
+    /// Returns the delegation token with this id, unless it has expired. By default, there are
+    /// none.
     fn delegation_token(&self, _id: &str) -> Option<TokenAccount> {
         None
     }
@@ -69,7 +72,8 @@ pub enum WaitsFor {
     Nothing,
     /// The active controller, which may be unavailable.
     Controller,
-    /// Actions of other clients, which may take minutes: new records, or the other members of a group.
+    /// Actions of other clients, which may take minutes: new records, or the other members of a
+    /// group.
     Others,
 }
 
@@ -93,7 +97,8 @@ pub enum RequestError {
     /// This node serves the version, but the active controller does not.
     #[error("the active controller does not support version {0} of the forwarded request")]
     ControllerVersion(i16),
-    /// An error for a producer that expects no response (`acks=0`). Closing the connection is the only way to report it.
+    /// An error for a producer that expects no response (`acks=0`). Closing the connection is the
+    /// only way to report it.
     #[error("cannot append records that were produced with acks=0")]
     Unacknowledged,
     /// The response cannot be encoded in the request's version: an error of this node.

@@ -1,8 +1,9 @@
 //! A connection's slot: its idle time and its memory.
 //!
-//! When slots run out, a connection is displaced: one that never sent a request, or else the one that has waited longest for its peer, for
-//! example for the second half of a request or for reading a response. So active clients get slots, however many others there are. Requests
-//! wait for memory (`limits/memory.rs`).
+//! When slots run out, a connection is displaced: one that never sent a request, or else the one
+//! that has waited longest for its peer, for example for the second half of a request or for
+//! reading a response. So active clients get slots, however many others there are. Requests wait
+//! for memory (`limits/memory.rs`).
 
 use std::future::poll_fn;
 use std::net::IpAddr;
@@ -19,10 +20,11 @@ use super::buffers::IDLE_INTERVAL;
 use super::limits::Limits;
 use super::pool::Pool;
 
-/// Memory per connection that is not counted: slightly more than a batch of a producer's default size.
+/// Memory per connection that is not counted: slightly more than a batch of a producer's default
+/// size.
 pub(super) const SMALL: usize = 20 << 10;
-/// A peer has stalled if it transfers less than this fraction of a frame within the time that `limits/memory.rs` allows. So no frame takes
-/// longer than a minute.
+/// A peer has stalled if it transfers less than this fraction of a frame within the time that
+/// `limits/memory.rs` allows. So no frame takes longer than a minute.
 const PARTS: usize = 64;
 /// The value of `since` while the connection is busy.
 const NEVER: u64 = u64::MAX;
@@ -54,8 +56,9 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// Returns whether the connection has ever received a response, and since when it waits for its peer. Returns `None` while it is busy
-    /// or has been displaced. The connection with the lowest value is displaced first.
+    /// Returns whether the connection has ever received a response, and since when it waits for its
+    /// peer. Returns `None` while it is busy or has been displaced. The connection with the lowest
+    /// value is displaced first.
     pub(super) fn waits_since(&self) -> Option<(bool, u64)> {
         let since = self.since.load(Ordering::Relaxed);
         let served = self.served.load(Ordering::Relaxed);
@@ -172,7 +175,8 @@ impl ConnectionSlot {
         self.entry.since.store(NEVER, Ordering::Relaxed);
     }
 
-    /// Runs `work` with the peer. Fails if that takes longer than `connections.max.idle.ms`, or if the connection is displaced.
+    /// Runs `work` with the peer. Fails if that takes longer than `connections.max.idle.ms`, or if
+    /// the connection is displaced.
     pub(super) async fn guard<T>(&self, work: impl Future<Output = T>) -> Result<T, GaveUp> {
         let mut work = pin!(work);
         let mut given_up = pin!(async {

@@ -37,7 +37,8 @@ impl ClientStream {
     }
 }
 
-/// A reader must offer space for [`LARGE_READ_BYTES`] or more only if the client has to send them, as in the body of a frame.
+/// A reader must offer space for [`LARGE_READ_BYTES`] or more only if the client has to send them,
+/// as in the body of a frame.
 impl AsyncRead for ClientStream {
     fn poll_read(
         self: Pin<&mut Self>,
@@ -83,7 +84,8 @@ impl Unencrypted {
     }
 }
 
-/// An encrypted connection. Dropping it sends `close_notify`, without which some clients report an error.
+/// An encrypted connection. Dropping it sends `close_notify`, without which some clients report an
+/// error.
 #[derive(Debug)]
 pub(super) struct Encrypted {
     pub(super) tls: TlsStream<TcpStream>,
@@ -103,19 +105,21 @@ impl Encrypted {
     ) -> Poll<io::Result<()>> {
         self.low_water.reset(self.tls.get_ref().0);
         match ready!(Pin::new(&mut self.tls).poll_read(context, buffer)) {
-            // The client has closed the connection without `close_notify`. Frames have a length, so an attacker who cuts the connection
-            // cannot shorten a request.
+            // The client has closed the connection without `close_notify`. Frames have a length, so
+            // an attacker who cuts the connection cannot shorten a request.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Poll::Ready(Ok(())),
             read => Poll::Ready(read),
         }
     }
 
-    /// Returns whether the next bytes have to come from the socket, and `buffer` can hold several records.
+    /// Returns whether the next bytes have to come from the socket, and `buffer` can hold several
+    /// records.
     fn has_space_for_records(&self, buffer: &ReadBuf<'_>) -> bool {
         buffer.remaining() >= LARGE_READ_BYTES && self.tls.get_ref().1.wants_read()
     }
 
-    /// Reads and decrypts several records with one system call. rustls by itself needs one for every 4 KiB.
+    /// Reads and decrypts several records with one system call. rustls by itself needs one for
+    /// every 4 KiB.
     #[inline(never)] // Other reads do not need its stack.
     fn poll_read_records(
         &mut self,
@@ -125,7 +129,8 @@ impl Encrypted {
         let (socket, session) = self.tls.get_mut();
         #[expect(clippy::large_stack_arrays, reason = "an idle connection needs no buffer")]
         let mut space = [MaybeUninit::uninit(); MAX_READ_BYTES];
-        // The session may hold the beginning of a record. With space for that one, everything that is read fits into `buffer`.
+        // The session may hold the beginning of a record. With space for that one, everything that
+        // is read fits into `buffer`.
         let limit = MAX_READ_BYTES.min(buffer.remaining() - MAX_RECORD_BYTES);
         let filled = buffer.filled().len();
         while buffer.filled().len() == filled && session.wants_read() {

@@ -47,7 +47,8 @@ pub(super) fn registration(
     })
 }
 
-/// Returns the advertised endpoints. Port 0 is replaced by the port that the operating system chose.
+/// Returns the advertised endpoints. Port 0 is replaced by the port that the operating system
+/// chose.
 pub(super) fn endpoints(advertised: &[Listener], bound: &[Bound]) -> Vec<Endpoint> {
     let endpoint = |listener: &Listener| Endpoint {
         name: listener.name.clone(),

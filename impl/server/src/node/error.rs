@@ -20,7 +20,8 @@ use crate::storage::OpenError;
 /// Why a node cannot start or must stop.
 #[derive(Debug, thiserror::Error)]
 pub enum NodeError {
-    /// The configuration requires an unsupported feature, or none of its log directories is formatted.
+    /// The configuration requires an unsupported feature, or none of its log directories is
+    /// formatted.
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// A log directory is in use.
@@ -86,7 +87,8 @@ pub enum NodeError {
 }
 
 impl NodeError {
-    /// Returns the disk error if the start failed for lack of disk space. No data is lost then, and the start can be retried.
+    /// Returns the disk error if the start failed for lack of disk space. No data is lost then, and
+    /// the start can be retried.
     pub(super) fn out_of_disk_space(&self) -> Option<&DiskError> {
         let error = match self {
             Self::Disk(error)

@@ -25,8 +25,9 @@ const SYSTEM: Resolver = Resolver {
     },
 };
 
-/// Returns the canonical name of this machine, like Java's `InetAddress.getLocalHost().getCanonicalHostName()`. It is resolved once,
-/// because a name server may take seconds. Blocks.
+/// Returns the canonical name of this machine, like Java's
+/// `InetAddress.getLocalHost().getCanonicalHostName()`. It is resolved once, because a name server
+/// may take seconds. Blocks.
 pub(super) fn canonical() -> &'static str {
     static NAME: OnceLock<String> = OnceLock::new();
     NAME.get_or_init(|| {
@@ -51,7 +52,8 @@ fn resolved(node: &str, resolver: &Resolver) -> String {
     fallback
 }
 
-/// Returns an address of this machine that other machines can reach, preferably IPv4, as with names.
+/// Returns an address of this machine that other machines can reach, preferably IPv4, as with
+/// names.
 fn fallback(mut interfaces: Vec<IpAddr>) -> String {
     interfaces.retain(|address| match address {
         IpAddr::V4(address) => !address.is_loopback() && !address.is_link_local(),

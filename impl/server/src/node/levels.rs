@@ -1,4 +1,5 @@
-//! Checks at startup whether a controller supports the feature levels in its metadata log, before it takes part in an election.
+//! Checks at startup whether a controller supports the feature levels in its metadata log, before
+//! it takes part in an election.
 
 use kraftig_spec::controller::{Metadata, activate};
 use kraftig_spec::types::{Epoch, Offset};
@@ -9,13 +10,14 @@ use crate::config::Config;
 use crate::controller::{ControllerFailure, DecisionOptions, records};
 use crate::quorum::{QuorumError, Recovered};
 
-/// The types of the records that determine the feature levels: `FeatureLevelRecord`, and the begin, end and abort of a transaction.
+/// The types of the records that determine the feature levels: `FeatureLevelRecord`, and the begin,
+/// end and abort of a transaction.
 const OF_LEVELS: [i16; 4] = [12, 23, 24, 25];
 /// Maximum size of the frame, which contains the record type.
 const MAX_FRAME_BYTES: usize = 16;
 
-/// Returns an error if this node is the only voter but does not support the feature levels in its log: it would be elected and then fail.
-/// With other voters it can follow, so this is only logged.
+/// Returns an error if this node is the only voter but does not support the feature levels in its
+/// log: it would be elected and then fail. With other voters it can follow, so this is only logged.
 pub(super) fn check_levels(
     config: &Config,
     recovered: &mut Recovered,
@@ -68,8 +70,8 @@ fn levels(recovered: &mut Recovered) -> Result<Metadata, QuorumError> {
     }
 }
 
-/// Replays a record if it concerns feature levels, and returns whether it does. Errors are ignored here. They are reported when the record
-/// is committed.
+/// Replays a record if it concerns feature levels, and returns whether it does. Errors are ignored
+/// here. They are reported when the record is committed.
 fn replay(levels: &mut Metadata, value: &[u8], offset: Offset, epoch: Epoch) -> bool {
     let kind = metadata_record_kind(&value[..value.len().min(MAX_FRAME_BYTES)]);
     let is_of_levels = kind.is_ok_and(|(key, _)| OF_LEVELS.contains(&key));

@@ -23,8 +23,8 @@ pub(super) struct Locks {
 }
 
 impl Locks {
-    /// Locks all existing directories. [`Ensemble::verify_start`] reports the missing ones. The metadata directory is required; others may
-    /// be offline.
+    /// Locks all existing directories. [`Ensemble::verify_start`] reports the missing ones. The
+    /// metadata directory is required; others may be offline.
     pub(super) fn acquire(config: &Config) -> Result<Self, LockError> {
         let mut locks = Self { held: Vec::new(), unreadable: Vec::new() };
         for dir in directories(config) {
@@ -75,7 +75,8 @@ impl Locks {
     }
 }
 
-/// Checks that the directories belong to this node. If none is formatted, the configuration may name the wrong ones.
+/// Checks that the directories belong to this node. If none is formatted, the configuration may
+/// name the wrong ones.
 pub(super) fn verify(config: &Config, ensemble: &Ensemble) -> Result<(), NodeError> {
     check_zookeeper(config, ensemble)?;
     match ensemble.verify_start(config.node_id) {
@@ -84,8 +85,9 @@ pub(super) fn verify(config: &Config, ensemble: &Ensemble) -> Result<(), NodeErr
     }
 }
 
-/// Returns an error if a controller would start a new cluster in the log directories of a broker with `ZooKeeper`. The new cluster would
-/// not have the old topics, so their partitions would be set aside.
+/// Returns an error if a controller would start a new cluster in the log directories of a broker
+/// with `ZooKeeper`. The new cluster would not have the old topics, so their partitions would be
+/// set aside.
 pub fn check_zookeeper(config: &Config, ensemble: &Ensemble) -> Result<(), ConfigError> {
     let is_old = |(_, properties): &(&Path, &MetaProperties)| properties.version == Version::V0;
     let has_log = config.metadata_log_dir.join(METADATA_DIR_NAME).exists();
@@ -135,8 +137,9 @@ pub(super) fn directories(config: &Config) -> impl Iterator<Item = &Path> {
     config.log_dirs.iter().chain(metadata).map(PathBuf::as_path)
 }
 
-/// Opens the log directories. Also returns the broker epoch of the last clean shutdown if all readable directories agree and no replica was
-/// removed since, or else -1. From now on, the next start treats the end of this process as a crash, unless it is a clean shutdown.
+/// Opens the log directories. Also returns the broker epoch of the last clean shutdown if all
+/// readable directories agree and no replica was removed since, or else -1. From now on, the next
+/// start treats the end of this process as a crash, unless it is a clean shutdown.
 pub(super) fn take_log_dirs(config: &Config, ensemble: &Ensemble) -> (Vec<LogDir>, i64) {
     let mut log_dirs = Vec::new();
     let mut epochs = Vec::new();
@@ -166,8 +169,8 @@ pub(super) fn take_log_dirs(config: &Config, ensemble: &Ensemble) -> (Vec<LogDir
     }
 }
 
-/// Whether the directory of a replica with records is missing. The replica starts again without records, and must not do so in the leader
-/// epoch in which clients have read them.
+/// Whether the directory of a replica with records is missing. The replica starts again without
+/// records, and must not do so in the leader epoch in which clients have read them.
 fn are_replicas_removed(log_dirs: &[LogDir]) -> bool {
     let readable = log_dirs.iter().filter(|dir| dir.clean);
     readable.clone().any(|dir| {

@@ -1,5 +1,6 @@
-//! Keeps this controller's entry in the voter set up to date: a voter sends its endpoints to the leader (KIP-853), and an observer adds
-//! itself if `controller.quorum.auto.join.enable` is set (KIP-1186).
+//! Keeps this controller's entry in the voter set up to date: a voter sends its endpoints to the
+//! leader (KIP-853), and an observer adds itself if `controller.quorum.auto.join.enable` is set
+//! (KIP-1186).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +42,8 @@ fn reason(message: &str) -> String {
     if message.is_empty() { String::new() } else { format!(": {message}") }
 }
 
-/// Updates this controller's entry in the voter set until the node stops. `endpoints` are its listeners.
+/// Updates this controller's entry in the voter set until the node stops. `endpoints` are its
+/// listeners.
 pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
     let quorum = &broker.quorum;
     let (mut voters, mut status) = (quorum.watch_voters(), quorum.watch());
@@ -56,7 +58,8 @@ pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
             endpoints: without_security_protocols(&endpoints),
             kraft_versions: KRAFT_VERSIONS,
         };
-        // The voters in an old log may be outdated. The leader rejects a change that no longer applies.
+        // The voters in an old log may be outdated. The leader rejects a change that no longer
+        // applies.
         let now = voters.borrow_and_update().clone();
         let may_join = broker.config.quorum.auto_join_enable && !quorum.status().was_voter;
         let QuorumStatus { epoch, leader, .. } = quorum.status();
@@ -105,9 +108,10 @@ fn without_security_protocols(endpoints: &[Endpoint]) -> Vec<Endpoint> {
     endpoints.iter().map(|at| Endpoint { security_protocol: 0, ..at.clone() }).collect()
 }
 
-/// Returns the next change for this controller, if any. A removed voter does not add itself again. A leader of static voters does not store
-/// endpoints, but needs those of all voters before the log can name them. Each leader therefore receives them once, unless it already has
-/// them (`is_notified`).
+/// Returns the next change for this controller, if any. A removed voter does not add itself again.
+/// A leader of static voters does not store endpoints, but needs those of all voters before the log
+/// can name them. Each leader therefore receives them once, unless it already has them
+/// (`is_notified`).
 fn needed(voters: &Voters, me: Voter, is_notified: bool, may_join: bool) -> Option<ChangeVoters> {
     if voters.kraft_version == 0 {
         let needs_update = !is_notified && voters.get(me.replica.id).is_some();

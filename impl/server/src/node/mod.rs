@@ -98,7 +98,8 @@ struct Running {
 }
 
 impl Node {
-    /// Starts a node and returns when it serves requests. Needs a runtime with several threads, because recovery blocks.
+    /// Starts a node and returns when it serves requests. Needs a runtime with several threads,
+    /// because recovery blocks.
     pub async fn start(config: Config, options: ServerOptions) -> Result<Self, NodeError> {
         Self::start_boxed(config, options).await
     }
@@ -193,8 +194,8 @@ impl Node {
         }
     }
 
-    /// Shuts the node down cleanly, so that its next start needs no recovery: moves leaderships to other brokers, closes connections and
-    /// flushes the logs.
+    /// Shuts the node down cleanly, so that its next start needs no recovery: moves leaderships to
+    /// other brokers, closes connections and flushes the logs.
     pub async fn stop(self) {
         self.stop_boxed().await;
     }
@@ -279,7 +280,8 @@ impl Running {
             Ok::<_, NodeError>(recovered.start()?)
         })?;
         let is_broker = config.roles.broker;
-        // A controller without the broker role has no partitions. It ignores other files in its directories.
+        // A controller without the broker role has no partitions. It ignores other files in its
+        // directories.
         let (log_dirs, previous_epoch) =
             if is_broker { take_log_dirs(&config, &ensemble) } else { (Vec::new(), -1) };
         if is_broker && log_dirs.iter().all(|dir| dir.id.is_none()) {
@@ -353,13 +355,15 @@ impl Running {
         end(self.broker_tasks).await;
         self.services.coordinator.close();
         self.services.transactions.close();
-        // The controller must stop before the partitions are closed, because it could create or change them.
+        // The controller must stop before the partitions are closed, because it could create or
+        // change them.
         self.broker.controller.stop();
         // The task may have failed before.
         if !self.controller.is_finished() {
             let _ = self.controller.await;
         }
-        // From now on another controller can lead, so the cluster does not wait for the rest of the shutdown.
+        // From now on another controller can lead, so the cluster does not wait for the rest of the
+        // shutdown.
         self.quorum.leave().await;
         end(self.controller_tasks).await;
         let clean = block_in_place(|| self.broker.replicas.close());
@@ -451,7 +455,8 @@ impl Running {
     }
 }
 
-/// Returns when a controller listener may respond: before the ACLs are loaded only if it is in `early.start.listeners`.
+/// Returns when a controller listener may respond: before the ACLs are loaded only if it is in
+/// `early.start.listeners`.
 async fn may_respond(broker: Arc<Broker>, listener: String) {
     let security = &broker.config.security;
     if security.authorizer.is_none() || security.early_start_listeners.contains(&listener) {
@@ -466,8 +471,9 @@ async fn may_respond(broker: Arc<Broker>, listener: String) {
     }
 }
 
-/// Waits until a single controller is active, then registers and unfences the broker, if the node is one. Its partitions are opened at the
-/// same time, as this may take long and must not block the quorum or the controller.
+/// Waits until a single controller is active, then registers and unfences the broker, if the node
+/// is one. Its partitions are opened at the same time, as this may take long and must not block the
+/// quorum or the controller.
 async fn join(
     broker: &Broker,
     registration: Option<BrokerRegistrationRequest>,
@@ -542,7 +548,8 @@ fn apply(config: &Config, dynamic: &Arc<DynamicConfig>, replicas: &Arc<ReplicaMa
     let is_broker = config.roles.broker;
     Box::new(move |old, new| {
         dynamic.apply(old, new);
-        // A controller without the broker role hosts no partitions, even if it was a broker before and is still listed as a replica.
+        // A controller without the broker role hosts no partitions, even if it was a broker before
+        // and is still listed as a replica.
         if is_broker {
             replicas.apply(old, new);
         }

@@ -19,8 +19,9 @@ use crate::quorum::{self, QuorumError, Recovered};
 /// The type of `RegisterControllerRecord`.
 const REGISTER_CONTROLLER: i16 = 27;
 
-/// Returns the static voters of a controller if neither its metadata log (`kraft.version` 0) nor its configuration names them: the voters
-/// of its last run, at their registered addresses. Without them, no controller could be elected.
+/// Returns the static voters of a controller if neither its metadata log (`kraft.version` 0) nor
+/// its configuration names them: the voters of its last run, at their registered addresses. Without
+/// them, no controller could be elected.
 pub(super) fn former(
     config: &Config,
     ensemble: &Ensemble,

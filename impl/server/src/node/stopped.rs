@@ -21,7 +21,8 @@ pub struct StoppedNode {
 }
 
 impl StoppedNode {
-    /// Checks the directories as at a start. With `take` they are locked until [`release`](Self::release). Otherwise nothing is written.
+    /// Checks the directories as at a start. With `take` they are locked until
+    /// [`release`](Self::release). Otherwise nothing is written.
     pub fn find(config: &Config, take: bool) -> Result<Self, NodeError> {
         config.check_served()?;
         let locks = if take {
@@ -52,14 +53,16 @@ impl StoppedNode {
     }
 }
 
-/// Returns an error if a running node uses the log directory. Nothing is written. A node in use has a lock file there.
+/// Returns an error if a running node uses the log directory. Nothing is written. A node in use has
+/// a lock file there.
 pub fn check_unused(directory: &Path) -> Result<(), LockError> {
     if !disk::exists(&directory.join(LOCK))? {
         return Ok(());
     }
     match DirLock::acquire(directory) {
         Err(held @ LockError::Held(_)) => Err(held),
-        // A drop leaves the lock file in place. A lock file that cannot be opened for writing belongs to a copy.
+        // A drop leaves the lock file in place. A lock file that cannot be opened for writing
+        // belongs to a copy.
         _ => Ok(()),
     }
 }

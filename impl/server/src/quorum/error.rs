@@ -117,7 +117,8 @@ pub enum QuorumError {
         /// The directory of the log.
         directory: PathBuf,
     },
-    /// `kraftig quorum recover` was interrupted after it wrote the lost voters, but before the log had the new voter set.
+    /// `kraftig quorum recover` was interrupted after it wrote the lost voters, but before the log
+    /// had the new voter set.
     #[error(
         "{}: the recovery of this controller was interrupted. The lost voters are still part of the quorum, but this node rejects their messages. Run `kraftig quorum recover` again to complete it",
         .0.display()

@@ -1,5 +1,6 @@
-//! Reads the metadata log of a stopped node, and recovers from the permanent loss of a majority by making the node the only voter.
-//! [`kraftig_spec::quorum::recover`] determines the necessary changes.
+//! Reads the metadata log of a stopped node, and recovers from the permanent loss of a majority by
+//! making the node the only voter. [`kraftig_spec::quorum::recover`] determines the necessary
+//! changes.
 
 use std::fs::DirBuilder;
 use std::io::ErrorKind;
@@ -77,7 +78,8 @@ pub enum NotRecovered {
     Unreadable(String),
 }
 
-/// Reads the directory of a metadata log like a node that starts. The directory does not change, because a copy is opened.
+/// Reads the directory of a metadata log like a node that starts. The directory does not change,
+/// because a copy is opened.
 pub fn look(
     options: &QuorumOptions,
     directory: &Path,
@@ -120,12 +122,14 @@ pub fn plan(
     quorum::recover(options.config.clone(), restored, highest_epoch)
 }
 
-/// Makes the node of this directory the only voter, and flushes the changes. The caller must hold the lock of the directory.
+/// Makes the node of this directory the only voter, and flushes the changes. The caller must hold
+/// the lock of the directory.
 pub fn recover(options: &QuorumOptions, highest_epoch: Epoch) -> Result<Plan, NotRecovered> {
     let (directory, replica) = (&options.directory, options.config.local);
     let (storage, restored) = open(options, directory, replica)?;
     let recovery = plan(options, restored, highest_epoch)?;
-    // This file must be written first: if a crash interrupts the recovery, the node must not accept requests of the lost voters.
+    // This file must be written first: if a crash interrupts the recovery, the node must not accept
+    // requests of the lost voters.
     lost_voters::write(directory, &recovery.outside).map_err(QuorumError::from)?;
     carry_out(options, &recovery, storage).map_err(NotRecovered::HalfWay)?;
     Ok(recovery)

@@ -1,5 +1,6 @@
-//! The file with the voters that were given up in the recovery from a lost majority. The node rejects their requests.
-//! [`recover`](super::recover) writes the file, and each start of the node reads it. Kafka ignores it.
+//! The file with the voters that were given up in the recovery from a lost majority. The node
+//! rejects their requests. [`recover`](super::recover) writes the file, and each start of the node
+//! reads it. Kafka ignores it.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -8,8 +9,8 @@ use kraftig_log::disk::{self, DiskError};
 use kraftig_spec::quorum::Refusal;
 use kraftig_spec::types::{DirectoryId, NodeId, ReplicaKey, Uuid};
 
-/// The name of the file in the directory of the metadata log. Each line has the id of a node and that of its directory. The id of
-/// static voters is zero and matches all directories of the node.
+/// The name of the file in the directory of the metadata log. Each line has the id of a node and
+/// that of its directory. The id of static voters is zero and matches all directories of the node.
 const FILE_NAME: &str = "kraftig-lost-voters";
 
 /// The error for an unreadable file.

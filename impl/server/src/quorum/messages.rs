@@ -1,4 +1,5 @@
-//! Converts the requests and responses of the protocol to messages on the wire, compatible with Kafka 4.2.0.
+//! Converts the requests and responses of the protocol to messages on the wire, compatible with
+//! Kafka 4.2.0.
 
 use bytes::Bytes;
 use kraftig_spec::controller::record::Endpoint;
@@ -23,7 +24,8 @@ pub(crate) const TOPIC: &str = "__cluster_metadata";
 pub(crate) const PARTITION: i32 = 0;
 /// Maximum time that the leader waits for new records before it responds to a fetch.
 const FETCH_WAIT_MS: i32 = 500;
-/// Approximate maximum size of the records or the snapshot chunk in a response. Apache Kafka's leaders use their own limit.
+/// Approximate maximum size of the records or the snapshot chunk in a response. Apache Kafka's
+/// leaders use their own limit.
 const FETCH_BYTES: i32 = 8 << 20;
 
 /// Why a response cannot be passed to the protocol.
@@ -246,7 +248,8 @@ pub(super) fn snapshot_answer(
     response: fetch_snapshot_response::FetchSnapshotResponse,
 ) -> Result<(Response<Bytes>, Bytes), AnswerError> {
     if ErrorCode(response.error_code) == ErrorCode::UNKNOWN_SERVER_ERROR {
-        // Kafka 4.2.0 sends only an error code if it does not have the snapshot or is not the leader.
+        // Kafka 4.2.0 sends only an error code if it does not have the snapshot or is not the
+        // leader.
         let FetchSnapshot { snapshot, position, .. } = *requested;
         let answer =
             Answer::FetchSnapshot(SnapshotAnswer { snapshot, position, voters: None, chunk: None });

@@ -1,8 +1,9 @@
 //! The driver of [`kraftig_spec::quorum`].
 //!
-//! A [`Driver`] owns the protocol's state and the metadata log. It passes events to the protocol, runs the effects in order, and
-//! flushes once for everything that was appended in the meantime (group commit). It makes no decisions about epochs, voters or
-//! offsets. Time, randomness and network are an [`Environment`]: a thread with channels in a node ([`start`]), and simulated in
+//! A [`Driver`] owns the protocol's state and the metadata log. It passes events to the protocol,
+//! runs the effects in order, and flushes once for everything that was appended in the meantime
+//! (group commit). It makes no decisions about epochs, voters or offsets. Time, randomness and
+//! network are an [`Environment`]: a thread with channels in a node ([`start`]), and simulated in
 //! simulations.
 
 mod driver;
@@ -56,14 +57,15 @@ pub struct QuorumOptions {
     pub config: Config,
     /// The cluster id, which all voters share.
     pub cluster_id: String,
-    /// The addresses of the static voters, and of the bootstrap servers (`controller.quorum.bootstrap.servers`), which have
-    /// negative ids.
+    /// The addresses of the static voters, and of the bootstrap servers
+    /// (`controller.quorum.bootstrap.servers`), which have negative ids.
     pub peers: Vec<Peer>,
     /// The name of the listener between controllers: the first of `controller.listener.names`.
     pub listener: String,
     /// The addresses of this controller, which it announces as the leader.
     pub endpoints: Vec<Endpoint>,
-    /// The directory of the metadata log, `__cluster_metadata-0`. It is created if it does not exist.
+    /// The directory of the metadata log, `__cluster_metadata-0`. It is created if it does not
+    /// exist.
     pub directory: PathBuf,
     /// The configuration of the log's segments.
     pub log: kraftig_log::LogConfig,
@@ -82,7 +84,8 @@ pub struct QuorumOptions {
 /// An event from the quorum for the controller.
 #[derive(Debug)]
 pub enum QuorumEvent {
-    /// This node is the leader. The controller becomes active when the `LeaderChange` record at `epoch_start` is committed.
+    /// This node is the leader. The controller becomes active when the `LeaderChange` record at
+    /// `epoch_start` is committed.
     BecameLeader {
         /// The epoch.
         epoch: Epoch,
@@ -94,17 +97,19 @@ pub enum QuorumEvent {
         /// The epoch that it led.
         epoch: Epoch,
     },
-    /// A snapshot that replaces all metadata from earlier events. It is sent when the node starts, and when it was so far behind
-    /// that it had to fetch one.
+    /// A snapshot that replaces all metadata from earlier events. It is sent when the node starts,
+    /// and when it was so far behind that it had to fetch one.
     Snapshot {
         /// The snapshot.
         id: SnapshotId,
         /// Its file.
         file: SnapshotFile,
-        /// Whether it was on disk when the node started. It may then be far behind the other controllers.
+        /// Whether it was on disk when the node started. It may then be far behind the other
+        /// controllers.
         at_start: bool,
     },
-    /// New committed batches. Each batch is sent once, in order, from the start of the log or the last snapshot.
+    /// New committed batches. Each batch is sent once, in order, from the start of the log or the
+    /// last snapshot.
     Committed(Vec<CommittedBatch>),
     /// The thread failed. The node has to stop.
     Stopped(QuorumError),
@@ -260,7 +265,8 @@ pub struct QuorumHandle {
     voters: watch::Receiver<Arc<Voters>>,
     addresses: Addresses,
     outcomes: Outcomes,
-    /// Limits the queue slots of requests from other nodes. A request holds its permit until the thread has received it.
+    /// Limits the queue slots of requests from other nodes. A request holds its permit until the
+    /// thread has received it.
     places: Arc<Semaphore>,
     /// [`QuorumHandle::stop`] joins the thread.
     thread: Arc<std::sync::Mutex<Option<std::thread::JoinHandle<()>>>>,
@@ -268,7 +274,8 @@ pub struct QuorumHandle {
 
 /// Maximum number of queued commands. A sender blocks when the queue is full.
 const QUEUE: usize = 1024;
-/// Maximum number of queued commands from other nodes. The rest is for this node's own commands, so that they never block.
+/// Maximum number of queued commands from other nodes. The rest is for this node's own commands, so
+/// that they never block.
 const PLACES: usize = QUEUE - 256;
 
 impl QuorumHandle {
@@ -277,8 +284,9 @@ impl QuorumHandle {
         identity::is_own_check(client_id, self.local.directory)
     }
 
-    /// Appends batches of framed metadata records as the leader of `epoch`. Returns the base offset of the first batch when they are
-    /// in the log. [`QuorumEvent::Committed`] follows when they are committed.
+    /// Appends batches of framed metadata records as the leader of `epoch`. Returns the base offset
+    /// of the first batch when they are in the log. [`QuorumEvent::Committed`] follows when they
+    /// are committed.
     pub fn append(
         &self,
         epoch: Epoch,
@@ -289,8 +297,8 @@ impl QuorumHandle {
         answer
     }
 
-    /// Submits a request of another node. A fetch can wait for new records up to `wait`, and returns complete batches. There is no
-    /// response if too many requests are queued.
+    /// Submits a request of another node. A fetch can wait for new records up to `wait`, and
+    /// returns complete batches. There is no response if too many requests are queued.
     pub fn request(&self, request: Request, wait: Duration) -> oneshot::Receiver<Response<Bytes>> {
         let (reply, answer) = oneshot::channel();
         if let Ok(place) = Arc::clone(&self.places).try_acquire_owned() {
@@ -299,8 +307,8 @@ impl QuorumHandle {
         answer
     }
 
-    /// Submits a request of another node for a chunk of a snapshot. The response contains at most `max_bytes` bytes. There is no
-    /// response if too many requests are queued.
+    /// Submits a request of another node for a chunk of a snapshot. The response contains at most
+    /// `max_bytes` bytes. There is no response if too many requests are queued.
     pub fn fetch_snapshot(
         &self,
         fetch: FetchSnapshot,
@@ -372,9 +380,10 @@ impl QuorumHandle {
         answer.await.unwrap_or(Err(VoterChangeError::NotLeaderOrFollower.into()))
     }
 
-    /// Changes a voter, as the leader. Only the controller may call this, because the record of the change is part of the sequence
-    /// of records that the controller appends. Returns the log end offset after the record, or `None` if the change was rejected.
-    /// `reply` receives the result of the change.
+    /// Changes a voter, as the leader. Only the controller may call this, because the record of the
+    /// change is part of the sequence of records that the controller appends. Returns the log end
+    /// offset after the record, or `None` if the change was rejected. `reply` receives the result
+    /// of the change.
     pub(crate) fn change_voters(
         &self,
         change: ChangeVoters,
@@ -391,8 +400,8 @@ impl QuorumHandle {
         self.send(Command::Resign);
     }
 
-    /// Resigns as the leader and waits until the other voters know it, or until another one leads. Returns after 5 seconds in any
-    /// case, as in Kafka.
+    /// Resigns as the leader and waits until the other voters know it, or until another one leads.
+    /// Returns after 5 seconds in any case, as in Kafka.
     pub async fn leave(&self) {
         let (reply, done) = oneshot::channel();
         self.send(Command::Leave { reply });

@@ -1,13 +1,14 @@
-//! A file that marks the replica in a directory as a former voter. A removed voter must not add itself again, even when neither its
-//! log nor a snapshot contains the former voters any more (KIP-1186). Kafka ignores the file.
+//! A file that marks the replica in a directory as a former voter. A removed voter must not add
+//! itself again, even when neither its log nor a snapshot contains the former voters any more
+//! (KIP-1186). Kafka ignores the file.
 
 use std::path::Path;
 
 use kraftig_log::disk::{self, DiskError};
 use kraftig_spec::types::{DirectoryId, ReplicaKey};
 
-/// The name of the file in the directory of the metadata log. It contains the ids of the node and the directory, so a copy has no
-/// effect in another one.
+/// The name of the file in the directory of the metadata log. It contains the ids of the node and
+/// the directory, so a copy has no effect in another one.
 const FILE_NAME: &str = "kraftig-once-voter";
 
 /// Whether the replica is marked.

@@ -1,4 +1,5 @@
-//! The pending requests to the other voters: at most one for each voter, identified by its correlation id.
+//! The pending requests to the other voters: at most one for each voter, identified by its
+//! correlation id.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,7 +48,8 @@ impl Peers {
         sent
     }
 
-    /// Removes and returns the request of a response. Returns `None` for late and duplicate responses.
+    /// Removes and returns the request of a response. Returns `None` for late and duplicate
+    /// responses.
     pub(super) fn answered(&mut self, from: NodeId, correlation: u32) -> Option<Request> {
         let slot = self.slots.get(&from)?;
         let current = slot.pending.as_ref().is_some_and(|(pending, _)| *pending == correlation);

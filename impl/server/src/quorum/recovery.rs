@@ -1,10 +1,11 @@
 //! Distinguishes an incomplete write at the end of the metadata log from other damage.
 //!
-//! A crash can interrupt a write. The incomplete batch was never acknowledged, so it is truncated. After a power failure any sectors
-//! of unflushed batches may be missing, even in front of intact ones. Missing sectors contain zeros, and only the last segment has
-//! unflushed batches.
+//! A crash can interrupt a write. The incomplete batch was never acknowledged, so it is truncated.
+//! After a power failure any sectors of unflushed batches may be missing, even in front of intact
+//! ones. Missing sectors contain zeros, and only the last segment has unflushed batches.
 //!
-//! Other damage in front of intact batches must not be truncated, as those batches were acknowledged.
+//! Other damage in front of intact batches must not be truncated, as those batches were
+//! acknowledged.
 
 use std::path::{Path, PathBuf};
 
@@ -23,7 +24,8 @@ const SECTOR: u64 = 512;
 /// Size of the range after damage that is searched for intact batches.
 const SEARCH_BYTES: usize = 64 << 20;
 
-/// Checks that truncating the log at its first damage loses no acknowledged batch, and that the beginning of the log exists.
+/// Checks that truncating the log at its first damage loses no acknowledged batch, and that the
+/// beginning of the log exists.
 pub(super) fn check(directory: &Path) -> Result<(), QuorumError> {
     let mut segments: Vec<PathBuf> = disk::list(directory)?
         .iter()
@@ -56,8 +58,9 @@ pub(super) fn check(directory: &Path) -> Result<(), QuorumError> {
     Ok(())
 }
 
-/// Returns the position after the last intact batch, and advances `end` and `epoch` to it. The checksum covers neither offset nor
-/// epoch, so these are compared with the previous batch. A decreasing epoch is damage, not an incomplete write.
+/// Returns the position after the last intact batch, and advances `end` and `epoch` to it. The
+/// checksum covers neither offset nor epoch, so these are compared with the previous batch. A
+/// decreasing epoch is damage, not an incomplete write.
 fn end_of_intact_batches(file: &File, end: &mut i64, epoch: &mut i32) -> Result<u64, QuorumError> {
     let (length, mut position) = (file.len()?, 0);
     let mut buffer = Vec::new();

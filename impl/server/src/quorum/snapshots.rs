@@ -1,4 +1,5 @@
-//! The snapshots in the directory of the metadata log: the one that is being received, those for other nodes, and their deletion.
+//! The snapshots in the directory of the metadata log: the one that is being received, those for
+//! other nodes, and their deletion.
 
 use std::path::{Path, PathBuf};
 
@@ -9,13 +10,15 @@ use kraftig_spec::types::SnapshotId;
 
 use super::QuorumError;
 
-/// The retention of the log and its snapshots (KIP-630). Beyond a limit the oldest snapshot is deleted, with the records before the
-/// next one. The latest snapshot always remains.
+/// The retention of the log and its snapshots (KIP-630). Beyond a limit the oldest snapshot is
+/// deleted, with the records before the next one. The latest snapshot always remains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Retention {
-    /// `metadata.max.retention.bytes`: the maximum size of the log and all snapshots. `None` means no limit.
+    /// `metadata.max.retention.bytes`: the maximum size of the log and all snapshots. `None` means
+    /// no limit.
     pub bytes: Option<u64>,
-    /// `metadata.max.retention.ms`: the maximum age of a snapshot's last record. `None` means no limit.
+    /// `metadata.max.retention.ms`: the maximum age of a snapshot's last record. `None` means no
+    /// limit.
     pub ms: Option<u64>,
 }
 
@@ -60,8 +63,8 @@ impl Snapshots {
         Ok(self.served.as_ref().map(|(_, file)| file))
     }
 
-    /// Appends bytes to the snapshot that is being received. Position 0 starts a new one. Bytes at a wrong position discard it, and
-    /// [`complete`](Self::complete) reports that.
+    /// Appends bytes to the snapshot that is being received. Position 0 starts a new one. Bytes at
+    /// a wrong position discard it, and [`complete`](Self::complete) reports that.
     pub(super) fn keep(
         &mut self,
         id: SnapshotId,
@@ -94,7 +97,8 @@ impl Snapshots {
         SnapshotError::OutOfPlace { path, position, have: 0 }
     }
 
-    /// Appends the last bytes and returns the header. A damaged snapshot is discarded, and the result is `None`.
+    /// Appends the last bytes and returns the header. A damaged snapshot is discarded, and the
+    /// result is `None`.
     pub(super) fn complete(
         &mut self,
         id: SnapshotId,

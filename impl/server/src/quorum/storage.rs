@@ -20,7 +20,8 @@ use kraftig_wire::messages::leader_change_message::{self, LeaderChangeMessage};
 use super::voters::{MAX_VOTERS_BYTES, Named, Voter, Voters, named_by, named_in};
 use super::{CommittedBatch, QuorumError, once_voter, recovery};
 
-/// Maximum size of a batch's records after decompression. The batches of this program are far smaller.
+/// Maximum size of a batch's records after decompression. The batches of this program are far
+/// smaller.
 const MAX_RECORD_BYTES: usize = 16 << 20;
 
 pub(super) struct Storage {
@@ -37,8 +38,8 @@ pub(super) struct Storage {
 }
 
 impl Storage {
-    /// Opens the directory and returns its content. All returned data is flushed first, because after `kill -9` it may exist only in the
-    /// page cache.
+    /// Opens the directory and returns its content. All returned data is flushed first, because
+    /// after `kill -9` it may exist only in the page cache.
     pub(super) fn open(
         directory: &Path,
         config: LogConfig,
@@ -115,13 +116,14 @@ impl Storage {
         self.named.latest()
     }
 
-    /// Whether this replica has ever been a voter, as far as its directory shows. The mark is written when that is committed, or before the
-    /// log loses the record.
+    /// Whether this replica has ever been a voter, as far as its directory shows. The mark is
+    /// written when that is committed, or before the log loses the record.
     pub(super) fn was_voter(&self) -> bool {
         self.once_voter.0
     }
 
-    /// Marks this replica as a former voter if the log before `to` names it, because that part of the log may be deleted.
+    /// Marks this replica as a former voter if the log before `to` names it, because that part of
+    /// the log may be deleted.
     pub(super) fn mark_former_voter(&mut self, to: Offset) -> Result<(), QuorumError> {
         let (is_remembered, local) = &mut self.once_voter;
         if !*is_remembered && self.named.was_voter(*local, to) {
@@ -131,7 +133,8 @@ impl Storage {
         Ok(())
     }
 
-    /// Whether the record of these voters is within the limits of all readers. `changed` has the details of new and changed voters.
+    /// Whether the record of these voters is within the limits of all readers. `changed` has the
+    /// details of new and changed voters.
     pub(super) fn can_name(&self, keys: &VoterSet, changed: &[Voter]) -> bool {
         let record = ControlRecord::Voters(self.named.with_keys(keys, changed).to_record());
         control_batch(&[record], 0).is_ok_and(|batch| batch.len() <= MAX_VOTERS_BYTES)
@@ -229,7 +232,8 @@ impl Storage {
         Ok(records)
     }
 
-    /// Appends complete batches. All segments except the last one are flushed, so a crash can damage only the last one.
+    /// Appends complete batches. All segments except the last one are flushed, so a crash can
+    /// damage only the last one.
     fn write(&mut self, batches: &[u8], now: i64) -> Result<(), QuorumError> {
         if self.log.rolls_with(batches, now) {
             self.log.flush(now)?;
@@ -238,8 +242,8 @@ impl Storage {
         Ok(())
     }
 
-    /// Truncates the log and flushes the change. An offset inside a batch is an error, because the log would end before it, unlike the
-    /// state of the protocol.
+    /// Truncates the log and flushes the change. An offset inside a batch is an error, because the
+    /// log would end before it, unlike the state of the protocol.
     pub(super) fn truncate(&mut self, to: Offset, now: i64) -> Result<(), QuorumError> {
         let end = Offset(self.log.truncate_to(to.0, now)?);
         if end != to {
@@ -273,8 +277,8 @@ impl Storage {
         self.log.size()
     }
 
-    /// Whether the diverging epoch ends inside a batch. No log with the same beginning can end there, because both logs would contain the
-    /// batch, but only one of them completely.
+    /// Whether the diverging epoch ends inside a batch. No log with the same beginning can end
+    /// there, because both logs would contain the batch, but only one of them completely.
     pub(super) fn is_split_by(&mut self, diverging: Diverging) -> Result<bool, QuorumError> {
         if !(self.log.start_offset()..self.log.end_offset()).contains(&diverging.end.0) {
             return Ok(false);
@@ -311,8 +315,9 @@ impl Storage {
         Ok(found.freeze())
     }
 
-    /// Splits received bytes into batches. Returns `None` if there is no complete batch, or if one is invalid for this log. An incomplete
-    /// last batch is ignored. The protocol checks the offsets.
+    /// Splits received bytes into batches. Returns `None` if there is no complete batch, or if one
+    /// is invalid for this log. An incomplete last batch is ignored. The protocol checks the
+    /// offsets.
     pub(super) fn batches_in(&self, received: &Bytes) -> Option<Vec<Batch<Bytes>>> {
         let mut found = Vec::new();
         for batch in batch::batches(received.clone()) {
@@ -379,7 +384,8 @@ impl Storage {
     }
 }
 
-/// Returns the summary of the log and the snapshots for the protocol. The snapshots are sorted by offset.
+/// Returns the summary of the log and the snapshots for the protocol. The snapshots are sorted by
+/// offset.
 fn summary(log: &mut Log, snapshots: &[SnapshotId]) -> Result<LogSummary, QuorumError> {
     let epochs = log.epoch_boundaries().iter();
     let epochs: Vec<_> = epochs
@@ -406,7 +412,8 @@ fn values(batch: &batch::Batch) -> Result<Option<Vec<Bytes>>, BatchError> {
     records.iter().map(value).collect::<Result<_, _>>().map(Some)
 }
 
-/// Returns a batch of metadata records. The offset and the epoch are set later, as the checksum does not cover them.
+/// Returns a batch of metadata records. The offset and the epoch are set later, as the checksum
+/// does not cover them.
 pub(super) fn data_batch(records: &[Bytes], now: i64) -> Bytes {
     let mut builder = BatchBuilder::new(0, 0, now);
     for record in records {

@@ -21,11 +21,13 @@ use super::{
 
 /// Maximum number of commands per flush.
 const MAX_BATCH_COMMANDS: usize = 64;
-/// Maximum number of queued events. The thread blocks when the queue is full. The controller always receives events.
+/// Maximum number of queued events. The thread blocks when the queue is full. The controller always
+/// receives events.
 const EVENTS: usize = 16;
 /// Approximate maximum size of a fetch response. A larger one would block the thread for longer.
 const FETCH_BYTES: usize = 1 << 20;
-/// Maximum time that a resigned leader waits for the other voters before it shuts down, as in Apache Kafka.
+/// Maximum time that a resigned leader waits for the other voters before it shuts down, as in
+/// Apache Kafka.
 const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Recovers the metadata log and starts the thread.
@@ -114,7 +116,8 @@ impl Recovered {
         self.driver.latest_snapshot()
     }
 
-    /// Returns some batches from an offset on, committed or not. Returns none at the end of the log.
+    /// Returns some batches from an offset on, committed or not. Returns none at the end of the
+    /// log.
     pub fn batches(&mut self, from: Offset) -> Result<Vec<CommittedBatch>, QuorumError> {
         self.driver.batches(from)
     }

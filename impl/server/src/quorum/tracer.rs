@@ -22,7 +22,8 @@ pub struct Tracer {
     name: PathBuf,
     sink: Box<dyn Write + Send>,
     lines: Vec<u8>,
-    /// Whether the trace is a file, which ends after a failed write. For other sinks, a failed write is an error.
+    /// Whether the trace is a file, which ends after a failed write. For other sinks, a failed
+    /// write is an error.
     is_file: bool,
 }
 
@@ -86,7 +87,8 @@ impl Tracer {
         Ok(())
     }
 
-    /// Ends the trace and renames its file, because the next start must not continue an incomplete one.
+    /// Ends the trace and renames its file, because the next start must not continue an incomplete
+    /// one.
     fn end(&mut self, error: &Error) {
         self.sink = Box::new(std::io::sink());
         let name = |number: u32| {

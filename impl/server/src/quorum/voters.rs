@@ -1,5 +1,5 @@
-//! The voters in the metadata log (KIP-853). The protocol in `kraftig-spec` knows only their keys. This module adds their endpoints and
-//! supported versions.
+//! The voters in the metadata log (KIP-853). The protocol in `kraftig-spec` knows only their keys.
+//! This module adds their endpoints and supported versions.
 
 use std::sync::Arc;
 
@@ -20,8 +20,8 @@ pub const KRAFT_VERSIONS: (i16, i16) = (0, 1);
 const VOTERS: [u8; 2] = [0, 6];
 /// Maximum size of a control batch's records after decompression.
 const MAX_CONTROL_BYTES: usize = 1 << 20;
-/// Maximum size of a batch with a `VotersRecord` that a leader writes. It is far below the limit for readers, because the first batch of an
-/// epoch contains further records.
+/// Maximum size of a batch with a `VotersRecord` that a leader writes. It is far below the limit
+/// for readers, because the first batch of an epoch contains further records.
 pub(super) const MAX_VOTERS_BYTES: usize = 64 << 10;
 
 /// A voter of the metadata quorum.
@@ -48,7 +48,8 @@ impl Voter {
 /// The set of voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Voters {
-    /// The finalized `kraft.version`: 1 if the voters are in the log, 0 if only the configuration names them.
+    /// The finalized `kraft.version`: 1 if the voters are in the log, 0 if only the configuration
+    /// names them.
     pub kraft_version: i16,
     /// The voters. Empty if they are unknown.
     pub voters: Vec<Voter>,
@@ -233,7 +234,8 @@ pub(super) fn named_by(header: &SnapshotHeader) -> Result<Option<Voters>, Voters
     header.voters.as_ref().map(sound).transpose()
 }
 
-/// The voters in the log by the offsets from which they apply, with the details that the protocol does not have.
+/// The voters in the log by the offsets from which they apply, with the details that the protocol
+/// does not have.
 pub(super) struct Named {
     /// The static voters. They apply while the log names none.
     fixed: Arc<Voters>,
@@ -258,7 +260,8 @@ impl Named {
         self.places.iter().map(at).collect()
     }
 
-    /// Returns the voters with these keys. The details come from `changed`, then from the latest voters.
+    /// Returns the voters with these keys. The details come from `changed`, then from the latest
+    /// voters.
     pub(super) fn with_keys(&self, keys: &VoterSet, changed: &[Voter]) -> Voters {
         self.latest().with_keys(keys, changed)
     }

@@ -1,7 +1,7 @@
 //! The quotas of clients on this node: `kraftig_spec::quota` decides, this module measures.
 //!
-//! A response is sent at once. If its client exceeds a quota, the connection is not read for the throttle time, which the response contains
-//! for clients that wait by themselves.
+//! A response is sent at once. If its client exceeds a quota, the connection is not read for the
+//! throttle time, which the response contains for clients that wait by themselves.
 
 #![allow(clippy::cast_precision_loss, reason = "times and amounts are far below 2^52")]
 

@@ -1,7 +1,8 @@
-//! `controller_mutation_rate` (KIP-599): how many partitions a client may create and delete on the active controller.
+//! `controller_mutation_rate` (KIP-599): how many partitions a client may create and delete on the
+//! active controller.
 //!
-//! The tokens are taken before the controller decides, and returned for topics that it rejects. So a client cannot exceed its quota by
-//! concurrent requests.
+//! The tokens are taken before the controller decides, and returned for topics that it rejects. So
+//! a client cannot exceed its quota by concurrent requests.
 
 use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
@@ -24,7 +25,8 @@ use crate::controller::{
     ControllerError, ControllerHandle, create_partitions, create_topics, delete_topics,
 };
 
-/// The first versions whose clients know the error for an exceeded quota. Older requests are processed and throttled.
+/// The first versions whose clients know the error for an exceeded quota. Older requests are
+/// processed and throttled.
 const CREATE_TOPICS_ERROR_SINCE: i16 = 6;
 const DELETE_TOPICS_ERROR_SINCE: i16 = 5;
 const CREATE_PARTITIONS_ERROR_SINCE: i16 = 3;
@@ -142,8 +144,9 @@ pub(crate) async fn delete_topics(
     Ok(response)
 }
 
-/// Returns the throttle time in the frame of a response to one of these requests, and 0 for other requests. The active controller counts
-/// the partitions, but only the client's broker can pause the connection.
+/// Returns the throttle time in the frame of a response to one of these requests, and 0 for other
+/// requests. The active controller counts the partitions, but only the client's broker can pause
+/// the connection.
 pub(crate) fn throttle_ms_in(key: i16, version: i16, frame: &[u8]) -> u64 {
     fn throttle_ms<R: Request>(version: i16, frame: &[u8]) -> Option<i32> {
         // Without the size field.
@@ -183,11 +186,13 @@ impl<'a, T: Clone + Eq + Hash> Tokens<'a, T> {
         &self.usage.image
     }
 
-    /// Takes the tokens for each topic with its number of partitions. Returns the topics that must be rejected.
+    /// Takes the tokens for each topic with its number of partitions. Returns the topics that must
+    /// be rejected.
     fn take(&mut self, topics: Vec<(T, usize)>) -> HashSet<T> {
         let mut rejected = HashSet::new();
         for (topic, partitions) in topics {
-            // The controller rejects duplicates. If only one of two were removed here, it would accept the other.
+            // The controller rejects duplicates. If only one of two were removed here, it would
+            // accept the other.
             if partitions == 0 || self.taken.contains_key(&topic) || rejected.contains(&topic) {
                 continue;
             }
@@ -229,7 +234,8 @@ impl<'a, T: Clone + Eq + Hash> Tokens<'a, T> {
         result
     }
 
-    /// Pauses the client until its tokens are no longer overdrawn. A client that knows the error is only paused after it.
+    /// Pauses the client until its tokens are no longer overdrawn. A client that knows the error is
+    /// only paused after it.
     fn throttle(&self) {
         if self.has_rejected || !self.rejects {
             self.usage.throttle(Quota::ControllerMutation, Meter::overdrawn_ms);

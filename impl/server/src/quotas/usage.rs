@@ -27,7 +27,8 @@ pub(crate) struct ClientUsage<'a> {
     throttle_ms: AtomicU64,
     /// Processing time that is not counted yet.
     worked_ns: AtomicU64,
-    /// The start of the current step of the handler since the creation of `quotas`, or 0 between two steps.
+    /// The start of the current step of the handler since the creation of `quotas`, or 0 between
+    /// two steps.
     step_began_ns: AtomicU64,
 }
 
@@ -65,7 +66,8 @@ impl<'a> ClientUsage<'a> {
         result
     }
 
-    /// Counts what the request has used so far. Returns the throttle time for its response in milliseconds, or 0.
+    /// Counts what the request has used so far. Returns the throttle time for its response in
+    /// milliseconds, or 0.
     pub(crate) fn respond(&self) -> i32 {
         self.count_time();
         let bytes = self.produced.swap(0, Ordering::Relaxed) as f64;
@@ -77,7 +79,8 @@ impl<'a> ClientUsage<'a> {
         i32::try_from(self.throttle_ms.load(Ordering::Relaxed)).unwrap_or(i32::MAX)
     }
 
-    /// Counts what the request has used since its response was encoded, or everything if it has no response.
+    /// Counts what the request has used since its response was encoded, or everything if it has no
+    /// response.
     pub(crate) fn finish(&self) {
         if self.produced.load(Ordering::Relaxed) > 0 {
             self.respond();
@@ -88,7 +91,8 @@ impl<'a> ClientUsage<'a> {
         });
     }
 
-    /// Returns the maximum size of a Fetch response: what the client may still receive, or `max_bytes` if it is less.
+    /// Returns the maximum size of a Fetch response: what the client may still receive, or
+    /// `max_bytes` if it is less.
     pub(crate) fn max_fetch_bytes(&self, max_bytes: i32) -> i32 {
         let remaining = self.with_meter(Quota::Fetch, |meter, windows, now_ms| {
             meter.used.remaining(windows, now_ms)
@@ -97,7 +101,8 @@ impl<'a> ClientUsage<'a> {
         remaining.map_or(max_bytes, |bytes| max_bytes.min((bytes as i32).max(1)))
     }
 
-    /// Counts the records of a Fetch response. Returns whether the client may receive them. Otherwise its connection is paused.
+    /// Counts the records of a Fetch response. Returns whether the client may receive them.
+    /// Otherwise its connection is paused.
     pub(crate) fn may_receive(&self, bytes: usize) -> bool {
         self.count_time();
         if bytes > 0 && self.throttle_ms.load(Ordering::Relaxed) == 0 {
@@ -111,13 +116,15 @@ impl<'a> ClientUsage<'a> {
     /// Pauses the connection after the response. Of several times, the longest applies.
     pub(crate) fn pause(&self, throttle_ms: u64) {
         self.throttle_ms.fetch_max(throttle_ms, Ordering::Relaxed);
-        // The connection of a forwarded request belongs to a broker, which pauses that of its client.
+        // The connection of a forwarded request belongs to a broker, which pauses that of its
+        // client.
         if throttle_ms > 0 && !self.context.is_forwarded() {
             self.context.connection.pause(Duration::from_millis(throttle_ms));
         }
     }
 
-    /// Calls `update` with the meter of the client and the time. Returns `None` if the client has no quota of this kind.
+    /// Calls `update` with the meter of the client and the time. Returns `None` if the client has
+    /// no quota of this kind.
     pub(super) fn with_meter<T>(
         &self,
         quota: Quota,

@@ -30,8 +30,8 @@ const EPOCHS_VERSION: i16 = 3;
 /// Maximum number of partitions per request.
 const MAX_AT_ONCE: usize = 10_000;
 
-/// A request and the number of times it was sent. After a retry, the controller may process an earlier copy later than the one that
-/// it has answered.
+/// A request and the number of times it was sent. After a retry, the controller may process an
+/// earlier copy later than the one that it has answered.
 struct CountedRequest {
     request: AlterPartitionRequest,
     sent: AtomicUsize,
@@ -85,8 +85,8 @@ impl Undecided {
         Self { last_sent: None, answered_since: now, pause: RETRY }
     }
 
-    /// Whether the same request was sent recently. Otherwise each fetch of a replica that may join would send it, regardless of the
-    /// delay.
+    /// Whether the same request was sent recently. Otherwise each fetch of a replica that may join
+    /// would send it, regardless of the delay.
     fn is_delayed(&self, wanted: &IsrRequest, now: Instant) -> bool {
         self.last_sent
             .as_ref()
@@ -245,8 +245,9 @@ fn outcome(answered: Option<&Answered>) -> Result<Altered, AlterFailure> {
     }
 }
 
-/// Recomputes the high watermarks after each change of the brokers: a replica that was about to join the ISR may be fenced, and no
-/// other event may release the records that wait for it. Never returns.
+/// Recomputes the high watermarks after each change of the brokers: a replica that was about to
+/// join the ISR may be fenced, and no other event may release the records that wait for it. Never
+/// returns.
 pub(super) async fn recheck_high_watermark(broker: &Arc<Broker>) {
     let mut shown = broker.controller.shown();
     let mut known = None;

@@ -26,14 +26,16 @@ pub(crate) async fn run(broker: Arc<Broker>) {
     );
 }
 
-/// Assigns each partition to a fetcher of its leader. Each fetcher has its own connection (`num.replica.fetchers`).
+/// Assigns each partition to a fetcher of its leader. Each fetcher has its own connection
+/// (`num.replica.fetchers`).
 async fn follow(broker: &Arc<Broker>) {
     let mut tasks = JoinSet::new();
     let mut fetchers: HashMap<(NodeId, u64), Arc<Inbox>> = HashMap::new();
     loop {
         for partition in broker.replicas.next_to_follow().await {
             if broker.is_leaving() {
-                // The controller removes this broker from all ISRs, so its fetches would only burden the new leaders.
+                // The controller removes this broker from all ISRs, so its fetches would only
+                // burden the new leaders.
                 continue;
             }
             let Some(leader) = partition.follows() else { continue };

@@ -61,8 +61,9 @@ struct Plan<'a> {
 /// A log that was on the disk, and its high watermark.
 type Opened = (Log, i64);
 
-/// Whether a replica has to process a change. Most changes are of directories only, and the partition may be locked by a write to a
-/// slow disk. A leader always needs the latest partition epoch.
+/// Whether a replica has to process a change. Most changes are of directories only, and the
+/// partition may be locked by a write to a slow disk. A leader always needs the latest partition
+/// epoch.
 fn needs_update(old: &controller::Partition, new: &controller::Partition) -> bool {
     (old.leader, old.leader_epoch) != (new.leader, new.leader_epoch)
         || old.isr != new.isr
@@ -71,9 +72,10 @@ fn needs_update(old: &controller::Partition, new: &controller::Partition) -> boo
 }
 
 impl ReplicaManager {
-    /// Updates this node's partitions from the image `old`, which was applied before, to `new`. The first `new` must be at least as
-    /// recent as the metadata log was when the node started: partitions on the disk that it does not contain are renamed to
-    /// `-stray`. No known partition is recreated while an offline log directory may contain it. Blocks. Does nothing after
+    /// Updates this node's partitions from the image `old`, which was applied before, to `new`. The
+    /// first `new` must be at least as recent as the metadata log was when the node started:
+    /// partitions on the disk that it does not contain are renamed to `-stray`. No known partition
+    /// is recreated while an offline log directory may contain it. Blocks. Does nothing after
     /// [`close`](Self::close).
     pub fn apply(&self, old: &Image, new: &Image) {
         let making = lock(&self.making);
@@ -116,12 +118,13 @@ impl ReplicaManager {
         }
         let configured = self.apply_configs(old, new, &defaults);
         if is_first {
-            // Locked only for the first image: later, housekeeping may hold this lock for minutes, which must not delay the
-            // metadata or the controller.
+            // Locked only for the first image: later, housekeeping may hold this lock for minutes,
+            // which must not delay the metadata or the controller.
             *lock(&self.serving) = true;
         }
         drop(making);
-        // Without the lock `making`: an append to a slow disk locks its partition, and must not delay the first use of others.
+        // Without the lock `making`: an append to a slow disk locks its partition, and must not
+        // delay the first use of others.
         for (here, config) in configured {
             here.set_config(config);
         }
@@ -153,7 +156,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Determines the partitions to create and to update. At startup, removes those that the image `new` contains from the ones `found` on the disk.
+    /// Determines the partitions to create and to update. At startup, removes those that the image
+    /// `new` contains from the ones `found` on the disk.
     fn plan<'a>(
         &self,
         changes: &[TopicChange<'a>],
@@ -174,7 +178,8 @@ impl ReplicaManager {
                 DiffItem::Update { old: (_, before), new: (_, topic) } => (Some(before), topic),
                 DiffItem::Remove(..) => continue,
             };
-            // Evaluated lazily: the configuration may list thousands of throttled replicas, and most changes do not need it.
+            // Evaluated lazily: the configuration may list thousands of throttled replicas, and
+            // most changes do not need it.
             let config = LazyCell::new(|| self.topic_config(new, &topic.name, defaults));
             let is_found = found
                 .as_deref()
@@ -254,8 +259,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Removes a partition from those found on the disk. Returns its directory, and its log with the high watermark unless the log
-    /// cannot be opened.
+    /// Removes a partition from those found on the disk. Returns its directory, and its log with
+    /// the high watermark unless the log cannot be opened.
     fn remove_found(
         &self,
         found: &mut [FoundIn],
@@ -267,7 +272,8 @@ impl ReplicaManager {
         let taken = all
             .find_map(|(directory, found)| Some((directory, recovery::take(found, topic, index)?)));
         let (directory, replica) = taken.or_else(|| {
-            // A move from another log directory ends with a notification of the controller, and then the replica is renamed.
+            // A move from another log directory ends with a notification of the controller, and
+            // then the replica is renamed.
             let named = partition.directory(self.node_id);
             let mut all = self.directories.iter().zip(found);
             let (directory, found) = all.find(|(directory, _)| directory.id == named)?;
@@ -282,7 +288,8 @@ impl ReplicaManager {
         })
     }
 
-    /// Closes replicas without renaming them, and preserves their checkpoints for a node that knows them.
+    /// Closes replicas without renaming them, and preserves their checkpoints for a node that knows
+    /// them.
     fn leave(directory: &LogDirectory, replicas: recovery::Replicas) {
         for (topic, replicas) in replicas {
             let topic: Arc<str> = topic.into();
@@ -307,7 +314,8 @@ impl ReplicaManager {
         Arc::new(LogDirectory::unreadable(path, self.directory_gone.clone()))
     }
 
-    /// Creates partitions in their log directories. Those whose log cannot be created yet are retried later.
+    /// Creates partitions in their log directories. Those whose log cannot be created yet are
+    /// retried later.
     pub(super) fn make(&self, to_make: Vec<New<'_>>, may_create: bool) -> Vec<Arc<Partition>> {
         let now = now_ms();
         let to_make: Vec<_> = to_make.into_iter().map(Mutex::new).collect();
@@ -382,7 +390,8 @@ impl ReplicaManager {
         }
     }
 
-    /// Returns the directory assignments to report to the controller: those that differ from the metadata.
+    /// Returns the directory assignments to report to the controller: those that differ from the
+    /// metadata.
     fn assignments_of(&self, image: &Image, made: &[Arc<Partition>]) -> Vec<Assignment> {
         let online = made.iter().filter(|partition| !partition.directory.is_offline());
         let assignment = |partition: &Arc<Partition>| {
@@ -480,7 +489,8 @@ impl ReplicaManager {
         self.delete_partitions(hosted.into_iter().flat_map(|it| it.partitions.into_values()), gone);
     }
 
-    /// Deletes the partitions of a topic that were reassigned to other nodes, and adds their names to `gone`.
+    /// Deletes the partitions of a topic that were reassigned to other nodes, and adds their names
+    /// to `gone`.
     fn delete_reassigned(&self, before: &Topic, topic: &Topic, gone: &mut Vec<(Arc<str>, i32)>) {
         let was_here = |index| {
             let before = before.partitions.get(index);
@@ -525,8 +535,8 @@ impl ReplicaManager {
     }
 }
 
-/// Prepares a log from the disk for this topic: sets a missing topic id, and flushes records that a crash left unflushed if
-/// acknowledgements require flushed records.
+/// Prepares a log from the disk for this topic: sets a missing topic id, and flushes records that a
+/// crash left unflushed if acknowledgements require flushed records.
 fn adopt(log: &mut Log, topic: TopicId, now: i64) -> Result<(), LogError> {
     log.assign_topic_id(topic)?;
     if log.config().flush_messages < i64::MAX && log.flushed_offset() < log.end_offset() {

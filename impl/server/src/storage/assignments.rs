@@ -39,8 +39,8 @@ impl ReplicaManager {
             };
             let assignment =
                 |((topic_id, partition), directory)| Assignment { topic_id, partition, directory };
-            // Some replicas may have been deleted meanwhile. One in a failed directory is still reported, because the controller
-            // has to elect another leader.
+            // Some replicas may have been deleted meanwhile. One in a failed directory is still
+            // reported, because the controller has to elect another leader.
             let is_here = |one: &Assignment| self.hosted(one.topic_id, one.partition).is_some();
             let taken: Vec<_> = taken.into_iter().map(assignment).filter(is_here).collect();
             if !taken.is_empty() {

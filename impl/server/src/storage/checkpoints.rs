@@ -1,4 +1,5 @@
-//! The checkpoint files of each log directory: recovery points, log start offsets, high watermarks and compaction offsets.
+//! The checkpoint files of each log directory: recovery points, log start offsets, high watermarks
+//! and compaction offsets.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -34,7 +35,8 @@ pub(super) struct StaleEntries {
     must_forget: AtomicBool,
 }
 
-/// The checkpoint files of one log directory. Each directory has its own lock, so that a stalled disk does not delay the others.
+/// The checkpoint files of one log directory. Each directory has its own lock, so that a stalled
+/// disk does not delay the others.
 #[derive(Debug, Default)]
 pub(super) struct Files {
     /// The contents of the files, so that unchanged ones are not written again.
@@ -48,13 +50,14 @@ type Names = BTreeSet<(Arc<str>, i32)>;
 
 pub(super) type Entries = Vec<(Arc<str>, i32, i64)>;
 
-/// The entry in the recovery points for all unused partitions without records that the metadata assigns to the log directory. No
-/// topic can have this name.
+/// The entry in the recovery points for all unused partitions without records that the metadata
+/// assigns to the log directory. No topic can have this name.
 pub(super) const ALL_UNUSED: &str = "*";
 
 impl StaleEntries {
-    /// Removes the entries of deleted partitions. Entries have no topic ids, so a new partition with the same name would otherwise
-    /// use them. Returns `false` on failure; the next call retries.
+    /// Removes the entries of deleted partitions. Entries have no topic ids, so a new partition
+    /// with the same name would otherwise use them. Returns `false` on failure; the next call
+    /// retries.
     pub(super) fn forget(
         &self,
         directories: &[Arc<LogDirectory>],
@@ -84,8 +87,9 @@ impl StaleEntries {
 }
 
 impl LogDirectory {
-    /// Writes checkpoints with the result of `partitions`: the offsets of this directory's partitions, and additional recovery points.
-    /// `partitions` is called under the lock of the files. Partitions that it does not return lose their entries.
+    /// Writes checkpoints with the result of `partitions`: the offsets of this directory's
+    /// partitions, and additional recovery points. `partitions` is called under the lock of the
+    /// files. Partitions that it does not return lose their entries.
     pub(super) fn write_checkpoints(
         &self,
         kinds: &[Kind],
@@ -110,7 +114,8 @@ impl LogDirectory {
         there.into_iter().map(|(topic, index, offset)| ((topic, index), offset)).collect()
     }
 
-    /// Writes the offset up to which a partition is compacted. Returns `false` on failure, or if the partition was deleted.
+    /// Writes the offset up to which a partition is compacted. Returns `false` on failure, or if
+    /// the partition was deleted.
     pub(super) fn write_compacted_offset(&self, partition: &Partition, offset: i64) -> bool {
         let mut files = lock(&self.checkpoints);
         // A deletion removes first the log, and then the entry.
@@ -133,8 +138,8 @@ impl LogDirectory {
         })
     }
 
-    /// Lowers entries beyond `end` before the log is truncated to it. They would be wrong once the log has grown past them. Returns
-    /// `false` on failure.
+    /// Lowers entries beyond `end` before the log is truncated to it. They would be wrong once the
+    /// log has grown past them. Returns `false` on failure.
     pub(super) fn lower_checkpoints(&self, partition: &Partition, end: i64) -> bool {
         let mut files = lock(&self.checkpoints);
         let name = (partition.topic.clone(), partition.index);
@@ -147,7 +152,8 @@ impl LogDirectory {
         })
     }
 
-    /// Preserves the entries of a partition that cannot be opened. It may be repaired before the next start.
+    /// Preserves the entries of a partition that cannot be opened. It may be repaired before the
+    /// next start.
     pub(super) fn preserve_checkpoints(&self, topic: Arc<str>, index: i32) {
         lock(&self.checkpoints).kept.insert((topic, index));
     }

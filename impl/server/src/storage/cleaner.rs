@@ -1,4 +1,5 @@
-//! Compaction of topics with `cleanup.policy=compact`. Each thread repeatedly compacts the dirtiest log.
+//! Compaction of topics with `cleanup.policy=compact`. Each thread repeatedly compacts the dirtiest
+//! log.
 
 use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
@@ -36,18 +37,21 @@ struct Threads {
 /// The logs that no thread may select.
 #[derive(Debug, Default)]
 struct Claims {
-    /// The directories of logs that are being compacted. Names are not sufficient, because a recreated topic uses the same ones.
+    /// The directories of logs that are being compacted. Names are not sufficient, because a
+    /// recreated topic uses the same ones.
     busy: HashSet<PathBuf>,
-    /// Partitions that cannot be compacted until the given time, or until the next start of the node.
+    /// Partitions that cannot be compacted until the given time, or until the next start of the
+    /// node.
     uncleanable: HashMap<(TopicId, i32), Option<Instant>>,
 }
 
-/// Time for which a log is skipped after its compaction has failed for lack of disk space. Other logs may need less, and free some.
+/// Time for which a log is skipped after its compaction has failed for lack of disk space. Other
+/// logs may need less, and free some.
 const DISK_SPACE_BACKOFF: Duration = Duration::from_mins(5);
 
 impl Claims {
-    /// Handles a failed compaction. An error of the files concerns only this log. A disk error takes the directory offline, unless
-    /// disk space is lacking.
+    /// Handles a failed compaction. An error of the files concerns only this log. A disk error
+    /// takes the directory offline, unless disk space is lacking.
     fn give_up(&mut self, partition: &Partition, error: &LogError) {
         let id = (partition.topic_id, partition.index);
         if recovery::concerns_only_files(error) {
@@ -246,7 +250,8 @@ pub(crate) struct Due {
 }
 
 impl ReplicaManager {
-    /// Compacts the log with the highest dirty ratio. Returns `false` if no log is due, or on failure. Blocks.
+    /// Compacts the log with the highest dirty ratio. Returns `false` if no log is due, or on
+    /// failure. Blocks.
     pub(crate) fn compact_dirtiest(&self) -> bool {
         let Some(due) = self.take_dirtiest() else {
             return false;
@@ -350,8 +355,8 @@ impl ReplicaManager {
             let replaced = replaced.ok_or(CompactionError::Ended)?;
             let settle = || partition.with_log(|log, _| log.settle()).transpose();
             if let Err(error) = replaced.finish().and_then(|()| settle()) {
-                // The new segment is already visible to readers. If only disk space was lacking, the log completes the replacement
-                // later.
+                // The new segment is already visible to readers. If only disk space was lacking,
+                // the log completes the replacement later.
                 partition.directory.fail(&error);
                 return Err(CompactionError::Ended);
             }

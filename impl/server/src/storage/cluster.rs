@@ -82,7 +82,8 @@ impl Cluster {
         self.has_unreported.store(true, Ordering::Relaxed);
     }
 
-    /// Notifies waiting fetches of followers about new leaderships of this node. Each checks its partitions again.
+    /// Notifies waiting fetches of followers about new leaderships of this node. Each checks its
+    /// partitions again.
     pub(super) fn notify_leaderships(&self) {
         if self.has_unreported.swap(false, Ordering::Relaxed) {
             self.leads_more.notify_waiters();
@@ -95,7 +96,8 @@ impl Cluster {
             < MAX_PROPAGATION_MS
     }
 
-    /// Whether a replica may join the ISR (KIP-841, KIP-903): its broker is active, and `epoch` is that of the current process.
+    /// Whether a replica may join the ISR (KIP-841, KIP-903): its broker is active, and `epoch` is
+    /// that of the current process.
     pub(super) fn may_join(&self, id: NodeId, epoch: i64) -> bool {
         self.metadata.load().brokers.get(&id).is_some_and(|broker| {
             broker.is_active() && (epoch == UNKNOWN_EPOCH || epoch == broker.epoch)

@@ -22,7 +22,8 @@ use crate::threads::{self, disk_threads};
 pub(crate) struct LogDirectory {
     pub(crate) path: Box<Path>,
     pub(crate) id: DirectoryId,
-    /// Whether a write or flush has failed. The state of the disk is unknown then, so nothing in the directory is used any more.
+    /// Whether a write or flush has failed. The state of the disk is unknown then, so nothing in
+    /// the directory is used any more.
     offline: AtomicBool,
     /// Whether an operation has failed since the last call of `take_failed`.
     failed: AtomicBool,
@@ -40,7 +41,8 @@ pub(crate) struct LogDirectory {
     pub(super) checkpoint_writers: Semaphore,
 }
 
-/// Minimum interval between warnings about a lack of file descriptors or disk space, which affects every request.
+/// Minimum interval between warnings about a lack of file descriptors or disk space, which affects
+/// every request.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 
 impl LogDirectory {
@@ -61,7 +63,8 @@ impl LogDirectory {
         }
     }
 
-    /// Creates a placeholder that is offline from the start, for an unreadable log directory or an unusable replica.
+    /// Creates a placeholder that is offline from the start, for an unreadable log directory or an
+    /// unusable replica.
     pub(crate) fn unreadable(path: &Path, gone: Arc<Notify>) -> Self {
         Self { offline: AtomicBool::new(true), ..Self::new(path, DirectoryId::LOST, gone, 1) }
     }
@@ -75,8 +78,9 @@ impl LogDirectory {
         threads::on_disk(Some(&self.requests), work).await
     }
 
-    /// Runs `work`, which uses partitions of this directory and may wait for its disk. For requests that use several directories:
-    /// fails instead of waiting if the disk stalls and enough threads wait for it.
+    /// Runs `work`, which uses partitions of this directory and may wait for its disk. For requests
+    /// that use several directories: fails instead of waiting if the disk stalls and enough threads
+    /// wait for it.
     pub(crate) fn try_access<T>(&self, work: impl FnOnce() -> T) -> Result<T, ErrorCode> {
         threads::try_on_disk(&self.requests, work).ok_or(ErrorCode::KAFKA_STORAGE_ERROR)
     }
@@ -86,8 +90,9 @@ impl LogDirectory {
         self.failed.swap(false, Ordering::AcqRel)
     }
 
-    /// Handles an error: takes the directory offline, unless only file descriptors or disk space are lacking. In that case the data
-    /// on the disk is unchanged, and the resource may be available later.
+    /// Handles an error: takes the directory offline, unless only file descriptors or disk space
+    /// are lacking. In that case the data on the disk is unchanged, and the resource may be
+    /// available later.
     pub(crate) fn fail(&self, error: &(dyn Error + 'static)) {
         self.failed.store(true, Ordering::Release);
         if is_out_of_descriptors(error) || is_out_of_room(error) {

@@ -6,8 +6,8 @@ use kraftig_wire::ErrorCode;
 
 use super::{Partition, now_ms};
 
-/// Waits until the records below `end` are flushed. The number of threads per disk is limited, so that a slow disk does not delay
-/// flushes to others.
+/// Waits until the records below `end` are flushed. The number of threads per disk is limited, so
+/// that a slow disk does not delay flushes to others.
 pub(crate) async fn flush(partition: Arc<Partition>, end: i64) -> Result<(), ErrorCode> {
     let directory = partition.directory.clone();
     let permit = directory.flushes.acquire().await;

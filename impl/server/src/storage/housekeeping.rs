@@ -67,7 +67,8 @@ struct Due {
 }
 
 impl ReplicaManager {
-    /// Starts the housekeeping on the current runtime, and the threads of compaction. Both end with the manager.
+    /// Starts the housekeeping on the current runtime, and the threads of compaction. Both end with
+    /// the manager.
     pub fn start_housekeeping(self: &Arc<Self>) {
         self.cleaner.start(self);
         let intervals = &self.intervals;

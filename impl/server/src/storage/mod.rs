@@ -1,4 +1,5 @@
-//! The partitions of this node and their log directories. They follow the metadata, and are closed when the node stops.
+//! The partitions of this node and their log directories. They follow the metadata, and are closed
+//! when the node stops.
 
 mod apply;
 mod assignments;
@@ -87,20 +88,23 @@ pub struct ReplicaManager {
     recovery_threads: usize,
     /// The replicas found in each of `directories`, until the first image is applied.
     found: Mutex<Option<Vec<FoundIn>>>,
-    /// Log directories with replicas that were not recovered after a crash. They must not be marked as cleanly shut down.
+    /// Log directories with replicas that were not recovered after a crash. They must not be marked
+    /// as cleanly shut down.
     unrecovered: Mutex<HashSet<PathBuf>>,
     /// Partitions whose log could not be created, for retries.
     uncreated: Mutex<Vec<Arc<Partition>>>,
     /// Held while partitions are created and deleted. Acquired before the other locks.
     pub(crate) making: Mutex<()>,
-    /// Whether the manager is closed or about to close. No partition is opened, created or deleted after that.
+    /// Whether the manager is closed or about to close. No partition is opened, created or deleted
+    /// after that.
     pub(crate) closed: AtomicBool,
     /// The directories of deleted partitions, and the time of their removal.
     deleted: Mutex<Vec<(Instant, PathBuf)>>,
     /// Notified when `deleted` changes.
     more_deleted: Arc<Notify>,
-    /// Whether the partitions are those of the metadata: true from the first image until the shutdown. Housekeeping holds the lock
-    /// while it works, so that the shutdown does not overlap with it.
+    /// Whether the partitions are those of the metadata: true from the first image until the
+    /// shutdown. Housekeeping holds the lock while it works, so that the shutdown does not overlap
+    /// with it.
     serving: Mutex<bool>,
     stale_entries: StaleEntries,
     /// Replicas whose log directory differs from the metadata.
@@ -156,7 +160,8 @@ pub(crate) fn now_ms() -> i64 {
 }
 
 impl ReplicaManager {
-    /// Creates a manager for `directories`. [`open`](Self::open) opens the partitions. `metadata` is the current image.
+    /// Creates a manager for `directories`. [`open`](Self::open) opens the partitions. `metadata`
+    /// is the current image.
     pub fn new(
         config: &Config,
         settings: Arc<Settings>,
@@ -199,9 +204,9 @@ impl ReplicaManager {
         })
     }
 
-    /// Opens the partitions on the disk. After a clean shutdown their indexes are used, otherwise the unflushed records are read.
-    /// Must be called before the first [`apply`](Self::apply), which makes the partitions available. Blocks until all are open or
-    /// the manager is closed.
+    /// Opens the partitions on the disk. After a clean shutdown their indexes are used, otherwise
+    /// the unflushed records are read. Must be called before the first [`apply`](Self::apply),
+    /// which makes the partitions available. Blocks until all are open or the manager is closed.
     pub fn open(&self) -> Result<(), OpenError> {
         let _making = lock(&self.making);
         let opening = Opening::new(&self.closed);
@@ -307,7 +312,8 @@ impl ReplicaManager {
         failed.map(|directory| directory.id).filter(|id| *id != DirectoryId::LOST).collect()
     }
 
-    /// Handles a disk error of a file in a log directory. Ignores a file that became shorter because its log was truncated.
+    /// Handles a disk error of a file in a log directory. Ignores a file that became shorter
+    /// because its log was truncated.
     pub(crate) fn fail(&self, error: &DiskError) {
         let was_truncated = |partition: &Arc<Partition>| {
             let directory = partition.with_log(|log, _| log.directory().to_owned());
@@ -324,8 +330,9 @@ impl ReplicaManager {
         }
     }
 
-    /// Flushes all logs and writes the checkpoints, so that the next start needs no recovery. Returns the log directories for which
-    /// this succeeded. Only these may be marked as cleanly shut down. No partition is served afterwards. Blocks.
+    /// Flushes all logs and writes the checkpoints, so that the next start needs no recovery.
+    /// Returns the log directories for which this succeeded. Only these may be marked as cleanly
+    /// shut down. No partition is served afterwards. Blocks.
     pub fn close(&self) -> Vec<PathBuf> {
         // This also ends `open`.
         self.closed.store(true, Ordering::Release);
@@ -375,8 +382,8 @@ impl ReplicaManager {
             .collect()
     }
 
-    /// Writes the log start offsets of these partitions to the checkpoint, so that deleted records do not reappear after a crash.
-    /// Returns `false` on failure.
+    /// Writes the log start offsets of these partitions to the checkpoint, so that deleted records
+    /// do not reappear after a crash. Returns `false` on failure.
     pub(crate) async fn persist_starts(&self, partitions: &[Arc<Partition>]) -> bool {
         let mut is_written = !partitions.iter().any(|one| one.directory.is_offline());
         for directory in &self.directories {
@@ -387,7 +394,8 @@ impl ReplicaManager {
         is_written
     }
 
-    /// Returns the number of ISR shrinks, expansions and failed changes of partitions that this broker leads.
+    /// Returns the number of ISR shrinks, expansions and failed changes of partitions that this
+    /// broker leads.
     pub(crate) fn isr_changes(&self) -> [u64; 3] {
         self.cluster.isr_changes.counts()
     }
@@ -401,7 +409,8 @@ impl ReplicaManager {
         self.topics.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Completes when this node becomes the leader of partitions with followers, after the future was created.
+    /// Completes when this node becomes the leader of partitions with followers, after the future
+    /// was created.
     pub(crate) fn leads_more(&self) -> Notified<'_> {
         self.cluster.leads_more.notified()
     }
@@ -444,7 +453,8 @@ impl ReplicaManager {
         self.topics().by_id.values().flat_map(|topic| topic.partitions.values().cloned()).collect()
     }
 
-    /// Removes the files of deleted partitions that are due. Returns the time of the next removal. Blocks.
+    /// Removes the files of deleted partitions that are due. Returns the time of the next removal.
+    /// Blocks.
     pub(crate) fn remove_deleted(&self) -> Option<Instant> {
         let now = Instant::now();
         let due = {
@@ -468,7 +478,8 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Minimum number of items for which threads are started.
 const MIN_PARALLEL_ITEMS: usize = 64;
-/// Number of threads that flush partitions. They mostly wait for the disk, which can combine concurrent flushes.
+/// Number of threads that flush partitions. They mostly wait for the disk, which can combine
+/// concurrent flushes.
 const FLUSH_THREADS: usize = 12;
 
 /// Returns the number of threads for work that is limited by the processor.
@@ -479,13 +490,15 @@ fn cores() -> usize {
 /// Maximum number of threads that open the partitions of a log directory.
 const MAX_RECOVERY_THREADS: usize = 64;
 
-/// Returns the number of threads that open the partitions of a log directory (`num.recovery.threads.per.data.dir`).
+/// Returns the number of threads that open the partitions of a log directory
+/// (`num.recovery.threads.per.data.dir`).
 fn recovery_threads(config: &Config) -> usize {
     let configured = config.log.recovery_threads.and_then(|threads| usize::try_from(threads).ok());
     configured.map_or_else(cores, |threads| threads.min(MAX_RECOVERY_THREADS))
 }
 
-/// Calls `work` for each item, on `threads` threads if there are many items. The results are in the order of the items.
+/// Calls `work` for each item, on `threads` threads if there are many items. The results are in the
+/// order of the items.
 fn in_parallel<T: Sync, R: Send>(
     items: &[T],
     threads: usize,

@@ -1,7 +1,8 @@
 //! Partitions that are created on first use.
 //!
-//! Most partitions of a large cluster are idle. A partition without records on the disk and without other replicas is fully
-//! described by the metadata. It needs neither memory nor startup time until the first request for it.
+//! Most partitions of a large cluster are idle. A partition without records on the disk and without
+//! other replicas is fully described by the metadata. It needs neither memory nor startup time
+//! until the first request for it.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -22,8 +23,8 @@ impl ReplicaManager {
         partition.replicas == [self.node_id] && self.named_directory(partition).is_some()
     }
 
-    /// Returns the log directory in the metadata. If there are several, a new partition has none until the controller has received
-    /// its assignment.
+    /// Returns the log directory in the metadata. If there are several, a new partition has none
+    /// until the controller has received its assignment.
     pub(super) fn named_directory(&self, partition: &controller::Partition) -> Option<usize> {
         match partition.directory(self.node_id) {
             DirectoryId::LOST => None,
@@ -38,7 +39,8 @@ impl ReplicaManager {
         id: TopicId,
         index: i32,
     ) -> Result<Arc<Partition>, ErrorCode> {
-        // Held until the partition is registered, so that it is created once, and from current metadata.
+        // Held until the partition is registered, so that it is created once, and from current
+        // metadata.
         let _making = wait(|| lock(&self.making));
         if self.closed.load(Ordering::Acquire) {
             return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
@@ -70,11 +72,11 @@ impl ReplicaManager {
         Ok(made)
     }
 
-    /// Calls `visit` for each partition of this node that is still unused, with its topic, its index and the index of its [log
-    /// directory](Self::directories).
+    /// Calls `visit` for each partition of this node that is still unused, with its topic, its
+    /// index and the index of its [log directory](Self::directories).
     pub(crate) fn each_unused(&self, mut visit: impl FnMut(&Arc<str>, i32, usize)) {
-        // The topics are copied first, because there may be a million partitions to visit. A first use would wait for the read lock
-        // meanwhile, and all other requests would wait behind it.
+        // The topics are copied first, because there may be a million partitions to visit. A first
+        // use would wait for the read lock meanwhile, and all other requests would wait behind it.
         let topics: Vec<(Arc<Topic>, BTreeSet<i32>)> = {
             let topics = self.topics();
             let used = topics.by_id.values();
@@ -106,8 +108,8 @@ impl ReplicaManager {
         here.map(|(topic, _)| topic.name.clone()).collect()
     }
 
-    /// Returns the entries for unused partitions in the recovery points of each log directory. They show which partitions this
-    /// directory has when another one is offline at startup.
+    /// Returns the entries for unused partitions in the recovery points of each log directory. They
+    /// show which partitions this directory has when another one is offline at startup.
     pub(super) fn unused_entries(&self) -> Vec<Entries> {
         let is_right = self.match_metadata();
         let all = |is_right: &bool| is_right.then(|| (Arc::from(ALL_UNUSED), 0, 0));
@@ -123,8 +125,8 @@ impl ReplicaManager {
         entries
     }
 
-    /// Returns for each log directory whether it has all partitions that the metadata assigns to it. The controller may not have
-    /// received the new assignment of a moved partition yet.
+    /// Returns for each log directory whether it has all partitions that the metadata assigns to
+    /// it. The controller may not have received the new assignment of a moved partition yet.
     fn match_metadata(&self) -> Vec<bool> {
         let mut is_right = vec![true; self.directories.len()];
         if is_right.len() == 1 {
@@ -139,7 +141,8 @@ impl ReplicaManager {
             for here in used {
                 let place = |one: &Arc<_>| Arc::ptr_eq(one, &here.directory);
                 let known = topic.partitions.get(&here.index);
-                // A replica that cannot be opened has a placeholder as its directory, and keeps its entries.
+                // A replica that cannot be opened has a placeholder as its directory, and keeps its
+                // entries.
                 if let Some(named) = known.and_then(|known| self.named_directory(known))
                     && self.directories.iter().position(place).is_some_and(|place| place != named)
                 {

@@ -11,14 +11,17 @@ use super::directory::LogDirectory;
 use super::{ReplicaManager, recovery};
 
 impl ReplicaManager {
-    /// Assigns a log directory to each partition that was not found on the disk: the one in the metadata, otherwise the one with
-    /// the fewest partitions. `is_first`: the partitions existed before this start. If a log directory is offline then, it may
-    /// contain each partition that the metadata does not assign to another one. Such a partition is offline and must not be
-    /// recreated. `unused`: the number of additional partitions by directory that are created on first use.
+    /// Assigns a log directory to each partition that was not found on the disk: the one in the
+    /// metadata, otherwise the one with the fewest partitions. `is_first`: the partitions existed
+    /// before this start. If a log directory is offline then, it may contain each partition that
+    /// the metadata does not assign to another one. Such a partition is offline and must not be
+    /// recreated. `unused`: the number of additional partitions by directory that are created on
+    /// first use.
     pub(super) fn place(&self, to_make: &mut [New<'_>], is_first: bool, unused: &[usize]) {
         let offline = self.directories.iter().position(|directory| directory.is_offline());
-        // After a replica was moved, the metadata may still have its previous directory. The recovery points list all partitions
-        // that a directory had at the last checkpoint, with or without records.
+        // After a replica was moved, the metadata may still have its previous directory. The
+        // recovery points list all partitions that a directory had at the last checkpoint, with or
+        // without records.
         let listed: Vec<_> = if is_first && offline.is_some() {
             let listed = |directory: &Arc<LogDirectory>| {
                 (!directory.is_offline()).then(|| recovery::offsets(directory, RECOVERY_POINT))

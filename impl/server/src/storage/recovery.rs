@@ -25,7 +25,8 @@ const METADATA_DIR: &str = "__cluster_metadata-0";
 /// The reason why the node cannot start with its log directories.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Each partition with records has an open file, and the limit of open files is lower than the number of partitions.
+    /// Each partition with records has an open file, and the limit of open files is lower than the
+    /// number of partitions.
     #[error(
         "the log directories have {partitions} partitions, but the process can open only {limit} files. Raise the limit (ulimit -n, LimitNOFILE of systemd) above the number of partitions"
     )]
@@ -52,7 +53,8 @@ pub(super) enum Unusable {
     Duplicate { path: PathBuf, other: PathBuf },
 }
 
-/// Whether an error concerns only the files that it names. Other errors mean a disk failure or a lack of resources.
+/// Whether an error concerns only the files that it names. Other errors mean a disk failure or a
+/// lack of resources.
 pub(super) fn concerns_only_files(error: &LogError) -> bool {
     let (LogError::Disk(disk) | LogError::Checkpoint(CheckpointError::Disk(disk))) = error else {
         return true;
@@ -72,11 +74,12 @@ pub(super) fn concerns_only_files(error: &LogError) -> bool {
 
 /// Delay before a retry after a lack of file descriptors or disk space.
 const RETRY: Duration = Duration::from_millis(if cfg!(test) { 1 } else { 1000 });
-/// Maximum number of waits for file descriptors. Apart from connections, only the logs that are already open use any, so few are
-/// released.
+/// Maximum number of waits for file descriptors. Apart from connections, only the logs that are
+/// already open use any, so few are released.
 const MAX_DESCRIPTOR_WAITS: usize = 10;
 
-/// The process of opening all log directories. It ends early when the node stops or runs out of file descriptors.
+/// The process of opening all log directories. It ends early when the node stops or runs out of
+/// file descriptors.
 #[derive(Debug)]
 pub(super) struct Opening<'a> {
     stops: &'a AtomicBool,
@@ -94,8 +97,9 @@ impl<'a> Opening<'a> {
         self.out_of_descriptors.load(Ordering::Acquire)
     }
 
-    /// Runs `work`, which has to succeed before the log directory is used, because a skipped replica would be recreated. Retries
-    /// while file descriptors or disk space are lacking. `None`: the directory is offline, or the process has ended.
+    /// Runs `work`, which has to succeed before the log directory is used, because a skipped
+    /// replica would be recreated. Retries while file descriptors or disk space are lacking.
+    /// `None`: the directory is offline, or the process has ended.
     fn retry_until_done<T>(
         &self,
         directory: &LogDirectory,
@@ -202,8 +206,8 @@ impl Contents {
     }
 }
 
-/// Marks replicas that exist in two log directories. They are not opened, because that would truncate damaged logs. A replica of an
-/// earlier topic with the same name is not a duplicate.
+/// Marks replicas that exist in two log directories. They are not opened, because that would
+/// truncate damaged logs. A replica of an earlier topic with the same name is not a duplicate.
 pub(super) fn mark_duplicates(all: &mut [Contents]) {
     let mut seen: HashMap<(String, i32), &mut Replica> = HashMap::new();
     for replica in all.iter_mut().flat_map(|contents| &mut contents.replicas) {
@@ -222,7 +226,8 @@ pub(super) fn mark_duplicates(all: &mut [Contents]) {
     }
 }
 
-/// Whether a directory with the name of a replica is one. It may belong to the user, or be left from a failed creation.
+/// Whether a directory with the name of a replica is one. It may belong to the user, or be left
+/// from a failed creation.
 fn holds_replica(path: &Path) -> Result<bool, DiskError> {
     let is_of_kafka = |name: &String| {
         name == PARTITION_METADATA || Path::new(name).extension() == Some("log".as_ref())
@@ -323,9 +328,10 @@ pub(super) fn open(
 /// The log end offset of each open log, by topic and partition.
 type Ends<'a> = HashMap<(&'a str, i32), i64>;
 
-/// Corrects the offsets in a checkpoint that are beyond the log end offset. They would be wrong once the log has grown past them.
-/// Either the log was longer, or it is another copy. Recovery points are lowered to the end, because everything before it was
-/// flushed. Log start offsets and compaction offsets are removed, because the correct ones are unknown.
+/// Corrects the offsets in a checkpoint that are beyond the log end offset. They would be wrong
+/// once the log has grown past them. Either the log was longer, or it is another copy. Recovery
+/// points are lowered to the end, because everything before it was flushed. Log start offsets and
+/// compaction offsets are removed, because the correct ones are unknown.
 fn correct(directory: &LogDirectory, name: &str, ends: &Ends<'_>) {
     let path = directory.path.join(name);
     // An unreadable checkpoint is ignored anyway.
@@ -368,7 +374,8 @@ fn log_recovery(replica: &Replica, log: &Log, recovery: &kraftig_log::Recovery) 
     }
 }
 
-/// Reads a checkpoint. An unreadable one counts as empty, which only makes the start slower: the logs are read from the beginning.
+/// Reads a checkpoint. An unreadable one counts as empty, which only makes the start slower: the
+/// logs are read from the beginning.
 pub(super) fn offsets(directory: &LogDirectory, name: &str) -> BTreeMap<(String, i32), i64> {
     let read: Result<_, CheckpointError> = checkpoint::read_offsets(&directory.path.join(name));
     read.unwrap_or_else(|e| {
@@ -377,15 +384,16 @@ pub(super) fn offsets(directory: &LogDirectory, name: &str) -> BTreeMap<(String,
     })
 }
 
-/// Removes a replica from those found on the disk, if it belongs to this topic and not to an earlier one with the same name.
+/// Removes a replica from those found on the disk, if it belongs to this topic and not to an
+/// earlier one with the same name.
 pub(super) fn take(found: &mut FoundIn, topic: &Topic, index: i32) -> Option<Found> {
     let replicas = found.replicas.get_mut(&*topic.name)?;
     let id = replicas.get(&index)?.topic_id();
     if id.is_none_or(|id| id == topic.id) { replicas.remove(&index) } else { None }
 }
 
-/// Completes the move of a replica to this log directory by removing `-future` from its name. The controller already has the new
-/// assignment. `None` if there is no such replica.
+/// Completes the move of a replica to this log directory by removing `-future` from its name. The
+/// controller already has the new assignment. `None` if there is no such replica.
 pub(super) fn finish_move(
     directory: &LogDirectory,
     found: &mut FoundIn,
@@ -423,8 +431,9 @@ pub(super) fn finish_move(
     Some(Found { log, path, high_watermark: offset(REPLICATION) })
 }
 
-/// Renames the replicas that the metadata does not contain to `-stray`, and adds them to `gone`. Returns those that keep their
-/// names: duplicates, and replicas that can neither be opened nor assigned to a topic.
+/// Renames the replicas that the metadata does not contain to `-stray`, and adds them to `gone`.
+/// Returns those that keep their names: duplicates, and replicas that can neither be opened nor
+/// assigned to a topic.
 pub(super) fn set_aside(
     directory: &LogDirectory,
     mut replicas: Replicas,

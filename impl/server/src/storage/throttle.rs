@@ -1,4 +1,5 @@
-//! Replication throttles (KIP-73): they limit the rate at which this node sends and receives the records of listed partitions.
+//! Replication throttles (KIP-73): they limit the rate at which this node sends and receives the
+//! records of listed partitions.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,13 +11,14 @@ use crate::config::Properties;
 
 /// The default rate, which is effectively unlimited.
 const UNLIMITED: u64 = i64::MAX as u64;
-/// Maximum time by which traffic beyond the rate delays later traffic. In-sync replicas are never delayed, and hours of their
-/// traffic must not block the replicas that are throttled.
+/// Maximum time by which traffic beyond the rate delays later traffic. In-sync replicas are never
+/// delayed, and hours of their traffic must not block the replicas that are throttled.
 const MAX_DEBT_US: u64 = 10_000_000;
 /// Maximum wait of a throttled follower before it checks again, because the rate may have changed.
 const MAX_THROTTLE_WAIT: Duration = Duration::from_secs(1);
 
-/// The throttled partitions of a topic on a broker, from `leader.` or `follower.replication.throttled.replicas`.
+/// The throttled partitions of a topic on a broker, from `leader.` or
+/// `follower.replication.throttled.replicas`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ThrottledPartitions {
     All,
@@ -24,7 +26,8 @@ pub(super) enum ThrottledPartitions {
 }
 
 impl ThrottledPartitions {
-    /// Parses a list of `PARTITION:BROKER`, or `*`. The controller has validated it. Invalid entries are ignored.
+    /// Parses a list of `PARTITION:BROKER`, or `*`. The controller has validated it. Invalid
+    /// entries are ignored.
     pub(super) fn parse(text: &str, of: NodeId) -> Self {
         let partition = |one: &str| {
             let (partition, broker) = one.trim().split_once(':')?;

@@ -12,7 +12,8 @@ use super::throttle::ThrottledPartitions;
 /// The configurations of a topic that affect its partitions on this node. Names are those of Kafka.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TopicConfig {
-    /// The configuration of the log. Without `delete` in `cleanup.policy`, there is no retention by age or size.
+    /// The configuration of the log. Without `delete` in `cleanup.policy`, there is no retention by
+    /// age or size.
     pub(crate) log: Arc<LogConfig>,
     /// `max.message.bytes`.
     pub(crate) max_message_bytes: usize,

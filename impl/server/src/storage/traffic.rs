@@ -25,7 +25,8 @@ pub(crate) enum Count {
 /// The number of [counts](Count).
 pub(crate) const COUNTS: usize = 7;
 
-/// Errors that clients cause or resolve by themselves. Kafka does not count them as failures of the broker.
+/// Errors that clients cause or resolve by themselves. Kafka does not count them as failures of the
+/// broker.
 const EXPECTED: [ErrorCode; 5] = [
     ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
     ErrorCode::UNKNOWN_TOPIC_ID,
@@ -101,7 +102,8 @@ pub(crate) struct IsrChanges {
 }
 
 impl IsrChanges {
-    /// Compares the ISR before a step of a leader with the one after it. Replicas that a reassignment removes do not count.
+    /// Compares the ISR before a step of a leader with the one after it. Replicas that a
+    /// reassignment removes do not count.
     pub(super) fn count(&self, before: &[NodeId], now: &Known) {
         let has_left = |id: &NodeId| !now.isr.contains(id) && now.replicas.contains(id);
         if before.iter().any(has_left) {
@@ -137,8 +139,9 @@ pub(crate) struct Extent {
 pub(super) struct LastExtent(Mutex<Option<Extent>>);
 
 impl Partition {
-    /// Returns the extent of the log, or `None` if there is no log or its directory is offline. While the log is in use, such as by
-    /// an append to a slow disk, this returns the last known extent instead of waiting.
+    /// Returns the extent of the log, or `None` if there is no log or its directory is offline.
+    /// While the log is in use, such as by an append to a slow disk, this returns the last known
+    /// extent instead of waiting.
     pub(crate) fn extent(&self) -> Option<Extent> {
         let mut last = self.last_extent.0.lock().unwrap_or_else(PoisonError::into_inner);
         let extent = |log: &Log| Extent {

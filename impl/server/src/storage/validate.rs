@@ -28,8 +28,8 @@ pub(crate) struct Prepared {
 }
 
 impl Prepared {
-    /// Sets the log append time, if the topic uses it. Other batches may have been appended since this one was prepared, and
-    /// readers rely on increasing times.
+    /// Sets the log append time, if the topic uses it. Other batches may have been appended since
+    /// this one was prepared, and readers rely on increasing times.
     pub(crate) fn set_log_append_time(&mut self, now: i64) -> Result<(), BatchError> {
         if self.log_append_time != NO_TIMESTAMP && self.log_append_time != now {
             set_max_timestamp(&mut self.bytes, TimestampType::LogAppendTime, now)?;
@@ -50,7 +50,8 @@ pub(crate) struct Refusal {
     pub(crate) records: Vec<(i32, String)>,
     /// Whether the response contains the log start offset, as in Kafka for some errors.
     pub(crate) with_start: bool,
-    /// Whether the only reason is the decompressed size. Then the batch is intact, and can be prepared again with a higher limit.
+    /// Whether the only reason is the decompressed size. Then the batch is intact, and can be
+    /// prepared again with a higher limit.
     pub(crate) expands: bool,
 }
 
@@ -72,8 +73,9 @@ fn invalid(message: impl Into<String>) -> Refusal {
     Refusal { with_start: true, ..Refusal::new(ErrorCode::INVALID_RECORD, message) }
 }
 
-/// Validates the records of a Produce request for a partition of `topic`, in the same order as Kafka. Sets their timestamps and
-/// codec if the topic requires it. `limit` is the maximum decompressed size in bytes.
+/// Validates the records of a Produce request for a partition of `topic`, in the same order as
+/// Kafka. Sets their timestamps and codec if the topic requires it. `limit` is the maximum
+/// decompressed size in bytes.
 pub(crate) fn prepare(
     records: &mut Bytes,
     version: i16,

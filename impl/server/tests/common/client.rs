@@ -102,7 +102,8 @@ impl Client {
         self.stream.shutdown().await.unwrap();
     }
 
-    /// Resets the connection, so that the node immediately detects that responses cannot be received any more.
+    /// Resets the connection, so that the node immediately detects that responses cannot be
+    /// received any more.
     pub(crate) fn reset(self) {
         self.stream.set_zero_linger().unwrap();
     }

@@ -31,7 +31,8 @@ async fn api_versions() {
         let metadata =
             response.api_keys.iter().find(|api| api.api_key == MetadataRequest::KEY).unwrap();
         assert_eq!((metadata.min_version, metadata.max_version), (0, 13));
-        // Clients that do not support a minimum level of 0 do not receive such features (KAFKA-17011).
+        // Clients that do not support a minimum level of 0 do not receive such features
+        // (KAFKA-17011).
         let features: Vec<i16> =
             response.supported_features.iter().map(|feature| feature.min_version).collect();
         match version {
@@ -44,7 +45,8 @@ async fn api_versions() {
     let nameless = client.call(4, &ApiVersionsRequest::default()).await;
     assert_eq!(nameless.error_code, ErrorCode::INVALID_REQUEST.0);
 
-    // A request with an unsupported version gets a response of version 0: correlation id, error 35, ApiVersions 0 to 4.
+    // A request with an unsupported version gets a response of version 0: correlation id, error 35,
+    // ApiVersions 0 to 4.
     client.send(&[0, 0, 0, 11, 0, 18, 0, 99, 0, 0, 0, 77, 0, 0, 0]).await;
     let answer = client.receive().await.unwrap();
     assert_eq!(answer[..], [0, 0, 0, 77, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4]);

@@ -57,7 +57,8 @@ fn assignments(metadata_dir: &Path) -> usize {
     records.filter(is_assignment).count()
 }
 
-/// Two log directories with the topic "t". Each partition has one record. The second directory has half of the partitions.
+/// Two log directories with the topic "t". Each partition has one record. The second directory has
+/// half of the partitions.
 struct Dirs {
     _root: tempfile::TempDir,
     good: PathBuf,

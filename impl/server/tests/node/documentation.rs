@@ -1,4 +1,5 @@
-//! Compares the documentation with the source text: the functions that it names, and the keys that have an effect.
+//! Compares the documentation with the source text: the functions that it names, and the keys that
+//! have an effect.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -39,7 +40,8 @@ fn architecture_names_existing_functions() {
     assert!(steps >= 15, "found only {steps} steps");
 }
 
-/// Checks the tables in `docs/quorum.md`. Known bugs and settings have hyphens and dots, so all other names are functions.
+/// Checks the tables in `docs/quorum.md`. Known bugs and settings have hyphens and dots, so all
+/// other names are functions.
 #[test]
 fn rules_of_the_quorum_name_existing_functions() {
     let core = text_below(&root().join("spec/src/quorum"));

@@ -233,8 +233,8 @@ async fn each_protocol_of_a_member_is_read_once() {
     node.stop().await;
 }
 
-/// A rebalance may wait for members that never join. The connections of waiting members do not delay other requests, and may be
-/// closed.
+/// A rebalance may wait for members that never join. The connections of waiting members do not
+/// delay other requests, and may be closed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_that_wait_for_a_generation_do_not_delay_others() {
     let (_dir, node) = fresh(&ALONE).await;

@@ -135,7 +135,8 @@ async fn metrics_count_client_traffic() {
     node.stop().await;
 }
 
-/// Time after which [`until`] gives up, so that a wrong value fails its test instead of blocking it.
+/// Time after which [`until`] gives up, so that a wrong value fails its test instead of blocking
+/// it.
 const DEADLINE: Duration = Duration::from_mins(5);
 
 /// Waits until the samples of a node have these values.
@@ -178,7 +179,8 @@ async fn metrics_show_the_state_of_replicas() {
     let created = client.call(7, &request).await;
     assert!(created.topics.iter().all(|topic| topic.error_code == 0), "{created:?}");
 
-    // A broker that applies the creation of a topic together with a later change does not count the change.
+    // A broker that applies the creation of a topic together with a later change does not count the
+    // change.
     for node in [&one, &two] {
         until(node, &[("kafka_server_replicamanager_partitioncount", 2.0)]).await;
     }

@@ -144,7 +144,8 @@ async fn an_offset_is_committed_and_fetched_in_each_version() {
     node.stop().await;
 }
 
-/// A request of 100 KB. With one record for each occurrence, the batch would exceed the segment size.
+/// A request of 100 KB. With one record for each occurrence, the batch would exceed the segment
+/// size.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_partition_that_is_named_thousands_of_times_is_committed_once() {
     let (_dir, node) = fresh(&ALONE).await;

@@ -94,7 +94,8 @@ async fn versions_are_limited_to_those_of_the_controller() {
     let request = UpdateFeaturesRequest { timeout_ms: 60_000, ..UpdateFeaturesRequest::default() };
     let mut client = connect(&broker, BROKER).await;
     assert_eq!(client.call(LAST, &request).await.error_code, 0);
-    // A client that requested the versions while another controller was active has to request them again.
+    // A client that requested the versions while another controller was active has to request them
+    // again.
     client.send(&encode_request_frame(9, None, LAST + 1, &request).unwrap()).await;
     assert_eq!(client.receive().await, None);
     broker.stop().await;

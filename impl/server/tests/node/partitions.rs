@@ -1,4 +1,5 @@
-//! Partitions: creation, deletion of records, elections and reassignments. Also the responses of a node without an authorizer.
+//! Partitions: creation, deletion of records, elections and reassignments. Also the responses of a
+//! node without an authorizer.
 
 use kraftig_wire::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,

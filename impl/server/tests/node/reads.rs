@@ -38,7 +38,8 @@ async fn a_removed_log_is_recreated_in_a_new_epoch() {
     node.stop().await;
 }
 
-/// A client with an older epoch immediately receives the current leader, even if another partition has no records.
+/// A client with an older epoch immediately receives the current leader, even if another partition
+/// has no records.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_fenced_consumer_immediately_receives_the_leader() {
     let (dir, node) = fresh(&[]).await;

@@ -44,7 +44,8 @@ async fn the_next_leader_has_all_acknowledged_records() {
     let mut request: CreateTopicsRequest = create(&["t"], 1);
     request.topics[0].replication_factor = 3;
     loop {
-        // All three nodes have to be registered. A retry by the broker may find the topic that its first attempt created.
+        // All three nodes have to be registered. A retry by the broker may find the topic that its
+        // first attempt created.
         let created = ErrorCode(client.call(7, &request).await.topics[0].error_code);
         if [ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS].contains(&created) {
             break;

@@ -26,8 +26,8 @@ async fn created(client: &mut Client, name: &str) -> ErrorCode {
     ErrorCode(response.topics[0].error_code)
 }
 
-/// Creates a topic while controllers stop and start. Like Kafka's, a broker repeats a request without a response, and may then find
-/// the topic that its first attempt created.
+/// Creates a topic while controllers stop and start. Like Kafka's, a broker repeats a request
+/// without a response, and may then find the topic that its first attempt created.
 async fn create_meanwhile(client: &mut Client, name: &str) {
     let code = created(client, name).await;
     assert!([ErrorCode::NONE, ErrorCode::TOPIC_ALREADY_EXISTS].contains(&code), "{name}: {code}");
@@ -195,7 +195,8 @@ async fn a_broker_stops_without_a_controller() {
     let mark = cluster.dir(11).join(CLEAN_SHUTDOWN);
     let left = std::fs::read(&mark).unwrap();
 
-    // A broker that is stopped before it is unfenced changes nothing, and neither does one whose registration times out.
+    // A broker that is stopped before it is unfenced changes nothing, and neither does one whose
+    // registration times out.
     let stopped = Node::start_until(cluster.config(11, &[]), ServerOptions::default(), async {
         while mark.exists() {
             tokio::task::yield_now().await;
@@ -210,7 +211,8 @@ async fn a_broker_stops_without_a_controller() {
     assert!(!cluster.dir(11).join(".lock").exists());
 }
 
-/// Three controllers and two brokers. The active controller is repeatedly restarted while topics are created.
+/// Three controllers and two brokers. The active controller is repeatedly restarted while topics
+/// are created.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn requests_that_wait_for_the_controller_do_not_delay_others() {
     let cluster = Cluster::new(1, 1);
@@ -222,8 +224,8 @@ async fn requests_that_wait_for_the_controller_do_not_delay_others() {
     let names: Vec<String> = (0..3000).map(|n| format!("a-topic-with-a-long-name-{n}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let mut waiting = Vec::new();
-    // One large request, which has the memory for itself and is processed in turns with others, and more small ones than the broker
-    // has connections to controllers.
+    // One large request, which has the memory for itself and is processed in turns with others, and
+    // more small ones than the broker has connections to controllers.
     for count in std::iter::once(3000).chain([1; 20]) {
         let mut client = connect(&broker, BROKER).await;
         let request = create(&names[..count], 1);
@@ -318,7 +320,8 @@ async fn active(controller: &Node) -> i32 {
     }
 }
 
-/// Three nodes that are both broker and controller. The active one stops. The others continue with their partitions.
+/// Three nodes that are both broker and controller. The active one stops. The others continue with
+/// their partitions.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_that_are_controller_and_broker() {
     let cluster = Cluster::combined(3);

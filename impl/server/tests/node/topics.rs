@@ -194,7 +194,8 @@ async fn a_requested_topic_is_created() {
     let (_dir, node) = fresh(&[("auto.create.topics.enable", "false")]).await;
     let mut client = connect(&node, BROKER).await;
     describe(&mut client, ask("asked"), true).await;
-    // Requests to the controller are processed in order, so an automatic creation would have been completed.
+    // Requests to the controller are processed in order, so an automatic creation would have been
+    // completed.
     client.call(7, &create(&["made"], 1)).await;
     assert_eq!(all_topics(&node).await, [("made".to_owned(), 0, 1)]);
     node.stop().await;

@@ -131,7 +131,8 @@ impl Producer {
     }
 
     fn batch(&self) -> Vec<u8> {
-        // Records with old timestamps would get their own segment, and a fetch reads only one segment.
+        // Records with old timestamps would get their own segment, and a fetch reads only one
+        // segment.
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64;
         let mut batch = BatchBuilder::new(0, -1, now);
         for value in [b"a", b"b", b"c"] {
@@ -192,7 +193,8 @@ async fn fetch(client: &mut Client) -> PartitionData {
     client.call(12, &request).await.responses.remove(0).partitions.remove(0)
 }
 
-/// Waits until all transactions before `end` have ended. Returns the first offset of each aborted one.
+/// Waits until all transactions before `end` have ended. Returns the first offset of each aborted
+/// one.
 async fn read(node: &Node, end: i64) -> Vec<i64> {
     let mut client = connect(node, BROKER).await;
     loop {
@@ -289,7 +291,8 @@ async fn a_new_producer_fences_its_predecessor() {
     }
 }
 
-/// Its partition of `__transaction_state` has one replica. The leader epoch still increases when the broker restarts.
+/// Its partition of `__transaction_state` has one replica. The leader epoch still increases when
+/// the broker restarts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn markers_of_a_former_coordinator_end_nothing() {
     let (dir, node) = fresh(&ALONE).await;

@@ -21,7 +21,8 @@ use crate::common::requests;
 /// The client has received no response, because the node has ended.
 pub(crate) const GONE: &str = "the node is gone";
 
-/// Whether the broker is temporarily fenced because of late heartbeats. In that case the request had no effect and can be retried.
+/// Whether the broker is temporarily fenced because of late heartbeats. In that case the request
+/// had no effect and can be retried.
 async fn is_fenced(error: i16) -> bool {
     let codes = [
         ErrorCode::LEADER_NOT_AVAILABLE,
@@ -53,11 +54,13 @@ pub(crate) struct Topic {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
     topics: BTreeMap<String, Topic>,
-    /// Topics in requests without a response. Such a topic may exist in its old or new form, or not at all.
+    /// Topics in requests without a response. Such a topic may exist in its old or new form, or not
+    /// at all.
     in_doubt: Vec<String>,
     /// Unacknowledged batches, with their topic and partition.
     sent: Vec<(String, usize, Bytes)>,
-    /// Batches that were sent twice, because the broker was fenced while it waited for the disk. The first copy may exist, too.
+    /// Batches that were sent twice, because the broker was fenced while it waited for the disk.
+    /// The first copy may exist, too.
     repeated: Vec<Bytes>,
     /// The number of batches, which makes each one unique.
     written: usize,
@@ -120,7 +123,8 @@ impl Session<'_> {
         create(&mut self.client, self.history, topics).await
     }
 
-    /// Creates topics concurrently, each with its own client, so that their records are combined in the metadata log.
+    /// Creates topics concurrently, each with its own client, so that their records are combined in
+    /// the metadata log.
     pub(crate) async fn create_together(
         &mut self,
         names: &[&'static str],
@@ -154,7 +158,8 @@ impl Session<'_> {
         Some(())
     }
 
-    /// Returns the leader of the first partition of each topic, sorted by name, or -1 if there is none.
+    /// Returns the leader of the first partition of each topic, sorted by name, or -1 if there is
+    /// none.
     pub(crate) async fn leaders(&mut self) -> Option<Vec<i32>> {
         let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
         let mut topics = self.client.try_call(12, &request).await?.topics;
@@ -235,8 +240,8 @@ impl Session<'_> {
     }
 }
 
-/// Checks that all acknowledged changes exist, and nothing that was never sent. The result counts as acknowledged from now on,
-/// because consumers that have read it rely on it.
+/// Checks that all acknowledged changes exist, and nothing that was never sent. The result counts
+/// as acknowledged from now on, because consumers that have read it rely on it.
 pub(crate) async fn check(session: &mut Session<'_>) -> Result<(), String> {
     let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
     let response = session.client.try_call(12, &request).await.ok_or(GONE)?;

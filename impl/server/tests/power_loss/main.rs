@@ -1,5 +1,5 @@
-//! Runs a complete node on a simulated disk that loses unflushed data. The power is cut at any change, and after the restart all
-//! acknowledged changes must exist.
+//! Runs a complete node on a simulated disk that loses unflushed data. The power is cut at any
+//! change, and after the restart all acknowledged changes must exist.
 
 mod client;
 #[path = "../common/mod.rs"]
@@ -160,7 +160,8 @@ fn run(disk: &Disk, history: &Shared) -> Result<(), String> {
     live(disk, history, second, End::Stop)
 }
 
-/// Checks the state after a power loss. With `cut`, the power is cut again after this number of changes.
+/// Checks the state after a power loss. With `cut`, the power is cut again after this number of
+/// changes.
 fn come_back(left: &Disk, history: History, cut: Option<u64>, seed: u64) -> Result<(), String> {
     let history = Shared::new(Mutex::new(history));
     if let Some(changes) = cut {
@@ -176,8 +177,8 @@ fn come_back(left: &Disk, history: History, cut: Option<u64>, seed: u64) -> Resu
         .map_err(|what| format!("a second power loss ({cut:?} changes later): {what}"))
 }
 
-/// Cuts the power once per run, after `changes` changes, and checks the results of `seeds` power losses. Returns whether the run
-/// was completed before.
+/// Cuts the power once per run, after `changes` changes, and checks the results of `seeds` power
+/// losses. Returns whether the run was completed before.
 fn cut(name: &str, changes: u64, seeds: u64, fault: Option<Fault>) -> Result<bool, String> {
     let path = Path::new("/simulated").join(name);
     let disk = Disk::mount(&path);
@@ -201,7 +202,8 @@ fn cut(name: &str, changes: u64, seeds: u64, fault: Option<Fault>) -> Result<boo
     Ok(disk.is_on())
 }
 
-/// Cuts the power at every `step`th change. Returns the number of changes, or the data that was lost.
+/// Cuts the power at every `step`th change. Returns the number of changes, or the data that was
+/// lost.
 fn everywhere(name: &str, step: u64, seeds: u64, fault: Option<Fault>) -> Result<u64, String> {
     let next = AtomicU64::new(0);
     let found: Mutex<Option<Result<u64, String>>> = Mutex::new(None);

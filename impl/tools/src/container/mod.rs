@@ -27,7 +27,8 @@ pub(crate) struct Container {
 const FILE: &str = "mnt/shared/config/server.properties";
 /// The default cluster id. It is the same for all nodes, so that they form one cluster.
 const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
-/// Variables for the cluster id in order of precedence: those of apache/kafka and of Bitnami's image.
+/// Variables for the cluster id in order of precedence: those of apache/kafka and of Bitnami's
+/// image.
 const CLUSTER_IDS: [&str; 3] = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 /// Variables of images that do not set a key.
 const OTHER_VARIABLES: [&str; 16] = [
@@ -191,7 +192,8 @@ fn read_file(variable: &str, path: &Path) -> Result<String, Failure> {
 
 const ADVERTISED: &str = "advertised.listeners";
 
-/// Returns the key that a variable sets: `KAFKA_LOG_DIRS` is `log.dirs`, two `_` stand for `_`, and three for `-`.
+/// Returns the key that a variable sets: `KAFKA_LOG_DIRS` is `log.dirs`, two `_` stand for `_`, and
+/// three for `-`.
 fn key(variable: &str) -> Option<String> {
     if OTHER_VARIABLES.contains(&variable) || bitnami::is_own_variable(variable) {
         return None;
@@ -238,7 +240,8 @@ fn on_every_interface(advertised: &str) -> String {
     advertised.split(',').map(listener).collect::<Vec<_>>().join(",")
 }
 
-/// Returns the log levels in the image's variables. `LOGGERS` may contain Java loggers, which do not exist here.
+/// Returns the log levels in the image's variables. `LOGGERS` may contain Java loggers, which do
+/// not exist here.
 fn levels(variables: &Variables) -> String {
     let named = |name| variables.get(name).map_or("", String::as_str);
     let root = Some(named(ROOT_LEVEL)).filter(|level| !level.is_empty()).unwrap_or("info");
@@ -353,7 +356,8 @@ mod tests {
         }
     }
 
-    /// Variables of images for brokers with `ZooKeeper`. The node starts with the variables that the error message names.
+    /// Variables of images for brokers with `ZooKeeper`. The node starts with the variables that
+    /// the error message names.
     #[test]
     fn variables_for_zookeeper_are_refused_with_others_to_write_instead() {
         for variables in [

@@ -9,8 +9,8 @@ use super::printer::Printer;
 use super::{Findings, absolute, base_offset};
 use crate::output::Failure;
 
-/// Reads the entries of an index, `N` bytes each, up to the first invalid one. The index of an active segment is preallocated, with zeros
-/// after its entries.
+/// Reads the entries of an index, `N` bytes each, up to the first invalid one. The index of an
+/// active segment is preallocated, with zeros after its entries.
 fn entries<const N: usize>(path: &Path, offset_at: usize) -> Result<Vec<[u8; N]>, Failure> {
     let bytes = disk::read(path)?;
     let mut entries = bytes.as_chunks::<N>().0.to_vec();
@@ -113,8 +113,8 @@ pub(super) fn dump_times(
     Ok(())
 }
 
-/// Returns the largest timestamp in the batch whose last record is at `offset`. Otherwise, returns the last offset of the batch that
-/// contains it, or -1.
+/// Returns the largest timestamp in the batch whose last record is at `offset`. Otherwise, returns
+/// the last offset of the batch that contains it, or -1.
 fn largest_at(log: &File, position: u32, offset: i64) -> Result<Result<i64, i64>, Failure> {
     let mut batches = Batches::new(log, position.into(), log.len()?);
     while let Some(batch) = batches.next()? {

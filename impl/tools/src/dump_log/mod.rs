@@ -45,7 +45,8 @@ pub(crate) struct DumpLog {
     /// Only compare an index with its log, without printing it
     #[arg(long)]
     verify_index_only: bool,
-    /// Print a JSON object for each batch, record or entry, one in a line. Bytes that are not UTF-8 are in Base64
+    /// Print a JSON object for each batch, record or entry, one in a line. Bytes that are not UTF-8
+    /// are in Base64
     #[arg(long)]
     json: bool,
 }

@@ -165,7 +165,8 @@ fn voter(properties: Properties) -> Result<AddRaftVoterRequest, Failure> {
     })
 }
 
-/// Sends a change of the voters to the leader. If there is no leader, or it is replaced, waits for the next one until the timeout.
+/// Sends a change of the voters to the leader. If there is no leader, or it is replaced, waits for
+/// the next one until the timeout.
 async fn change<R: Request>(
     bootstrap: &Bootstrap,
     request: &R,

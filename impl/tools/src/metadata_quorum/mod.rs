@@ -15,7 +15,8 @@ use crate::output::{Failure, Output};
 pub(crate) struct MetadataQuorum {
     #[command(flatten)]
     bootstrap: Bootstrap,
-    /// A client's properties file. For add-controller: the server.properties of the controller to add, with the client's keys
+    /// A client's properties file. For add-controller: the server.properties of the controller to
+    /// add, with the client's keys
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,
     #[command(subcommand)]
@@ -32,8 +33,8 @@ Examples:
     Describe(describe::Describe),
     /// Make an observer a voter
     ///
-    /// The controller must be running. Its server.properties (--command-config) contain its id, its metadata directory and its advertised
-    /// address.
+    /// The controller must be running. Its server.properties (--command-config) contain its id, its
+    /// metadata directory and its advertised address.
     #[command(after_help = "\
 Example:
   kraftig metadata-quorum --bootstrap-controller localhost:9093 --command-config controller.properties add-controller")]

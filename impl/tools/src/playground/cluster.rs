@@ -23,7 +23,8 @@ pub(super) const BYTES_BETWEEN_SNAPSHOTS: u32 = 6000;
 pub(super) const SEGMENT_BYTES: u32 = 100_000;
 pub(super) const RETENTION_BYTES: u32 = 200_000;
 
-/// Three controllers and three brokers in a temporary directory. Dropping it kills them and deletes the directory.
+/// Three controllers and three brokers in a temporary directory. Dropping it kills them and deletes
+/// the directory.
 pub(super) struct Cluster {
     directory: PathBuf,
     /// The port of a node is this one plus its id.
@@ -119,7 +120,8 @@ fn name(id: u16) -> String {
     format!("{}-{id}", role(id).0)
 }
 
-/// Returns a port that is followed by a free one for each node. The search begins at random, as another playground may be starting.
+/// Returns a port that is followed by a free one for each node. The search begins at random, as
+/// another playground may be starting.
 fn free_base_port() -> Result<u16, Failure> {
     let mut bases: Vec<u16> = PORTS.step_by(10).collect();
     let first = getrandom::u32()? as usize % bases.len();

@@ -27,21 +27,25 @@ pub(crate) struct Quickstart {
     /// The directory for all data of the node
     #[arg(long, default_value = "kraftig-data")]
     dir: PathBuf,
-    /// The port for clients. The controller uses the next one [default: 9092, or the port in an existing directory]
+    /// The port for clients. The controller uses the next one [default: 9092, or the port in an
+    /// existing directory]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=65534))]
     port: Option<u16>,
-    /// The address to listen on and to advertise to clients. With 0.0.0.0 the node listens on every interface and advertises the host name
-    /// of this machine [default: 127.0.0.1, or the address in an existing directory]
+    /// The address to listen on and to advertise to clients. With 0.0.0.0 the node listens on every
+    /// interface and advertises the host name of this machine [default: 127.0.0.1, or the address
+    /// in an existing directory]
     #[arg(long)]
     host: Option<String>,
-    /// Require TLS and a password: creates a certificate, a user, and files with the settings for clients
+    /// Require TLS and a password: creates a certificate, a user, and files with the settings for
+    /// clients
     #[arg(long)]
     tls: bool,
     #[command(flatten)]
     logging: Logging,
 }
 
-/// The configuration for starting the directory again. Its first line identifies directories that quickstart created.
+/// The configuration for starting the directory again. Its first line identifies directories that
+/// quickstart created.
 const FILE: &str = "server.properties";
 const MARK: &str = "# Made by kraftig quickstart.\n";
 /// The address of the controller, which only this node uses.
@@ -153,7 +157,8 @@ fn check_stopped(dir: &Path, file: &Path) -> Result<(), Failure> {
     ))
 }
 
-/// Returns an error if an address of the node is in use. Called before anything is written or printed.
+/// Returns an error if an address of the node is in use. Called before anything is written or
+/// printed.
 fn check_free(config: &Config) -> Result<(), Failure> {
     let listeners = &config.listeners;
     for listener in &listeners.all {

@@ -16,7 +16,8 @@ use crate::output::{Failure, Output};
 
 #[derive(Args)]
 pub(crate) struct Explain {
-    /// Controllers to query. The voters that they report are queried too. A broker refers to its controllers
+    /// Controllers to query. The voters that they report are queried too. A broker refers to its
+    /// controllers
     #[arg(long, value_delimiter = ',', required = true, value_name = "HOST:PORT,...", value_parser = address)]
     bootstrap_controller: Vec<HostPort>,
     /// A client's properties file, for example with security.protocol
@@ -135,7 +136,8 @@ fn table(controllers: &[Controller]) -> Vec<String> {
     rows.iter().map(line).collect()
 }
 
-/// Escapes control characters as in JSON, so that texts from other nodes cannot control the terminal.
+/// Escapes control characters as in JSON, so that texts from other nodes cannot control the
+/// terminal.
 pub(super) fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for char in text.chars() {
@@ -148,7 +150,8 @@ pub(super) fn escaped(text: &str) -> String {
     escaped
 }
 
-/// Returns the cells of a controller. A question mark stands for missing information, a dash for no value.
+/// Returns the cells of a controller. A question mark stands for missing information, a dash for no
+/// value.
 fn row(one: &Controller) -> Vec<String> {
     let id = text(one.id);
     let name = if one.is_voter { id } else { format!("{id} (no voter)") };

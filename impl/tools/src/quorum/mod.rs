@@ -16,24 +16,27 @@ use crate::output::{Failure, Output};
 pub(crate) enum Quorum {
     /// Query every controller, and print the leader or the reason why there is none
     ///
-    /// Nodes of Apache Kafka report less than those of kraftig. Missing information is shown as a question mark. The exit status is 0 if
-    /// there is a leader with a majority, else 1.
+    /// Nodes of Apache Kafka report less than those of kraftig. Missing information is shown as a
+    /// question mark. The exit status is 0 if there is a leader with a majority, else 1.
     #[command(after_help = "\
 Example:
   kraftig quorum explain --bootstrap-controller localhost:9093,localhost:9094,localhost:9095")]
     Explain(explain::Explain),
-    /// Restore the quorum from this controller's directory after a permanent loss of the majority of the controllers
+    /// Restore the quorum from this controller's directory after a permanent loss of the majority
+    /// of the controllers
     ///
-    /// Run it on a stopped controller with an intact disk. It makes this controller the only voter, in an epoch far above all known ones,
-    /// by a record at the end of its metadata log. Other controllers are added again afterwards. The command prints the next steps.
+    /// Run it on a stopped controller with an intact disk. It makes this controller the only voter,
+    /// in an epoch far above all known ones, by a record at the end of its metadata log. Other
+    /// controllers are added again afterwards. The command prints the next steps.
     ///
-    /// CONDITION: no other directory of the old voters may ever be started again. Only you can ensure that. The command refuses to run
-    /// while an old voter responds, and the recovered controller ignores old voters, but a majority of them would continue as a separate
-    /// quorum.
+    /// CONDITION: no other directory of the old voters may ever be started again. Only you can
+    /// ensure that. The command refuses to run while an old voter responds, and the recovered
+    /// controller ignores old voters, but a majority of them would continue as a separate quorum.
     ///
-    /// WHAT MAY BE LOST: records that the other voters committed and that never reached this directory. Pass all controller directories
-    /// that you still have to --compare. Recover the one with the most records; if enough directories are compared, no committed record is
-    /// lost. The command reports how certain that is. --dry-run prints the whole report, and changes nothing.
+    /// WHAT MAY BE LOST: records that the other voters committed and that never reached this
+    /// directory. Pass all controller directories that you still have to --compare. Recover the one
+    /// with the most records; if enough directories are compared, no committed record is lost. The
+    /// command reports how certain that is. --dry-run prints the whole report, and changes nothing.
     #[command(after_help = "\
 Example:
   kraftig quorum recover --config controller.properties --compare other-controller.properties --dry-run")]

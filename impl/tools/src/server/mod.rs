@@ -18,9 +18,10 @@ use crate::output::{Failure, Output};
 pub(crate) enum Server {
     /// Start a node in the foreground, until SIGTERM or Ctrl-C stops it
     ///
-    /// The log directories must have been formatted (kraftig storage format). The log is written to standard error. As with a JVM, the exit
-    /// status after a clean shutdown is 143 for SIGTERM, 130 for Ctrl-C and 129 for SIGHUP. After an error it is 1. Signals that were
-    /// ignored when the node was started, for example by nohup, stay ignored.
+    /// The log directories must have been formatted (kraftig storage format). The log is written to
+    /// standard error. As with a JVM, the exit status after a clean shutdown is 143 for SIGTERM,
+    /// 130 for Ctrl-C and 129 for SIGHUP. After an error it is 1. Signals that were ignored when
+    /// the node was started, for example by nohup, stay ignored.
     #[command(after_help = "\
 Examples:
   kraftig server start server.properties
@@ -29,8 +30,9 @@ Examples:
     Start(Start),
     /// Stop the nodes of this machine
     ///
-    /// Sends SIGTERM to each node that `server start`, `quickstart` or `container` runs, if this user may do so. Does not wait for their end.
-    /// The exit status is 1 if there is no such node. Brokers of Apache Kafka and other programs are never stopped.
+    /// Sends SIGTERM to each node that `server start`, `quickstart` or `container` runs, if this
+    /// user may do so. Does not wait for their end. The exit status is 1 if there is no such node.
+    /// Brokers of Apache Kafka and other programs are never stopped.
     #[command(after_help = "\
 Examples:
   kraftig server stop server.properties
@@ -43,21 +45,23 @@ Examples:
 pub(crate) struct Start {
     /// The node's server.properties
     file: PathBuf,
-    /// Run the node in the background. Its log is appended to kafkaServer.out in the directory of the variable `LOG_DIR`, or in logs
+    /// Run the node in the background. Its log is appended to kafkaServer.out in the directory of
+    /// the variable `LOG_DIR`, or in logs
     #[arg(long)]
     daemon: bool,
     /// Set a key, overriding the file. Can be repeated
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_override)]
     overrides: Vec<(String, String)>,
-    /// Record every event and effect of the metadata quorum, for `kraftig-check replay`. Appends to an existing trace
+    /// Record every event and effect of the metadata quorum, for `kraftig-check replay`. Appends to
+    /// an existing trace
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Record the decisions of the metadata quorum, the controller and each partition in files of this directory, for
-    /// `kraftig-check replay`. Appends to existing files
+    /// Record the decisions of the metadata quorum, the controller and each partition in files of
+    /// this directory, for `kraftig-check replay`. Appends to existing files
     #[arg(long, value_name = "DIR", conflicts_with = "trace")]
     trace_dir: Option<PathBuf>,
-    /// Format the log directories first if none of them is formatted. The cluster id is that of the variable `CLUSTER_ID`, or a new one if
-    /// the node is a cluster by itself
+    /// Format the log directories first if none of them is formatted. The cluster id is that of the
+    /// variable `CLUSTER_ID`, or a new one if the node is a cluster by itself
     #[arg(long)]
     format_new: bool,
     #[command(flatten)]
@@ -104,8 +108,8 @@ pub(crate) fn parse_override(text: &str) -> Result<(String, String), String> {
     }
 }
 
-/// After a clean shutdown by a signal, a JVM exits with this value plus the signal's number: 143 for SIGTERM. Scripts for Kafka depend on
-/// it.
+/// After a clean shutdown by a signal, a JVM exits with this value plus the signal's number: 143
+/// for SIGTERM. Scripts for Kafka depend on it.
 const STOPPED_BY: u8 = 128;
 
 /// Runs a node until a signal stops it. Calls `ready` when the node is ready.

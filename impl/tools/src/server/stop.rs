@@ -21,10 +21,12 @@ pub(crate) struct Stop {
     /// Stop only nodes that `server start` runs with this server.properties
     #[arg(conflicts_with_all = ["process_role", "node_id"])]
     file: Option<PathBuf>,
-    /// Stop only nodes that `server start` runs with exactly these process.roles: broker, controller, or broker,controller
+    /// Stop only nodes that `server start` runs with exactly these process.roles: broker,
+    /// controller, or broker,controller
     #[arg(long, value_name = "ROLES")]
     process_role: Option<String>,
-    /// Stop only nodes that `server start` runs with this node.id. Takes precedence over --process-role
+    /// Stop only nodes that `server start` runs with this node.id. Takes precedence over
+    /// --process-role
     #[arg(long, value_name = "ID")]
     node_id: Option<i32>,
 }
@@ -81,7 +83,8 @@ struct Node {
 }
 
 impl Node {
-    /// Returns the node that a process runs. Returns `None` if it is another program, or belongs to another user.
+    /// Returns the node that a process runs. Returns `None` if it is another program, or belongs to
+    /// another user.
     fn of_process(pid: i32) -> Option<Self> {
         let process = pidfd_open(Pid::from_raw(pid)?, PidfdFlags::empty()).ok()?;
         let program = fs::read_link(directory(pid).join("exe")).ok()?;
@@ -129,7 +132,8 @@ fn directory(pid: i32) -> PathBuf {
     Path::new("/proc").join(pid.to_string())
 }
 
-/// Returns the name of a process's program. The system marks a program that was replaced by an upgrade.
+/// Returns the name of a process's program. The system marks a program that was replaced by an
+/// upgrade.
 fn program_name(path: &Path) -> Option<&str> {
     let name = path.file_name().and_then(OsStr::to_str)?;
     Some(name.strip_suffix(" (deleted)").unwrap_or(name))

@@ -40,7 +40,8 @@ pub(crate) fn parse_level(text: &str) -> Result<(String, i16), Failure> {
     Ok((name.to_owned(), level))
 }
 
-/// Returns the metadata version to format with: that of `--release-version`, or of `--feature metadata.version`, or the latest.
+/// Returns the metadata version to format with: that of `--release-version`, or of
+/// `--feature metadata.version`, or the latest.
 pub(super) fn metadata_version(
     release: Option<MetadataVersion>,
     levels: &Levels,
@@ -61,8 +62,8 @@ pub(super) fn metadata_version(
     }
 }
 
-/// Returns the level of every feature of the new cluster: those of the flags, and the defaults of `version`. `dynamic` is whether the
-/// quorum is dynamic, or `None` if the node need not know.
+/// Returns the level of every feature of the new cluster: those of the flags, and the defaults of
+/// `version`. `dynamic` is whether the quorum is dynamic, or `None` if the node need not know.
 pub(super) fn resolve(
     version: MetadataVersion,
     requested: &Levels,

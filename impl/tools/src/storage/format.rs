@@ -22,27 +22,30 @@ use crate::output::{Failure, Output, fail};
 
 #[derive(Args)]
 pub(crate) struct Format {
-    /// The cluster id, the same for all nodes of the cluster. `kraftig storage random-uuid` creates one
+    /// The cluster id, the same for all nodes of the cluster. `kraftig storage random-uuid` creates
+    /// one
     #[arg(short = 't', long, value_name = "ID", allow_hyphen_values = true, value_parser = cluster_id)]
     cluster_id: String,
-    /// The node's server.properties. Several files stand for nodes of one cluster on this machine: their controllers form a dynamic quorum,
-    /// unless controller.quorum.voters is set
+    /// The node's server.properties. Several files stand for nodes of one cluster on this machine:
+    /// their controllers form a dynamic quorum, unless controller.quorum.voters is set
     #[arg(short, long, value_name = "FILE", num_args = 1.., required = true)]
     config: Vec<PathBuf>,
     /// Format only the directories that are not formatted yet, instead of failing if one is
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
-    /// The release whose features the cluster starts with, from 3.3-IV3 to 4.2-IV1 [default: 4.2-IV1]
+    /// The release whose features the cluster starts with, from 3.3-IV3 to 4.2-IV1 [default:
+    /// 4.2-IV1]
     #[arg(short, long, value_name = "VERSION")]
     release_version: Option<String>,
     /// The initial level of one feature. Can be repeated
     #[arg(short, long = "feature", value_name = "NAME=LEVEL")]
     features: Vec<String>,
-    /// Create a dynamic quorum with this controller as its only voter. Other controllers are added later, and must be formatted without
-    /// this flag
+    /// Create a dynamic quorum with this controller as its only voter. Other controllers are added
+    /// later, and must be formatted without this flag
     #[arg(short, long, conflicts_with_all = ["initial_controllers", "no_initial_controllers"])]
     standalone: bool,
-    /// Create a dynamic quorum with these controllers, id@host:port:directory,... Use the same value on each of them
+    /// Create a dynamic quorum with these controllers, id@host:port:directory,... Use the same
+    /// value on each of them
     #[arg(
         short = 'I',
         long,
@@ -53,13 +56,15 @@ pub(crate) struct Format {
     /// Do not make this controller an initial voter of the dynamic quorum. It can join later
     #[arg(short = 'N', long)]
     no_initial_controllers: bool,
-    /// Create a SCRAM credential with the cluster, SCRAM-SHA-512=[name=USER,password=PASSWORD]. Optional: iterations, and salt with
-    /// saltedpassword in Base64. Can be repeated. Brokers can then authenticate to each other from the start
+    /// Create a SCRAM credential with the cluster, SCRAM-SHA-512=[name=USER,password=PASSWORD].
+    /// Optional: iterations, and salt with saltedpassword in Base64. Can be repeated. Brokers can
+    /// then authenticate to each other from the start
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
 }
 
-/// Accepts any text except the flags of this command. Ids from before `KRaft` may start with a hyphen.
+/// Accepts any text except the flags of this command. Ids from before `KRaft` may start with a
+/// hyphen.
 fn cluster_id(text: &str) -> Result<String, String> {
     if text.is_empty() {
         return Err("the ID is empty; `kraftig storage random-uuid` makes one".to_owned());
@@ -79,8 +84,8 @@ fn cluster_id(text: &str) -> Result<String, String> {
     }
 }
 
-/// Returns the error message for `--cluster-id $id --config FILE` if `$id` is empty: the flag `--config` is then parsed as the id, and FILE
-/// as an unexpected argument.
+/// Returns the error message for `--cluster-id $id --config FILE` if `$id` is empty: the flag
+/// `--config` is then parsed as the id, and FILE as an unexpected argument.
 pub(crate) fn missing_id(args: &[String]) -> Option<String> {
     let [_, storage, format, args @ ..] = args else { return None };
     let at = args.iter().position(|arg| arg == "--cluster-id" || arg == "-t")?;
@@ -171,7 +176,8 @@ impl Format {
         }))
     }
 
-    /// Returns whether the quorum is dynamic, or `None` for a broker whose configuration does not determine it.
+    /// Returns whether the quorum is dynamic, or `None` for a broker whose configuration does not
+    /// determine it.
     fn dynamic(&self, config: &Config, has_founders: bool) -> Result<Option<bool>, Failure> {
         let controller = config.roles.controller;
         let founds = self.standalone || self.initial_controllers.is_some();
@@ -260,7 +266,8 @@ impl NewNode {
         self.write_all(&unformatted, metadata_dir, out)
     }
 
-    /// Returns those of `directories` that are not formatted, or an error if one must not be formatted.
+    /// Returns those of `directories` that are not formatted, or an error if one must not be
+    /// formatted.
     fn unformatted(
         &self,
         directories: &[PathBuf],
@@ -323,7 +330,8 @@ impl NewNode {
             };
             let (shown, version) = (directory.display(), self.version.name().unwrap_or_default());
             out.line(if Output::is_terminal() {
-                // Documents about Kafka show this beginning, which is that of its releases before 3.9.
+                // Documents about Kafka show this beginning, which is that of its releases before
+                // 3.9.
                 format!("Formatting {shown} with metadata.version {version} ({kind}).")
             } else {
                 format!("Formatting {kind} {shown} with metadata.version {version}.")
@@ -333,8 +341,8 @@ impl NewNode {
         Ok(())
     }
 
-    /// Formats a directory, and creates the dynamic quorum if it contains the metadata log. `meta.properties` is written last, so a
-    /// directory that contains it is complete.
+    /// Formats a directory, and creates the dynamic quorum if it contains the metadata log.
+    /// `meta.properties` is written last, so a directory that contains it is complete.
     pub(crate) fn write(&self, directory: &Path, quorum: Option<&Founding>) -> Result<(), Failure> {
         let now =
             SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as i64);

@@ -1,4 +1,5 @@
-//! `kraftig storage version-mapping` and `feature-dependencies`: print the relations between feature levels.
+//! `kraftig storage version-mapping` and `feature-dependencies`: print the relations between
+//! feature levels.
 
 use clap::Args;
 use kraftig_spec::controller::{

@@ -13,7 +13,8 @@ use kraftig_wire::messages::user_scram_credential_record::UserScramCredentialRec
 use crate::output::{Failure, fail};
 use crate::tools::scram::{DEFAULT_ITERATIONS, ITERATIONS, new_salt};
 
-/// Returns the records for `MECHANISM=[name=USER,password=PASSWORD]`, or an error if the cluster would not support them.
+/// Returns the records for `MECHANISM=[name=USER,password=PASSWORD]`, or an error if the cluster
+/// would not support them.
 pub(crate) fn records(
     arguments: &[String],
     version: MetadataVersion,

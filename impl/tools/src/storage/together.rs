@@ -32,8 +32,8 @@ pub(super) fn check_distinct(configs: &[Config]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the controllers among the nodes as voters of a new dynamic quorum, each with a new directory id. Returns `None` if there are no
-/// such controllers.
+/// Returns the controllers among the nodes as voters of a new dynamic quorum, each with a new
+/// directory id. Returns `None` if there are no such controllers.
 pub(super) fn founders(
     configs: &[Config],
     ignore_formatted: bool,
@@ -61,7 +61,8 @@ mod tests {
 
     use super::*;
 
-    /// Writes the configuration of a controller. Its directory is named after its id, unless `lines` set another one.
+    /// Writes the configuration of a controller. Its directory is named after its id, unless
+    /// `lines` set another one.
     fn controller(directory: &std::path::Path, id: i32, lines: &str) -> Config {
         let text = format!(
             "process.roles=controller\nnode.id={id}\ncontroller.listener.names=C\nlisteners=C://localhost:{id}\n\

@@ -1,4 +1,5 @@
-//! The initial voters of a dynamic quorum (KIP-853), as defined by `--initial-controllers` and `--standalone`.
+//! The initial voters of a dynamic quorum (KIP-853), as defined by `--initial-controllers` and
+//! `--standalone`.
 
 use std::collections::BTreeMap;
 use std::net::Ipv6Addr;
@@ -83,7 +84,8 @@ fn parse_one(text: &str) -> Result<(NodeId, InitialVoter), Failure> {
     Ok((NodeId(id), voter))
 }
 
-/// Returns the node as the only voter, with the advertised address of its first controller listener.
+/// Returns the node as the only voter, with the advertised address of its first controller
+/// listener.
 pub(super) fn standalone(
     config: &Config,
     directory_id: DirectoryId,
@@ -95,7 +97,8 @@ pub(super) fn standalone(
     Ok(InitialVoters::from([(config.node_id, voter)]))
 }
 
-/// Formats a host as Kafka does: IPv6 addresses without abbreviations, and `localhost` for an empty host.
+/// Formats a host as Kafka does: IPv6 addresses without abbreviations, and `localhost` for an empty
+/// host.
 fn address(host: &str) -> String {
     if host.is_empty() {
         return "localhost".to_owned();
@@ -106,7 +109,8 @@ fn address(host: &str) -> String {
     }
 }
 
-/// Returns the record with the voters in the snapshot of an empty log. `listener` is the first of `controller.listener.names`.
+/// Returns the record with the voters in the snapshot of an empty log. `listener` is the first of
+/// `controller.listener.names`.
 pub(super) fn record(voters: &InitialVoters, listener: &str) -> VotersRecord {
     let voter = |(id, voter): (&NodeId, &InitialVoter)| Voter {
         voter_id: id.0,

@@ -22,7 +22,8 @@ Examples:
 
 /// Print the APIs of each broker and their versions (kafka-broker-api-versions.sh)
 ///
-/// The output is that of Kafka's tool. `usable` is the newest version that clients of Kafka 4.2 use with the broker.
+/// The output is that of Kafka's tool. `usable` is the newest version that clients of Kafka 4.2 use
+/// with the broker.
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]
@@ -102,7 +103,8 @@ impl BrokerApiVersions {
     }
 }
 
-/// Returns the APIs of a broker. The request is sent once, because one broker that is down must not delay the output for the others.
+/// Returns the APIs of a broker. The request is sent once, because one broker that is down must not
+/// delay the output for the others.
 async fn versions(
     client: &Client,
     broker: &DescribeClusterBroker,

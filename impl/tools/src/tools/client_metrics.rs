@@ -59,11 +59,12 @@ pub(crate) struct ClientMetrics {
     /// Create a subscription with a random name
     #[arg(long, conflicts_with_all = ["delete", "describe", "list"])]
     generate_name: bool,
-    /// The interval between two reports of a client in milliseconds. An empty value restores the default
+    /// The interval between two reports of a client in milliseconds. An empty value restores the
+    /// default
     #[arg(long, value_name = "MS", value_parser = interval, conflicts_with_all = ["delete", "describe", "list"])]
     interval: Option<String>,
-    /// The clients: client_id, client_instance_id, client_software_name, client_software_version, client_source_address or
-    /// client_source_port, each with a regular expression. Can be repeated
+    /// The clients: client_id, client_instance_id, client_software_name, client_software_version,
+    /// client_source_address or client_source_port, each with a regular expression. Can be repeated
     #[arg(long, value_name = "KEY=PATTERN,...", conflicts_with_all = ["delete", "describe", "list"])]
     r#match: Vec<String>,
     /// Prefixes of the names of metrics. Can be repeated

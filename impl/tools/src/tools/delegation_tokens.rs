@@ -39,7 +39,8 @@ const WIDTHS: [usize; 8] = [15, 30, 15, 15, 25, 15, 15, 15];
 
 /// Create, renew, expire and describe delegation tokens (kafka-delegation-tokens.sh)
 ///
-/// The client must be authenticated: name its properties file with --command-config. The output is that of Kafka's tool, with times in UTC.
+/// The client must be authenticated: name its properties file with --command-config. The output is
+/// that of Kafka's tool, with times in UTC.
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]
@@ -59,13 +60,15 @@ pub(crate) struct DelegationTokens {
     /// Print the tokens that the client owns, can renew or may describe
     #[arg(long)]
     describe: bool,
-    /// The owner of the new token, or of the tokens to print. Can be repeated, with --describe [default: the client]
+    /// The owner of the new token, or of the tokens to print. Can be repeated, with --describe
+    /// [default: the client]
     #[arg(long, value_name = "TYPE:NAME", conflicts_with_all = ["renew", "expire"])]
     owner_principal: Vec<Principal>,
     /// A further user that may renew the new token. Can be repeated
     #[arg(long, value_name = "TYPE:NAME", requires = "create")]
     renewer_principal: Vec<Principal>,
-    /// The maximum lifetime of the new token. -1: delegation.token.max.lifetime.ms of the controller
+    /// The maximum lifetime of the new token. -1: delegation.token.max.lifetime.ms of the
+    /// controller
     #[arg(long, value_name = "MS", allow_negative_numbers = true, requires = "create")]
     max_life_time_period: Option<i64>,
     /// The time until the token expires. -1: delegation.token.expiry.time.ms of the controller

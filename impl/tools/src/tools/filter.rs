@@ -27,7 +27,8 @@ impl TopicFilter {
         })
     }
 
-    /// Returns the only names that can match, if the expression consists of names. A broker need not return all topics then.
+    /// Returns the only names that can match, if the expression consists of names. A broker need
+    /// not return all topics then.
     pub(crate) fn names(&self) -> Option<Vec<&str>> {
         let is_name = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'|');
         self.pattern.bytes().all(is_name).then(|| self.pattern.split('|').collect())

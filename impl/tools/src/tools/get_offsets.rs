@@ -38,8 +38,9 @@ pub(crate) struct GetOffsets {
     /// Topics with their partitions: a number, or a range without its end, such as 0-3, 5- or -3
     #[arg(long, value_name = "NAME:PARTITIONS,...", value_delimiter = ',', conflicts_with_all = ["topic", "partitions"])]
     topic_partitions: Vec<Pattern>,
-    /// Print the first offset with this timestamp in ms or a later one. Or latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4),
-    /// latest-tiered (-5), earliest-pending-upload (-6)
+    /// Print the first offset with this timestamp in ms or a later one. Or latest (-1), earliest
+    /// (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5), earliest-pending-upload
+    /// (-6)
     #[arg(long, value_name = "TIMESTAMP", default_value = "latest", value_parser = parse_time, allow_hyphen_values = true)]
     time: i64,
     /// Omit internal topics, such as `__consumer_offsets`

@@ -1,6 +1,8 @@
-//! Java's text for numbers, and the iteration order of its `HashMap`, in which Kafka's tools print some lists.
+//! Java's text for numbers, and the iteration order of its `HashMap`, in which Kafka's tools print
+//! some lists.
 
-/// Sorts entries with different keys into the order of a `HashMap` to which they were added one by one.
+/// Sorts entries with different keys into the order of a `HashMap` to which they were added one by
+/// one.
 pub(crate) fn sort_as_hash_map<T>(entries: &mut [T], key: impl Fn(&T) -> &str) {
     // A table of this size is at most three quarters full.
     let buckets = (entries.len() * 4).div_ceil(3).next_power_of_two().max(16);
@@ -13,7 +15,8 @@ fn spread_hash(text: &str) -> u32 {
     hash ^ (hash >> 16)
 }
 
-/// Formats a number like Java's `Double.toString`, which uses an exponent below 0.001 and from 10 million on.
+/// Formats a number like Java's `Double.toString`, which uses an exponent below 0.001 and from 10
+/// million on.
 pub(crate) fn double(value: f64) -> String {
     if value == 0.0 || (1e-3..1e7).contains(&value.abs()) {
         return format!("{value:?}");

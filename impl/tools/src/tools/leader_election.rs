@@ -47,7 +47,8 @@ pub(crate) struct LeaderElection {
         conflicts_with = "command_config"
     )]
     admin_config: Option<PathBuf>,
-    /// 'preferred' makes the first replica the leader. 'unclean' elects any running replica if there is no leader, and can lose records
+    /// 'preferred' makes the first replica the leader. 'unclean' elects any running replica if
+    /// there is no leader, and can lose records
     #[arg(long, value_name = "TYPE", ignore_case = true)]
     election_type: ElectionType,
     /// The topic of the partition

@@ -1,8 +1,10 @@
 //! Kafka's command line tools for clients and administrators.
 //!
-//! To add a tool: create its module, whose name is that of the command, and add it here, below and to the table. The module has a struct
-//! with the flags (`clap::Args`) and a method `run`. `topics` is an example. Nothing else is needed for `kraftig TOOL`, `kafka-TOOL.sh`,
-//! `kraftig install-tools` and the message for a wrong call, which shows an example from the tool's help.
+//! To add a tool: create its module, whose name is that of the command, and add it here, below and
+//! to the table. The module has a struct with the flags (`clap::Args`) and a method `run`. `topics`
+//! is an example. Nothing else is needed for `kraftig TOOL`, `kafka-TOOL.sh`,
+//! `kraftig install-tools` and the message for a wrong call, which shows an example from the tool's
+//! help.
 
 mod acls;
 mod broker_api_versions;
@@ -109,8 +111,9 @@ pub(crate) fn named(name: &str) -> Option<Command> {
     tools.into_iter().find(|tool| tool.get_name() == name)
 }
 
-/// Returns the message for a wrong call of a tool: what is wrong, and the example in the tool's help that is most similar to the call.
-/// Returns `None` for other commands, and if the help was requested.
+/// Returns the message for a wrong call of a tool: what is wrong, and the example in the tool's
+/// help that is most similar to the call. Returns `None` for other commands, and if the help was
+/// requested.
 pub(crate) fn wrong_call(args: &[String], error: &clap::Error) -> Option<String> {
     let name = args.get(1).filter(|_| error.use_stderr())?;
     let tool = named(name)?;

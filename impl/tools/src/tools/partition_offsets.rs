@@ -11,7 +11,8 @@ pub(super) const LATEST: i64 = -1;
 /// The timestamp in a request for the log start offset.
 pub(super) const EARLIEST: i64 = -2;
 
-/// Returns the first offset with this timestamp or a later one for each partition, or -1 if there is none.
+/// Returns the first offset with this timestamp or a later one for each partition, or -1 if there
+/// is none.
 pub(super) async fn find(
     client: &Client,
     partitions: impl IntoIterator<Item = Partition>,

@@ -1,4 +1,5 @@
-//! The table of `--print-metrics`. It has those metrics of Kafka's client that the perf tools measure.
+//! The table of `--print-metrics`. It has those metrics of Kafka's client that the perf tools
+//! measure.
 
 /// Returns the table for metrics of one group, given by their names and values.
 pub(super) fn table(group: &str, client_id: &str, metrics: &[(&str, f64)]) -> String {

@@ -29,8 +29,8 @@ impl Connection {
         Bootstrap::Brokers(self.bootstrap_server.clone())
     }
 
-    /// Returns the configuration of the client: the file, and `properties`, which have priority. `old_file` is the file of a flag that
-    /// `--command-config` has replaced.
+    /// Returns the configuration of the client: the file, and `properties`, which have priority.
+    /// `old_file` is the file of a flag that `--command-config` has replaced.
     pub(super) fn properties(
         &self,
         old_file: Option<&Path>,
@@ -40,7 +40,8 @@ impl Connection {
     }
 }
 
-/// Returns the configuration of the connections. `retries` applies to records, not to other requests.
+/// Returns the configuration of the connections. `retries` applies to records, not to other
+/// requests.
 pub(super) fn client_options(properties: &Properties) -> Result<Options, Failure> {
     Ok(Options { retries: u32::MAX, ..Options::from_properties(properties)? })
 }
@@ -54,7 +55,8 @@ pub(super) fn property(text: &str) -> Result<(String, String), String> {
     Ok((key.to_owned(), value.to_owned()))
 }
 
-/// Sets a property that has a flag. The default applies if neither the flag nor the property is present.
+/// Sets a property that has a flag. The default applies if neither the flag nor the property is
+/// present.
 pub(super) fn merge<T: ToString>(
     properties: &mut Properties,
     key: &str,
@@ -99,7 +101,8 @@ pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Res
     run_on(Builder::new_multi_thread().worker_threads(1), pin!(work))
 }
 
-/// Waits for SIGINT or SIGTERM, and returns the exit status of a process that is ended by this signal.
+/// Waits for SIGINT or SIGTERM, and returns the exit status of a process that is ended by this
+/// signal.
 pub(crate) async fn interrupted() -> u8 {
     let wait = async |kind: SignalKind, status: u8| match signal(kind) {
         Ok(mut signals) => {

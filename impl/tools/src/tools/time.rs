@@ -1,6 +1,7 @@
 //! Formats times with the patterns of Java's `SimpleDateFormat`, in UTC.
 
-/// Returns a time in ms since 1970 in the format of a pattern. Letters without a meaning remain as they are.
+/// Returns a time in ms since 1970 in the format of a pattern. Letters without a meaning remain as
+/// they are.
 pub(super) fn format(pattern: &str, ms: i64) -> String {
     let (days, in_day) = (ms.div_euclid(86_400_000), ms.rem_euclid(86_400_000));
     let (year, month, day) = date(days);

@@ -19,7 +19,8 @@ Examples:
   kraftig verifiable-consumer --bootstrap-server localhost:9092 --topic test --group-id readers --max-messages 1000
   kraftig verifiable-consumer --bootstrap-server localhost:9092 --topic test --group-id readers --group-protocol consumer --verbose";
 
-/// Read records as a member of a group, and print a JSON object for each event (kafka-verifiable-consumer.sh)
+/// Read records as a member of a group, and print a JSON object for each event
+/// (kafka-verifiable-consumer.sh)
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]

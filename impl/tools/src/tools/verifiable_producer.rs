@@ -26,7 +26,8 @@ Examples:
   kraftig verifiable-producer --bootstrap-server localhost:9092 --topic test --max-messages 1000
   kraftig verifiable-producer --bootstrap-server localhost:9092 --topic test --throughput 100 --repeating-keys 10";
 
-/// Write increasing numbers, and print a JSON object for each acknowledged one (kafka-verifiable-producer.sh)
+/// Write increasing numbers, and print a JSON object for each acknowledged one
+/// (kafka-verifiable-producer.sh)
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]
@@ -42,7 +43,8 @@ pub(crate) struct VerifiableProducer {
     /// Maximum number of records per second. -1 is no limit
     #[arg(long, value_name = "RATE", default_value_t = -1, allow_negative_numbers = true)]
     throughput: i32,
-    /// The replicas that have a record before it is acknowledged: -1 for all in-sync replicas, or 1 for the leader only
+    /// The replicas that have a record before it is acknowledged: -1 for all in-sync replicas, or 1
+    /// for the leader only
     #[arg(long, value_name = "ACKS", default_value_t = -1, allow_negative_numbers = true, value_parser = clap::value_parser!(i16).range(-1..=1))]
     acks: i16,
     /// The timestamp of the first record in ms [default: the current time]

@@ -6,7 +6,8 @@ use serde_json::Value;
 
 use super::*;
 
-/// Calls `kraftig cluster`, whose flags follow its command. Returns the outputs and the exit status.
+/// Calls `kraftig cluster`, whose flags follow its command. Returns the outputs and the exit
+/// status.
 fn cluster(node: &Node, command: &str) -> (String, String, i32) {
     let address = node.0.bootstrap_servers();
     let flags = command.split(' ').chain(["--bootstrap-server", &address]);

@@ -1,4 +1,5 @@
-//! Writes and reads records with `kraftig console-producer` and `kraftig console-consumer`, as a user does.
+//! Writes and reads records with `kraftig console-producer` and `kraftig console-consumer`, as a
+//! user does.
 
 use std::io::Write;
 use std::process::Stdio;

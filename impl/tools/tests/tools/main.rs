@@ -28,7 +28,8 @@ impl Node {
         Self(DevNode::start(&[]).unwrap())
     }
 
-    /// Calls a tool for this node: its name, then its flags. Returns the standard output and the exit status.
+    /// Calls a tool for this node: its name, then its flags. Returns the standard output and the
+    /// exit status.
     fn run(&self, call: &str) -> (String, i32) {
         let address = self.0.bootstrap_servers();
         let (name, flags) = call.split_once(' ').unwrap_or((call, ""));

@@ -16,7 +16,8 @@ use super::*;
 
 const ID: &str = "payments";
 
-/// Writes a record to the first topic in a transaction, and leaves the transaction open. Returns the id of the producer.
+/// Writes a record to the first topic in a transaction, and leaves the transaction open. Returns
+/// the id of the producer.
 async fn begin(client: &Client) -> i64 {
     let init = InitProducerIdRequest {
         transactional_id: Some(Str::from(ID)),

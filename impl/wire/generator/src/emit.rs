@@ -6,7 +6,8 @@ use crate::names::snake;
 use crate::schema::{Kind, Message};
 use crate::structure::Emitter;
 
-/// Returns the source of `messages`: a module for each message, the tables of APIs, and an enum for each family of records.
+/// Returns the source of `messages`: a module for each message, the tables of APIs, and an enum for
+/// each family of records.
 pub(crate) fn source(messages: &[Message]) -> Result<String, String> {
     let mut out = String::new();
     for message in messages {
@@ -55,7 +56,8 @@ fn apis(messages: &[Message]) -> String {
     let _ = writeln!(
         out,
         "];\n\n\
-         /// Gives the types of all requests, by key and each with a comma, to the macro that is named.\n\
+         /// Gives the types of all requests, by key and each with a comma, to the macro that is
+         /// named.\n\
          #[macro_export]\n\
          macro_rules! with_requests {{ ($name:ident) => {{ $name! {{\n{list}}} }}; }}\n"
     );

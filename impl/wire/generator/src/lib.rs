@@ -1,7 +1,8 @@
 //! Generates the message code of `kraftig-wire` from the schemas of Kafka's messages.
 //!
-//! A schema file contains messages. A message consists of a line with its kind, name and versions, and one line for each field below it.
-//! Fields are indented by four spaces for each struct that contains them:
+//! A schema file contains messages. A message consists of a line with its kind, name and versions,
+//! and one line for each field below it. Fields are indented by four spaces for each struct that
+//! contains them:
 //!
 //! ```text
 //! request FetchRequest key 1 versions 4-18 flexible 12+
@@ -10,11 +11,12 @@
 //!         Topic  string        0-12  ignorable
 //! ```
 //!
-//! A field consists of its name, its type, the versions that contain it, and then optionally: `null` and the versions in which it is
-//! nullable, `default` and a value, `tag` and a number (KIP-482), `ignorable` (its value is dropped in versions without the field, instead
-//! of causing an error), `inflexible` (a two-byte length even in flexible versions), and `entity` with what the value identifies, such as
-//! `topicName`. `struct` at the start of a line adds a struct to the preceding message, for types that are used more than once. `#` starts
-//! a comment.
+//! A field consists of its name, its type, the versions that contain it, and then optionally:
+//! `null` and the versions in which it is nullable, `default` and a value, `tag` and a number
+//! (KIP-482), `ignorable` (its value is dropped in versions without the field, instead of causing
+//! an error), `inflexible` (a two-byte length even in flexible versions), and `entity` with what
+//! the value identifies, such as `topicName`. `struct` at the start of a line adds a struct to the
+//! preceding message, for types that are used more than once. `#` starts a comment.
 
 mod emit;
 pub mod names;

@@ -1,6 +1,7 @@
 //! Converts Kafka's names to Rust's and JSON's conventions.
 
-/// Converts `ReplicaId` to `replica_id`. `KRaft` counts as one word. `Type` and `Match` are keywords and are escaped.
+/// Converts `ReplicaId` to `replica_id`. `KRaft` counts as one word. `Type` and `Match` are
+/// keywords and are escaped.
 pub fn snake(name: &str) -> String {
     let name: Vec<char> = name.replace("KRaft", "Kraft").chars().collect();
     let mut out = String::new();

@@ -201,7 +201,8 @@ pub struct Message {
     pub versions: Versions,
     /// The versions with compact lengths and tagged fields (KIP-482); `None` if there are none.
     pub flexible: Option<Versions>,
-    /// The topic of these records if it is not `__consumer_offsets`. In each topic the record types start at 0.
+    /// The topic of these records if it is not `__consumer_offsets`. In each topic the record types
+    /// start at 0.
     pub topic: Option<String>,
     /// The message itself, followed by its nested structs.
     pub structs: Vec<Struct>,

@@ -48,7 +48,8 @@ impl Emitter<'_> {
         fields.into_iter()
     }
 
-    /// Returns the condition for `versions` among the valid versions, or `None` if it is always true.
+    /// Returns the condition for `versions` among the valid versions, or `None` if it is always
+    /// true.
     fn condition(&self, versions: Versions) -> Option<String> {
         let valid = self.message.versions;
         let (above, below) = (versions.min > valid.min, versions.max < valid.max);
@@ -303,7 +304,8 @@ impl Emitter<'_> {
         self.condition(nullable)
     }
 
-    /// Returns the call that writes `value` to `buf`, and whether it can fail. `by_ref` means that `value` is a reference, as in an array.
+    /// Returns the call that writes `value` to `buf`, and whether it can fail. `by_ref` means that
+    /// `value` is a reference, as in an array.
     fn write(kind: &Type, compact: &str, value: &str, by_ref: bool) -> (String, bool) {
         let copied = if by_ref { format!("*{value}") } else { value.to_owned() };
         let borrowed = if by_ref { value.to_owned() } else { format!("&{value}") };

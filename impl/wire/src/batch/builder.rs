@@ -22,7 +22,8 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// Creates an empty batch at `base_offset`, appended by the leader of `leader_epoch` at `timestamp` (ms).
+    /// Creates an empty batch at `base_offset`, appended by the leader of `leader_epoch` at
+    /// `timestamp` (ms).
     pub fn new(base_offset: i64, leader_epoch: i32, timestamp: i64) -> Self {
         let mut buf = BytesMut::with_capacity(256);
         buf.put_bytes(0, HEADER_SIZE);
@@ -43,8 +44,8 @@ impl BatchBuilder {
         Self { attributes: CONTROL_BIT, ..Self::new(base_offset, leader_epoch, timestamp) }
     }
 
-    /// The same as [`new`](Self::new), but for records that a producer writes in a transaction without sequence numbers: committed offsets
-    /// of groups.
+    /// The same as [`new`](Self::new), but for records that a producer writes in a transaction
+    /// without sequence numbers: committed offsets of groups.
     pub fn new_transactional(
         base_offset: i64,
         leader_epoch: i32,
@@ -64,7 +65,8 @@ impl BatchBuilder {
         self.push_at(self.count, 0, key, value);
     }
 
-    /// Adds a record with the given differences from the base offset and the batch's timestamp. Offsets must ascend.
+    /// Adds a record with the given differences from the base offset and the batch's timestamp.
+    /// Offsets must ascend.
     pub(super) fn push_at(
         &mut self,
         offset_delta: i32,

@@ -1,4 +1,5 @@
-//! Creates compacted batches: batches with fewer records, but the same offsets, sequence numbers, codec and epoch.
+//! Creates compacted batches: batches with fewer records, but the same offsets, sequence numbers,
+//! codec and epoch.
 
 use bytes::{BufMut as _, BytesMut};
 
@@ -8,8 +9,8 @@ use super::{
 };
 
 impl BatchHeader {
-    /// Returns the time in ms from which compaction may remove the tombstones of the batch, or the batch itself if it is a marker
-    /// (KIP-534).
+    /// Returns the time in ms from which compaction may remove the tombstones of the batch, or the
+    /// batch itself if it is a marker (KIP-534).
     pub fn delete_horizon(&self) -> Option<i64> {
         self.has_delete_horizon().then_some(self.base_timestamp)
     }
@@ -28,7 +29,8 @@ impl BatchHeader {
         bytes
     }
 
-    /// Writes the header, with the length and checksum of `bytes`, to the start of `bytes`, which must be the complete batch.
+    /// Writes the header, with the length and checksum of `bytes`, to the start of `bytes`, which
+    /// must be the complete batch.
     fn write(&self, bytes: &mut [u8]) -> Result<(), BatchError> {
         let too_large = BatchError::TooLarge { limit: i32::MAX as usize };
         let length = i32::try_from(bytes.len() - LOG_OVERHEAD).map_err(|_| too_large)?;
@@ -53,8 +55,9 @@ impl BatchHeader {
 }
 
 impl Batch {
-    /// Returns the batch with those `records` for which `kept` is true at the same index. With a `horizon`, compaction may remove its
-    /// tombstones, or the batch itself if it is a marker, from that time on.
+    /// Returns the batch with those `records` for which `kept` is true at the same index. With a
+    /// `horizon`, compaction may remove its tombstones, or the batch itself if it is a marker, from
+    /// that time on.
     pub fn compacted(
         &self,
         records: &Records,

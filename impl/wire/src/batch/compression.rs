@@ -1,4 +1,5 @@
-//! The codecs for a batch's records. Decompression stops at the caller's limit, because a few bytes can decompress to gigabytes.
+//! The codecs for a batch's records. Decompression stops at the caller's limit, because a few bytes
+//! can decompress to gigabytes.
 
 use std::fmt;
 use std::io::{self, Read, Write};
@@ -70,7 +71,8 @@ impl Compression {
         }
     }
 
-    /// Compresses `data` in the same format as Kafka's clients. `level` applies to gzip and Zstandard only.
+    /// Compresses `data` in the same format as Kafka's clients. `level` applies to gzip and
+    /// Zstandard only.
     pub(super) fn compress(self, data: &[u8], level: Option<i32>) -> Result<Vec<u8>, BatchError> {
         let compressed = match self {
             Self::None => Ok(data.to_vec()),
@@ -157,7 +159,8 @@ impl Compression {
     }
 }
 
-/// Returns an LZ4 frame with the correct header checksum. Kafka before 0.10 computed it from the wrong bytes (KAFKA-3160).
+/// Returns an LZ4 frame with the correct header checksum. Kafka before 0.10 computed it from the
+/// wrong bytes (KAFKA-3160).
 pub(super) fn with_lz4_header_checksum(frame: &Bytes) -> Bytes {
     // Magic number, flags, block size, and the content size if the flags contain it.
     let end = if frame.get(4).is_some_and(|flags| flags & 0x08 != 0) { 14 } else { 6 };

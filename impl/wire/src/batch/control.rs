@@ -1,5 +1,5 @@
-//! Control records of the metadata log. The key has four bytes: version 0 and the record type. The value begins with its version in two
-//! bytes.
+//! Control records of the metadata log. The key has four bytes: version 0 and the record type. The
+//! value begins with its version in two bytes.
 
 use bytes::{Bytes, BytesMut};
 

@@ -1,7 +1,8 @@
 //! Messages of magic 0 and 1, which Kafka wrote before 0.11 and still reads.
 //!
-//! A message follows an offset and a length, like a batch. The value of a compressed message is a set of messages, and its offset is that
-//! of the last one. In such a set, the offsets of magic 1 are relative to the first one (KIP-31), and those of magic 0 are absolute.
+//! A message follows an offset and a length, like a batch. The value of a compressed message is a
+//! set of messages, and its offset is that of the last one. In such a set, the offsets of magic 1
+//! are relative to the first one (KIP-31), and those of magic 0 are absolute.
 
 use bytes::{Buf as _, Bytes};
 
@@ -10,7 +11,8 @@ use super::{
     MIN_LENGTH, TIMESTAMP_TYPE_BIT, TimestampType, field, set_max_timestamp,
 };
 
-/// Size in bytes of the fields from the checksum to the timestamp: the header of a message of magic 1.
+/// Size in bytes of the fields from the checksum to the timestamp: the header of a message of
+/// magic 1.
 const HEADER_SIZE_V1: i32 = 14;
 const CRC_FROM: usize = MAGIC_AT;
 /// Maximum size in bytes of messages that are converted to a batch, whose length has 31 bits.
@@ -29,7 +31,8 @@ pub struct LegacyHeader {
     pub magic: i8,
     /// Codec and timestamp type.
     pub attributes: i8,
-    /// The timestamp in ms, or the largest one of a compressed set. -1 in magic 0, which has no timestamps.
+    /// The timestamp in ms, or the largest one of a compressed set. -1 in magic 0, which has no
+    /// timestamps.
     pub timestamp: i64,
 }
 
@@ -147,8 +150,9 @@ impl StoredHeader {
         }
     }
 
-    /// Returns the batch with this header at the start of `bytes`. Messages of magic 0 and 1 are converted to an uncompressed batch with
-    /// the same records and without a leader epoch. At most `limit` bytes are decompressed for that.
+    /// Returns the batch with this header at the start of `bytes`. Messages of magic 0 and 1 are
+    /// converted to an uncompressed batch with the same records and without a leader epoch. At most
+    /// `limit` bytes are decompressed for that.
     pub fn to_batch(&self, bytes: &Bytes, limit: usize) -> Result<Batch, BatchError> {
         match self {
             Self::Batch(_) => Batch::parse(bytes),
@@ -206,7 +210,8 @@ fn convert(bytes: &Bytes, limit: usize) -> Result<Batch, BatchError> {
         if codec == Compression::None { vec![outer] } else { inner(outer, codec, limit)? };
     let empty = BatchError::Record { index: 0, rule: "a compressed set holds no message" };
     let (first, last) = messages.first().zip(messages.last()).ok_or(empty)?;
-    // librdkafka has written message sets with offset 0. The offsets of their messages are relative to that.
+    // librdkafka has written message sets with offset 0. The offsets of their messages are relative
+    // to that.
     let shift = match (codec, header.magic, header.last_offset) {
         (Compression::None, ..) | (_, 0, _) | (_, _, 0) => 0,
         _ => header.last_offset.saturating_sub(last.header.last_offset),

@@ -11,7 +11,8 @@ const VERSION: [u8; 2] = [0, 0];
 const ABORT: i16 = 0;
 const COMMIT: i16 = 1;
 
-/// Returns the batch with this marker, as Kafka writes it. Its base offset and leader epoch must be set afterwards.
+/// Returns the batch with this marker, as Kafka writes it. Its base offset and leader epoch must be
+/// set afterwards.
 pub fn marker_batch(marker: &Marker) -> Bytes {
     let attributes = TRANSACTIONAL_BIT | CONTROL_BIT;
     let mut batch = BatchBuilder::new(0, -1, marker.timestamp);

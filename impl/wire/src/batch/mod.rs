@@ -1,7 +1,8 @@
 //! Record batches of magic 2 (KIP-98): the unit in which records are transmitted and stored.
 //!
-//! A batch consists of a header of 61 bytes and its records, which may be compressed together. The checksum does not cover the base offset
-//! and the leader epoch, so that a leader can set them without changing the rest.
+//! A batch consists of a header of 61 bytes and its records, which may be compressed together. The
+//! checksum does not cover the base offset and the leader epoch, so that a leader can set them
+//! without changing the rest.
 
 mod builder;
 mod compacted;
@@ -44,8 +45,8 @@ const DELETE_HORIZON_BIT: i16 = 0x40;
 /// Why bytes are not a valid batch.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
-    /// The batch is incomplete. At the end of a log this is a torn write. At the end of a fetch response the batch exceeded the maximum
-    /// size.
+    /// The batch is incomplete. At the end of a log this is a torn write. At the end of a fetch
+    /// response the batch exceeded the maximum size.
     #[error("the batch needs {needed} bytes, but there are only {have}")]
     Incomplete {
         /// The size of the batch in bytes, as far as it is known.
@@ -56,7 +57,8 @@ pub enum BatchError {
     /// The length is invalid.
     #[error("the length of the batch is {0} bytes, less than its header")]
     Length(i32),
-    /// The format version is not supported. Kafka 4.0 and later reject magic 0 and 1 from producers (KIP-724).
+    /// The format version is not supported. Kafka 4.0 and later reject magic 0 and 1 from producers
+    /// (KIP-724).
     #[error("the batch has magic {0}; only 2 is supported")]
     Magic(i8),
     /// The checksum does not match.
@@ -122,9 +124,11 @@ pub struct BatchHeader {
     pub crc: u32,
     /// Codec, timestamp type, transactional, control and delete horizon bits.
     pub attributes: i16,
-    /// The original offset of the last record, relative to the base offset. Compaction does not change it.
+    /// The original offset of the last record, relative to the base offset. Compaction does not
+    /// change it.
     pub last_offset_delta: i32,
-    /// The base of the records' timestamps in ms. With a delete horizon, this field contains the horizon.
+    /// The base of the records' timestamps in ms. With a delete horizon, this field contains the
+    /// horizon.
     pub base_timestamp: i64,
     /// The largest timestamp of a record in ms.
     pub max_timestamp: i64,
@@ -139,8 +143,8 @@ pub struct BatchHeader {
 }
 
 impl BatchHeader {
-    /// Parses the header at the start of `bytes`. The rest of the batch may be missing: compare [`BatchHeader::size`] with the number of
-    /// bytes.
+    /// Parses the header at the start of `bytes`. The rest of the batch may be missing: compare
+    /// [`BatchHeader::size`] with the number of bytes.
     pub fn parse(bytes: &[u8]) -> Result<Self, BatchError> {
         let mut at = 0;
         let base_offset = i64::from_be_bytes(field(bytes, &mut at)?);
@@ -212,7 +216,8 @@ impl BatchHeader {
         self.attributes & CONTROL_BIT != 0
     }
 
-    /// Returns whether the base timestamp is the time from which compaction may remove tombstones (KIP-534).
+    /// Returns whether the base timestamp is the time from which compaction may remove tombstones
+    /// (KIP-534).
     pub fn has_delete_horizon(&self) -> bool {
         self.attributes & DELETE_HORIZON_BIT != 0
     }
@@ -248,7 +253,8 @@ pub fn verify_crc(bytes: &[u8]) -> Result<(), BatchError> {
     }
 }
 
-/// Sets the base offset and the leader epoch of the batch at the start of `bytes`. The checksum remains valid.
+/// Sets the base offset and the leader epoch of the batch at the start of `bytes`. The checksum
+/// remains valid.
 pub fn set_base_offset_and_epoch(
     bytes: &mut [u8],
     base_offset: i64,
@@ -260,7 +266,8 @@ pub fn set_base_offset_and_epoch(
     Ok(())
 }
 
-/// Sets the timestamp type and the largest timestamp (ms) of the batch at the start of `bytes`, and updates the checksum.
+/// Sets the timestamp type and the largest timestamp (ms) of the batch at the start of `bytes`, and
+/// updates the checksum.
 pub fn set_max_timestamp(
     bytes: &mut [u8],
     kind: TimestampType,
@@ -316,8 +323,8 @@ impl Batch {
         Ok(Records::new(self.header, data))
     }
 
-    /// Returns the batch with its records in another codec. `level` applies to gzip and Zstandard. The records are decompressed to at most
-    /// `limit` bytes.
+    /// Returns the batch with its records in another codec. `level` applies to gzip and Zstandard.
+    /// The records are decompressed to at most `limit` bytes.
     pub fn recompressed(
         &self,
         codec: Compression,
@@ -341,8 +348,9 @@ impl Batch {
         Ok(bytes)
     }
 
-    /// Checks the batch of a produce request: it must have at least one record, offsets from 0 without gaps, and records of the correct
-    /// length. The records are decompressed to at most `limit` bytes. Does not check the checksum.
+    /// Checks the batch of a produce request: it must have at least one record, offsets from 0
+    /// without gaps, and records of the correct length. The records are decompressed to at most
+    /// `limit` bytes. Does not check the checksum.
     pub fn validate(&self, limit: usize) -> Result<Validated, BatchError> {
         let BatchHeader { record_count: count, last_offset_delta, .. } = self.header;
         if count <= 0 || last_offset_delta != count - 1 {
@@ -352,7 +360,8 @@ impl Batch {
     }
 }
 
-/// Iterates over the batches in `bytes`. Ends after an error, because the next batch cannot be found.
+/// Iterates over the batches in `bytes`. Ends after an error, because the next batch cannot be
+/// found.
 pub fn batches(bytes: Bytes) -> Batches {
     Batches { rest: bytes }
 }

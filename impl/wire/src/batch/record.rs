@@ -70,7 +70,8 @@ impl Records {
         RecordIter { header: &self.header, index: 0, left, rest: Cursor(&self.data) }
     }
 
-    /// Returns `bytes`, which must be part of a record of this batch, as a slice that keeps the batch in memory.
+    /// Returns `bytes`, which must be part of a record of this batch, as a slice that keeps the
+    /// batch in memory.
     pub fn slice(&self, bytes: &[u8]) -> Bytes {
         self.data.slice_ref(bytes)
     }

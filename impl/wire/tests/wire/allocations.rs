@@ -28,7 +28,8 @@ unsafe impl GlobalAlloc for Counting {
     }
 }
 
-/// Returns the result of `run` and the number of bytes that this thread allocated in it, including freed ones.
+/// Returns the result of `run` and the number of bytes that this thread allocated in it, including
+/// freed ones.
 pub(crate) fn asked<T>(run: impl FnOnce() -> T) -> (T, usize) {
     let before = ASKED.get();
     let result = run();

@@ -7,8 +7,9 @@ use kraftig_wire::batch::{
 
 use crate::golden::hex;
 
-/// A batch of three records in each codec, written by `MemoryRecords` of Apache Kafka 4.2.0: base offset 5, producer id 77, producer epoch
-/// 3, base sequence 9, leader epoch 4, timestamps 1000, 1002 and 1001.
+/// A batch of three records in each codec, written by `MemoryRecords` of Apache Kafka 4.2.0: base
+/// offset 5, producer id 77, producer epoch 3, base sequence 9, leader epoch 4, timestamps 1000,
+/// 1002 and 1001.
 const KAFKA_BATCHES: [(Compression, &str); 5] = [
     (
         Compression::None,

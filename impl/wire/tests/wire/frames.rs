@@ -1,4 +1,5 @@
-//! Generates random messages from the schemas. This is a second encoder, which shares no code with ours.
+//! Generates random messages from the schemas. This is a second encoder, which shares no code with
+//! ours.
 
 use std::path::Path;
 
@@ -61,7 +62,8 @@ pub(crate) fn random(message: &Message, version: i16, rng: &mut Rng) -> Bytes {
     random_of(message, version, rng, &[])
 }
 
-/// The same, but all texts are from a list, and many numbers are small. With an empty list, texts and numbers are random.
+/// The same, but all texts are from a list, and many numbers are small. With an empty list, texts
+/// and numbers are random.
 pub(crate) fn random_of(message: &Message, version: i16, rng: &mut Rng, texts: &[&str]) -> Bytes {
     let mut out = BytesMut::new();
     let flexible = version >= message.flexible_since();

@@ -174,7 +174,8 @@ fn metadata_records_are_kafkas() {
 
 #[test]
 fn a_response_to_api_versions_of_any_version_has_header_0() {
-    // The response of Kafka 4.2.0 to an unsupported version: version 0, `UNSUPPORTED_VERSION`, and the supported versions.
+    // The response of Kafka 4.2.0 to an unsupported version: version 0, `UNSUPPORTED_VERSION`, and
+    // the supported versions.
     let response = ApiVersionsResponse {
         error_code: ErrorCode::UNSUPPORTED_VERSION.0,
         api_keys: vec![ApiVersion { api_key: 18, min_version: 0, max_version: 4 }],
@@ -196,7 +197,8 @@ fn request_headers_are_read_for_any_version() {
     );
     let frame = frame.unwrap().freeze();
     assert_eq!(frame, hex("00000015 0003 0001 00000007 0007 \"rdkafka\" ffffffff"));
-    // `ApiVersions` 99: the header is that of the flexible versions, and the body cannot be decoded.
+    // `ApiVersions` 99: the header is that of the flexible versions, and the body cannot be
+    // decoded.
     let mut r = kraftig_wire::Reader::new(hex("0012 0063 00000007 0001 \"a\" 00 05"));
     let header = decode_request_header(&mut r).unwrap();
     assert_eq!((header.request_api_version, header.client_id.as_deref()), (99, Some("a")));

@@ -1,6 +1,8 @@
-//! Tests golden files from Kafka: our codec must decode the same values and encode them to the same bytes.
+//! Tests golden files from Kafka: our codec must decode the same values and encode them to the same
+//! bytes.
 //!
-//! `tests/kafka/golden/generate.py` writes the files with Kafka's own classes, and checks them with these.
+//! `tests/kafka/golden/generate.py` writes the files with Kafka's own classes, and checks them with
+//! these.
 
 use std::path::Path;
 
@@ -43,7 +45,8 @@ fn block(text: &str) -> Golden {
     }
 }
 
-/// Decodes a message and returns it as text, or `None` if its name differs. Checks that it is encoded to the same bytes.
+/// Decodes a message and returns it as text, or `None` if its name differs. Checks that it is
+/// encoded to the same bytes.
 fn read<M: Message + std::fmt::Debug>(golden: &Golden) -> Option<String> {
     (golden.name == M::NAME).then(|| {
         let Golden { name, version, bytes, .. } = golden;
@@ -238,7 +241,8 @@ mod debug {
         }
     }
 
-    /// The suffix that Kafka appends to the name of a field with records, of which it prints only the length.
+    /// The suffix that Kafka appends to the name of a field with records, of which it prints only
+    /// the length.
     const LENGTH: &str = "SizeInBytes";
 
     /// Finds the differences between Kafka's values and ours.

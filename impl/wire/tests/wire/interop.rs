@@ -1,4 +1,5 @@
-//! Tests our codec with random messages, and compares it with Kafka. `impl/wire/interop` compares the same messages with other libraries.
+//! Tests our codec with random messages, and compares it with Kafka. `impl/wire/interop` compares
+//! the same messages with other libraries.
 
 use std::io::Write as _;
 use std::path::Path;

@@ -1,4 +1,5 @@
-//! Tests bytes that are invalid in one way each. Each must cause an error, and must not allocate more memory than its size justifies.
+//! Tests bytes that are invalid in one way each. Each must cause an error, and must not allocate
+//! more memory than its size justifies.
 
 use std::fmt::Debug;
 
@@ -17,7 +18,8 @@ use crate::allocations::asked;
 use crate::batches::{body, raw};
 use crate::golden::hex;
 
-/// Maximum allocation in bytes for an invalid message: a first block of 1,024 elements, and the error.
+/// Maximum allocation in bytes for an invalid message: a first block of 1,024 elements, and the
+/// error.
 const MESSAGE_LIMIT: usize = 256 << 10;
 /// Maximum allocation in bytes for an invalid batch: the tables and windows of a decoder.
 const BATCH_LIMIT: usize = 16 << 20;
@@ -71,7 +73,8 @@ fn lengths_that_cannot_be() {
     assert_eq!(wrong::<Metadata>(1, &many), at(Length(0x0393_8700), "Topics"));
 }
 
-/// Elements can be much larger in memory than in their encoding, so a message has at most a million of them.
+/// Elements can be much larger in memory than in their encoding, so a message has at most a million
+/// of them.
 #[test]
 fn more_elements_than_any_message_has() {
     let produce = |topics: u32| {

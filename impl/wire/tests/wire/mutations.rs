@@ -1,4 +1,5 @@
-//! Tests valid bytes with random changes: they must not cause a panic or allocate more memory than their size justifies.
+//! Tests valid bytes with random changes: they must not cause a panic or allocate more memory than
+//! their size justifies.
 
 use bytes::{Bytes, BytesMut};
 use kraftig_wire::batch::batches;
@@ -10,7 +11,8 @@ use crate::batches::{body, raw};
 use crate::dispatch::decode_encode;
 use crate::frames::{Rng, messages, random};
 
-/// A change at a position, given in 1/65,536 of the length: sets a byte, or truncates the bytes there.
+/// A change at a position, given in 1/65,536 of the length: sets a byte, or truncates the bytes
+/// there.
 type Change = (u16, Option<u8>);
 
 fn change(bytes: &[u8], changes: &[Change]) -> Bytes {
@@ -44,7 +46,8 @@ proptest! {
             let bytes = change(&random(message, version, &mut Rng(seed)), &changes);
             let size = bytes.len();
             let (_, asked) = asked(|| decode_encode(message, bytes, version));
-            // A string of one byte becomes a slice of 32 bytes, and a vector doubles its capacity when it grows.
+            // A string of one byte becomes a slice of 32 bytes, and a vector doubles its capacity
+            // when it grows.
             assert!(asked <= (64 << 10) + 512 * size, "{} v{version} asked for {asked} bytes", message.name());
         });
     }

@@ -7,7 +7,8 @@ use super::*;
 use crate::partition::IsrMember;
 
 impl Controller {
-    /// Returns the request of the leader of `t`'s first partition, with the registered broker epochs.
+    /// Returns the request of the leader of `t`'s first partition, with the registered broker
+    /// epochs.
     fn isr_change(&self, isr: &[i32]) -> IsrChange {
         let partition = self.partition("t", 0);
         let epoch = |id: &i32| self.image().brokers.get(&NodeId(*id)).map_or(-1, |it| it.epoch);
@@ -49,7 +50,8 @@ fn replicas_leave_and_join() {
     let altered = controller.alter_isr(1, controller.isr_change(&[1, 3, 2])).unwrap();
     assert_eq!((&altered.isr, altered.partition_epoch), (&ids(&[1, 3, 2]), 2));
 
-    // An identical ISR writes nothing. A different order is a change, with which a leader increases the partition epoch.
+    // An identical ISR writes nothing. A different order is a change, with which a leader increases
+    // the partition epoch.
     let same = controller.alter_isr(1, controller.isr_change(&[1, 3, 2])).unwrap();
     assert_eq!(same.partition_epoch, 2);
     let altered = controller.alter_isr(1, controller.isr_change(&[1, 2, 3])).unwrap();

@@ -1,4 +1,5 @@
-//! Registration, fencing, failure and shutdown of brokers. Error codes and messages are those of Kafka 4.2.0.
+//! Registration, fencing, failure and shutdown of brokers. Error codes and messages are those of
+//! Kafka 4.2.0.
 
 use super::*;
 
@@ -110,7 +111,8 @@ fn invalid_registrations() {
     );
 }
 
-/// Returns a controller with three brokers, and a topic with a replica on each of them and a `min.insync.replicas` of 2.
+/// Returns a controller with three brokers, and a topic with a replica on each of them and a
+/// `min.insync.replicas` of 2.
 fn three() -> Controller {
     let mut controller = Controller::active();
     for broker in 1..=3 {
@@ -148,7 +150,8 @@ fn controlled_shutdown_waits_for_other_brokers() {
     assert_eq!((reply.is_fenced, reply.should_shut_down), (true, true));
     assert!(controller.unfence(1).is_fenced, "it has to register again");
 
-    // The next process can register immediately. It stays fenced until it has replayed its own registration.
+    // The next process can register immediately. It stays fenced until it has replayed its own
+    // registration.
     let epoch = controller.beat(1).broker_epoch;
     controller.now_ms += SESSION_MS + 1;
     while controller.expire().is_some() {}
@@ -187,7 +190,8 @@ fn eligible_replicas_become_leaders() {
         (None, &ids(&[]), &ids(&[2, 3]))
     );
     assert_eq!(partition.last_known_elr, ids(&[3]));
-    // Broker 1 left when two other replicas were in sync, so it lacks the records acknowledged since then.
+    // Broker 1 left when two other replicas were in sync, so it lacks the records acknowledged
+    // since then.
     controller.unfence(1);
     assert_eq!(controller.partition("t", 0).leader, None);
     controller.unfence(2);
@@ -197,7 +201,8 @@ fn eligible_replicas_become_leaders() {
         (Some(NodeId(2)), &ids(&[2]), &ids(&[3]))
     );
     assert!(!partition.recovering && partition.last_known_elr.is_empty());
-    // Broker 3 registers without a clean shutdown, so it may have lost records that were not flushed.
+    // Broker 3 registers without a clean shutdown, so it may have lost records that were not
+    // flushed.
     controller.now_ms += SESSION_MS + 1;
     while controller.expire().is_some() {}
     controller.register(3, None);

@@ -5,7 +5,8 @@ use super::*;
 const A: DirectoryId = DirectoryId(Uuid(600_u128.to_be_bytes()));
 const B: DirectoryId = DirectoryId(Uuid(601_u128.to_be_bytes()));
 
-/// Returns a controller with an active broker that has two log directories, and the topic `t` with two partitions.
+/// Returns a controller with an active broker that has two log directories, and the topic `t` with
+/// two partitions.
 fn with_two_directories() -> Controller {
     let mut controller = Controller::active();
     register(&mut controller, None, &[A, B]);
@@ -90,7 +91,8 @@ fn stop(controller: &mut Controller) {
     }
 }
 
-/// The replica on the new disk is empty, and the other replica would truncate its records to follow it.
+/// The replica on the new disk is empty, and the other replica would truncate its records to follow
+/// it.
 #[test]
 fn last_known_leader_needs_its_directory() {
     for (log_dirs, now, leader) in [(&[A, B][..], A, Some(NodeId(1))), (&[B], B, None)] {

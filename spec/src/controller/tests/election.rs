@@ -58,7 +58,8 @@ fn replica_leaves_isr() {
             RULES,
             PartitionChange { isr: Some(ids(&[1, 2])), ..PartitionChange::default() },
         ),
-        // The ISR is smaller than the minimum, so a replica that leaves it still has all acknowledged records.
+        // The ISR is smaller than the minimum, so a replica that leaves it still has all
+        // acknowledged records.
         (
             &small,
             1,

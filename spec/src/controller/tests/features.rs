@@ -97,7 +97,8 @@ fn a_cluster_of_3_9_gets_all_of_4_2() {
         level("streams.version", 1),
     ];
     assert_eq!(controller.last(8), expected);
-    // As in Kafka, unchanged levels are written again. The configuration of all brokers stays the same.
+    // As in Kafka, unchanged levels are written again. The configuration of all brokers stays the
+    // same.
     let again = ChangeFeatures { kraft_version: 1, ..request(&all[1..5]) };
     assert_eq!(controller.change(&again), Ok(None));
     assert_eq!(controller.last(3), &expected[3..6]);
@@ -378,8 +379,8 @@ fn stale_elr_is_ignored_with_isr() {
     assert_eq!(controller.roles(), (Some(NodeId(1)), ids(&[1]), ids(&[])));
 }
 
-/// The last in-sync replica becomes the leader again, although it may have lost records, even if ELRs are enabled or disabled
-/// before it returns.
+/// The last in-sync replica becomes the leader again, although it may have lost records, even if
+/// ELRs are enabled or disabled before it returns.
 #[test]
 fn last_leader_returns_after_elr_change() {
     for elrs in [true, false] {
@@ -429,7 +430,8 @@ fn enabling_elrs_clears_stale_ones() {
 fn elr_without_isr_survives_min_isr_change() {
     let name = "min.insync.replicas";
     for resource in [ConfigResource::topic("t"), ConfigResource::all_brokers()] {
-        // The last in-sync replica returns with all records, or without those that were not flushed.
+        // The last in-sync replica returns with all records, or without those that were not
+        // flushed.
         for (replicas, is_killed) in [(&[1, 2][..], false), (&[1], false), (&[1], true)] {
             let mut controller = at(29);
             controller.register(2, None);

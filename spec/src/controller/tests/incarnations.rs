@@ -28,7 +28,8 @@ fn successor_waits_for_live_predecessor() {
     let epoch = controller.outcome(&next).unwrap();
     assert_eq!(controller.partition("t", 0).isr, ids(&[2]));
 
-    // The registration starts a session of its own, and a heartbeat shows that the process is alive.
+    // The registration starts a session of its own, and a heartbeat shows that the process is
+    // alive.
     let third = controller.registration(1, None);
     assert_eq!(controller.outcome(&third), DUPLICATE);
     controller.ended(1);

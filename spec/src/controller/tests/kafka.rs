@@ -1,10 +1,12 @@
-//! Compares the records of a scenario with those that Kafka 4.2.0 wrote, as printed by `kafka-dump-log`.
+//! Compares the records of a scenario with those that Kafka 4.2.0 wrote, as printed by
+//! `kafka-dump-log`.
 
 use super::dump::dump;
 use super::record::PartitionChange;
 use super::*;
 
-/// The records of a single node, without control records and no-ops. Ids and epochs are numbered in order of appearance.
+/// The records of a single node, without control records and no-ops. Ids and epochs are numbered in
+/// order of appearance.
 const ONE_NODE: &str = include_str!("kafka-4.2.0.txt");
 
 /// The records of three brokers with a separate controller, starting from the first registration.
@@ -13,8 +15,8 @@ const THREE_BROKERS: &str = include_str!("kafka-4.2.0-three.txt");
 /// The final snapshot of the single node.
 const SNAPSHOT: &str = include_str!("kafka-4.2.0-snapshot.txt");
 
-/// The number of leader changes of each partition in a clean restart of the node. Kafka removes the leader and elects it again,
-/// while this controller keeps it.
+/// The number of leader changes of each partition in a clean restart of the node. Kafka removes the
+/// leader and elects it again, while this controller keeps it.
 const CHANGES_OF_RESTART: usize = 2;
 
 #[test]
@@ -39,7 +41,8 @@ fn single_node_snapshot() {
     assert_eq!(unordered(&named(&records)), unordered(&expected));
 }
 
-/// Returns the lines, and sorts those of each kind that Kafka reads from a hash table. The first line is of no such kind.
+/// Returns the lines, and sorts those of each kind that Kafka reads from a hash table. The first
+/// line is of no such kind.
 fn unordered(text: &str) -> Vec<&str> {
     let mut lines: Vec<&str> = text.lines().collect();
     let kind = |line: &&str| line.split(' ').next().unwrap_or_default().to_owned();
@@ -84,7 +87,8 @@ fn one_node() -> Controller {
     node.register(1, Some(epoch));
     node.unfence(1);
 
-    // Restart after `kill -9`: the new process has to wait until the session of the old one expires.
+    // Restart after `kill -9`: the new process has to wait until the session of the old one
+    // expires.
     node.activate();
     node.register_controller();
     let request = node.registration(1, None);

@@ -1,4 +1,5 @@
-//! A controller for tests. It replays each decision immediately, and checks the invariants of the image.
+//! A controller for tests. It replays each decision immediately, and checks the invariants of the
+//! image.
 
 mod acls;
 mod alter_partition;
@@ -114,7 +115,8 @@ impl Controller {
         self.take(decision);
     }
 
-    /// Returns the request of a new incarnation of a broker. `previous_epoch` is `None` after a crash.
+    /// Returns the request of a new incarnation of a broker. `previous_epoch` is `None` after a
+    /// crash.
     fn registration(&mut self, broker: i32, previous_epoch: Option<i64>) -> BrokerRegistration {
         BrokerRegistration {
             broker_id: NodeId(broker),

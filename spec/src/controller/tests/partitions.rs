@@ -1,5 +1,5 @@
-//! Addition of partitions, leader elections, reassignments, and removal of brokers. Error codes and messages are those of Kafka
-//! 4.2.0.
+//! Addition of partitions, leader elections, reassignments, and removal of brokers. Error codes and
+//! messages are those of Kafka 4.2.0.
 
 use super::record::PartitionChange;
 use super::*;
@@ -109,7 +109,8 @@ fn partitions_are_not_added() {
         InvalidPartitions, InvalidReplicaAssignment, InvalidReplicationFactor, PolicyViolation,
     };
     let mut controller = placed(&[&[1, 2], &[2, 3]]);
-    // The number of partitions is validated before the assignments, and their number before their content.
+    // The number of partitions is validated before the assignments, and their number before their
+    // content.
     let cases: [Case<'_>; 11] = [
         (2, Some(&[&[9]]), InvalidPartitions, "Topic already has 2 partition(s)."),
         (

@@ -1,4 +1,5 @@
-//! Property tests: decisions preserve the invariants, and the replay of arbitrary records does not panic.
+//! Property tests: decisions preserve the invariants, and the replay of arbitrary records does not
+//! panic.
 
 use proptest::collection::vec;
 use proptest::option;

@@ -1,4 +1,5 @@
-//! Replay of unusual and invalid records. Kafka's nodes accept the same records with the same result.
+//! Replay of unusual and invalid records. Kafka's nodes accept the same records with the same
+//! result.
 
 use super::record::{Acl, DelegationToken, Partition, PartitionChange, ScramCredential};
 use super::*;

@@ -20,7 +20,8 @@ fn restored(image: &Image) -> Image {
     restored
 }
 
-/// Returns the image without the offsets that a snapshot does not contain: those of registrations and features.
+/// Returns the image without the offsets that a snapshot does not contain: those of registrations
+/// and features.
 fn without_offsets(image: &Image) -> Image {
     let mut image = image.clone();
     image.features_end = image.end;

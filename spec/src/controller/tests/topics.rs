@@ -276,7 +276,8 @@ fn retention_without_a_limit_has_no_unit() {
     }
 }
 
-/// The response of Kafka to `DescribeConfigs` for a topic: value, source, type and synonyms of each configuration.
+/// The response of Kafka to `DescribeConfigs` for a topic: value, source, type and synonyms of each
+/// configuration.
 #[test]
 fn topic_configs_are_described() {
     let mut controller = serving();
@@ -331,7 +332,8 @@ fn topic_configs_are_described() {
     let expected: Vec<&str> = include_str!("kafka-4.2.0-configs.txt").lines().collect();
     assert_eq!(lines, expected);
 
-    // A setting in hours applies, but is not listed until a dynamic default in milliseconds overrides it.
+    // A setting in hours applies, but is not listed until a dynamic default in milliseconds
+    // overrides it.
     let retention = |controller: &Controller| {
         let entries = topic_config::describe(controller.image(), &controller.settings, "a.b");
         entries.into_iter().find(|entry| entry.name == "retention.ms").unwrap()

@@ -32,7 +32,8 @@ impl SyncAnswer {
 }
 
 impl Classic {
-    /// Returns the current generation as a response to `JoinGroup`. Only the leader receives all members.
+    /// Returns the current generation as a response to `JoinGroup`. Only the leader receives all
+    /// members.
     pub(super) fn joined(&self, member: &MemberId) -> JoinAnswer {
         let protocol = self.protocol.as_deref().unwrap_or_default();
         let joined = |(id, member): (&MemberId, &Member)| JoinedMember {
@@ -67,7 +68,8 @@ impl ClassicStep<'_> {
         self.effects.push(Effect::Answer(caller, Answer::Sync(answer)));
     }
 
-    /// Completes a member's pending request with an error. Every request needs exactly one response, as its connection waits for it.
+    /// Completes a member's pending request with an error. Every request needs exactly one
+    /// response, as its connection waits for it.
     pub(super) fn refuse(&mut self, member: &MemberId, phase: Phase, error: Error) {
         match phase {
             Phase::Joins { caller, .. } => {

@@ -35,8 +35,9 @@ pub struct DescribedMember {
 }
 
 impl Group {
-    /// Returns the name of a classic group's state, and its protocol type. Committed offsets without members count as a classic group.
-    /// Returns `None` if the group does not exist or is of another kind.
+    /// Returns the name of a classic group's state, and its protocol type. Committed offsets
+    /// without members count as a classic group. Returns `None` if the group does not exist or is
+    /// of another kind.
     pub fn classic_state(&self) -> Option<(&'static str, Text)> {
         match &self.kind {
             Kind::Classic(classic) => {

@@ -8,11 +8,13 @@ use crate::group::record::{ClassicRecord, Record, Taken};
 use crate::group::state::{Config, Kind, MemberId};
 use crate::group::step::Step;
 
-/// Session timeout of a new member until its first generation. The client may not know its id yet and cannot send heartbeats. Without a
-/// timeout, a client that gives up and joins again would leave one member after the other behind (KAFKA-7610).
+/// Session timeout of a new member until its first generation. The client may not know its id yet
+/// and cannot send heartbeats. Without a timeout, a client that gives up and joins again would
+/// leave one member after the other behind (KAFKA-7610).
 const FIRST_JOIN_MS: i32 = 5 * 60 * 1000;
 
-/// Maximum number of pending member ids. A client that joins with an id beyond the limit has to join without one.
+/// Maximum number of pending member ids. A client that joins with an id beyond the limit has to
+/// join without one.
 const MAX_PENDING: usize = 10_000;
 
 impl Step<'_> {
@@ -99,8 +101,8 @@ impl ClassicStep<'_> {
         }
     }
 
-    /// Whether the group has fewer members than `group.max.size`. During a rebalance, only members that have joined count: if the limit
-    /// was lowered, the last ones to join are removed.
+    /// Whether the group has fewer members than `group.max.size`. During a rebalance, only members
+    /// that have joined count: if the limit was lowered, the last ones to join are removed.
     fn has_free_slot(&self, member: &MemberId) -> bool {
         let max = usize::try_from(self.context.config.group_max_size).unwrap_or_default();
         let known = self.group.members.get(member);
@@ -168,7 +170,8 @@ impl ClassicStep<'_> {
         let may_stay = match self.group.state {
             // The client retries because the response was lost.
             State::CompletingRebalance => !has_changed,
-            // A leader rejoins to start a rebalance when topics have changed, which only the members detect.
+            // A leader rejoins to start a rebalance when topics have changed, which only the
+            // members detect.
             State::Stable => !has_changed && !is_leader,
             State::Empty | State::PreparingRebalance(_) => false,
         };
@@ -218,21 +221,24 @@ impl ClassicStep<'_> {
             }
             return self.prepare_rebalance();
         }
-        // Without the record, the next coordinator would fence the member by its former id (KAFKA-10284).
+        // Without the record, the next coordinator would fence the member by its former id
+        // (KAFKA-10284).
         self.append();
         let mut answer = self.group.joined(&id);
         if join.can_skip_assignment {
             answer.skips_assignment = was_leader;
         } else if was_leader {
-            // Without KIP-814, a leader would assign. So the response names the former id as the leader.
+            // Without KIP-814, a leader would assign. So the response names the former id as the
+            // leader.
             answer.leader = replaced.clone();
             answer.members.clear();
         }
         self.answer_join(caller, answer);
     }
 
-    /// Whether the subscribed topics are unchanged. Kafka 4.2 does not check this, and new topics are read by no member (KAFKA-12759).
-    /// Comparing the whole metadata is too strict: Kafka Streams encodes it differently each time.
+    /// Whether the subscribed topics are unchanged. Kafka 4.2 does not check this, and new topics
+    /// are read by no member (KAFKA-12759). Comparing the whole metadata is too strict: Kafka
+    /// Streams encodes it differently each time.
     fn has_same_topics(&self, before: &[Protocol], after: &[Protocol]) -> bool {
         let topics = |protocols: &[Protocol]| {
             let protocol = protocols

@@ -1,8 +1,9 @@
 //! Classic groups: the leader assigns the partitions, and the coordinator manages the generations.
 //!
-//! A rebalance creates the next generation. All members join it (`PreparingRebalance`), the leader assigns the partitions
-//! (`CompletingRebalance`), and only then is the generation written to the log (`Stable`). So a new coordinator restores the last
-//! complete generation, and the members restart a rebalance in progress.
+//! A rebalance creates the next generation. All members join it (`PreparingRebalance`), the leader
+//! assigns the partitions (`CompletingRebalance`), and only then is the generation written to the
+//! log (`Stable`). So a new coordinator restores the last complete generation, and the members
+//! restart a rebalance in progress.
 
 mod answer;
 mod describe;
@@ -41,11 +42,13 @@ pub struct Classic {
     pub(super) protocol: Option<Text>,
     leader: Option<MemberId>,
     pub(super) members: BTreeMap<MemberId, Member>,
-    /// Member ids that the coordinator has assigned and whose clients have not joined yet (KIP-394).
+    /// Member ids that the coordinator has assigned and whose clients have not joined yet
+    /// (KIP-394).
     pending: BTreeSet<MemberId>,
 }
 
-/// The state of a group in its rebalance. Kafka's state `Dead` corresponds to a group that does not exist.
+/// The state of a group in its rebalance. Kafka's state `Dead` corresponds to a group that does not
+/// exist.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum State {
     /// The group has no members.
@@ -77,7 +80,8 @@ pub(super) struct Member {
     pub(super) rebalance_ms: i32,
     /// The protocols in order of preference. After a replay, only the selected one is known.
     pub(super) protocols: Vec<Protocol>,
-    /// The member's assignment, as the leader encoded it. During a rebalance, this is the previous one.
+    /// The member's assignment, as the leader encoded it. During a rebalance, this is the previous
+    /// one.
     pub(super) assignment: Bytes,
     pub(super) phase: Phase,
 }
@@ -113,7 +117,8 @@ impl Member {
 
 #[mutable]
 impl Classic {
-    /// Creates the group from the members of a consumer group. Returns `None` if they have no protocol in common.
+    /// Creates the group from the members of a consumer group. Returns `None` if they have no
+    /// protocol in common.
     pub(super) fn of_consumers(
         epoch: i32,
         now: i64,
@@ -153,7 +158,8 @@ impl Classic {
         self.members.len() > leave.members.len()
     }
 
-    /// Returns the time since when the group has had no members. Returns `None` if it has members, or the time is unknown.
+    /// Returns the time since when the group has had no members. Returns `None` if it has members,
+    /// or the time is unknown.
     pub(super) fn empty_since(&self) -> Option<i64> {
         (self.is_empty() && self.since >= 0).then_some(self.since)
     }
@@ -192,13 +198,15 @@ impl Classic {
             return Err(Error::IllegalGeneration);
         }
         if self.state == State::CompletingRebalance && !in_transaction {
-            // The member has joined the generation but has no assignment yet. The offsets belong to its previous one.
+            // The member has joined the generation but has no assignment yet. The offsets belong to
+            // its previous one.
             return Err(Error::RebalanceInProgress);
         }
         Ok(())
     }
 
-    /// Checks that the member exists, and that it is the current one with its `group.instance.id` (KIP-345).
+    /// Checks that the member exists, and that it is the current one with its `group.instance.id`
+    /// (KIP-345).
     fn check(&self, member: &MemberId, instance: Option<&Text>) -> Result<(), Error> {
         self.check_instance(member, instance, |instance| self.static_member(instance).is_some())
     }
@@ -241,8 +249,8 @@ impl Classic {
             && !self.known_to_all(protocols).is_empty()
     }
 
-    /// Like [`Self::supports`]. A member that still supports its former protocols is not compared with all others, as all members of a
-    /// large group rejoin at once.
+    /// Like [`Self::supports`]. A member that still supports its former protocols is not compared
+    /// with all others, as all members of a large group rejoin at once.
     fn supports_member(&self, id: &MemberId, protocol_type: &str, protocols: &[Protocol]) -> bool {
         let supports_former = self.members.get(id).is_some_and(|member| {
             let names: HashSet<&Text> = protocols.iter().map(|protocol| &protocol.name).collect();
@@ -256,7 +264,8 @@ impl Classic {
         known_to_all(protocols, self.members.values().map(|member| &member.protocols[..]))
     }
 
-    /// Selects the protocol with the most votes. Each member votes for its preferred one among those that all support.
+    /// Selects the protocol with the most votes. Each member votes for its preferred one among
+    /// those that all support.
     fn choose_protocol(&self) -> Option<Text> {
         let known = &self.members.values().next()?.protocols;
         let candidates: HashSet<&Text> = self.known_to_all(known).into_iter().collect();
@@ -330,7 +339,8 @@ impl Classic {
     }
 }
 
-/// Returns the protocols that all `others` support too. Each name is read once, as a request may contain a hundred thousand.
+/// Returns the protocols that all `others` support too. Each name is read once, as a request may
+/// contain a hundred thousand.
 pub(super) fn known_to_all<'a, 'b>(
     protocols: &'a [Protocol],
     others: impl Iterator<Item = &'b [Protocol]>,

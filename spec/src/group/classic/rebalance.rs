@@ -6,7 +6,8 @@ use super::{ClassicStep, FirstRebalance, Phase, State};
 use crate::group::event::{Error, Timer};
 use crate::group::state::MemberId;
 
-/// Minimum interval between two checks whether static members have rejoined, as their rebalance timeout may be 0.
+/// Minimum interval between two checks whether static members have rejoined, as their rebalance
+/// timeout may be 0.
 const MIN_WAIT_MS: i32 = 1000;
 
 #[mutable]
@@ -48,7 +49,8 @@ impl ClassicStep<'_> {
         self.set_timer(Timer::Join, delay_ms);
     }
 
-    /// Completes the join phase if all members have joined. A first rebalance always waits for its delay.
+    /// Completes the join phase if all members have joined. A first rebalance always waits for its
+    /// delay.
     pub(super) fn complete_join_if_all_joined(&mut self) {
         if self.group.state == State::PreparingRebalance(None) && self.group.all_joined() {
             self.complete_join();
@@ -70,7 +72,8 @@ impl ClassicStep<'_> {
         self.complete_join();
     }
 
-    /// Starts the next generation with the members that have joined and the static members that have not.
+    /// Starts the next generation with the members that have joined and the static members that
+    /// have not.
     fn complete_join(&mut self) {
         self.cancel_timer(Timer::Join);
         let is_late = |member: &super::Member| !member.has_joined() && member.instance.is_none();
@@ -88,7 +91,8 @@ impl ClassicStep<'_> {
             .map(|(id, _)| id.clone())
             .collect();
         if joined.is_empty() && !self.group.members.is_empty() {
-            // Only static members remain, and none has joined. The group waits for them until their sessions expire (KAFKA-8220).
+            // Only static members remain, and none has joined. The group waits for them until their
+            // sessions expire (KAFKA-8220).
             return self.set_timer(Timer::Join, self.group.rebalance_ms().max(MIN_WAIT_MS));
         }
         if !self.group.leader.as_ref().is_some_and(|leader| joined.contains(leader)) {
@@ -105,7 +109,8 @@ impl ClassicStep<'_> {
         for id in joined {
             let answer = self.group.joined(&id);
             let Some(member) = self.group.members.get_mut(&id) else { continue };
-            // Static members that have not joined need not send `SyncGroup`. Only their session timeout removes them (KAFKA-8220).
+            // Static members that have not joined need not send `SyncGroup`. Only their session
+            // timeout removes them (KAFKA-8220).
             let phase = std::mem::replace(&mut member.phase, Phase::MustSync);
             if let Phase::Joins { caller, .. } = phase {
                 self.answer_join(caller, answer);
@@ -115,7 +120,8 @@ impl ClassicStep<'_> {
         self.set_timer(Timer::Sync, self.group.rebalance_ms());
     }
 
-    /// Removes members that send heartbeats but never `SyncGroup`. They would block the group forever (KAFKA-12890).
+    /// Removes members that send heartbeats but never `SyncGroup`. They would block the group
+    /// forever (KAFKA-12890).
     pub(super) fn sync_timed_out(&mut self) {
         let members = self.group.members.iter();
         let late: Vec<MemberId> = members

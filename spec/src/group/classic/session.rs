@@ -21,7 +21,8 @@ impl Step<'_> {
         }
     }
 
-    /// Starts a classic group that was a consumer group. A rebalance is required so that a leader watches the topics for changes.
+    /// Starts a classic group that was a consumer group. A rebalance is required so that a leader
+    /// watches the topics for changes.
     pub(in crate::group) fn continue_as_classic(&mut self) {
         let Some(mut step) = self.classic() else { return };
         step.append();
@@ -31,7 +32,8 @@ impl Step<'_> {
         step.prepare_rebalance();
     }
 
-    /// Ends a classic group that becomes a consumer group. Members with pending requests have to rejoin.
+    /// Ends a classic group that becomes a consumer group. Members with pending requests have to
+    /// rejoin.
     pub(in crate::group) fn end_classic(&mut self) {
         let Some(mut step) = self.classic() else { return };
         step.cancel_timer(Timer::Join);
@@ -61,7 +63,8 @@ impl Step<'_> {
         self.answer(caller, Answer::Leave(LeaveAnswer { error: None, members }));
     }
 
-    /// Restarts the member's session timeout after a commit. Does nothing for other kinds of groups.
+    /// Restarts the member's session timeout after a commit. Does nothing for other kinds of
+    /// groups.
     pub(in crate::group) fn committed_by(&mut self, member: &MemberId) {
         if let Some(mut step) = self.classic() {
             step.restart_session(member);
@@ -150,7 +153,8 @@ impl ClassicStep<'_> {
         }
     }
 
-    /// Removes a member or a pending member id. Returns whether it was a member. The caller then has to start a rebalance.
+    /// Removes a member or a pending member id. Returns whether it was a member. The caller then
+    /// has to start a rebalance.
     pub(super) fn remove(&mut self, id: &MemberId, error: Error) -> bool {
         if self.group.pending.remove(id) {
             self.cancel_timer(Timer::Pending(id.clone()));
@@ -167,7 +171,8 @@ impl ClassicStep<'_> {
 
     fn session_timed_out(&mut self, id: &MemberId) {
         let Some(member) = self.group.members.get(id) else { return };
-        // A client with a pending request sends no heartbeats. Its session timeout restarts with the response.
+        // A client with a pending request sends no heartbeats. Its session timeout restarts with
+        // the response.
         if matches!(member.phase, Phase::Joins { is_new: false, .. } | Phase::Syncs(_)) {
             return;
         }

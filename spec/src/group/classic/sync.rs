@@ -68,7 +68,8 @@ impl ClassicStep<'_> {
         }
     }
 
-    /// Returns the generation's record with these assignments. Members without one get an empty assignment.
+    /// Returns the generation's record with these assignments. Members without one get an empty
+    /// assignment.
     fn generation_with(&self, assignments: Vec<(MemberId, Bytes)>) -> Record {
         let mut assignments: BTreeMap<_, _> = assignments.into_iter().collect();
         let mut generation = self.group.record();

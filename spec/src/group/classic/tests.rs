@@ -1,4 +1,5 @@
-//! The rules of the classic protocol as test scripts: the events of a group, each followed by its effects.
+//! The rules of the classic protocol as test scripts: the events of a group, each followed by its
+//! effects.
 
 mod kafka;
 
@@ -417,7 +418,8 @@ fn commits_require_the_current_generation() {
     const OUTSIDER: (&str, Option<&str>, i32) = ("", None, -1);
     let unknown = Err(Error::UnknownMemberId);
     let cases = [
-        // Events; the member, `group.instance.id` and generation of a commit; its result outside and inside of a transaction.
+        // Events; the member, `group.instance.id` and generation of a commit; its result outside
+        // and inside of a transaction.
         ("1 join new=b", OUTSIDER, Ok(()), Ok(())),
         ("1 join new=b", ("a", None, -1), Ok(()), Ok(())),
         ("1 join new=b", ("a", None, 0), unknown.clone(), unknown.clone()),

@@ -33,7 +33,8 @@ impl Consumer {
         }
     }
 
-    /// Whether a request may fetch the group's offsets. Clients that are not members send neither id nor epoch.
+    /// Whether a request may fetch the group's offsets. Clients that are not members send neither
+    /// id nor epoch.
     pub fn may_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), Error> {
         match member {
             None if epoch < 0 => Ok(()),

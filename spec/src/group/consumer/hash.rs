@@ -1,5 +1,5 @@
-//! The hash of a group's subscribed topics, which detects changes of topics. It equals Kafka's, so a group does not rebalance when its
-//! coordinator changes between Kafka and this node.
+//! The hash of a group's subscribed topics, which detects changes of topics. It equals Kafka's, so
+//! a group does not rebalance when its coordinator changes between Kafka and this node.
 
 use twox_hash::XxHash3_64;
 

@@ -1,4 +1,5 @@
-//! `ConsumerGroupHeartbeat`: members join, send heartbeats and leave. Requests are validated before anything changes.
+//! `ConsumerGroupHeartbeat`: members join, send heartbeats and leave. Requests are validated before
+//! anything changes.
 
 use kraftig_mutable::mutable;
 
@@ -110,8 +111,8 @@ impl Step<'_> {
         Ok(former)
     }
 
-    /// Updates a member's metadata, and begins a new epoch if the group needs a new assignment. Returns whether the member's subscription
-    /// has changed.
+    /// Updates a member's metadata, and begins a new epoch if the group needs a new assignment.
+    /// Returns whether the member's subscription has changed.
     pub(in crate::group) fn update_member(&mut self, id: &MemberId, about: MemberRecord) -> bool {
         let config = self.context.config;
         let consumer = self.consumer();
@@ -127,7 +128,8 @@ impl Step<'_> {
             };
             let assignor = consumer.assignor(config);
             self.append(Record::Member(id.clone(), Some(Box::new(about))));
-            // Otherwise members that return with another assignor would retain the assignment of the former one (KAFKA-20434).
+            // Otherwise members that return with another assignor would retain the assignment of
+            // the former one (KAFKA-20434).
             assignor_changed = self.consumer().assignor(config) != assignor;
         }
 
@@ -142,7 +144,8 @@ impl Step<'_> {
         self.search(last_search);
 
         let consumer = self.consumer();
-        // The matches of a new expression are still unknown. The result of their lookup begins a new epoch.
+        // The matches of a new expression are still unknown. The result of their lookup begins a
+        // new epoch.
         let regex_is_known = regex.is_none_or(|regex| consumer.regexes.contains_key(&regex));
         let is_required = consumer.epoch == 0
             || names_changed
@@ -154,7 +157,8 @@ impl Step<'_> {
         names_changed || regex_changed
     }
 
-    /// Moves a member one step towards its target assignment. Returns whether its partitions have changed.
+    /// Moves a member one step towards its target assignment. Returns whether its partitions have
+    /// changed.
     pub(in crate::group) fn reconcile(
         &mut self,
         id: &MemberId,
@@ -216,8 +220,9 @@ impl Consumer {
         id: &MemberId,
         owner: Option<(&MemberId, &Member)>,
     ) -> Result<Option<MemberId>, Error> {
-        // A static member may join again after a lost response or after it was fenced. Kafka 4.2 refuses it with
-        // `UNRELEASED_INSTANCE_ID`, which terminates a Java client (apache/kafka#23542).
+        // A static member may join again after a lost response or after it was fenced. Kafka 4.2
+        // refuses it with `UNRELEASED_INSTANCE_ID`, which terminates a Java client
+        // (apache/kafka#23542).
         if let Some(member) = self.members.get(id) {
             if member.about.instance == heartbeat.instance {
                 return Ok(None);
@@ -237,8 +242,8 @@ impl Consumer {
 
 #[mutable]
 impl Member {
-    /// Checks the member's epoch. The previous epoch is valid too if the member owns no partitions that it has lost since: the response
-    /// with the new epoch may have been lost.
+    /// Checks the member's epoch. The previous epoch is valid too if the member owns no partitions
+    /// that it has lost since: the response with the new epoch may have been lost.
     fn check_epoch(&self, heartbeat: &ConsumerHeartbeat) -> Result<(), Error> {
         let (epoch, known) = (heartbeat.epoch, self.current.epoch);
         let has_only_its_own = || {
@@ -294,7 +299,8 @@ fn updated_record(before: Option<&MemberRecord>, heartbeat: &ConsumerHeartbeat) 
 }
 
 impl ConsumerHeartbeat {
-    /// Validates the request without the group. Like Kafka's, the messages name the request's fields.
+    /// Validates the request without the group. Like Kafka's, the messages name the request's
+    /// fields.
     pub(in crate::group) fn check(&self, config: &Config) -> Result<(), Error> {
         let refuse = |message: &str| Err(Error::InvalidRequest(message.to_owned()));
         let is_blank = |text: &Text| text.chars().all(|c| c <= ' ');

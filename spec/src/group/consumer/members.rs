@@ -61,7 +61,8 @@ impl Step<'_> {
         self.set_timer(Timer::Session(id.clone()), ms);
     }
 
-    /// Removes members permanently and starts a rebalance: the next epoch assigns their partitions to the remaining members.
+    /// Removes members permanently and starts a rebalance: the next epoch assigns their partitions
+    /// to the remaining members.
     pub(in crate::group) fn remove_members(&mut self, ids: &[MemberId]) {
         let [first, ..] = ids else { return };
         if !self.takes_records {
@@ -86,7 +87,8 @@ impl Step<'_> {
             (consumer.epoch.saturating_add(1), consumer.hash_of(self.context.topics));
         self.append(Record::Epoch(Some((epoch, hash))));
         if self.consumer().members.is_empty() {
-            // Without members, no heartbeat creates the target assignment of this epoch (KAFKA-20442).
+            // Without members, no heartbeat creates the target assignment of this epoch
+            // (KAFKA-20442).
             self.append(Record::TargetEpoch(Some(epoch)));
         }
     }
@@ -103,7 +105,8 @@ impl Step<'_> {
         self.append(Record::Current(id.clone(), Some(current)));
     }
 
-    /// Marks a static member as temporarily absent. It retains its partitions, and its session timeout continues.
+    /// Marks a static member as temporarily absent. It retains its partitions, and its session
+    /// timeout continues.
     pub(super) fn leave_temporarily(&mut self, id: &MemberId) {
         let Some(member) = self.consumer().members.get(id) else { return };
         let mut current = member.current.clone();

@@ -1,7 +1,9 @@
-//! Consumer groups (KIP-848): the coordinator assigns the partitions, and each member adopts the assignment at its own pace.
+//! Consumer groups (KIP-848): the coordinator assigns the partitions, and each member adopts the
+//! assignment at its own pace.
 //!
-//! When members, subscriptions or topics change, the group begins a new epoch and computes a target assignment for it. Each member
-//! reaches it through its heartbeats: it first revokes partitions, and then receives those that other members have revoked.
+//! When members, subscriptions or topics change, the group begins a new epoch and computes a target
+//! assignment for it. Each member reaches it through its heartbeats: it first revokes partitions,
+//! and then receives those that other members have revoked.
 
 mod assignor;
 mod check;
@@ -36,7 +38,8 @@ pub struct Consumer {
     pub target_epoch: i32,
     /// The members.
     pub members: BTreeMap<MemberId, Member>,
-    /// Number of members that have subscribed to each topic by name. Counting them each time would be slow in a large group.
+    /// Number of members that have subscribed to each topic by name. Counting them each time would
+    /// be slow in a large group.
     pub(in crate::group) wanted: BTreeMap<Text, usize>,
     /// The target assignment of each member.
     pub targets: BTreeMap<MemberId, Partitions>,
@@ -62,7 +65,8 @@ pub struct Soft {
 /// A member of a consumer group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
-    /// The member's metadata. It is boxed because a map allocates space for several members at once.
+    /// The member's metadata. It is boxed because a map allocates space for several members at
+    /// once.
     pub about: Box<MemberRecord>,
     /// The member's current assignment.
     pub current: CurrentAssignment,

@@ -1,5 +1,6 @@
-//! The steps of a member towards its target assignment. It first revokes partitions and retains its epoch until that is done. Then it
-//! receives the partitions that are free, and the others with later heartbeats.
+//! The steps of a member towards its target assignment. It first revokes partitions and retains its
+//! epoch until that is done. Then it receives the partitions that are free, and the others with
+//! later heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,8 +13,8 @@ use crate::types::TopicId;
 
 #[mutable]
 impl Consumer {
-    /// Returns the member's next assignment, or `None` if it does not change. `owned` are the partitions that the member reports, if it
-    /// does.
+    /// Returns the member's next assignment, or `None` if it does not change. `owned` are the
+    /// partitions that the member reports, if it does.
     pub(super) fn next_assignment(
         &self,
         id: &MemberId,
@@ -77,7 +78,8 @@ impl Consumer {
         }
     }
 
-    /// Revokes partitions of topics that the member has unsubscribed from, without waiting for the next target assignment.
+    /// Revokes partitions of topics that the member has unsubscribed from, without waiting for the
+    /// next target assignment.
     fn without_unwanted(
         &self,
         member: &Member,
@@ -106,7 +108,8 @@ impl Consumer {
         !self.held_by_others(id, &without(target, &member.current.assigned)).is_empty()
     }
 
-    /// Returns those partitions that are assigned to another member, or that it has not revoked yet.
+    /// Returns those partitions that are assigned to another member, or that it has not revoked
+    /// yet.
     fn held_by_others(&self, id: &MemberId, partitions: &Partitions) -> Partitions {
         let mut held = Partitions::new();
         if partitions.is_empty() {
@@ -131,7 +134,8 @@ impl Consumer {
     }
 }
 
-/// Whether a member may still read some of the partitions. If it does not report its partitions, it may.
+/// Whether a member may still read some of the partitions. If it does not report its partitions, it
+/// may.
 fn still_owns(owned: Option<&Partitions>, partitions: &Partitions) -> bool {
     owned.is_none_or(|owned| !both(owned, partitions).is_empty())
 }

@@ -1,4 +1,5 @@
-//! Subscriptions by regular expression. The caller looks up the matching topics, for all expressions of a group at once.
+//! Subscriptions by regular expression. The caller looks up the matching topics, for all
+//! expressions of a group at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,7 +32,8 @@ impl Consumer {
 }
 
 impl Step<'_> {
-    /// Requests a lookup of matching topics if an expression is new, topics have been created since the last one, or it was too long ago.
+    /// Requests a lookup of matching topics if an expression is new, topics have been created since
+    /// the last one, or it was too long ago.
     pub(super) fn search(&mut self, last: Option<(i64, i64)>) {
         let consumer = self.consumer();
         let wanted = consumer.members.values().filter_map(Member::regex);

@@ -68,9 +68,9 @@ impl Consumer {
         spec
     }
 
-    /// Whether all members have the same subscription: the same names, or one regular expression and no names. Kafka 4.2 may use the
-    /// subscriptions from before a heartbeat. It then revokes all partitions of the other members when a member joins whose expression
-    /// has no matches yet.
+    /// Whether all members have the same subscription: the same names, or one regular expression
+    /// and no names. Kafka 4.2 may use the subscriptions from before a heartbeat. It then revokes
+    /// all partitions of the other members when a member joins whose expression has no matches yet.
     fn is_homogeneous(&self) -> bool {
         let mut members = self.members.values();
         let Some(first) = members.next() else { return true };

@@ -1,8 +1,9 @@
 //! The rules of consumer groups as test scripts.
 //!
-//! A line is an event followed by `->` and its response, or by `=>` and all effects. `a 1 owned=t:01` is a heartbeat of member `a` in
-//! epoch 1 that owns the partitions 0 and 1 of `t`. A response consists of the epoch, and the partitions if it contains them. At the end
-//! of each script, a replay of the records must restore the same group.
+//! A line is an event followed by `->` and its response, or by `=>` and all effects.
+//! `a 1 owned=t:01` is a heartbeat of member `a` in epoch 1 that owns the partitions 0 and 1 of
+//! `t`. A response consists of the epoch, and the partitions if it contains them. At the end of
+//! each script, a replay of the records must restore the same group.
 
 mod golden;
 mod group;

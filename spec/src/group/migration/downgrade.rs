@@ -10,7 +10,8 @@ use crate::group::state::{Kind, MemberId, MigrationPolicy};
 use crate::group::step::Step;
 
 impl Step<'_> {
-    /// Converts the group to a classic group if only these members use the consumer protocol, and removes them. Returns whether it did.
+    /// Converts the group to a classic group if only these members use the consumer protocol, and
+    /// removes them. Returns whether it did.
     pub(in crate::group) fn downgrade_without(&mut self, leaving: &[MemberId]) -> bool {
         let Some(classic) = self.downgraded(leaving) else { return false };
         for id in leaving {

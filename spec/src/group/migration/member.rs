@@ -1,5 +1,5 @@
-//! Classic members of a consumer group. They rejoin whenever partitions are to be revoked or assigned, and receive their assignment with
-//! `SyncGroup`.
+//! Classic members of a consumer group. They rejoin whenever partitions are to be revoked or
+//! assigned, and receive their assignment with `SyncGroup`.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -59,7 +59,8 @@ impl Step<'_> {
         self.answer(caller, Answer::Join(answer));
     }
 
-    /// Validates the join of a classic member. Returns the member that it replaces, and its subscription.
+    /// Validates the join of a classic member. Returns the member that it replaces, and its
+    /// subscription.
     fn admit_classic(
         &self,
         join: &Join,
@@ -137,7 +138,8 @@ impl Step<'_> {
         {
             return Err(Error::InconsistentGroupProtocol);
         }
-        // A member that has to revoke partitions receives those that it retains, and rejoins after the revocation.
+        // A member that has to revoke partitions receives those that it retains, and rejoins after
+        // the revocation.
         let current = &member.current;
         if consumer.epoch > current.epoch && current.state != MemberState::UnrevokedPartitions {
             return Err(Error::RebalanceInProgress);
@@ -195,7 +197,8 @@ impl Step<'_> {
         answers
     }
 
-    /// Requests a classic member to rejoin. Its rebalance timeout starts with the first such response.
+    /// Requests a classic member to rejoin. Its rebalance timeout starts with the first such
+    /// response.
     fn expect(&mut self, id: &MemberId) {
         let Some(ms) = self.consumer().members.get(id).map(|member| member.about.rebalance_ms)
         else {
@@ -214,7 +217,8 @@ impl Step<'_> {
 }
 
 impl Consumer {
-    /// Whether all classic members support one of these protocols. Otherwise the group could not become a classic group again.
+    /// Whether all classic members support one of these protocols. Otherwise the group could not
+    /// become a classic group again.
     fn knows_one_of(&self, protocols: &[Protocol]) -> bool {
         let classic = self.members.values().filter_map(|member| member.about.classic.as_ref());
         !known_to_all(protocols, classic.map(|(_, known)| &known[..])).is_empty()

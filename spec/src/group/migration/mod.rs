@@ -1,8 +1,9 @@
 //! Online migration of a group between the protocols (`group.consumer.migration.policy`).
 //!
-//! A KIP-848 consumer that joins a classic group converts it to a consumer group. The classic members remain: for them an epoch is a
-//! generation whose assignment the coordinator has already made. When the last member that uses the consumer protocol has left, the group
-//! becomes a classic group again.
+//! A KIP-848 consumer that joins a classic group converts it to a consumer group. The classic
+//! members remain: for them an epoch is a generation whose assignment the coordinator has already
+//! made. When the last member that uses the consumer protocol has left, the group becomes a classic
+//! group again.
 
 mod downgrade;
 mod member;

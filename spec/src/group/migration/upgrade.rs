@@ -11,8 +11,8 @@ use crate::group::state::{Context, Kind, MigrationPolicy};
 use crate::group::step::Step;
 
 impl Step<'_> {
-    /// Returns the consumer group that a classic group would become, to validate a request before anything changes. Returns `None` if the
-    /// group is not a classic group.
+    /// Returns the consumer group that a classic group would become, to validate a request before
+    /// anything changes. Returns `None` if the group is not a classic group.
     pub(in crate::group) fn upgraded(&self) -> Result<Option<Consumer>, Error> {
         let Kind::Classic(classic) = &self.group.kind else { return Ok(None) };
         if classic.is_empty() {
@@ -54,8 +54,9 @@ impl Step<'_> {
     }
 }
 
-/// Converts the members with their assignments. Returns `None` if the members do not use the embedded consumer protocol, the assignor's
-/// own data would be lost, or a partition is assigned twice.
+/// Converts the members with their assignments. Returns `None` if the members do not use the
+/// embedded consumer protocol, the assignor's own data would be lost, or a partition is assigned
+/// twice.
 fn to_consumer(group: &Classic, context: Context<'_>) -> Option<Consumer> {
     let epoch = group.generation;
     let mut consumer = Consumer { epoch, target_epoch: epoch, ..Consumer::default() };
@@ -77,7 +78,8 @@ fn to_consumer(group: &Classic, context: Context<'_>) -> Option<Consumer> {
             assigned,
             revoking: Partitions::new(),
         };
-        // No protocol is selected before the first generation. A consumer's subscription is the same in each of its protocols.
+        // No protocol is selected before the first generation. A consumer's subscription is the
+        // same in each of its protocols.
         let metadata = group
             .protocol
             .as_ref()

@@ -9,11 +9,11 @@ use crate::group::record::{Record, Taken};
 use crate::group::state::{Context, Group, Kind, Text};
 use crate::group::step::Step;
 
-/// Validates the offsets that a producer commits in its transaction (`TxnOffsetCommit`, KIP-447). Returns the response, and the records
-/// to write in that transaction.
+/// Validates the offsets that a producer commits in its transaction (`TxnOffsetCommit`, KIP-447).
+/// Returns the response, and the records to write in that transaction.
 ///
-/// The group does not change until they are written, as the producer may be fenced. Then [`super::replay_pending`] applies each record,
-/// and [`super::end_transaction`] the marker.
+/// The group does not change until they are written, as the producer may be fenced. Then
+/// [`super::replay_pending`] applies each record, and [`super::end_transaction`] the marker.
 pub fn commit_in_transaction(
     group: &Group,
     context: Context<'_>,
@@ -45,8 +45,8 @@ fn written(context: Context<'_>, commit: Commit) -> (CommitAnswer, Vec<Record>) 
     let expires = commit.retention_ms.map(|ms| context.now.saturating_add(ms));
     let mut answers = Vec::with_capacity(commit.offsets.len());
     let mut records = Vec::with_capacity(commit.offsets.len());
-    // If a partition is listed twice, its last offset counts. Most clients send a sorted list, which has no duplicates and needs no
-    // index.
+    // If a partition is listed twice, its last offset counts. Most clients send a sorted list,
+    // which has no duplicates and needs no index.
     let is_sorted = commit.offsets.is_sorted_by(|a, b| a.partition < b.partition);
     let mut known: HashMap<TopicPartition, usize> = HashMap::new();
     for offset in commit.offsets {
@@ -147,7 +147,8 @@ impl Step<'_> {
         }
     }
 
-    /// Returns the topics that members have subscribed to, or `None` if they are unknown and it may be any.
+    /// Returns the topics that members have subscribed to, or `None` if they are unknown and it may
+    /// be any.
     pub(super) fn read_topics(&self) -> Option<BTreeSet<Text>> {
         match &self.group.kind {
             Kind::Classic(classic) if !classic.is_empty() => classic.topics(self.context.embedded),

@@ -83,14 +83,16 @@ impl Step<'_> {
         }
     }
 
-    /// Deletes offsets that have expired and that no member needs, and then the group if it is empty.
+    /// Deletes offsets that have expired and that no member needs, and then the group if it is
+    /// empty.
     pub(in crate::group) fn expire(&mut self) {
         let empty_since = match &self.group.kind {
             // During a rebalance, the members' subscriptions are unknown.
             Kind::Classic(classic) if !classic.is_empty() && !classic.is_stable() => return,
             // Such a group exists until it is deleted by request.
             Kind::Other(other) if other.taken == Taken::Share => return,
-            // The retention time starts when the group loses its last member, however old the commit is.
+            // The retention time starts when the group loses its last member, however old the
+            // commit is.
             Kind::Classic(classic) if classic.had_members() => classic.empty_since(),
             Kind::None | Kind::Classic(_) | Kind::Consumer(_) | Kind::Other(_) => None,
         };

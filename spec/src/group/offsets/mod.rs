@@ -42,7 +42,8 @@ pub struct Committed {
 }
 
 impl Committed {
-    /// Whether the offset may belong to the topic with this id. If one of the ids is unknown, the name decides.
+    /// Whether the offset may belong to the topic with this id. If one of the ids is unknown, the
+    /// name decides.
     fn is_of(&self, id: TopicId) -> bool {
         self.topic_id == id || self.topic_id.0.is_zero() || id.0.is_zero()
     }
@@ -55,7 +56,8 @@ pub struct Unstable;
 /// The committed offsets of a group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Offsets {
-    /// Sorted by name. There are thousands of groups with a few topics each, for which a sorted list takes a fraction of a tree's memory.
+    /// Sorted by name. There are thousands of groups with a few topics each, for which a sorted
+    /// list takes a fraction of a tree's memory.
     topics: Vec<Topic>,
     /// The pending offsets of open transactions.
     open: Option<Box<Open>>,
@@ -82,8 +84,9 @@ impl Offsets {
         Some(&topic.partitions[at].1)
     }
 
-    /// Returns the committed offset of a partition of the topic with this `id`, not of another topic of the same name. With `stable`, an
-    /// offset that an open transaction may replace is an error.
+    /// Returns the committed offset of a partition of the topic with this `id`, not of another
+    /// topic of the same name. With `stable`, an offset that an open transaction may replace is an
+    /// error.
     pub fn fetch(
         &self,
         topic: &str,
@@ -133,7 +136,8 @@ impl Offsets {
         }
     }
 
-    /// Restores the previous committed offset of a partition, or its absence. Pending offsets of transactions do not change.
+    /// Restores the previous committed offset of a partition, or its absence. Pending offsets of
+    /// transactions do not change.
     pub fn restore(&mut self, at: &TopicPartition, committed: Option<&Committed>) {
         match committed {
             Some(committed) => self.set(at, committed.clone()),
@@ -163,8 +167,8 @@ impl Topic {
 }
 
 impl Group {
-    /// Changes the offsets. If a group without members loses its last offset, it becomes an empty classic group, as in Kafka, until it
-    /// expires or is deleted.
+    /// Changes the offsets. If a group without members loses its last offset, it becomes an empty
+    /// classic group, as in Kafka, until it expires or is deleted.
     fn change_offsets(&mut self, change: impl FnOnce(&mut Offsets)) {
         let existed = !self.is_gone();
         change(&mut self.offsets);
@@ -173,7 +177,8 @@ impl Group {
         }
     }
 
-    /// Whether a request may fetch the group's offsets: it names a member of the consumer protocol with its current epoch, or no member.
+    /// Whether a request may fetch the group's offsets: it names a member of the consumer protocol
+    /// with its current epoch, or no member.
     pub fn may_fetch(&self, member: Option<&str>, epoch: i32) -> Result<(), Error> {
         match &self.kind {
             Kind::Consumer(consumer) => consumer.may_fetch(member, epoch),
@@ -187,7 +192,8 @@ pub(super) fn replay(group: &mut Group, at: &TopicPartition, committed: Option<&
     group.change_offsets(|offsets| offsets.replay(at, committed));
 }
 
-/// Applies a record that was written in a transaction. An offset takes effect only with the transaction's marker.
+/// Applies a record that was written in a transaction. An offset takes effect only with the
+/// transaction's marker.
 pub fn replay_pending(group: &mut Group, producer_id: i64, record: &Record) {
     match record {
         Record::Offset(at, Some(committed)) => {
@@ -197,7 +203,8 @@ pub fn replay_pending(group: &mut Group, producer_id: i64, record: &Record) {
     }
 }
 
-/// Applies the marker of a producer's transaction. It does not change groups for which the producer has committed no offsets.
+/// Applies the marker of a producer's transaction. It does not change groups for which the producer
+/// has committed no offsets.
 pub fn end_transaction(group: &mut Group, producer_id: i64, committed: bool) {
     group.change_offsets(|offsets| {
         let mut ended = Vec::new();

@@ -378,7 +378,8 @@ fn offsets_are_deleted_with_their_topic() {
     node.commits(0, 5);
     node.commit(without_member(vec![committing("u", 0, 1)]));
     replay_pending(&mut node.group, 9, &Record::Offset(partition("t", 1), Some(committed(1))));
-    // The topic was recreated, and an offset committed, before the group is notified of the deletion.
+    // The topic was recreated, and an offset committed, before the group is notified of the
+    // deletion.
     node.commit(without_member(vec![Committing { topic_id: id(7), ..committing("t", 2, 3) }]));
     node.handle_event(Event::TopicDeleted { name: "t".into(), id: id(1) });
     assert_eq!(node.offsets(), "t2=3 u0=1");

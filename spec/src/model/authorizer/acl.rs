@@ -50,7 +50,8 @@ pub(super) fn acl(number: u8) -> Arc<Acl> {
     })
 }
 
-/// Describes an ACL, for example `ALLOW User:alice@* Read Topic a...` for topics that begin with `a`.
+/// Describes an ACL, for example `ALLOW User:alice@* Read Topic a...` for topics that begin with
+/// `a`.
 pub(super) fn text(acl: &Acl) -> String {
     let operation = OPERATIONS.into_iter().find(|it| *it as i8 == acl.operation);
     let is_topic = acl.resource_type == ResourceType::Topic as i8;
@@ -88,7 +89,8 @@ pub(super) struct Query {
     pub(super) name: &'static str,
 }
 
-/// Returns all queries, always in the same order. One group is enough to show that its ACLs are not those of topics.
+/// Returns all queries, always in the same order. One group is enough to show that its ACLs are not
+/// those of topics.
 pub(super) fn queries() -> impl Iterator<Item = Query> {
     let topics = TOPICS.map(|name| (ResourceType::Topic, name)).into_iter();
     let resources = topics.chain([(ResourceType::Group, "a")]);

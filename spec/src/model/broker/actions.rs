@@ -51,7 +51,8 @@ pub enum Action {
 }
 
 impl Action {
-    /// The number of faults: crashes, expired sessions, failed controllers, and messages that are lost or late.
+    /// The number of faults: crashes, expired sessions, failed controllers, and messages that are
+    /// lost or late.
     pub(in crate::model) fn faults(self) -> u8 {
         u8::from(matches!(
             self,
@@ -70,8 +71,8 @@ named_enum! {
     /// The result of a probe of a broker.
     #[derive(Hash)]
     pub enum Finding {
-        /// The broker's listener refuses connections after it has accepted one, and its connection to
-        /// the controller is closed.
+        /// The broker's listener refuses connections after it has accepted one, and its connection
+        /// to the controller is closed.
         Refused = "refuses connections",
         /// The broker's listener refuses connections, but its connection to the controller is open.
         RefusedWhileConnected = "refuses connections, and has one to the controller",
@@ -85,7 +86,8 @@ named_enum! {
         NeverAccepted = "runs, but its address has refused every probe",
         /// Like `Refused`, but the address has accepted its first probe only after this one began.
         AcceptedLater = "refused a probe before its listener was open",
-        /// Like `Refused`, but the address has accepted a probe only for the broker's former process.
+        /// Like `Refused`, but the address has accepted a probe only for the broker's former
+        /// process.
         FormerAccepted = "runs, but its address has accepted only for its former process",
         /// Like `Refused`, but another broker has the same address.
         SharedAddress = "runs, but an address that it shares with another broker refuses",
@@ -393,7 +395,8 @@ impl<'a> Successors<'a> {
         }
     }
 
-    /// Whether a replica outside the ISR may have fetched all records from a running leader under its current registration.
+    /// Whether a replica outside the ISR may have fetched all records from a running leader under
+    /// its current registration.
     fn has_caught_up(&self, id: u8) -> bool {
         let state = self.state;
         let runs = |id: u8| {
@@ -403,7 +406,8 @@ impl<'a> Successors<'a> {
         !partition.isr.contains(id) && runs(id) && partition.leader.is_some_and(runs)
     }
 
-    /// From now on, records are committed with this replica. Another machine with the same id lacks them.
+    /// From now on, records are committed with this replica. Another machine with the same id lacks
+    /// them.
     fn is_in_sync(&self, state: &mut State, id: u8) {
         let in_sync = state.registered(id).map(|broker| broker.process.machine);
         for at in 0..self.bounds.machines() {
@@ -470,7 +474,8 @@ const OF_REPLICAS: Violations = Property::EligibleLacksNothing.bit();
 
 // The lifecycle as a component of the cluster model.
 impl BrokerLifecycle {
-    /// Returns all possible steps, and their changes of the partition's metadata. The replicas decide which brokers join the ISR.
+    /// Returns all possible steps, and their changes of the partition's metadata. The replicas
+    /// decide which brokers join the ISR.
     pub(in crate::model) fn steps(
         &self,
         state: &State,

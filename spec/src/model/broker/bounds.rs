@@ -51,7 +51,8 @@ switches! { u8;
     Late = "late",
     /// Brokers can be unregistered.
     Unregister = "unregister",
-    /// A long form: the end of a process, the start of the next one and its registration are three steps.
+    /// A long form: the end of a process, the start of the next one and its registration are three
+    /// steps.
     Restarts = "restarts",
     /// A long form: replaying the metadata is a step of its own.
     Replays = "replays",

@@ -1,6 +1,7 @@
 //! The controller's decisions on broker requests, computed by [`crate::controller`] and cached.
 //!
-//! A decision needs a whole metadata image with offsets; the model's state contains only whether certain offsets have been replayed.
+//! A decision needs a whole metadata image with offsets; the model's state contains only whether
+//! certain offsets have been replayed.
 
 use std::sync::Arc;
 
@@ -22,7 +23,8 @@ use crate::types::{Epoch as LeaderEpoch, NodeId, Offset, Uuid};
 /// An event that the controller decides on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Input {
-    /// A process registers. `silence`: the time since the last contact with the process that it replaces.
+    /// A process registers. `silence`: the time since the last contact with the process that it
+    /// replaces.
     Register { process: Process, found: Epoch, silence: Silence },
     /// A heartbeat from the current registration or a former one.
     Heartbeat { broker: u8, is_present: bool, replayed: Replayed, stops: bool },
@@ -69,7 +71,8 @@ pub(super) struct Outcome {
 pub(in crate::model) struct Change {
     /// The number of new leader epochs.
     pub(in crate::model) leader_epochs: u8,
-    /// Whether the decision writes a record, which increases the partition epoch even if nothing else changes.
+    /// Whether the decision writes a record, which increases the partition epoch even if nothing
+    /// else changes.
     pub(in crate::model) is_recorded: bool,
 }
 
@@ -85,10 +88,12 @@ pub(super) struct Controller {
 /// The broker epochs of the current registration and a former one.
 pub(super) const PRESENT: i64 = 50;
 pub(super) const FORMER: i64 = 40;
-/// The offset of each registration, and the offset of the batch that moved the leaderships of a stopping broker.
+/// The offset of each registration, and the offset of the batch that moved the leaderships of a
+/// stopping broker.
 const REGISTERED: Offset = Offset(10);
 const MOVED: Offset = Offset(20);
-/// The end of the log. No broker has replayed records at this offset, as the log grows continuously.
+/// The end of the log. No broker has replayed records at this offset, as the log grows
+/// continuously.
 const NEXT: Offset = Offset(100);
 const PARTITION_EPOCH: i32 = 1;
 const TIMEOUT_MS: i64 = 50;
@@ -99,7 +104,8 @@ impl Controller {
         Self { bounds, settings: metadata::settings(), known: Memo::default() }
     }
 
-    /// Returns all possible outcomes. They differ in the order of replicas, as the controller elects the first eligible one.
+    /// Returns all possible outcomes. They differ in the order of replicas, as the controller
+    /// elects the first eligible one.
     pub(super) fn outcomes(&self, state: Known, input: Input) -> Outcomes {
         self.known.get_or_insert((state, input), || self.decide_all(state, input).into())
     }
@@ -298,7 +304,8 @@ fn sessions(state: Known, input: Input) -> Sessions {
     };
     let is_silent = |id: u8| match input {
         Input::Expire(broker) => broker == id,
-        // This can apply to all brokers: registration checks only the session of the broker with the same id.
+        // This can apply to all brokers: registration checks only the session of the broker with
+        // the same id.
         Input::Register { silence, .. } => silence == Silence::Over,
         _ => false,
     };

@@ -10,7 +10,8 @@ use {
 };
 
 properties! {
-    /// A property of a state or of a step. A broker is *online* if it is registered, unfenced, and not in controlled shutdown.
+    /// A property of a state or of a step. A broker is *online* if it is registered, unfenced, and
+    /// not in controlled shutdown.
     pub enum Property: u8;
 
     checks {
@@ -139,8 +140,8 @@ impl Decision<'_> {
     }
 }
 
-/// Whether all other online brokers have replayed that a broker leads no partitions. If the state does not contain what they have
-/// replayed, their last heartbeats count.
+/// Whether all other online brokers have replayed that a broker leads no partitions. If the state
+/// does not contain what they have replayed, their last heartbeats count.
 #[cfg(feature = "model")]
 fn is_seen(state: &State, by: u8, bounds: Bounds) -> bool {
     let tracks_replays = bounds.has(Switch::Replays);

@@ -12,7 +12,8 @@ pub type LiveBroker = LivenessModel<BrokerLifecycle>;
 
 liveness_properties! {
     for LiveBroker;
-    /// Every process eventually serves, unless its registration was replaced or removed, or another process has its id.
+    /// Every process eventually serves, unless its registration was replaced or removed, or another
+    /// process has its id.
     BrokersServe: EventuallyAlways(|model, state| {
         let bounds = model.bounds();
         !state.faults_stopped || (0..bounds.machines()).all(|at| serves(bounds, state, at))
@@ -55,7 +56,8 @@ impl Liveness for BrokerLifecycle {
     ];
 
     fn with_end_of_faults(bounds: Bounds) -> Bounds {
-        // The properties concern running processes, so that the state has to contain whether a process runs.
+        // The properties concern running processes, so that the state has to contain whether a
+        // process runs.
         let with = Switches::of(&[Switch::Heals, Switch::Restarts, Switch::Replays]);
         Bounds { with: bounds.with.and(with), ..bounds }
     }

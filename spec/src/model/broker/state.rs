@@ -1,4 +1,5 @@
-//! The state of the broker model: the controller's state, the machines with their processes, and a delayed request.
+//! The state of the broker model: the controller's state, the machines with their processes, and a
+//! delayed request.
 
 use super::bounds::Bounds;
 use super::invariants::Violations;
@@ -71,8 +72,8 @@ pub(super) struct Session {
     pub(super) waits: bool,
 }
 
-/// The metadata that a broker has replayed. Its own bit: its registration. The bit of another broker: that this one, which wants to
-/// stop, leads no partitions.
+/// The metadata that a broker has replayed. Its own bit: its registration. The bit of another
+/// broker: that this one, which wants to stop, leads no partitions.
 pub(super) type Replayed = Set;
 
 /// A broker epoch that a process or a request contains.
@@ -95,8 +96,8 @@ pub(super) struct Machine {
     pub(super) run: u8,
     /// The broker epoch that the process knows.
     pub(super) epoch: Epoch,
-    /// The epoch stored by the last process that stopped cleanly. The next process reads it. A process that stops before it is
-    /// registered leaves it unchanged.
+    /// The epoch stored by the last process that stopped cleanly. The next process reads it. A
+    /// process that stops before it is registered leaves it unchanged.
     pub(super) found: Epoch,
     pub(super) replayed: Replayed,
     /// Whether the replica lacks records that the broker had when it was in sync.

@@ -27,8 +27,9 @@ pub(super) fn canonical(state: &State, bounds: Bounds) -> State {
 }
 
 impl State {
-    /// Reduces the state to what every form has to reach: the registrations, the partition, and the stage of each process. `None`: a
-    /// registered process has ended or does not know of its registration, which is not a state of the short form.
+    /// Reduces the state to what every form has to reach: the registrations, the partition, and the
+    /// stage of each process. `None`: a registered process has ended or does not know of its
+    /// registration, which is not a state of the short form.
     #[must_use]
     pub fn node_state(&self, bounds: Bounds) -> Option<Self> {
         let knows = |at: u8| self.machine(at).epoch == Epoch::Present;
@@ -162,9 +163,10 @@ pub(super) fn settled(mut state: State, bounds: Bounds) -> State {
     state
 }
 
-/// Removes what the short form does not distinguish. A process that has ended is equivalent to one that stays silent until the next one
-/// registers. A process that does not know of its registration registers again, and requests of any other process change nothing. A
-/// fenced broker may as well have been fenced for its silence, and a serving one may stop at any time.
+/// Removes what the short form does not distinguish. A process that has ended is equivalent to one
+/// that stays silent until the next one registers. A process that does not know of its registration
+/// registers again, and requests of any other process change nothing. A fenced broker may as well
+/// have been fenced for its silence, and a serving one may stop at any time.
 fn forget_what_ends(state: &mut State, brokers: u8) {
     let partition = state.known.partition;
     for at in 0..MACHINES as u8 {
@@ -172,7 +174,8 @@ fn forget_what_ends(state: &mut State, brokers: u8) {
         let stops = state.registered(id).is_some_and(|broker| broker.stops && !broker.is_fenced);
         let stage = if stops { Stage::Leaving } else { Stage::Serving };
         let runs = state.runs(id) == Some(at);
-        // A replica gets all records before it joins the ISR, so that missing ones matter only for present candidates.
+        // A replica gets all records before it joins the ISR, so that missing ones matter only for
+        // present candidates.
         let is_eligible = partition.isr.with(partition.elr).contains(id);
         let machine = state.machine_mut(at);
         machine.lacks &= is_eligible;
@@ -186,8 +189,8 @@ fn forget_what_ends(state: &mut State, brokers: u8) {
     }
 }
 
-/// Numbers the runs of processes. Only equality matters between the running process, the registered one, and the sender of a delayed
-/// registration.
+/// Numbers the runs of processes. Only equality matters between the running process, the registered
+/// one, and the sender of a delayed registration.
 fn number_runs(state: &mut State) {
     const RUNS: u8 = 1;
     const REGISTERED: u8 = 2;

@@ -12,7 +12,8 @@ pub struct Bounds {
     pub length: u8,
     /// The records that restarts may lose.
     pub faults: partition::Faults,
-    /// Maximum number of leader epochs. `None`: unbounded, and only the order of epochs is part of the state.
+    /// Maximum number of leader epochs. `None`: unbounded, and only the order of epochs is part of
+    /// the state.
     pub epochs: Option<u8>,
     /// Optional kinds of actions and variants of the model.
     pub with: Switches,

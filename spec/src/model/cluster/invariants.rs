@@ -17,8 +17,8 @@ pub enum Property {
     Replica(Replica),
     /// A broker is online only after its replica acts on the broker's registration.
     OnlineReplicaActs,
-    /// When a broker receives permission to stop, no replica of an online broker follows it, if the same controller moved its
-    /// leadership.
+    /// When a broker receives permission to stop, no replica of an online broker follows it, if the
+    /// same controller moved its leadership.
     StoppedHasNoFollowers,
 }
 

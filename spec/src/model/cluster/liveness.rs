@@ -13,8 +13,8 @@ pub type LiveCluster = LivenessModel<Cluster>;
 
 liveness_properties! {
     for LiveCluster;
-    /// Once no faults occur and no broker wants to stop, all brokers are eventually online, all replicas are in sync, and all records in
-    /// their logs are committed.
+    /// Once no faults occur and no broker wants to stop, all brokers are eventually online, all
+    /// replicas are in sync, and all records in their logs are committed.
     Heals: EventuallyAlways(|model, state| {
         let Bounds { brokers, .. } = model.bounds();
         let all_are_online = state.lifecycle.online() == Set::first(brokers);
@@ -38,7 +38,8 @@ impl Liveness for Cluster {
             Action::Life(Life::Replay(_)) => 1,
             Action::Life(Life::Ask { .. }) => 1 << 3,
             Action::Life(_) => 0,
-            // Here replicas do not replay metadata by themselves. Their own actions are fetches and `AlterPartition` requests.
+            // Here replicas do not replay metadata by themselves. Their own actions are fetches and
+            // `AlterPartition` requests.
             Action::Replica(action) => Replicas::fairness_of(action),
         }
     }

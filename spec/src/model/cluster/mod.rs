@@ -1,10 +1,13 @@
-//! A model of a whole cluster around one partition. It combines the lifecycle of brokers ([`super::broker`]) with their replicas
-//! ([`super::partition`]).
+//! A model of a whole cluster around one partition. It combines the lifecycle of brokers
+//! ([`super::broker`]) with their replicas ([`super::partition`]).
 //!
-//! * **The lifecycle** determines when a replica restarts, when its broker is online, and which one leads.
-//! * **Replicas** determine the ISR. The metadata that a broker reports as replayed is the metadata that its replica acts on.
+//! * **The lifecycle** determines when a replica restarts, when its broker is online, and which one
+//!   leads.
+//! * **Replicas** determine the ISR. The metadata that a broker reports as replayed is the metadata
+//!   that its replica acts on.
 //!
-//! Each of the two models makes assumptions about the other. This one checks them: see [`Property`]. `papers/cluster.md` lists them.
+//! Each of the two models makes assumptions about the other. This one checks them: see
+//! [`Property`]. `papers/cluster.md` lists them.
 //!
 //! | file | content |
 //! |---|---|

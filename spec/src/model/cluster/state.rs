@@ -18,8 +18,8 @@ pub struct State {
 fields!(State { lifecycle, replicas, acting, violations });
 
 impl State {
-    /// Copies the controller's decisions between the two models: replicas learn which brokers are online, and brokers learn the
-    /// leadership.
+    /// Copies the controller's decisions between the two models: replicas learn which brokers are
+    /// online, and brokers learn the leadership.
     pub(super) fn synchronized(mut self) -> Self {
         self.lifecycle.set_leadership(self.replicas.leadership());
         self.replicas.set_online(self.lifecycle.online());

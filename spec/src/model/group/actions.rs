@@ -16,7 +16,8 @@ use super::witnesses::Witness;
 use crate::group::properties::MemberView;
 use crate::group::{Answer, Timer};
 
-/// An action. Members are numbers; `lost` contains the members whose responses are lost, a bit for each.
+/// An action. Members are numbers; `lost` contains the members whose responses are lost, a bit for
+/// each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs, reason = "each variant explains its fields")]
 pub enum Action {
@@ -43,7 +44,8 @@ pub enum Action {
 }
 
 impl Action {
-    /// The number of faults: members that stop, timeouts, a coordinator that fails, and messages that are lost or late.
+    /// The number of faults: members that stop, timeouts, a coordinator that fails, and messages
+    /// that are lost or late.
     pub(super) fn faults(self) -> u8 {
         let lost = |lost: u8| lost.count_ones() as u8;
         let faults = match self {
@@ -185,7 +187,8 @@ impl<'a> Successors<'a> {
         let Some(mut request) = member.request(number, kind, speaks) else { return };
         let is_parked = matches!(kind, Kind::Join | Kind::Sync);
         match kind {
-            // A static member stops without leaving, and keeps its assignment. Commits do not affect liveness.
+            // A static member stops without leaving, and keeps its assignment. Commits do not
+            // affect liveness.
             Kind::Leave if is_static => return,
             Kind::Commit if self.is_live() => return,
             Kind::Join if request.id == Id::NONE => {
@@ -312,7 +315,8 @@ impl<'a> Successors<'a> {
                     let id = Id::named(id);
                     let mut members = self.state.members.iter().enumerate();
                     let is_of = |(number, it): (usize, &Member)| {
-                        // A member that waits for its first response may have an id without knowing it.
+                        // A member that waits for its first response may have an id without knowing
+                        // it.
                         let may_be = it.waits() && it.id == Id::NONE;
                         it.runs() && (it.id == id || may_be && id.member() == Some(number))
                     };
@@ -381,7 +385,8 @@ impl<'a> Successors<'a> {
         if self.is_live() {
             next.violations &= ENDLESS;
         } else {
-            // A static member that missed a rebalance stays in the group, but its partitions are assigned to other members.
+            // A static member that missed a rebalance stays in the group, but its partitions are
+            // assigned to other members.
             let is_placed = self.bounds.is_static && self.bounds.speaks != Protocol::Consumer;
             let takes_part = |it: &Member| !is_placed || i32::from(it.epoch) == group.generation;
             let views = next.members.map(|member| MemberView {

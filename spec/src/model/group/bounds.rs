@@ -20,7 +20,8 @@ pub struct Bounds {
     pub generations: u8,
     /// Maximum number of delayed or duplicated requests at a time.
     pub late: u8,
-    /// Maximum number of ids of one member that are still in use. A member that needs another one waits until one is unused.
+    /// Maximum number of ids of one member that are still in use. A member that needs another one
+    /// waits until one is unused.
     pub ids: u8,
     /// Whether the coordinator may fail, at any time.
     pub fails: bool,
@@ -46,13 +47,15 @@ impl Bounds {
         within("partitions", self.partitions, 1, PARTITIONS as u8)?;
         within("generations", self.generations, 0, 100)?;
         within("late", self.late, 0, 2)?;
-        // A leader assigns partitions to a limited number of ids; of a static member only one id is in the group.
+        // A leader assigns partitions to a limited number of ids; of a static member only one id is
+        // in the group.
         let ids = if self.is_static { IDS } else { MEMBERS as u8 / self.members };
         within("ids", self.ids, 1, ids)?;
         within("faults", self.faults.unwrap_or(0), 0, 9)
     }
 
-    /// The same bounds with this number of faults, and with more generations than these can cause if rebalances terminate.
+    /// The same bounds with this number of faults, and with more generations than these can cause
+    /// if rebalances terminate.
     #[must_use]
     pub fn with_faults(self, faults: u8) -> Self {
         let generations = 3 + 2 * self.members.min(9) + 4 * faults.min(9);

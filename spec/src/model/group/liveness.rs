@@ -13,7 +13,8 @@ pub type LiveGroup = LivenessModel<Members>;
 
 liveness_properties! {
     for LiveGroup;
-    /// Eventually the group consists of exactly the running members, and each of them knows its assignment.
+    /// Eventually the group consists of exactly the running members, and each of them knows its
+    /// assignment.
     GroupIsStable: EventuallyAlways(is_stable),
     /// Eventually each partition has exactly one owner, if any member runs.
     PartitionsAreRead: EventuallyAlways(are_read),

@@ -1,4 +1,5 @@
-//! A member of the model: a small client of either protocol, which follows the rules of Kafka's Java client.
+//! A member of the model: a small client of either protocol, which follows the rules of Kafka's
+//! Java client.
 
 use std::hash::Hash;
 
@@ -42,7 +43,8 @@ pub(super) struct Member {
     pub(super) owned: Mask,
     /// The generation or epoch that assigned these partitions.
     pub(super) since: i8,
-    /// For each partition, the generation or epoch since which it has consumed it without interruption.
+    /// For each partition, the generation or epoch since which it has consumed it without
+    /// interruption.
     pub(super) began: [i8; PARTITIONS],
     /// Consumer protocol: the assignment from the last heartbeat response.
     pub(super) target: Mask,
@@ -68,8 +70,8 @@ impl Member {
         matches!(self.turn, Turn::AwaitsGeneration | Turn::AwaitsAssignment)
     }
 
-    /// The next request of this kind, or `None` if the state does not allow one. `number` is the member's number. A join without a
-    /// member id still needs a generated one.
+    /// The next request of this kind, or `None` if the state does not allow one. `number` is the
+    /// member's number. A join without a member id still needs a generated one.
     pub(super) fn request(&self, number: usize, kind: Kind, speaks: Protocol) -> Option<Request> {
         let is_consumer = speaks == Protocol::Consumer;
         let may = match kind {
@@ -196,7 +198,8 @@ impl Member {
                 self.fields_set = NOTHING;
                 if let Some(assignment) = &answer.assignment {
                     self.target = mask(assignment);
-                    // The member acknowledges its assignment by reporting the partitions that it owns, even if they are unchanged.
+                    // The member acknowledges its assignment by reporting the partitions that it
+                    // owns, even if they are unchanged.
                     if self.target == self.owned {
                         self.fields_set = OWNED;
                     }
@@ -262,16 +265,18 @@ impl Member {
         }
     }
 
-    /// Consumer protocol: revokes partitions that are not in the assignment, and begins to consume new ones. After a heartbeat without
-    /// response it only revokes, because the lost response may have withdrawn the new partitions.
+    /// Consumer protocol: revokes partitions that are not in the assignment, and begins to consume
+    /// new ones. After a heartbeat without response it only revokes, because the lost response may
+    /// have withdrawn the new partitions.
     pub(super) fn settles(&mut self) {
         self.reads(if self.fields_set == ALL { self.owned & self.target } else { self.target });
         self.fields_set = self.fields_set.max(OWNED);
     }
 }
 
-/// Computes the leader's assignment, which is balanced, with members in the order of their ids. Cooperative members keep their
-/// partitions as far as balance allows, and get none that another member still owns.
+/// Computes the leader's assignment, which is balanced, with members in the order of their ids.
+/// Cooperative members keep their partitions as far as balance allows, and get none that another
+/// member still owns.
 fn assign(members: &[JoinedMember], speaks: Protocol, partitions: u8) -> Shares {
     let mut shares = Shares::default();
     let claims: Vec<(Mask, u8)> = members.iter().map(|it| claim(&it.metadata)).collect();

@@ -1,10 +1,12 @@
-//! A model of one group around [`crate::group`]: a coordinator, its log and its members, and all their interleavings within bounds.
+//! A model of one group around [`crate::group`]: a coordinator, its log and its members, and all
+//! their interleavings within bounds.
 //!
-//! * **The coordinator** runs the real code: every change of the group is a call of `start` or `step`. It may fail at any time, and
-//!   another one replays the log. A step whose records are lost is equivalent to a request that never arrived, because no response is
-//!   sent before they are committed.
-//! * **Members** are small clients of either protocol. They join, leave, crash and restart. A paused member is one without actions for
-//!   some time.
+//! * **The coordinator** runs the real code: every change of the group is a call of `start` or
+//!   `step`. It may fail at any time, and another one replays the log. A step whose records are
+//!   lost is equivalent to a request that never arrived, because no response is sent before they
+//!   are committed.
+//! * **Members** are small clients of either protocol. They join, leave, crash and restart. A
+//!   paused member is one without actions for some time.
 //! * **Requests** arrive at once, later, repeatedly or never; responses arrive at once or never.
 //! * **Timers** fire at any time while they are set.
 //!

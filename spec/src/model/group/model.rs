@@ -13,8 +13,8 @@ use crate::group::{Group, mutant};
 use crate::model::system::Fields;
 use crate::model::{Checked, System};
 
-/// The model of a group within bounds. Its states refer to groups in its own cache, so that they are valid only for this model and its
-/// clones.
+/// The model of a group within bounds. Its states refer to groups in its own cache, so that they
+/// are valid only for this model and its clones.
 pub type GroupModel = Checked<Members>;
 
 /// The members of a group, and its coordinator.

@@ -18,7 +18,8 @@ pub(super) const MEMBERS: usize = 3;
 pub(super) const PARTITIONS: usize = MEMBERS;
 /// Maximum number of ids of one member that are still in use.
 pub(super) const IDS: u8 = 4;
-/// The number of caller ids per member: one for a request that it waits for, and one for requests that are answered within their step.
+/// The number of caller ids per member: one for a request that it waits for, and one for requests
+/// that are answered within their step.
 const CALLERS: u8 = 2;
 /// The first caller id without a waiting member.
 const LATE: u8 = MEMBERS as u8 * CALLERS;
@@ -115,7 +116,8 @@ pub(super) struct Request {
     pub(super) owned: Mask,
     /// The optional fields that a `ConsumerGroupHeartbeat` request sets.
     pub(super) fields_set: u8,
-    /// The leader's assignment in a `SyncGroup` request, or the offset of each partition in an `OffsetCommit` request.
+    /// The leader's assignment in a `SyncGroup` request, or the offset of each partition in an
+    /// `OffsetCommit` request.
     pub(super) shares: Shares,
 }
 
@@ -140,7 +142,8 @@ pub(super) fn caller_at_once(member: usize) -> u8 {
     caller(member) + 1
 }
 
-/// An unused caller id without a waiting member, for a delayed request or one that its member has abandoned.
+/// An unused caller id without a waiting member, for a delayed request or one that its member has
+/// abandoned.
 pub(super) fn free_late_caller(taken: u64) -> u8 {
     let mut late = LATE..LATE + LATE_CALLERS;
     late.find(|caller| taken >> caller & 1 == 0).expect("no member waits more than a few times")
@@ -182,9 +185,11 @@ const TOPIC_ID: TopicId = TopicId(Uuid([7; 16]));
 /// The group protocol that all members use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// The classic protocol with eager rebalances: members revoke all partitions before they rejoin.
+    /// The classic protocol with eager rebalances: members revoke all partitions before they
+    /// rejoin.
     Eager,
-    /// The classic protocol with cooperative rebalances: members revoke only partitions that move to another member (KIP-429).
+    /// The classic protocol with cooperative rebalances: members revoke only partitions that move
+    /// to another member (KIP-429).
     Cooperative,
     /// The consumer protocol (KIP-848).
     Consumer,
@@ -246,11 +251,13 @@ pub(super) fn partition(number: i32) -> TopicPartition {
 
 /// The session timeout. Its value does not matter, as timers fire at any time.
 const SESSION_MS: i32 = 10_000;
-/// At most `group.initial.rebalance.delay.ms`. Repeated extensions of the first rebalance are equivalent to a timer that fires later.
+/// At most `group.initial.rebalance.delay.ms`. Repeated extensions of the first rebalance are
+/// equivalent to a timer that fires later.
 const REBALANCE_MS: i32 = 3_000;
 
 impl Request {
-    /// Converts the request to the event that the group handles. Static members have a `group.instance.id`.
+    /// Converts the request to the event that the group handles. Static members have a
+    /// `group.instance.id`.
     pub(super) fn event(&self, caller: u8, speaks: Protocol, is_static: bool) -> Event {
         let Self { kind, member, id, new_id, epoch, owned, fields_set, shares } = *self;
         let caller = Caller(caller.into());

@@ -1,6 +1,8 @@
-//! A cache of the groups that a search reaches. States refer to a group by a 128-bit hash, and each step of a group is computed once.
+//! A cache of the groups that a search reaches. States refer to a group by a 128-bit hash, and each
+//! step of a group is computed once.
 //!
-//! Most differences between states are in the members and in delayed requests, so that many states share few groups.
+//! Most differences between states are in the members and in delayed requests, so that many states
+//! share few groups.
 
 use std::sync::Arc;
 
@@ -25,7 +27,8 @@ pub(super) enum Input {
     Request(Request, u8),
     /// Offsets whose retention time has passed expire.
     Expire,
-    /// A member stops waiting. The group is not notified: only the caller in its pending request is replaced.
+    /// A member stops waiting. The group is not notified: only the caller in its pending request is
+    /// replaced.
     Forget(u8),
 }
 
@@ -59,7 +62,8 @@ pub(super) struct CachedGroup {
     /// The committed offset of each partition; 0: none.
     pub(super) offsets: [i8; 8],
     steps: Memo<Input, Arc<Outcome>>,
-    /// For a group that is replayed from the log: the group after the records of a step are replayed too.
+    /// For a group that is replayed from the log: the group after the records of a step are
+    /// replayed too.
     replays: Memo<(Fingerprint, Input), Fingerprint>,
     /// For a group that is replayed from the log: whether it equals the coordinator's group.
     agrees: Memo<Fingerprint, bool>,
@@ -162,7 +166,8 @@ impl Table {
         outcome
     }
 
-    /// Returns the group replayed from `log` after the records of a step of `group` are replayed too.
+    /// Returns the group replayed from `log` after the records of a step of `group` are replayed
+    /// too.
     pub(super) fn written(
         &self,
         log: Fingerprint,
@@ -190,7 +195,8 @@ impl CachedGroup {
         self.agrees.get_or_insert(group.fingerprint, || log_is_group(&group.group, &self.group))
     }
 
-    /// The current and the previous epoch of a member; for a classic member, the generation twice. `None`: it is not a member.
+    /// The current and the previous epoch of a member; for a classic member, the generation twice.
+    /// `None`: it is not a member.
     pub(super) fn epochs(&self, id: Id) -> Option<(i8, i8)> {
         if self.members & id.bit() == 0 {
             return None;

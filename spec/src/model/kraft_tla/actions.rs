@@ -74,7 +74,8 @@ pub(super) fn candidates(
             let action =
                 Action { what, server: message.to(), value: 0, message: Some(message.content()) };
             visit(action);
-            // A fetch from the start of a log is valid for two reasons, and TLC counts the result of each.
+            // A fetch from the start of a log is valid for two reasons, and TLC counts the result
+            // of each.
             if what == ActionKind::AcceptFetch && is_start(*message) {
                 visit(action);
             }
@@ -126,8 +127,9 @@ pub(super) fn apply(bounds: Bounds, state: &State, action: Action) -> Option<Sta
     happens.then_some(next)
 }
 
-/// Computes the result of one of the [`candidates`], whose message is known to be handled in this way. Writes it to `next`; returns
-/// false if the action is not possible, and then `next` is unspecified.
+/// Computes the result of one of the [`candidates`], whose message is known to be handled in this
+/// way. Writes it to `next`; returns false if the action is not possible, and then `next` is
+/// unspecified.
 pub(super) fn step(bounds: Bounds, state: &State, action: Action, next: &mut State) -> bool {
     let Action { what, server: id, value, message } = action;
     if let Some(message) = message {
@@ -355,7 +357,8 @@ fn vote(server: Server, request: Message) -> (Server, Message) {
     (next, response)
 }
 
-/// The leader stores the follower's log end offset, commits entries that a majority has, and responds with the next entry.
+/// The leader stores the follower's log end offset, commits entries that a majority has, and
+/// responds with the next entry.
 fn accept_fetch(bounds: Bounds, state: &State, request: Message, next: &mut State) -> bool {
     let (id, end) = (request.to(), request.get(OFFSET));
     let leader = state.server(id).with(end_of(usize::from(request.from()) - 1), end);
@@ -402,8 +405,8 @@ fn fetch_response(kind: Kind, fetch: Message) -> Message {
     Message::new(kind, fetch.to(), fetch.from()).with(message::FETCH, fetch.get(message::FETCH))
 }
 
-/// Removes the request and sends the response. Returns false if this is not possible, because the fetch has already had the same
-/// response.
+/// Removes the request and sends the response. Returns false if this is not possible, because the
+/// fetch has already had the same response.
 fn reply(
     state: &State,
     request: Message,
@@ -428,7 +431,8 @@ fn consume(state: &State, message: Message, receiver: Server, next: &mut State) 
     true
 }
 
-/// The new election state of a server after a response with a new epoch or leader; `None` if it has neither.
+/// The new election state of a server after a response with a new epoch or leader; `None` if it has
+/// neither.
 fn after_response(server: Server, response: Message) -> Option<Election> {
     let (epoch, leader) = (response.responder_epoch(), response.leader());
     let election = server.election();
@@ -443,7 +447,8 @@ fn after_response(server: Server, response: Message) -> Option<Election> {
     }
 }
 
-/// The new election state of server `id` after it learns an epoch that is not older than its own, and the leader of this epoch.
+/// The new election state of server `id` after it learns an epoch that is not older than its own,
+/// and the leader of this epoch.
 fn after_epoch(server: Server, id: u8, leader: u8, epoch: u8) -> Election {
     let election = server.election();
     let consistent = if leader == id {

@@ -9,7 +9,8 @@ use super::message::{
 use super::server::{self, Server, end_of, epoch_at, value_at};
 use super::state::State;
 
-/// The encoding of states: messages are written as their number, and servers without the bits that the bounds leave unused.
+/// The encoding of states: messages are written as their number, and servers without the bits that
+/// the bounds leave unused.
 pub(super) struct Codec {
     bounds: Bounds,
     server: Squeezed,
@@ -74,7 +75,8 @@ fn is_possible(bounds: Bounds, kind: Kind, message: Message) -> bool {
     let (epoch, last_epoch, values) =
         (get(message::EPOCH), bounds.last_epoch(), u64::from(bounds.values));
     let (detail, detail_epoch) = (get(DETAIL), get(DETAIL_EPOCH));
-    // No server is elected in epoch 1, and servers append entries and send messages only after an election.
+    // No server is elected in epoch 1, and servers append entries and send messages only after an
+    // election.
     let is_log_end = |offset: u64, epoch: u64| match offset {
         0 => epoch == 0,
         _ => offset <= values && (2..=last_epoch).contains(&epoch),
@@ -105,11 +107,13 @@ fn is_possible(bounds: Bounds, kind: Kind, message: Message) -> bool {
         && is_log_end(get(OFFSET), get(LAST))
 }
 
-/// All possible messages, which are only few of all words. The number of a message combines those of its content and its names.
+/// All possible messages, which are only few of all words. The number of a message combines those
+/// of its content and its names.
 struct Numbered {
     /// The possible values of [`CONTENT`].
     contents: Vec<u32>,
-    /// The possible values of [`NAMES`]. Those without a leader come first, and are the only ones that most kinds have.
+    /// The possible values of [`NAMES`]. Those without a leader come first, and are the only ones
+    /// that most kinds have.
     names: Vec<u32>,
     messages: Vec<Message>,
     width: u32,

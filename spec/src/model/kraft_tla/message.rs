@@ -2,11 +2,11 @@
 
 use super::field::Field;
 
-/// A message, and the number of its copies in flight. A message stays in the state after its last copy is delivered, because some
-/// messages are sent only once.
+/// A message, and the number of its copies in flight. A message stays in the state after its last
+/// copy is delivered, because some messages are sent only once.
 ///
-/// A response contains the fields of its request. The lowest bits are the count and then the names of servers, so that renaming servers
-/// reorders only messages that differ in nothing else.
+/// A response contains the fields of its request. The lowest bits are the count and then the names
+/// of servers, so that renaming servers reorders only messages that differ in nothing else.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Message(pub(super) u32);
 
@@ -71,7 +71,8 @@ pub(super) const DETAIL_EPOCH: Field = Field::new(17, 3);
 pub(super) const LAST: Field = Field::new(20, 3);
 /// The number of entries in the log of the requesting server.
 pub(super) const OFFSET: Field = Field::new(23, 2);
-/// The epoch of a request. The response to a fetch contains it too; any other response has its sender's epoch here.
+/// The epoch of a request. The response to a fetch contains it too; any other response has its
+/// sender's epoch here.
 pub(super) const EPOCH: Field = Field::new(25, 3);
 pub(super) const KIND: Field = Field::new(28, 3);
 /// Epoch, offset and last epoch: the content of a fetch.
@@ -132,7 +133,8 @@ impl Message {
         self.get(COUNT) as u8
     }
 
-    /// The epoch of a request, or of the fetch that a response belongs to; otherwise the epoch of the responding server.
+    /// The epoch of a request, or of the fetch that a response belongs to; otherwise the epoch of
+    /// the responding server.
     pub fn epoch(self) -> u8 {
         self.get(EPOCH) as u8
     }

@@ -25,8 +25,8 @@ pub struct KraftTla {
 }
 
 impl KraftTla {
-    /// `symmetry`: whether states that differ only in the names of servers are equal. `check_illegal_state`: whether to check that no
-    /// server is [`Role::Illegal`].
+    /// `symmetry`: whether states that differ only in the names of servers are equal.
+    /// `check_illegal_state`: whether to check that no server is [`Role::Illegal`].
     pub fn new(
         bounds: Bounds,
         symmetry: bool,
@@ -51,7 +51,8 @@ impl KraftTla {
         self.canonical(state)
     }
 
-    /// The representative of all states that differ from this one only in the names of servers, if the model uses symmetry reduction.
+    /// The representative of all states that differ from this one only in the names of servers, if
+    /// the model uses symmetry reduction.
     #[must_use]
     pub fn canonical(&self, mut state: State) -> State {
         if let Some(renamings) = &self.renamings {
@@ -65,7 +66,8 @@ impl KraftTla {
         self.renamings.as_ref().map_or(1, |renamings| renamings.orbit(state))
     }
 
-    /// Calls `visit` with each possible action and the resulting state. All results reuse one allocation.
+    /// Calls `visit` with each possible action and the resulting state. All results reuse one
+    /// allocation.
     fn visit_successors(&self, state: &State, mut visit: impl FnMut(Action, &State)) {
         let capacity = state.messages.len() + usize::from(self.bounds.servers);
         let mut next = State { messages: Vec::with_capacity(capacity), ..State::default() };

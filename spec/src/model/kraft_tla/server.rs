@@ -148,7 +148,8 @@ impl Server {
         self.with(LOG, self.get(LOG) & kept)
     }
 
-    /// The offset and epoch of the last entry whose epoch is at most `epoch`, or zeros if there is none.
+    /// The offset and epoch of the last entry whose epoch is at most `epoch`, or zeros if there is
+    /// none.
     pub(super) fn end_of_epoch(self, epoch: u64) -> (usize, u64) {
         let at = |offset: &usize| self.get(epoch_at(*offset)) <= epoch;
         let last = (1..=self.end()).rev().find(at);

@@ -78,7 +78,8 @@ impl State {
         }
     }
 
-    /// Adds a copy of a message. With `once`, a message that was sent before is not sent again. Returns whether it was sent.
+    /// Adds a copy of a message. With `once`, a message that was sent before is not sent again.
+    /// Returns whether it was sent.
     pub(super) fn send(&mut self, message: Message, once: bool) -> bool {
         match self.find(message) {
             Ok(_) if once => return false,

@@ -25,7 +25,8 @@ pub(super) struct Renamings {
     sorting: Vec<Vec<usize>>,
 }
 
-/// For each server, the number of servers with a smaller signature. Only servers of equal rank can be interchangeable.
+/// For each server, the number of servers with a smaller signature. Only servers of equal rank can
+/// be interchangeable.
 type Ranks = [usize; SERVER_SLOTS];
 
 impl Renamings {
@@ -53,8 +54,9 @@ impl Renamings {
         renamings
     }
 
-    /// Replaces a state by the representative of all states that differ from it only in names. Servers are sorted by signature; servers
-    /// with equal signatures are ordered so that the state is smallest.
+    /// Replaces a state by the representative of all states that differ from it only in names.
+    /// Servers are sorted by signature; servers with equal signatures are ordered so that the state
+    /// is smallest.
     ///
     /// Signatures use messages only if the servers' own states do not distinguish them.
     pub(super) fn canonical(&self, state: &mut State) {
@@ -122,8 +124,9 @@ impl Renamings {
         ranks
     }
 
-    /// Returns a signature for each server that does not depend on names: interchangeable servers have equal signatures. Fields that
-    /// seldom change come first, so that most steps preserve the order.
+    /// Returns a signature for each server that does not depend on names: interchangeable servers
+    /// have equal signatures. Fields that seldom change come first, so that most steps preserve the
+    /// order.
     fn signatures(&self, state: &State) -> [u64; SERVER_SLOTS] {
         // Indexed by name; 0 is none.
         let mut signatures = [0_u64; 8];

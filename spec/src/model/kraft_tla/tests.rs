@@ -31,7 +31,8 @@ fn successors(model: &KraftTla, state: &State) -> Vec<(Action, State)> {
 #[derive(Default)]
 struct Found {
     states: HashSet<Vec<u8>>,
-    /// The number of generated states as TLC counts them: the initial state and every successor, including known states.
+    /// The number of generated states as TLC counts them: the initial state and every successor,
+    /// including known states.
     generated: u64,
     orbits: u64,
     /// The violated properties, with the length of the shortest path to a violation.
@@ -267,7 +268,8 @@ fn a_diverging_log_is_truncated() {
     );
 }
 
-/// A follower whose log diverges always has a longer log before it is truncated. Therefore the witness needs no other condition.
+/// A follower whose log diverges always has a longer log before it is truncated. Therefore the
+/// witness needs no other condition.
 #[test]
 fn a_divergence_always_truncates() {
     let model = model(bounds(3, 2, 3, 0), false);
@@ -323,8 +325,8 @@ fn a_path_keeps_the_names_of_servers() {
     let illegal = (0..3).filter(|lane| roles(*lane).next_back() == Some("Illegal"));
     let illegal: Vec<_> = illegal.collect();
     assert_eq!(illegal.len(), 1);
-    // The server voted, restarted as a follower, and learned the leader. If servers were renamed, the vote would appear at another
-    // server in between.
+    // The server voted, restarted as a follower, and learned the leader. If servers were renamed,
+    // the vote would appear at another server in between.
     assert!(roles(illegal[0]).any(|role| role == "Voted"));
     assert!(roles(illegal[0]).any(|role| role == "Follower"));
     for lane in (0..3).filter(|lane| *lane != illegal[0]) {

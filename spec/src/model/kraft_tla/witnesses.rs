@@ -24,7 +24,8 @@ pub(super) fn all(Bounds { servers, values, elections, restarts }: Bounds) -> Ve
         | ActionKind::AcceptFetch
         | ActionKind::HandleFetched => has_rpcs,
         ActionKind::RefuseFetch => has_rpcs && (elections > 1 || restarts > 0),
-        // With two servers, the one that waits for a response would have to cause the refusal itself.
+        // With two servers, the one that waits for a response would have to cause the refusal
+        // itself.
         ActionKind::HandleRefused => has_rpcs && (elections > 1 && servers > 2 || restarts > 0),
         ActionKind::AnswerDiverging | ActionKind::HandleDiverging => diverges,
     };

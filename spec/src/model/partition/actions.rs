@@ -18,7 +18,8 @@ use crate::types::Epoch;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[allow(missing_docs, reason = "each variant explains its fields")]
 pub enum Action {
-    /// The controller fences a broker: its session has expired, or it requests to be fenced. A clean stop is part of a restart.
+    /// The controller fences a broker: its session has expired, or it requests to be fenced. A
+    /// clean stop is part of a restart.
     Fence(u8),
     /// The controller unfences a broker.
     Unfence(u8),
@@ -28,9 +29,11 @@ pub enum Action {
     Reassign(u8),
     /// An operator cancels the reassignment in progress.
     Cancel,
-    /// A broker replays the metadata to its end or, with `before`, to the state before the last change.
+    /// A broker replays the metadata to its end or, with `before`, to the state before the last
+    /// change.
     Learn { by: u8, before: bool },
-    /// A broker stops or crashes, registers again and replays the metadata. Its log keeps this number of records.
+    /// A broker stops or crashes, registers again and replays the metadata. Its log keeps this
+    /// number of records.
     Restart { by: u8, keeps: u8, cleanly: bool },
     /// A broker crashes. Its log keeps this number of records.
     Crash { by: u8, keeps: u8 },
@@ -344,7 +347,8 @@ impl<'a> Successors<'a> {
             return;
         }
         for keeps in self.kept(id) {
-            // A broker can prove that its machine was not restarted, and registers as cleanly stopped.
+            // A broker can prove that its machine was not restarted, and registers as cleanly
+            // stopped.
             let cleanly = keeps == log.end && self.has(Switch::SameBoot);
             self.restart(id, keeps, cleanly);
         }
@@ -367,7 +371,8 @@ impl<'a> Successors<'a> {
         })
     }
 
-    /// The states after a process has ended. Its checkpointed high watermark may be any earlier one.
+    /// The states after a process has ended. Its checkpointed high watermark may be any earlier
+    /// one.
     pub(super) fn ended(
         &self,
         id: u8,

@@ -4,7 +4,8 @@ use super::records::LONGEST;
 use crate::model::set::BROKERS;
 use crate::model::switches::switches;
 
-/// Bounds of the explored state space. Leader epochs, crashes, and changes of the ISR and of the metadata are unbounded.
+/// Bounds of the explored state space. Leader epochs, crashes, and changes of the ISR and of the
+/// metadata are unbounded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     /// The number of brokers, each with a replica.
@@ -17,7 +18,8 @@ pub struct Bounds {
     pub faults: Faults,
     /// Optional kinds of actions and variants of the model.
     pub with: Switches,
-    /// Maximum number of leader epochs. `None`: unbounded, and only the order of epochs is part of the state.
+    /// Maximum number of leader epochs. `None`: unbounded, and only the order of epochs is part of
+    /// the state.
     pub epochs: Option<u8>,
 }
 
@@ -61,14 +63,16 @@ impl Bounds {
     }
 }
 
-/// The records that restarts may lose. An affected broker counts until it is in the ISR again; `min` is `min.insync.replicas`.
+/// The records that restarts may lose. An affected broker counts until it is in the ISR again;
+/// `min` is `min.insync.replicas`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Faults {
     /// None: processes are killed any number of times, but no machine loses power.
     Kills,
     /// Any records, but fewer than `min` brokers at a time were killed or lost power.
     Unclean,
-    /// Any records, but fewer than `min` brokers at a time have lost some. Processes are killed any number of times.
+    /// Any records, but fewer than `min` brokers at a time have lost some. Processes are killed any
+    /// number of times.
     Lossy,
     /// Any records, on any number of brokers.
     Any,
@@ -94,7 +98,8 @@ switches! { u16;
     Elections = "elections",
     /// Brokers can stop cleanly and restart.
     Stops = "stops",
-    /// Replicas are reassigned, and reassignments cancelled, as long as enough replicas remain in sync.
+    /// Replicas are reassigned, and reassignments cancelled, as long as enough replicas remain in
+    /// sync.
     Reassignments = "reassignments",
     /// Like `reassignments`, but fewer than `min.insync.replicas` may remain in sync.
     SmallReassignments = "small-reassignments",
@@ -104,9 +109,11 @@ switches! { u16;
     LateAlter = "late-alter",
     /// The response to a fetch or to an `AlterPartition` request can be delayed.
     LateAnswers = "late-answers",
-    /// A broker whose process was killed while its machine kept running registers as cleanly stopped.
+    /// A broker whose process was killed while its machine kept running registers as cleanly
+    /// stopped.
     SameBoot = "same-boot",
-    /// Followers fetch from the end of their flushed records, and leaders count only these (`flush.messages=1`).
+    /// Followers fetch from the end of their flushed records, and leaders count only these
+    /// (`flush.messages=1`).
     Flushes = "flushes",
     /// Disables eligible leader replicas.
     NoElr = "no-elr",

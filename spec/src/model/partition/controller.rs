@@ -1,6 +1,7 @@
 //! The controller's decisions on the partition, computed by [`crate::controller`] and cached.
 //!
-//! A decision needs a whole metadata image, but a search meets only few partition states in many states.
+//! A decision needs a whole metadata image, but a search meets only few partition states in many
+//! states.
 
 use std::sync::Arc;
 
@@ -88,7 +89,8 @@ pub(super) enum Answer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Outcome {
     pub(super) next: Decided,
-    /// Whether the decision writes a record, which increases the partition epoch even if nothing else changes.
+    /// Whether the decision writes a record, which increases the partition epoch even if nothing
+    /// else changes.
     pub(super) is_recorded: bool,
     pub(super) answer: Answer,
 }
@@ -132,7 +134,8 @@ impl Controller {
         self.rules
     }
 
-    /// Returns all possible outcomes. They differ in the order of replicas, as the controller elects the first eligible one.
+    /// Returns all possible outcomes. They differ in the order of replicas, as the controller
+    /// elects the first eligible one.
     pub(super) fn outcomes(&self, state: Decided, input: Input, serving: Serving) -> Outcomes {
         let epoch = state.epoch;
         let key = (Decided { epoch: 0, ..state }, input, serving);
@@ -170,8 +173,8 @@ impl Controller {
         found
     }
 
-    /// The possible sets of unfenced brokers. Members of the ISR are unfenced while there is a leader; without one, all candidates are
-    /// fenced.
+    /// The possible sets of unfenced brokers. Members of the ISR are unfenced while there is a
+    /// leader; without one, all candidates are fenced.
     fn serving(&self, state: Decided, serving: Serving) -> Vec<Set> {
         if let Serving::Known(serving) = serving {
             return vec![serving];

@@ -1,4 +1,5 @@
-//! The replicas as a component of the cluster model. [`crate::model::broker`] models the lifecycle of their brokers.
+//! The replicas as a component of the cluster model. [`crate::model::broker`] models the lifecycle
+//! of their brokers.
 
 use super::actions::{Action, Successors, Transition, check_brokers};
 use super::controller::{Answer, Decided, Outcome};
@@ -14,7 +15,8 @@ impl Replicas {
         Successors::new(self.bounds, &self.controller, enabled, state)
     }
 
-    /// The actions that replicas take by themselves: fetches, appends, and `AlterPartition` requests.
+    /// The actions that replicas take by themselves: fetches, appends, and `AlterPartition`
+    /// requests.
     pub(in crate::model) fn replication(
         &self,
         state: &State,
@@ -28,7 +30,8 @@ impl Replicas {
         self.successors_of(state, Violations::MAX).with_newest_metadata(id)
     }
 
-    /// The possible states after a broker has restarted and registered, before the controller's decision is applied.
+    /// The possible states after a broker has restarted and registered, before the controller's
+    /// decision is applied.
     pub(in crate::model) fn restarted(
         &self,
         state: &State,

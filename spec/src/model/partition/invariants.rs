@@ -13,8 +13,9 @@ use {
 };
 
 properties! {
-    /// A property of a state or of a step. A record is *committed* once it is below the high watermark of any leader. This includes a replaced
-    /// leader that does not know its successor yet, as it has acknowledged the record to its producer.
+    /// A property of a state or of a step. A record is *committed* once it is below the high
+    /// watermark of any leader. This includes a replaced leader that does not know its successor
+    /// yet, as it has acknowledged the record to its producer.
     pub enum Property: u16;
 
     checks {
@@ -144,7 +145,8 @@ properties! {
     }
 }
 
-/// Whether a consumer that has read all committed records can continue at this replica without an out-of-range error.
+/// Whether a consumer that has read all committed records can continue at this replica without an
+/// out-of-range error.
 #[cfg(feature = "model")]
 fn reads_to(node: &Node, id: u8, state: &State, rules: Rules) -> bool {
     if node.log.end >= state.committed.end || node.role == Role::Idle {

@@ -1,7 +1,7 @@
 //! Delayed requests and responses.
 //!
-//! Messages are delivered even if the receiver should refuse them, as the model checks exactly that. A process that ends receives no
-//! more messages, because its connections are closed.
+//! Messages are delivered even if the receiver should refuse them, as the model checks exactly
+//! that. A process that ends receives no more messages, because its connections are closed.
 
 use super::actions::{Action, Successors};
 use super::bounds::Switch;
@@ -28,7 +28,8 @@ pub(super) struct LateFetch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct LateAlter {
     pub(super) leader: u8,
-    /// Whether its leader epoch is the current one; `is_current` is the same for its partition epoch.
+    /// Whether its leader epoch is the current one; `is_current` is the same for its partition
+    /// epoch.
     pub(super) leads: bool,
     pub(super) is_current: bool,
     pub(super) isr: Set,
@@ -48,7 +49,8 @@ pub(super) struct LateAnswer {
 /// The content of a delayed response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) enum Content {
-    /// Response to a fetch from `offset`: the leader's log up to the end of the fetched records, and the high watermark.
+    /// Response to a fetch from `offset`: the leader's log up to the end of the fetched records,
+    /// and the high watermark.
     Records { offset: u8, end: u8, log: Records, high_watermark: u8 },
     /// Response to a fetch from `offset`: where the logs diverge.
     Differs { offset: u8, epoch: i8, end: u8 },
@@ -122,7 +124,8 @@ impl LateAnswer {
 }
 
 impl State {
-    /// Marks messages in flight as outdated after the partition epoch has changed and, with `is_new_epoch`, the leader epoch.
+    /// Marks messages in flight as outdated after the partition epoch has changed and, with
+    /// `is_new_epoch`, the leader epoch.
     pub(super) fn overtakes_late(&mut self, is_new_epoch: bool) {
         if let Some(late) = &mut self.late_alter {
             late.is_current = false;
@@ -136,7 +139,8 @@ impl State {
         }
     }
 
-    /// A broker has replayed all metadata: an older partition epoch in a delayed response is now older than the one it knows.
+    /// A broker has replayed all metadata: an older partition epoch in a delayed response is now
+    /// older than the one it knows.
     pub(super) fn overtakes_answer(&mut self, id: u8) {
         if let Some(LateAnswer { to, content: Content::Isr { partition_epoch, .. }, .. }) =
             &mut self.late_answer

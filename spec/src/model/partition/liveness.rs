@@ -10,8 +10,8 @@ pub type LivePartition = LivenessModel<Replicas>;
 
 liveness_properties! {
     for LivePartition;
-    /// Once no faults occur, the partition eventually has a leader, all replicas are in sync, and all records in their logs are
-    /// committed.
+    /// Once no faults occur, the partition eventually has a leader, all replicas are in sync, and
+    /// all records in their logs are committed.
     Heals: EventuallyAlways(|model, state| {
         !state.faults_stopped || state.is_fully_replicated(model.bounds().brokers)
     }),

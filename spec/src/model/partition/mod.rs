@@ -1,12 +1,14 @@
-//! A model of one partition around [`crate::partition`]: the controller, brokers that replay its decisions with a delay, producers,
-//! crashes, and all their interleavings within bounds.
+//! A model of one partition around [`crate::partition`]: the controller, brokers that replay its
+//! decisions with a delay, producers, crashes, and all their interleavings within bounds.
 //!
-//! * **Replicas** run the real code: every change is a call of `step`, and every request is returned by `requests`.
+//! * **Replicas** run the real code: every change is a call of `step`, and every request is
+//!   returned by `requests`.
 //! * **The controller** decides immediately, with the functions of [`crate::controller`].
 //! * **Logs** consist of the leader epoch of each record, as offset and epoch identify a record.
 //!
-//! Only the length of logs is bounded. This is possible because of reductions that rest on facts about the protocol and could hide bugs.
-//! For each there is a long form without the reduction ([`Switch`]); `docs/models.md` lists them.
+//! Only the length of logs is bounded. This is possible because of reductions that rest on facts
+//! about the protocol and could hide bugs. For each there is a long form without the reduction
+//! ([`Switch`]); `docs/models.md` lists them.
 //!
 //! | file | content |
 //! |---|---|

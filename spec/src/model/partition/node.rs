@@ -1,12 +1,13 @@
-//! A compact form of a broker's replica: the parts of [`partition::Replica`] that distinguish states.
+//! A compact form of a broker's replica: the parts of [`partition::Replica`] that distinguish
+//! states.
 
 use super::records::{Records, Seen};
 use crate::model::set::{BROKERS, Names, Renamed, Set, moved, node, number};
 use crate::partition::{self, Known, Replica};
 use crate::types::{Epoch, Offset};
 
-/// Partition epochs, reduced to their relation to the newest one. `BEFORE` is the one before the newest, for brokers that may replay
-/// only up to it.
+/// Partition epochs, reduced to their relation to the newest one. `BEFORE` is the one before the
+/// newest, for brokers that may replay only up to it.
 pub(super) const NEWEST: i32 = 2;
 pub(super) const BEFORE: i32 = 1;
 pub(super) const FORMER: i32 = 0;
@@ -170,7 +171,8 @@ impl Leading {
             let mut named = [0; BROKERS];
             for (id, process) in &pending.isr {
                 let id = usize::from(number(*id));
-                // A member that has not fetched in this epoch was in the ISR before, so that its process is the registered one.
+                // A member that has not fetched in this epoch was in the ISR before, so that its
+                // process is the registered one.
                 named[id] = if *process < 0 { processes[id] } else { *process as u8 };
             }
             PendingIsr {

@@ -1,9 +1,12 @@
-//! Explains the steps of the partition model by those of the protocol that is proved in `spec/proof/partition.py`.
+//! Explains the steps of the partition model by those of the protocol that is proved in
+//! `spec/proof/partition.py`.
 //!
-//! The proof remembers what each leader ever had, and with which candidates each epoch ended. A state of the model does not contain that. A
-//! step changes one or two replicas and the controller's state, so the rules are evaluated on these, before and after it. Only one rule
-//! cannot be evaluated: that a former leader still waits for the candidates with which its epoch ended. It changes the replicas for which it
-//! waits only after a delayed response of the controller (`--with late-answers`).
+//! The proof remembers what each leader ever had, and with which candidates each epoch ended. A
+//! state of the model does not contain that. A step changes one or two replicas and the
+//! controller's state, so the rules are evaluated on these, before and after it. Only one rule
+//! cannot be evaluated: that a former leader still waits for the candidates with which its epoch
+//! ended. It changes the replicas for which it waits only after a delayed response of the
+//! controller (`--with late-answers`).
 
 use super::actions::Action;
 use super::bounds::{Bounds, Faults, Switch};
@@ -26,7 +29,8 @@ const FOLLOWS_LAST: &str = "the offset is after the leader's last";
 /// The bit of [`NAME`](crate::model::proof::NAME) in [`Violations`], after those of all properties.
 pub(super) const UNPROVED: Violations = 1 << Property::ALL.len();
 
-/// Whether the assumption of the proof holds: a replica that may have lost flushed records is no candidate.
+/// Whether the assumption of the proof holds: a replica that may have lost flushed records is no
+/// candidate.
 pub(super) fn is_covered(bounds: Bounds) -> bool {
     let has = |switch| bounds.has(switch);
     let keeps_all = bounds.faults == Faults::Kills || has(Switch::Flushes);
@@ -60,7 +64,8 @@ pub(super) fn explain(
     change.explanation
 }
 
-/// The replicas that the controller may elect next: ISR, ELR and the last known leader, unless that may have lost records.
+/// The replicas that the controller may elect next: ISR, ELR and the last known leader, unless that
+/// may have lost records.
 fn candidates(state: &State) -> Set {
     let partition = &state.partition;
     let last = partition.last_known.filter(|_| partition.leader.is_none());
@@ -147,7 +152,8 @@ impl Change<'_> {
         let leading = leader.and_then(Node::leading);
         let flushed = self.flushed(joining);
         let log = leader.map_or_else(Records::default, |leader| leader.log);
-        // A crashed broker cannot be distinguished from a silent one: what it lost counts when it registers.
+        // A crashed broker cannot be distinguished from a silent one: what it lost counts when it
+        // registers.
         let is_down = self.before.long.down.contains(id);
         let has = |end| is_down || flushed.holds(log.before(end));
         let is_former = |epoch: &&i8| **epoch < partition.epoch;
@@ -240,8 +246,8 @@ impl Change<'_> {
         is_former || candidates(self.after).without(awaited).is_empty()
     }
 
-    /// A process ends, and the next one registers. With `--with restarts`, a loss counts from the registration on, because a crashed broker
-    /// cannot be distinguished from a silent one before.
+    /// A process ends, and the next one registers. With `--with restarts`, a loss counts from the
+    /// registration on, because a crashed broker cannot be distinguished from a silent one before.
     fn log_after_restart(&mut self, id: u8) {
         let (was, is) = (self.before.node(id), self.after.node(id));
         let loses = match self.action {
@@ -310,7 +316,8 @@ impl Change<'_> {
         let flushed = self.flushed(follower);
         let has_these = flushed.holds(leader.log.before(end));
         let has_others = flushed.agrees(leader.log) > end;
-        // A delayed fetch was true when it was sent. Since then, only a candidate cannot have lost records.
+        // A delayed fetch was true when it was sent. Since then, only a candidate cannot have lost
+        // records.
         let is_late = matches!(self.action, Action::LateFetch);
         let is_current = leader.epoch == self.before.partition.epoch;
         let is_bound = !is_late || is_current && candidates(self.before).contains(by);

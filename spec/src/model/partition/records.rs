@@ -6,12 +6,14 @@ use crate::types::{Epoch, Offset};
 /// Maximum number of records in a log.
 pub(super) const LONGEST: usize = 4;
 
-/// Records, represented by their leader epochs. Offset and epoch identify a record, so that values are not needed.
+/// Records, represented by their leader epochs. Offset and epoch identify a record, so that values
+/// are not needed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Records {
     pub(super) end: u8,
     pub(super) epochs: [i8; LONGEST],
-    /// The records that duplicate the offset and epoch of another one, a bit for each. Correct replicas write none.
+    /// The records that duplicate the offset and epoch of another one, a bit for each. Correct
+    /// replicas write none.
     pub(super) twins: u8,
 }
 

@@ -18,8 +18,8 @@ use crate::types::{Epoch, Offset};
 
 #[mutable]
 impl Successors<'_> {
-    /// Runs one step of a replica and carries out its effects. `records`: the log from which the records of a response come, up to their
-    /// end.
+    /// Runs one step of a replica and carries out its effects. `records`: the log from which the
+    /// records of a response come, up to their end.
     pub(super) fn step(
         &self,
         state: &mut State,

@@ -1,4 +1,5 @@
-//! The state of the partition model: the controller's partition, the brokers with their replicas, and the committed records.
+//! The state of the partition model: the controller's partition, the brokers with their replicas,
+//! and the committed records.
 
 use super::controller::{Alter, Decided, Rules};
 use super::invariants::Violations;
@@ -38,7 +39,8 @@ pub(super) struct Long {
     pub(super) before: Option<Decided>,
     /// The brokers that have registered but not replayed the metadata since.
     pub(super) starting: Set,
-    /// The brokers that have registered since the last change. They never act on the state before it.
+    /// The brokers that have registered since the last change. They never act on the state before
+    /// it.
     pub(super) registered: Set,
 }
 
@@ -75,7 +77,8 @@ impl State {
         logs.any(|log| log.at(offset) == Some((epoch, false)))
     }
 
-    /// Whether there is a leader, all replicas are in sync, and all records in the logs are committed.
+    /// Whether there is a leader, all replicas are in sync, and all records in the logs are
+    /// committed.
     pub(in crate::model) fn is_fully_replicated(&self, brokers: u8) -> bool {
         let Some(leader) = self.partition.leader else { return false };
         let log: Records = self.node(leader).log;

@@ -35,7 +35,8 @@ fn forget(state: &mut State, bounds: Bounds) {
             || fetch.is_some_and(|late| usize::from(late.leader) == id)
     };
     if !bounds.has(Switch::Formers) {
-        // A follower whose leader has moved on cannot fetch from it. It can only replay the metadata.
+        // A follower whose leader has moved on cannot fetch from it. It can only replay the
+        // metadata.
         for id in 0..BROKERS {
             let Node { role: Role::Follower(leader), epoch, .. } = state.nodes[id] else {
                 continue;
@@ -47,7 +48,8 @@ fn forget(state: &mut State, bounds: Bounds) {
                 state.nodes[id].role = Role::Idle;
             }
         }
-        // A former leader without followers receives no fetches. Records that it appends now might as well have been appended earlier.
+        // A former leader without followers receives no fetches. Records that it appends now might
+        // as well have been appended earlier.
         for id in 0..BROKERS {
             let node = state.nodes[id];
             let follows =
@@ -72,7 +74,8 @@ fn forget(state: &mut State, bounds: Bounds) {
     }
 }
 
-/// Numbers leader epochs by rank. Epochs are only compared, and a new one exceeds all others, so that only their order matters.
+/// Numbers leader epochs by rank. Epochs are only compared, and a new one exceeds all others, so
+/// that only their order matters.
 fn rank_epochs(state: &mut State) {
     let mut used = 0u128;
     each_epoch(state, &mut |epoch| used |= 1 << *epoch);
@@ -105,8 +108,8 @@ fn each_epoch(state: &mut State, visit: &mut impl FnMut(&mut i8)) {
     }
 }
 
-/// Numbers broker processes by rank. It matters only whether a process is the registered one and, if fetches can be delayed, the order
-/// of former ones.
+/// Numbers broker processes by rank. It matters only whether a process is the registered one and,
+/// if fetches can be delayed, the order of former ones.
 fn rank_processes(state: &mut State, bounds: Bounds) {
     let are_compared = bounds.has(Switch::LateFetch);
     for id in 0..BROKERS {
@@ -208,8 +211,8 @@ impl Renamed for State {
 }
 
 impl State {
-    /// Removes the parts of the state that only long forms have: every form has to reach the same results. `None`: a broker is about to
-    /// start, which is not a state of the short form.
+    /// Removes the parts of the state that only long forms have: every form has to reach the same
+    /// results. `None`: a broker is about to start, which is not a state of the short form.
     #[must_use]
     pub fn node_state(&self, bounds: Bounds) -> Option<Self> {
         let short = Self { long: Long::default(), ..*self };

@@ -1,6 +1,7 @@
 //! The actions of the model, and the successors of a world.
 //!
-//! [`network`](super::network), [`snapshots`](super::snapshots) and [`lost_majority`](super::lost_majority) add the actions of their subjects.
+//! [`network`](super::network), [`snapshots`](super::snapshots) and
+//! [`lost_majority`](super::lost_majority) add the actions of their subjects.
 
 use std::rc::Rc;
 
@@ -35,8 +36,8 @@ pub enum Action {
     Wipe(NodeId),
     /// An operator declares the other voters lost, and makes this node the only voter.
     Recover(NodeId),
-    /// A node loses power and restarts. Its log keeps this number of entries. With deferred snapshots, the offset is the end of its
-    /// latest snapshot.
+    /// A node loses power and restarts. Its log keeps this number of entries. With deferred
+    /// snapshots, the offset is the end of its latest snapshot.
     Crash(NodeId, u8, Offset),
     /// A node loads the snapshot that ends at the offset from its leader.
     Load(NodeId, NodeId, Offset, Option<CrashPoint>),
@@ -229,7 +230,8 @@ impl<'a> Successors<'a> {
         if self.bounds.resign {
             self.push_event(node, &Event::Resign, |_| Action::Resign(id));
         }
-        // A timer may fire just as it is cancelled, so that the core has to ignore timers of other roles.
+        // A timer may fire just as it is cancelled, so that the core has to ignore timers of other
+        // roles.
         for timer in [Timer::Election, Timer::Fetch, Timer::BeginQuorumEpoch, Timer::CheckQuorum] {
             if timer != Timer::CheckQuorum || self.bounds.resign {
                 let event = Event::TimerFired { timer };
@@ -239,7 +241,8 @@ impl<'a> Successors<'a> {
         if *promised || self.bounds.assumes_pre_votes && matches!(role, Role::Prospective { .. }) {
             self.deliver_decisive_pre_vote(node);
         }
-        // The core has to reject records if the node does not lead, or if they belong to its earlier leadership.
+        // The core has to reject records if the node does not lead, or if they belong to its
+        // earlier leadership.
         if self.world.used < self.bounds.values {
             let payload = self.unused_value();
             let first = self.found.len();
@@ -252,7 +255,8 @@ impl<'a> Successors<'a> {
                 successor.world.used += 1;
             }
         }
-        // A follower fetches more only after it has flushed its whole log, so that partial flushes have no effect.
+        // A follower fetches more only after it has flushed its whole log, so that partial flushes
+        // have no effect.
         let next =
             if state.is_leader() { log.flushed.0 + 1 } else { log.end.0.max(log.flushed.0 + 1) };
         for end in next..=log.end.0 {
@@ -275,7 +279,8 @@ impl<'a> Successors<'a> {
         if changes.adds > 0 {
             // The core must not rely on how far a new voter has caught up: it may lack all entries.
             let end = Offset(i64::MAX);
-            // A node that was declared lost is not added: the operator either knows that it is lost, or does not know the node.
+            // A node that was declared lost is not added: the operator either knows that it is
+            // lost, or does not know the node.
             let all = 0..self.world.nodes.len();
             let known = all.filter(|other| !self.world.are_disconnected(node, *other));
             let keys = known.map(|other| self.world.nodes[other].state.config.local);
@@ -318,7 +323,8 @@ impl<'a> Successors<'a> {
         }
     }
 
-    /// The smallest value that is in no log and no message. A value that is lost everywhere can be used again.
+    /// The smallest value that is in no log and no message. A value that is lost everywhere can be
+    /// used again.
     fn unused_value(&self) -> Value {
         let World { nodes, committed, messages, .. } = self.world;
         let known = nodes.iter().flat_map(|node| node.log.iter()).chain(committed);

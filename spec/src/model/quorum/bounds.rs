@@ -14,10 +14,11 @@ pub struct Changes {
     pub removes: u8,
     /// Maximum number of times that a node loses its disk, and restarts with another directory.
     pub wipes: u8,
-    /// Whether the voters are initially those in the nodes' configuration (`kraft.version` 0), which are all nodes, until a leader
-    /// upgrades.
+    /// Whether the voters are initially those in the nodes' configuration (`kraft.version` 0),
+    /// which are all nodes, until a leader upgrades.
     pub upgrade: bool,
-    /// Whether an operator may declare the other voters lost, and make one directory the only voter.
+    /// Whether an operator may declare the other voters lost, and make one directory the only
+    /// voter.
     pub recovers: bool,
 }
 
@@ -26,8 +27,9 @@ pub struct Changes {
 pub struct Bounds {
     /// The number of nodes. Ids start at 1.
     pub nodes: u8,
-    /// The number of initial voters, and limits on their changes. `None`: all nodes vote, and this never changes (`kraft.version` 0).
-    /// Otherwise the quorum starts in epoch 1, with its initial voters committed.
+    /// The number of initial voters, and limits on their changes. `None`: all nodes vote, and this
+    /// never changes (`kraft.version` 0). Otherwise the quorum starts in epoch 1, with its initial
+    /// voters committed.
     pub voters: Option<(u8, Changes)>,
     /// The highest epoch in which a node may campaign.
     pub epochs: u8,
@@ -37,10 +39,12 @@ pub struct Bounds {
     pub crashes: Option<u8>,
     /// Whether leaders may resign at any time.
     pub resign: bool,
-    /// Whether nodes may take snapshots of committed entries at any point, and delete these from their logs.
+    /// Whether nodes may take snapshots of committed entries at any point, and delete these from
+    /// their logs.
     pub snapshots: Snapshots,
-    /// Whether a node that requests pre-votes may receive a majority of them at any time, whether or not other nodes would grant them.
-    /// This allows a superset of the behaviours, and states need not contain the granted pre-votes.
+    /// Whether a node that requests pre-votes may receive a majority of them at any time, whether
+    /// or not other nodes would grant them. This allows a superset of the behaviours, and states
+    /// need not contain the granted pre-votes.
     pub assumes_pre_votes: bool,
 }
 

@@ -25,8 +25,9 @@ pub(super) fn generation(key: ReplicaKey) -> u8 {
     key.directory.0.0[0]
 }
 
-/// The configuration of node `node` of `nodes` on a directory. `fixed`: whether it names the voters. `recovered`: whether this directory
-/// was made the only voter. Configurations are created once and shared by all states.
+/// The configuration of node `node` of `nodes` on a directory. `fixed`: whether it names the
+/// voters. `recovered`: whether this directory was made the only voter. Configurations are created
+/// once and shared by all states.
 pub(super) fn configuration(
     nodes: u8,
     node: u8,
@@ -34,7 +35,8 @@ pub(super) fn configuration(
     fixed: bool,
     recovered: bool,
 ) -> Arc<Config> {
-    /// The configurations of a node for each directory: with dynamic voters, with static voters, and after a recovery.
+    /// The configurations of a node for each directory: with dynamic voters, with static voters,
+    /// and after a recovery.
     type Directories = Vec<[Arc<Config>; 3]>;
     static ALL: OnceLock<Vec<Vec<Directories>>> = OnceLock::new();
     let of = |nodes: u8, node: u8, generation: u8, fixed: bool, recovered: bool| {

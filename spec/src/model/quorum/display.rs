@@ -182,7 +182,8 @@ pub(super) fn text(value: Option<impl ToString>) -> String {
 }
 
 impl fmt::Display for Node {
-    /// `Leader e2 log [1:L1 2:L2|2:v1] hw 1`: entries as epoch and content, with a bar at the end of the flushed part.
+    /// `Leader e2 log [1:L1 2:L2|2:v1] hw 1`: entries as epoch and content, with a bar at the end
+    /// of the flushed part.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&brief(&self.fields()))
     }
@@ -298,7 +299,8 @@ fn smallest_violating_set(property: Property, world: &World, how: &str) -> Strin
     name_violators("node", found.iter().map(|view| view.id), how)
 }
 
-/// The leaders of an epoch that has several. Logs and other nodes' leaders identify one that no longer leads.
+/// The leaders of an epoch that has several. Logs and other nodes' leaders identify one that no
+/// longer leads.
 fn conflicting_leaders(world: &World) -> String {
     let (mut present, mut known) = (BTreeSet::new(), BTreeSet::new());
     for view in world.nodes.iter().map(|node| node.view()) {

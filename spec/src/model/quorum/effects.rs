@@ -147,7 +147,8 @@ impl Draft {
     }
 }
 
-/// Whether an effect is on disk or visible to other nodes. A crash after any other effect is equivalent to one before it.
+/// Whether an effect is on disk or visible to other nodes. A crash after any other effect is
+/// equivalent to one before it.
 fn is_lasting(effect: &Effect<Value>) -> bool {
     matches!(
         effect,

@@ -1,5 +1,5 @@
-//! Checks the [properties](crate::quorum::properties) on states, on effects and on steps of the model. Those of a single
-//! kind of action are checked where the action is computed.
+//! Checks the [properties](crate::quorum::properties) on states, on effects and on steps of the
+//! model. Those of a single kind of action are checked where the action is computed.
 
 use std::rc::Rc;
 
@@ -50,8 +50,9 @@ impl World {
         sets
     }
 
-    /// Whether a leader commits only entries that a majority of its known voters has flushed. Only the leader's own voter set counts:
-    /// the next set may rightly lack such a majority (KAFKA-16580).
+    /// Whether a leader commits only entries that a majority of its known voters has flushed. Only
+    /// the leader's own voter set counts: the next set may rightly lack such a majority
+    /// (KAFKA-16580).
     pub(super) fn commits_by_majority(
         &self,
         node: usize,
@@ -77,8 +78,8 @@ impl World {
         voters.is_fixed() || voters.is_majority(holders + voters.len() - present)
     }
 
-    /// Whether the first `kept` committed entries suffice, given that the operator has compared all directories that hold no more than
-    /// the chosen one ([`Property::RecoveryKeepsCommitted`]).
+    /// Whether the first `kept` committed entries suffice, given that the operator has compared all
+    /// directories that hold no more than the chosen one ([`Property::RecoveryKeepsCommitted`]).
     pub(super) fn recovery_keeps_committed(&self, node: usize, kept: usize) -> bool {
         let Self { nodes, committed, .. } = self;
         let chosen = &nodes[node].state;
@@ -90,7 +91,8 @@ impl World {
     }
 }
 
-/// The properties that an effect of `node` violates, checked before it is applied. `after` is the node's state after its step.
+/// The properties that an effect of `node` violates, checked before it is applied. `after` is the
+/// node's state after its step.
 pub(super) fn check_effect(
     node: &Node,
     effect: &Effect<Value>,
@@ -130,7 +132,8 @@ pub(super) fn check_step(
         | check(Property::VotersAreOfLog, voters == after.voters())
 }
 
-/// Whether an entry is the voters record of a recovery: the first of its epoch, which has no leader.
+/// Whether an entry is the voters record of a recovery: the first of its epoch, which has no
+/// leader.
 fn is_recovery(log: &[Entry<Value>], at: usize) -> bool {
     let entry = &log[at];
     let before = at.checked_sub(1).map_or(Epoch(0), |last| log[last].epoch);

@@ -14,15 +14,15 @@ use crate::quorum::recover;
 use crate::types::Epoch;
 
 impl World {
-    /// Whether an operator has declared a node lost. The node may still run with other lost nodes, and its messages reach the recovered
-    /// one. Entries that it commits are no longer checked.
+    /// Whether an operator has declared a node lost. The node may still run with other lost nodes,
+    /// and its messages reach the recovered one. Entries that it commits are no longer checked.
     pub(super) fn is_lost(&self, node: usize) -> bool {
         let key = self.nodes[node].state.config.local;
         self.nodes.iter().any(|other| other.state.config.outside.contains(&key))
     }
 
-    /// Whether two nodes cannot exchange messages: lost voters should not start again, and if one does, new directories do not know it.
-    /// Only the recovered node has to tolerate its messages.
+    /// Whether two nodes cannot exchange messages: lost voters should not start again, and if one
+    /// does, new directories do not know it. Only the recovered node has to tolerate its messages.
     pub(super) fn are_disconnected(&self, one: usize, other: usize) -> bool {
         let recovered = |node: usize| self.nodes[node].is_recovered();
         self.is_lost(one) != self.is_lost(other) && !recovered(one) && !recovered(other)
@@ -35,7 +35,8 @@ impl Successors<'_> {
         let Some(Changes { recovers: true, .. }) = self.world.changes else { return };
         let nodes = &self.world.nodes;
         let Node { state, log, .. } = &*nodes[node];
-        // Otherwise a directory that was lost earlier could not be distinguished from the present one.
+        // Otherwise a directory that was lost earlier could not be distinguished from the present
+        // one.
         if nodes.iter().any(|other| generation(other.state.config.local) != FIRST) {
             return;
         }
@@ -58,7 +59,8 @@ impl Successors<'_> {
         let restored = draft.disk(node, election, keeps);
         let log = draft.world.nodes[node].log.clone();
         let restarted = Node::restart(config, restored, &log, &draft.world.committed);
-        // The operator also guarantees that observers of the old quorum no longer run, so that they are outside too.
+        // The operator also guarantees that observers of the old quorum no longer run, so that they
+        // are outside too.
         let outside = &restarted.state.config.outside;
         assert!(
             recovery.outside.iter().all(|key| outside.contains(key)),

@@ -1,20 +1,22 @@
 //! A model of the environment of [`crate::quorum`], with every order, loss and crash within bounds.
 //!
-//! * **Messages** are whole RPCs: the receiver handles the request, and then the response arrives or is lost. Requests are not part of
-//!   the state: [`requests`](crate::quorum::requests) returns the current ones. Other variants of [`Network`] store each message, and
-//!   serve to show that this one loses no behaviour.
+//! * **Messages** are whole RPCs: the receiver handles the request, and then the response arrives
+//!   or is lost. Requests are not part of the state: [`requests`](crate::quorum::requests) returns
+//!   the current ones. Other variants of [`Network`] store each message, and serve to show that
+//!   this one loses no behaviour.
 //! * **A fetch** returns any number of the available entries, at least one.
-//! * **Disks** lose data: a flush is an event of its own, and a crash keeps any part of the unflushed entries. A crash and the
-//!   following restart are one action, which is always possible and, unless bounded, not counted.
+//! * **Disks** lose data: a flush is an event of its own, and a crash keeps any part of the
+//!   unflushed entries. A crash and the following restart are one action, which is always possible
+//!   and, unless bounded, not counted.
 //! * **Effects** run in order, and a crash may fall after any of them.
 //! * **Timers** may fire at any time, and a leader may resign at any time.
 //! * **Symmetry**: states that differ only in the names of nodes or values are equal.
 //!
 //! `papers/quorum.md` explains why each of these forms preserves all reachable states of a node.
 //!
-//! `state.rs` has the state, `actions.rs` the actions and successors, `invariants.rs` the checks of the properties, and `model.rs` the
-//! implementation of [`stateright::Model`]. `liveness` is a second model of the same nodes, with timers and links. `packing` only
-//! makes the search fast.
+//! `state.rs` has the state, `actions.rs` the actions and successors, `invariants.rs` the checks of
+//! the properties, and `model.rs` the implementation of [`stateright::Model`]. `liveness` is a
+//! second model of the same nodes, with timers and links. `packing` only makes the search fast.
 
 mod actions;
 mod bounds;

@@ -66,8 +66,8 @@ impl QuorumModel {
         Ok(Self { network, enabled, ..self }.with_empty_caches())
     }
 
-    /// The same model with these mutants enabled. Then a search does not end with the first step that breaks a rule of the proof, but shows
-    /// its consequences; see [`Self::with_rules`].
+    /// The same model with these mutants enabled. Then a search does not end with the first step
+    /// that breaks a rule of the proof, but shows its consequences; see [`Self::with_rules`].
     #[must_use]
     pub fn with_mutants(self, mutants: Mutants) -> Self {
         let enabled = self.enabled & if mutants == Mutants::NONE { !0 } else { !UNPROVED };
@@ -99,8 +99,8 @@ impl QuorumModel {
         Self { enabled: 0, ..self }.with_rules()
     }
 
-    /// The same model with empty caches. There is no cache if voters can change, or if messages or snapshots are part of the state,
-    /// because an action may then involve more than two nodes.
+    /// The same model with empty caches. There is no cache if voters can change, or if messages or
+    /// snapshots are part of the state, because an action may then involve more than two nodes.
     fn with_empty_caches(self) -> Self {
         let Bounds { voters, snapshots, .. } = self.bounds;
         let is_pairwise =
@@ -179,7 +179,8 @@ impl QuorumModel {
 /// Checks the property with this bit in [`Violations`].
 fn holds<const PROPERTY: usize>(model: &QuorumModel, state: &Packed) -> bool {
     thread_local! {
-        /// The last checked state, the enabled properties, and the violations. `stateright` checks properties one at a time.
+        /// The last checked state, the enabled properties, and the violations. `stateright` checks
+        /// properties one at a time.
         static LAST: RefCell<Option<(Packed, Violations, Violations)>> = const { RefCell::new(None) };
     }
     let broken = LAST.with_borrow_mut(|last| match last {
@@ -193,7 +194,8 @@ fn holds<const PROPERTY: usize>(model: &QuorumModel, state: &Packed) -> bool {
     broken & 1 << PROPERTY == 0
 }
 
-/// `stateright` takes function pointers without state, so that each property needs a function of its own.
+/// `stateright` takes function pointers without state, so that each property needs a function of
+/// its own.
 macro_rules! each_property {
     ($($property:literal)+) => { [$(holds::<$property>),+] };
 }

@@ -1,8 +1,10 @@
-//! Explains the steps of the quorum model by those of the protocol that is proved in `spec/proof/quorum.py`.
+//! Explains the steps of the quorum model by those of the protocol that is proved in
+//! `spec/proof/quorum.py`.
 //!
-//! The state of the proof contains all votes, and all records that a leader ever had. A state of the model does not, and need not: a vote is counted in the
-//! step in which it is given, a follower fetches while its leader leads, and nodes keep what they decided in their present epoch. So each rule can
-//! be evaluated on the nodes that a step involves.
+//! The state of the proof contains all votes, and all records that a leader ever had. A state of
+//! the model does not, and need not: a vote is counted in the step in which it is given, a follower
+//! fetches while its leader leads, and nodes keep what they decided in their present epoch. So each
+//! rule can be evaluated on the nodes that a step involves.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +32,8 @@ const MAJORITY_VOTED: &str = "a majority voted for it";
 const LEADER: &str = "there is a leader";
 const AFTER_LAST: &str = "the offset is after the leader's last";
 
-/// Whether the proof covers the steps of this world. It does not contain messages in flight, and ends with the recovery of a lost majority.
+/// Whether the proof covers the steps of this world. It does not contain messages in flight, and
+/// ends with the recovery of a lost majority.
 pub(super) fn covers(world: &World) -> bool {
     world.network == Network::Rpc && !world.nodes.iter().any(|node| node.is_recovered())
 }
@@ -72,7 +75,8 @@ pub(super) fn explain(before: &World, action: Action, after: &World) -> Explanat
         | Action::Resign(node) => change(node, None),
         // The decisive pre-vote of a node arrives.
         Action::Arrive(label, ..) => change(label.from, None),
-        // After the loss of its disk, a node is another node of the proof, which has done nothing yet.
+        // After the loss of its disk, a node is another node of the proof, which has done nothing
+        // yet.
         Action::Wipe(_)
         | Action::Recover(_)
         | Action::Send(_)
@@ -128,7 +132,8 @@ impl Change<'_> {
         let is_later = new.epoch > old.epoch;
         self.explanation.require(VOTE, NOT_LATER, new.epoch >= old.epoch);
         if stays {
-            // With a known leader, a node votes for no other candidate, and its own vote is not needed any more.
+            // With a known leader, a node votes for no other candidate, and its own vote is not
+            // needed any more.
             let keeps_leader = old.leader.is_none() || new.leader == old.leader;
             let keeps_vote = old.voted.is_none() || new.voted == old.voted || new.leader.is_some();
             self.explanation.require(VOTE, NO_OTHER_VOTE, keeps_leader && keeps_vote);
@@ -182,8 +187,9 @@ impl Change<'_> {
             let counts = counted(self.is).is_subset(&granting);
             return self.explanation.require(BECOME_LEADER, MAJORITY_VOTED, counts);
         }
-        // An only voter is elected when it restarts, and the same step may have appended or lost a change of the voters before. A node
-        // that crashed after its election does not lead any more.
+        // An only voter is elected when it restarts, and the same step may have appended or lost a
+        // change of the voters before. A node that crashed after its election does not lead any
+        // more.
         let (candidate, log) = if self.is.state.is_leader() {
             (self.is, &self.is.log[..self.is.log.partition_point(|entry| entry.epoch < epoch)])
         } else {
@@ -238,7 +244,8 @@ impl Change<'_> {
         }
     }
 
-    /// Checks whether a leader may change the voters. The first record that names them, with their directories, changes nothing.
+    /// Checks whether a leader may change the voters. The first record that names them, with their
+    /// directories, changes nothing.
     fn change_of_voters(&mut self) {
         let Action::ChangeVoters(..) = self.action else { return };
         let [committed, after] = self.committed;
@@ -289,7 +296,8 @@ impl Change<'_> {
         }
     }
 
-    /// Checks which records a leader counts as flushed by a follower: those before the offset from which it fetches.
+    /// Checks which records a leader counts as flushed by a follower: those before the offset from
+    /// which it fetches.
     fn acknowledgements(&mut self) {
         let epoch = self.was.state.election.epoch;
         let Role::Leader { progress, .. } = &self.is.state.role else { return };
@@ -324,7 +332,8 @@ impl Change<'_> {
         }
     }
 
-    /// Checks the majority by which a leader commits. A later leader may have committed the same records before.
+    /// Checks the majority by which a leader commits. A later leader may have committed the same
+    /// records before.
     fn commit(&mut self) {
         let (was, is) = (&self.was.state, &self.is.state);
         let [before, after] = self.committed;

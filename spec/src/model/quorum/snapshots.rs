@@ -1,4 +1,5 @@
-//! Snapshots of committed entries. They are either part of the state, or chosen only when a step depends on them.
+//! Snapshots of committed entries. They are either part of the state, or chosen only when a step
+//! depends on them.
 
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -14,12 +15,14 @@ use crate::quorum::{
 };
 use crate::types::{Offset, SnapshotId};
 
-/// Whether nodes take snapshots of committed entries at any point, and delete these entries from their logs.
+/// Whether nodes take snapshots of committed entries at any point, and delete these entries from
+/// their logs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Snapshots {
     /// There are no snapshots.
     None,
-    /// States contain neither snapshots nor the start of logs. A step that depends on them has an outcome for each possibility.
+    /// States contain neither snapshots nor the start of logs. A step that depends on them has an
+    /// outcome for each possibility.
     Deferred,
     /// States contain the latest snapshot and the log start offset of each node.
     Stored,
@@ -37,7 +40,8 @@ impl Node {
         committed.max(self.known).min(Offset(self.log.len() as i64))
     }
 
-    /// Stores the offset up to which the node may have a snapshot, before its state becomes `after` with a lower high watermark.
+    /// Stores the offset up to which the node may have a snapshot, before its state becomes `after`
+    /// with a lower high watermark.
     pub(super) fn update_snapshot_limit(&mut self, after: &State) {
         let max = self.known.max(self.state.high_watermark.unwrap_or_default());
         let high_watermark = after.high_watermark.unwrap_or_default();
@@ -52,8 +56,8 @@ impl Node {
 }
 
 impl World {
-    /// The same nodes without the state that depends on the snapshot model, to compare both models. For nodes other than leaders, only
-    /// whether the whole log is flushed remains.
+    /// The same nodes without the state that depends on the snapshot model, to compare both models.
+    /// For nodes other than leaders, only whether the whole log is flushed remains.
     #[must_use]
     pub fn without_snapshots(mut self) -> Self {
         for node in &mut self.nodes {
@@ -77,7 +81,8 @@ impl Draft {
         Rc::make_mut(&mut self.world.nodes[node])
     }
 
-    /// Takes a snapshot that ends at `end`. It may have been taken earlier, when the node still knew that these entries are committed.
+    /// Takes a snapshot that ends at `end`. It may have been taken earlier, when the node still
+    /// knew that these entries are committed.
     fn take_snapshot(&mut self, node: usize, end: Offset) {
         let Node { state, log, .. } = self.node(node);
         if let Some(snapshot) = snapshot_id(state, end) {
@@ -93,8 +98,8 @@ impl Draft {
         self.outcomes(node, event).pop().map_or(self, |(complete, _)| complete)
     }
 
-    /// The outcomes of a power loss at `node`: the number of entries that the log keeps and, with deferred snapshots, the end of the
-    /// latest snapshot.
+    /// The outcomes of a power loss at `node`: the number of entries that the log keeps and, with
+    /// deferred snapshots, the end of the latest snapshot.
     pub(super) fn crashes(
         &self,
         node: usize,
@@ -130,7 +135,8 @@ impl Draft {
 }
 
 impl Successors<'_> {
-    /// Adds the snapshots of any committed part of the log, and the deletion of entries that a snapshot contains.
+    /// Adds the snapshots of any committed part of the log, and the deletion of entries that a
+    /// snapshot contains.
     pub(super) fn snapshots(&mut self, node: usize) {
         match self.world.snapshots {
             Snapshots::None => {}
@@ -172,7 +178,8 @@ impl Successors<'_> {
         }
     }
 
-    /// Checks every snapshot that the node may take now. With deferred snapshots, taking one does not change the state.
+    /// Checks every snapshot that the node may take now. With deferred snapshots, taking one does
+    /// not change the state.
     fn check_snapshots(&mut self, node: usize) {
         let Node { state, log, .. } = &*self.world.nodes[node];
         let id = state.config.local.id;
@@ -187,8 +194,9 @@ impl Successors<'_> {
         }
     }
 
-    /// Adds the deletion of entries. Its only lasting effect is that the entries of the snapshot count as flushed. This matters only for
-    /// leaders: for other nodes, only a crash depends on a partial flush, and the whole log may have been flushed as well.
+    /// Adds the deletion of entries. Its only lasting effect is that the entries of the snapshot
+    /// count as flushed. This matters only for leaders: for other nodes, only a crash depends on a
+    /// partial flush, and the whole log may have been flushed as well.
     fn clean(&mut self, node: usize) {
         let Node { state, log, .. } = &*self.world.nodes[node];
         let id = state.config.local.id;
@@ -212,8 +220,9 @@ impl Successors<'_> {
         }
     }
 
-    /// A follower is referred to a snapshot and loads it, in one action. This loses no behaviour: the follower can take its other steps
-    /// before it starts to load, and the leader can offer the snapshot later too.
+    /// A follower is referred to a snapshot and loads it, in one action. This loses no behaviour:
+    /// the follower can take its other steps before it starts to load, and the leader can offer the
+    /// snapshot later too.
     pub(super) fn load(&mut self, from: usize, leader: usize) {
         let State { role, election, .. } = &self.world.nodes[from].state;
         let (Role::Follower { .. }, Some(to)) = (role, election.leader) else { return };
@@ -227,8 +236,9 @@ impl Successors<'_> {
         let fetch = requests(&self.world.nodes[from].state).into_iter().find(|(id, _)| *id == to);
         let Some((_, fetch)) = fetch else { return };
         for end in 1..=leader.max_snapshot_end().0 {
-            // A follower that needs a snapshot with an early log start also needs it with a later one. As entries before the log start
-            // count as flushed, the latest start that does not change the flushed offset represents the earlier ones.
+            // A follower that needs a snapshot with an early log start also needs it with a later
+            // one. As entries before the log start count as flushed, the latest start that does not
+            // change the flushed offset represents the earlier ones.
             let flushed = leader.state.log.flushed.0.min(end);
             let offer = (flushed..=end).find_map(|start| self.offer(index(to), &fetch, start, end));
             if let Some(draft) = offer {
@@ -237,8 +247,8 @@ impl Successors<'_> {
         }
     }
 
-    /// The leader's response if its log starts at `start` and its latest snapshot ends at `end`, provided that it refers to this
-    /// snapshot.
+    /// The leader's response if its log starts at `start` and its latest snapshot ends at `end`,
+    /// provided that it refers to this snapshot.
     fn offer(&self, leader: usize, fetch: &Request, start: i64, end: i64) -> Option<Draft> {
         let mut draft = Draft::new(self.world);
         if start > 0 {
@@ -255,7 +265,8 @@ impl Successors<'_> {
             .then_some(draft)
     }
 
-    /// Delivers the responses, chunk by chunk, until the snapshot is complete or the follower sends another request.
+    /// Delivers the responses, chunk by chunk, until the snapshot is complete or the follower sends
+    /// another request.
     fn load_offered(&mut self, mut draft: Draft, from: usize, mut request: Request, end: Offset) {
         let id = self.world.nodes[from].id();
         let Some(to) = self.world.nodes[from].state.election.leader else { return };

@@ -18,7 +18,8 @@ use crate::types::{Epoch, NodeId, Offset, SnapshotId};
 /// All nodes, and the history that the properties depend on.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct World {
-    /// Node `i` has id `i + 1`. A step changes one or two nodes, and shares the others with the previous world.
+    /// Node `i` has id `i + 1`. A step changes one or two nodes, and shares the others with the
+    /// previous world.
     pub nodes: Vec<Rc<Node>>,
     /// All entries that any node has ever committed.
     pub committed: Vec<Entry<Value>>,
@@ -36,20 +37,23 @@ pub struct World {
     pub messages: Vec<Rc<Message>>,
 }
 
-/// A node: the protocol's own state, and the log that this state summarizes. The election state on disk equals the one in memory,
-/// because each step writes it first.
+/// A node: the protocol's own state, and the log that this state summarizes. The election state on
+/// disk equals the one in memory, because each step writes it first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
-    /// The state after [`step`](crate::quorum::step), without the parts that affect only the timing of messages (recent contacts and
-    /// refusals).
+    /// The state after [`step`](crate::quorum::step), without the parts that affect only the timing
+    /// of messages (recent contacts and refusals).
     pub state: State,
-    /// The log; a crash may lose the entries from `state.log().flushed` on. Entries that a snapshot has replaced remain here with the
-    /// snapshot's content, which equals the committed entries (`SnapshotEqualsPrefix`).
+    /// The log; a crash may lose the entries from `state.log().flushed` on. Entries that a snapshot
+    /// has replaced remain here with the snapshot's content, which equals the committed entries
+    /// (`SnapshotEqualsPrefix`).
     pub log: Vec<Entry<Value>>,
-    /// With whole RPCs: whether the decisive pre-vote is in flight. Nodes do not store the pre-votes that they grant: when this one
-    /// arrives, its sender may have granted another one, or may be a candidate itself.
+    /// With whole RPCs: whether the decisive pre-vote is in flight. Nodes do not store the
+    /// pre-votes that they grant: when this one arrives, its sender may have granted another one,
+    /// or may be a candidate itself.
     pub promised: bool,
-    /// With deferred snapshots: the end of the latest snapshot that the node may have, if it is beyond the high watermark. Otherwise 0.
+    /// With deferred snapshots: the end of the latest snapshot that the node may have, if it is
+    /// beyond the high watermark. Otherwise 0.
     pub known: Offset,
 }
 
@@ -119,8 +123,9 @@ impl Node {
         committed: &[Entry<Value>],
     ) -> Self {
         let (state, effects) = start(config, restored).expect("the model's nodes are voters");
-        // The effects of a start are not visible to other nodes before a flush, and an interrupted replacement of the log is repeated.
-        // Therefore a crash during the start leaves a state that a crash after it can leave too, and needs no separate outcomes.
+        // The effects of a start are not visible to other nodes before a flush, and an interrupted
+        // replacement of the log is repeated. Therefore a crash during the start leaves a state
+        // that a crash after it can leave too, and needs no separate outcomes.
         let is_visible = |effect: &Effect<Value>| {
             matches!(
                 effect,
@@ -139,8 +144,8 @@ impl Node {
         node
     }
 
-    /// Records that a majority grants its pre-vote, and that the decisive response was sent. It makes no difference which nodes granted
-    /// theirs.
+    /// Records that a majority grants its pre-vote, and that the decisive response was sent. It
+    /// makes no difference which nodes granted theirs.
     pub(super) fn await_decisive_pre_vote(&mut self) {
         let id = self.id();
         if let Role::Prospective { granted, .. } = &mut self.state.role {
@@ -186,14 +191,16 @@ impl Node {
         }
     }
 
-    /// Removes state that affects only the frequency of messages, or that is never read again. This loses no behaviour, because in this
-    /// model any message may be sent, and any leader may resign, at any time.
+    /// Removes state that affects only the frequency of messages, or that is never read again. This
+    /// loses no behaviour, because in this model any message may be sent, and any leader may
+    /// resign, at any time.
     pub(super) fn normalize(&mut self) {
         clear_unused(&mut self.state);
         match &mut self.state.role {
             Role::Prospective { refused, .. } | Role::Candidate { refused, .. } => refused.clear(),
-            // The contact only decides whether a pre-vote is refused, and timers fire at any time. Followers of the model never
-            // refuse one because of a recent contact: each may have lost its leader, rightly or not, at any moment.
+            // The contact only decides whether a pre-vote is refused, and timers fire at any time.
+            // Followers of the model never refuse one because of a recent contact: each may have
+            // lost its leader, rightly or not, at any moment.
             Role::Follower { contact, .. } => *contact = Contact::None,
             Role::Resigned { acknowledged, .. } => acknowledged.clear(),
             Role::Leader { .. } | Role::Unattached => {}
@@ -216,7 +223,8 @@ impl Message {
 /// Removes the state that neither this model nor the liveness model depends on.
 pub(super) fn clear_unused(state: &mut State) {
     match &mut state.role {
-        // Recent contacts matter only when a timer fires, and the leader repeats its announcements periodically.
+        // Recent contacts matter only when a timer fires, and the leader repeats its announcements
+        // periodically.
         Role::Leader { heard, acknowledged, progress, .. } => {
             heard.clear();
             acknowledged.clear();
@@ -227,8 +235,8 @@ pub(super) fn clear_unused(state: &mut State) {
         _ => {}
     }
     if state.election.leader.is_some() {
-        // The disk still contains the vote, but no rule reads it once there is a leader: further votes in this epoch are refused,
-        // and a restarted node follows the leader.
+        // The disk still contains the vote, but no rule reads it once there is a leader: further
+        // votes in this epoch are refused, and a restarted node follows the leader.
         state.election.voted = None;
     }
 }

@@ -35,8 +35,8 @@ pub(super) fn smallest<T: Ord>(
     smallest.expect("there is at least one order")
 }
 
-/// Computes a hash of a node's state that does not depend on names. Symmetric nodes have equal signatures; other nodes with equal
-/// signatures only cost time.
+/// Computes a hash of a node's state that does not depend on names. Symmetric nodes have equal
+/// signatures; other nodes with equal signatures only cost time.
 pub(super) fn signature(node: &Node) -> u64 {
     let Node { state, log, promised, known } = node;
     let State { config, election, role, log: summary, high_watermark, .. } = state;
@@ -115,8 +115,8 @@ mod tests {
         forms
     }
 
-    /// The number of worlds that the state represents with this number of values: its nodes in every order, and every choice of names
-    /// for the values in logs.
+    /// The number of worlds that the state represents with this number of values: its nodes in
+    /// every order, and every choice of names for the values in logs.
     fn orbit(state: &Packed, max_values: u8) -> u64 {
         let used = values(&state.world()).len() as u64;
         orders(state).len() as u64
@@ -128,7 +128,8 @@ mod tests {
         explored(model).iter().map(|state| orbit(state, model.bounds().values)).sum()
     }
 
-    /// The results of a proposal for each value that is in no log. With symmetry, it is always the smallest one.
+    /// The results of a proposal for each value that is in no log. With symmetry, it is always the
+    /// smallest one.
     fn with_each_value(before: &World, after: World, max_values: u8) -> Vec<World> {
         let known = values(before);
         let Some(new) = values(&after).into_iter().find(|value| !known.contains(value)) else {

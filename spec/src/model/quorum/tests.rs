@@ -16,7 +16,8 @@ fn bounds(nodes: u8, epochs: u8, values: u8, crashes: Option<u8>, resign: bool) 
     Bounds { resign, ..Bounds::of((nodes, epochs, values), crashes) }
 }
 
-/// Bounds with `nodes` nodes, of which the first ones vote, and with limits on added and removed voters and lost disks.
+/// Bounds with `nodes` nodes, of which the first ones vote, and with limits on added and removed
+/// voters and lost disks.
 pub(super) fn changing(nodes: u8, first: u8, (adds, removes, wipes): (u8, u8, u8)) -> Bounds {
     let voters = Some((first, Changes { adds, removes, wipes, ..Changes::default() }));
     Bounds { voters, ..bounds(nodes, 1, 0, None, true) }
@@ -68,8 +69,8 @@ fn cached_steps_equal_computed_steps() {
         let model = QuorumModel::new(bounds).unwrap().with_mutants(Mutants::of(mutants));
         let (mut bytes, mut broken) = (Vec::new(), 0);
         for (number, state) in explored(&model).iter().enumerate() {
-            // Checking each state of a large world would take minutes. The order of a set's iteration differs between runs, so that each
-            // run checks other states.
+            // Checking each state of a large world would take minutes. The order of a set's
+            // iteration differs between runs, so that each run checks other states.
             if number > 20_000 {
                 break;
             }
@@ -146,8 +147,8 @@ fn deferred_snapshots_reach_the_same_node_states() {
     }
 }
 
-/// Deferred snapshots reach the same states as stored ones only because no other step depends on snapshots. If a vote depended on the
-/// log start offset, states would be missing.
+/// Deferred snapshots reach the same states as stored ones only because no other step depends on
+/// snapshots. If a vote depended on the log start offset, states would be missing.
 #[test]
 fn stored_snapshots_detect_a_vote_that_reads_the_log_start() {
     let bounds = bounds(2, 2, 1, None, true);
@@ -164,8 +165,8 @@ fn deferred_snapshots_require_whole_rpcs() {
     assert_eq!(bounds.check(Network::Slots), Err(BoundsError::DeferredSnapshots));
 }
 
-/// With assumed pre-votes, nodes reach the same states as with requested ones, except for the granted pre-votes. This holds as long as a
-/// pre-vote depends only on the epoch and the log.
+/// With assumed pre-votes, nodes reach the same states as with requested ones, except for the
+/// granted pre-votes. This holds as long as a pre-vote depends only on the epoch and the log.
 #[test]
 #[ignore = "searches long: bash .ci/run --all models"]
 fn assumed_pre_votes_leave_no_world_out() {
@@ -190,8 +191,8 @@ fn assumed_pre_votes_leave_no_world_out() {
     }
 }
 
-/// Whole RPCs can represent delayed ones only because a fetch never withdraws information from an earlier one. Otherwise a network with
-/// delayed messages would reach more states.
+/// Whole RPCs can represent delayed ones only because a fetch never withdraws information from an
+/// earlier one. Otherwise a network with delayed messages would reach more states.
 #[test]
 fn a_set_of_messages_detects_a_decreasing_end_offset() {
     let bounds = bounds(3, 1, 0, None, false);
@@ -298,8 +299,8 @@ fn renamed(world: &World, names: [i32; 3]) -> World {
     world
 }
 
-/// Within one epoch and without crashes no value can be lost, so that every appended value can still be committed: the search must reach
-/// final worlds.
+/// Within one epoch and without crashes no value can be lost, so that every appended value can
+/// still be committed: the search must reach final worlds.
 #[test]
 fn the_search_reaches_worlds_in_which_all_is_committed() {
     let states = reachable(bounds(3, 1, 1, Some(0), false));

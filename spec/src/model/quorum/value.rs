@@ -6,7 +6,8 @@ use crate::quorum::properties::Entry;
 use crate::quorum::{Batch, Payload, ReadFrom, VoterSet};
 use crate::types::{NodeId, Offset};
 
-/// The content of a batch: 0 is the leader change record of an epoch, other values were proposed by clients.
+/// The content of a batch: 0 is the leader change record of an epoch, other values were proposed by
+/// clients.
 pub type Value = u16;
 
 /// The flag of a voters record, which has two further bits for each node.

@@ -111,8 +111,9 @@ impl Bounds {
         self.voters.map(|(_, changes)| changes).unwrap_or_default()
     }
 
-    /// Whether a voter can be added with this number of epochs. If all nodes vote and none is removed, only a node that was declared lost
-    /// can be added again, which requires another epoch.
+    /// Whether a voter can be added with this number of epochs. If all nodes vote and none is
+    /// removed, only a node that was declared lost can be added again, which requires another
+    /// epoch.
     fn adds_voter(self, epochs: u8) -> bool {
         let Some((first, changes)) = self.voters else { return false };
         let is_full = first == self.nodes && changes.removes == 0 && !changes.upgrade;
@@ -121,7 +122,8 @@ impl Bounds {
     }
 }
 
-/// The witnesses of a step, except for those of the resulting world, and its faults, as in [`Explorable::covered`].
+/// The witnesses of a step, except for those of the resulting world, and its faults, as in
+/// [`Explorable::covered`].
 ///
 /// [`Explorable::covered`]: crate::model::Explorable::covered
 pub(super) fn of_step(successor: &Successor) -> u64 {

@@ -39,7 +39,8 @@ pub(super) fn text(entity: u8) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-/// Returns whether the most specific of some entities applies to the client. `entities` has a bit for each.
+/// Returns whether the most specific of some entities applies to the client. `entities` has a bit
+/// for each.
 pub(super) fn most_specific_applies(entities: u8) -> bool {
     let all = (0..ENTITIES).filter(|entity| entities >> entity & 1 == 1);
     let quotas: ClientQuotas = all.clone().map(quota).collect();

@@ -18,7 +18,8 @@ pub(super) const LOW: u8 = 1;
 pub(super) const LONG_S: u8 = 20;
 /// The sizes of requests in bytes. The lower limit allows at most 2 bytes for all windows.
 pub(super) const SIZES: [u8; 2] = [1, 4];
-/// A state has no successors if the accepted bytes exceed the limit by more than this. `AverageIsKept` allows at most 12.
+/// A state has no successors if the accepted bytes exceed the limit by more than this.
+/// `AverageIsKept` allows at most 12.
 pub(super) const MAX_AHEAD: u8 = 20;
 
 /// A state of the model.
@@ -26,12 +27,14 @@ pub(super) const MAX_AHEAD: u8 = 20;
 pub struct State {
     /// The entities with a quota, a bit for each.
     pub(super) entities: u8,
-    /// Whether the connections consume. Produced and consumed bytes have separate limits, so that a state has only one kind of requests.
+    /// Whether the connections consume. Produced and consumed bytes have separate limits, so that a
+    /// state has only one kind of requests.
     pub(super) consumes: Option<bool>,
     /// The meter that all connections share.
     pub(super) used: Used,
     pub(super) connections: [Connection; CONNECTIONS],
-    /// The largest number of bytes by which the accepted ones exceed the limit in any time until now.
+    /// The largest number of bytes by which the accepted ones exceed the limit in any time until
+    /// now.
     pub(super) ahead: u8,
     /// The time since bytes were last accepted, at most [`LONG_S`].
     pub(super) unused_s: u8,

@@ -44,7 +44,8 @@ impl Stage {
 }
 
 impl Connection {
-    /// Checks an action of the server, and updates the model's part of the connection. Returns the violated properties and the witnesses.
+    /// Checks an action of the server, and updates the model's part of the connection. Returns the
+    /// violated properties and the witnesses.
     pub(super) fn observe(
         &mut self,
         number: usize,

@@ -16,8 +16,8 @@ use crate::model::system::Fields;
 use crate::model::{Checked, System};
 use crate::sasl::{Mechanism, Rules, mutant};
 
-/// The model of the authentication within bounds. Its states refer to connections in its own cache, so that they are valid only for this
-/// model and its clones.
+/// The model of the authentication within bounds. Its states refer to connections in its own cache,
+/// so that they are valid only for this model and its clones.
 pub type SaslModel = Checked<Authentication>;
 
 /// A server with its connections.

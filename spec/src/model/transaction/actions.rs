@@ -30,7 +30,8 @@ pub enum Action {
 }
 
 impl Action {
-    /// The number of faults: producers that stop, timeouts, a coordinator that fails, and messages that are lost or late.
+    /// The number of faults: producers that stop, timeouts, a coordinator that fails, and messages
+    /// that are lost or late.
     pub(super) fn faults(self) -> u8 {
         u8::from(match self {
             Self::Starts(_) | Self::Arrives(_) => false,

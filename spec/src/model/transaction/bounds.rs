@@ -8,7 +8,8 @@ use crate::transaction::Producer;
 /// The protocol version that producers, coordinator and partitions use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// `transaction.version` 2: each transaction has its own epoch, and leaders verify batches with the coordinator (KIP-890).
+    /// `transaction.version` 2: each transaction has its own epoch, and leaders verify batches with
+    /// the coordinator (KIP-890).
     Current,
     /// `transaction.version` 1 without verification, as before KIP-890.
     Older,

@@ -45,7 +45,8 @@ pub(super) struct Client {
 /// A request to the coordinator or to the leader of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Request {
-    /// `InitProducerId`, with the former producer id and epoch if the producer continues after an error.
+    /// `InitProducerId`, with the former producer id and epoch if the producer continues after an
+    /// error.
     Init(Option<Producer>),
     /// `AddPartitionsToTxn`.
     Add(Producer, u8),
@@ -105,8 +106,8 @@ impl From<Error> for Wrong {
 }
 
 impl Client {
-    /// The possible next requests, with the client's state after each is sent. Without a transaction, the client begins `free`, if there
-    /// is one.
+    /// The possible next requests, with the client's state after each is sent. Without a
+    /// transaction, the client begins `free`, if there is one.
     pub(super) fn requests(self, protocol: Protocol, free: Option<u8>) -> Vec<(Request, Self)> {
         let Some(producer) = self.producer else {
             return match self.turn {

@@ -149,8 +149,8 @@ impl Draft {
         let needs_verification = self.needs_verification(write).map_err(|Refused| Wrong::Abort)?;
         if needs_verification {
             self.add(producer, partition).map_err(|error| match error {
-                // The leader responds with INVALID_PRODUCER_EPOCH: the transaction may have timed out, and the producer can continue
-                // after it has aborted.
+                // The leader responds with INVALID_PRODUCER_EPOCH: the transaction may have timed
+                // out, and the producer can continue after it has aborted.
                 Error::ProducerFenced => Wrong::Abort,
                 error => error.into(),
             })?;
@@ -207,8 +207,8 @@ impl Draft {
         Some((self.state, self.seen))
     }
 
-    /// Removes what no part of the state refers to. Delayed requests remain until they arrive: whether they have an effect is decided by
-    /// the core, and checked.
+    /// Removes what no part of the state refers to. Delayed requests remain until they arrive:
+    /// whether they have an effect is decided by the core, and checked.
     fn forget(&mut self) {
         let is_live = self.setting.bounds.faults.is_some();
         self.state.renumber();
@@ -244,5 +244,6 @@ impl Draft {
     }
 }
 
-/// Maximum number of batches per partition and epoch. With the older protocol, or with a bug, any number of transactions share an epoch.
+/// Maximum number of batches per partition and epoch. With the older protocol, or with a bug, any
+/// number of transactions share an epoch.
 const BATCHES: u8 = 2;

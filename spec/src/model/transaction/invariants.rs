@@ -23,7 +23,8 @@ properties! {
         request(is_replaced: bool, has_record: bool),
         /// Checks the response that a transaction has ended as requested.
         end(attempt: Attempt, commits: bool),
-        /// Checks a batch that a partition has accepted. `is_first`: it opens its transaction there.
+        /// Checks a batch that a partition has accepted. `is_first`: it opens its transaction
+        /// there.
         write(after: &State, bounds: Bounds, write: Write, is_first: bool),
         /// Checks a transaction after a partition has written its marker.
         marker(attempt: Attempt, commits: bool),

@@ -1,4 +1,5 @@
-//! A partition's state of a producer id: the parts of [`crate::producer::State`] that vary in the model.
+//! A partition's state of a producer id: the parts of [`crate::producer::State`] that vary in the
+//! model.
 
 use super::client::Mark;
 use crate::producer::{

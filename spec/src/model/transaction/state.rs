@@ -1,4 +1,5 @@
-//! The state of the transaction model: the coordinator, producers and partitions, and the messages between them.
+//! The state of the transaction model: the coordinator, producers and partitions, and the messages
+//! between them.
 
 use super::client::{Client, Request};
 use super::invariants::Violations;
@@ -12,7 +13,8 @@ pub(super) const IDS: usize = 2;
 /// Maximum number of transactions that any part of the state refers to.
 pub(super) const ATTEMPTS: usize = 8;
 
-/// The state of a transaction from its producer's point of view, and its outcome in the partitions, which are a bit each.
+/// The state of a transaction from its producer's point of view, and its outcome in the partitions,
+/// which are a bit each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Attempt {
     /// Whether its producer has requested to commit it.
@@ -45,13 +47,14 @@ pub(super) struct PendingMarkers {
 /// A state of the model.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
-    /// The coordinator's state of the transaction. Each change is a record, so that the next coordinator has the same state.
+    /// The coordinator's state of the transaction. Each change is a record, so that the next
+    /// coordinator has the same state.
     pub(super) transaction: Transaction,
     /// The coordinator's epoch. Only the order of epochs matters: see [`Self::renumber`].
     pub(super) coordinator: u8,
     pub(super) pending_markers: Option<PendingMarkers>,
-    /// With the older protocol: the partitions whose marker is in flight, a bit for each. The coordinator sends the next marker after
-    /// the response.
+    /// With the older protocol: the partitions whose marker is in flight, a bit for each. The
+    /// coordinator sends the next marker after the response.
     pub(super) unanswered: u8,
     pub(super) has_timer: bool,
     pub(super) clients: [Client; PRODUCERS],
@@ -67,7 +70,8 @@ pub struct State {
 }
 
 impl State {
-    /// The producer state of a partition for a producer id. There are no other ids: steps that would create one are omitted.
+    /// The producer state of a partition for a producer id. There are no other ids: steps that
+    /// would create one are omitted.
     pub(super) fn log(&self, partition: u8, id: i64) -> &Log {
         &self.logs[usize::from(partition)][usize::try_from(id - 1).unwrap_or(0) % IDS]
     }
@@ -98,7 +102,8 @@ impl State {
         clients.chain(late).fold(open, |all, attempt| all | 1 << attempt)
     }
 
-    /// Numbers coordinator epochs by rank. The core only compares them, and any number of coordinators may fail.
+    /// Numbers coordinator epochs by rank. The core only compares them, and any number of
+    /// coordinators may fail.
     pub(super) fn renumber(&mut self) {
         let marks = self.late.iter_mut().filter_map(|request| match request {
             Request::Mark(mark) => Some(&mut mark.coordinator),

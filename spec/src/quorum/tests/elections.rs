@@ -161,7 +161,8 @@ fn pre_votes_are_refused_while_the_leader_is_reachable() {
     assert_eq!(respond(&effects).answer, Answer::Vote(VoteAnswer { granted: true }));
 }
 
-/// Regression test: on real clusters, each of these cases left a quorum without a leader for seconds.
+/// Regression test: on real clusters, each of these cases left a quorum without a leader for
+/// seconds.
 #[test]
 fn concurrent_pre_votes_do_not_delay_the_election() {
     let pre_vote = |candidate, last_epoch, last_end| {
@@ -175,7 +176,8 @@ fn concurrent_pre_votes_do_not_delay_the_election() {
         step::<u8>(&mut state, Event::Unreachable { node: NodeId(2) });
         state
     };
-    // A node that grants a pre-vote waits, and one that refuses does not, even if the leader preferred another successor.
+    // A node that grants a pre-vote waits, and one that refuses does not, even if the leader
+    // preferred another successor.
     let mut state = lost();
     let effects = ask(&mut state, pre_vote(3, 3, 5));
     assert!(granted(&effects) && effects.contains(&set(Timer::Fetch, 100, 200)), "{effects:?}");
@@ -200,7 +202,8 @@ fn resigning_leader_sends_its_successors() {
     step::<u8>(&mut state, Event::Answered { from, request, response });
     assert_eq!(requests(&state).len(), 1, "a voter that has responded gets no second request");
 
-    // The first successor starts its election immediately, and the others with increasing delays. A node that is not listed comes last.
+    // The first successor starts its election immediately, and the others with increasing delays. A
+    // node that is not listed comes last.
     for (successors, ms) in [
         (&[1, 3][..], 0),
         (&[3, 1], 500),
@@ -270,7 +273,8 @@ fn observer_queries_all_voters_and_is_never_a_candidate() {
     receive_answer(&mut state, answer_with_records(0, 2, 4, 2));
     step::<u8>(&mut state, Event::Flushed { end: Offset(2) });
     assert_eq!((state.high_watermark(), asked(&state)), (Some(Offset(2)), vec![(2, true)]));
-    // If the leader denies its leadership, is unreachable or does not respond, the other voters are queried too.
+    // If the leader denies its leadership, is unreachable or does not respond, the other voters are
+    // queried too.
     let (from, request) = requests(&state).remove(0);
     let error = Error::NotLeaderOrFollower;
     let (epoch, leader) = (Epoch(4), Some(NodeId(2)));
@@ -291,7 +295,8 @@ fn observer_queries_all_voters_and_is_never_a_candidate() {
     assert_eq!(asked(&state), all_voters);
     assert_eq!(state.election(), elected(4, Some(2), None));
 
-    // A former candidate or leader that is now an observer does not start an election either, and never votes.
+    // A former candidate or leader that is now an observer does not start an election either, and
+    // never votes.
     for (found, role) in [
         (elected(4, None, Some(9)), Role::Unattached),
         (elected(4, Some(9), None), Role::resigned()),

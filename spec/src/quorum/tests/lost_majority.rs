@@ -14,7 +14,8 @@ fn configured(voters: VoterSet, outside: Vec<ReplicaKey>) -> Config {
     Config { local: on(1, 1), voters, bootstrap: vec![NodeId(-2)], outside, ..config(0) }
 }
 
-/// Returns a log with two records of epoch 3 after one with these voters, and an election state of epoch 5.
+/// Returns a log with two records of epoch 3 after one with these voters, and an election state of
+/// epoch 5.
 fn found(voters: &[ReplicaKey]) -> Restored {
     let mut log = log(&[(1, 1), (3, 2)]);
     if !voters.is_empty() {
@@ -140,14 +141,16 @@ fn requests_of_lost_voters_are_refused() {
         assert_eq!(refusals(&effects) == [Refusal::LostVoter], lost, "{request:?}");
         if lost {
             assert_eq!(state.election(), before, "{request:?}");
-            // A higher epoch in the response would advance the lost voters' epoch, and then this node's.
+            // A higher epoch in the response would advance the lost voters' epoch, and then this
+            // node's.
             let Response { epoch, leader, .. } = respond(&effects);
             assert_eq!((*epoch, *leader), (Epoch(0), None), "{request:?}");
         }
     }
 }
 
-/// A replica without a directory, or with an unknown one, counts as lost unless its id is a voter again.
+/// A replica without a directory, or with an unknown one, counts as lost unless its id is a voter
+/// again.
 #[test]
 fn excluded_id_without_directory_covers_all_directories() {
     let config = configured(VoterSet::default(), vec![key(2), on(3, 3)]);

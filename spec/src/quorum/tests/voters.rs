@@ -36,7 +36,8 @@ fn flushed(state: &mut State) -> Effects {
     step(state, Event::Flushed { end })
 }
 
-/// Returns node 1 as the leader of epoch 1. Its first entries are flushed, and committed if it is the only voter.
+/// Returns node 1 as the leader of epoch 1. Its first entries are flushed, and committed if it is
+/// the only voter.
 fn leading(voters: &[i32]) -> State {
     let election = ElectionState { voted: Some(on(1, 1)), ..elected(1, None, None) };
     let (mut state, _) = started(voters, election);
@@ -211,7 +212,8 @@ fn leader_adopts_the_higher_epoch_of_an_observer() {
     assert!(state.is_leader());
     assert_eq!(asked_in(&mut state, 7), (Epoch(7), Error::NotLeaderOrFollower));
     assert_eq!((state.role(), state.election()), (&Role::Unattached, elected(7, None, None)));
-    // The leader does not adopt an epoch of another history, such as that of a directory that was recovered alone.
+    // The leader does not adopt an epoch of another history, such as that of a directory that was
+    // recovered alone.
     let mut state = leading(&[1, 2]);
     assert_eq!(asked_in(&mut state, 1_000_011), refused);
     assert!(state.is_leader());

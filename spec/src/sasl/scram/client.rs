@@ -41,7 +41,8 @@ impl Client {
         (Self { hash, password: password.to_owned(), nonce: nonce.to_owned(), bare }, message)
     }
 
-    /// Returns the response to the server's first message, and the signature that the server has to send.
+    /// Returns the response to the server's first message, and the signature that the server has to
+    /// send.
     pub(crate) fn prove(&self, token: &[u8]) -> Result<(ServerSignature, Vec<u8>), ExchangeError> {
         let invalid = || ExchangeError("The server's first SCRAM message is invalid".to_owned());
         let message = str::from_utf8(token).map_err(|_| invalid())?;

@@ -47,7 +47,8 @@ impl ScramHash {
         self.credential_from_salted(&salted_password, salt, iterations as i32)
     }
 
-    /// Derives the credential of a user from the salted password, which is all that a client sends to change it.
+    /// Derives the credential of a user from the salted password, which is all that a client sends
+    /// to change it.
     pub fn credential_from_salted(
         self,
         salted_password: &[u8],

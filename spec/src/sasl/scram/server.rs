@@ -23,7 +23,8 @@ pub(crate) struct FirstMessage {
 }
 
 impl FirstMessage {
-    /// Decodes the message. Returns `None` if it is invalid, or requires channel binding or another extension.
+    /// Decodes the message. Returns `None` if it is invalid, or requires channel binding or another
+    /// extension.
     pub(crate) fn decode(token: &[u8]) -> Option<Self> {
         let text = str::from_utf8(token).ok()?;
         let (authorization_id, bare) = text.strip_prefix("n,")?.split_once(',')?;
@@ -71,7 +72,8 @@ impl Challenge {
         (Self { nonce, messages }, message.into_bytes())
     }
 
-    /// Verifies the client's last message. Returns the server's last message, or `None` if the client does not know the password.
+    /// Verifies the client's last message. Returns the server's last message, or `None` if the
+    /// client does not know the password.
     pub(crate) fn verify(
         &self,
         hash: ScramHash,

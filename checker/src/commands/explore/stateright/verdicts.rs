@@ -58,8 +58,8 @@ impl Upstream {
         Some(status)
     }
 
-    /// Corrects the steps after `indices`. A state that violates a property is its counterexample, even
-    /// if the search has not visited it.
+    /// Corrects the steps after `indices`. A state that violates a property is its counterexample,
+    /// even if the search has not visited it.
     fn states(&self, indices: &str, body: &str) -> Option<Value> {
         let mut views: Value = serde_json::from_str(body).ok()?;
         for view in views.as_array_mut()? {

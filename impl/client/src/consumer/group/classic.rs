@@ -1,4 +1,5 @@
-//! The classic protocol: all members join, and one of them assigns the partitions. A member gives up its partitions before it joins again.
+//! The classic protocol: all members join, and one of them assigns the partitions. A member gives
+//! up its partitions before it joins again.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

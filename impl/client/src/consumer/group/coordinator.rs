@@ -22,7 +22,8 @@ use crate::consumer::position::EpochOffset;
 use crate::consumer::{GroupOptions, GroupProtocol, by_topic, is_retriable, is_unknown_topic};
 use crate::{Bootstrap, Client, Error, Options, Partition, To, check};
 
-/// The epoch with which a member leaves a group, and the one with which a static member leaves for a while.
+/// The epoch with which a member leaves a group, and the one with which a static member leaves for
+/// a while.
 const LEAVE: i32 = -1;
 const LEAVE_FOR_RESTART: i32 = -2;
 

@@ -27,7 +27,8 @@ pub(super) use coordinator::{CommittedOffsets, Offsets};
 /// A new assignment. The member keeps its earlier partitions until `adopted` is completed.
 #[derive(Debug)]
 pub(super) struct Change {
-    /// All partitions of the member. `None` if it has to give up its partitions before the next assignment.
+    /// All partitions of the member. `None` if it has to give up its partitions before the next
+    /// assignment.
     pub(super) partitions: Option<Vec<Partition>>,
     pub(super) adopted: oneshot::Sender<()>,
 }

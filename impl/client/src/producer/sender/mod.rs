@@ -168,7 +168,8 @@ impl<T: Send + 'static> Sender<T> {
     /// Takes the next batch of a partition from the buffers, if it is due and can be sent.
     fn take_batch(&mut self, index: usize, now: Instant, due: &mut Instant) -> bool {
         let partition = &mut self.partitions[index];
-        // Further batches could overtake the one that waits until the transaction includes the partition.
+        // Further batches could overtake the one that waits until the transaction includes the
+        // partition.
         let is_ready = partition.batches.is_empty()
             || self.shared.transactions.as_ref().is_none_or(|it| it.includes(index as i32));
         if !is_ready || !partition.state.wants_batch(&self.config) {
@@ -336,7 +337,8 @@ impl<T: Send + 'static> Sender<T> {
         ProduceError::Expired { after: self.shared.options.delivery_timeout, last }
     }
 
-    /// Schedules a refresh of the leaders after a failure. The delay doubles until a batch is delivered.
+    /// Schedules a refresh of the leaders after a failure. The delay doubles until a batch is
+    /// delivered.
     fn refresh_soon(&mut self) {
         let Options { backoff, max_backoff, .. } = self.client.options();
         let delay = backoff.saturating_mul(1 << self.failures.min(16)).min(*max_backoff);
@@ -463,7 +465,8 @@ async fn request_producer_id(client: &Client) -> Result<i64, Error> {
     Ok(response.producer_id)
 }
 
-/// Requests in progress. They are polled in order, so requests to the same node are also sent in order.
+/// Requests in progress. They are polled in order, so requests to the same node are also sent in
+/// order.
 struct Requests<R>(Vec<Pin<Box<dyn Future<Output = R> + Send>>>);
 
 impl<R> Requests<R> {

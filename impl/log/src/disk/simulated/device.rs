@@ -1,4 +1,5 @@
-//! The file system functions of `real`, redirected to the simulated disk that is mounted at the path.
+//! The file system functions of `real`, redirected to the simulated disk that is mounted at the
+//! path.
 
 use std::ffi::OsString;
 use std::fs;
@@ -27,7 +28,8 @@ struct Simulated {
 }
 
 impl Simulated {
-    /// Calls `act` with the disk's state. Fails if the disk has no power or lost it since the file was opened.
+    /// Calls `act` with the disk's state. Fails if the disk has no power or lost it since the file
+    /// was opened.
     fn with<T>(&self, act: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
         let mut state = lock(&self.disk.state);
         if state.on && state.boot == self.boot { act(&mut state) } else { Err(power_is_off()) }

@@ -1,4 +1,5 @@
-//! A directory of a simulated disk: the entries visible to processes, the durable entries, and the changes between them.
+//! A directory of a simulated disk: the entries visible to processes, the durable entries, and the
+//! changes between them.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -29,7 +30,8 @@ impl Change {
             match node {
                 None => drop(entries.remove(name)),
                 Some(node) => {
-                    // If the removal of a renamed node's old name was lost, the node must still have only one name.
+                    // If the removal of a renamed node's old name was lost, the node must still
+                    // have only one name.
                     entries.retain(|_, other| other.id != node.id);
                     entries.insert(name.clone(), node.clone());
                 }
@@ -89,7 +91,8 @@ impl Directory {
 /// Computes the state of a tree after a power loss.
 pub(super) struct Survivors {
     random: Random,
-    /// The nodes processed so far, by id: a node with a name in each of two directories must remain a single node.
+    /// The nodes processed so far, by id: a node with a name in each of two directories must remain
+    /// a single node.
     done: BTreeMap<u64, Arc<Node>>,
 }
 
@@ -113,7 +116,8 @@ impl Survivors {
                         change.apply(&mut entries);
                     }
                 }
-                // The nodes are processed in the order of their names, so that the outcome depends only on the seed.
+                // The nodes are processed in the order of their names, so that the outcome depends
+                // only on the seed.
                 for node in entries.values_mut() {
                     *node = self.of(node)?;
                 }

@@ -1,4 +1,5 @@
-//! A file of a simulated disk: the content visible to processes, the durable content, and the changes between them.
+//! A file of a simulated disk: the content visible to processes, the durable content, and the
+//! changes between them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -106,7 +107,8 @@ impl Content {
 impl Safe {
     fn apply(&mut self, change: &Change) {
         match change {
-            // The sector may be beyond the current length, because a later change can extend the file.
+            // The sector may be beyond the current length, because a later change can extend the
+            // file.
             Change::Sector(index, sector) => drop(self.sectors.insert(*index, sector.clone())),
             Change::Length(length) => {
                 let cut = *length < self.length;

@@ -1,24 +1,28 @@
-//! An in-memory disk that loses unflushed data at a power loss. It is mounted at a path and handles all calls of [`disk`](super) for paths
-//! below. All other paths are on the host's file system.
+//! An in-memory disk that loses unflushed data at a power loss. It is mounted at a path and handles
+//! all calls of [`disk`](super) for paths below. All other paths are on the host's file system.
 //!
 //! The guarantees at a power loss are the minimum that POSIX requires:
 //!
-//! * **A file's content and length** are durable once [`File::sync`](super::File::sync) has returned. Of the later changes, each written
-//!   sector (512 bytes) and each change of the length survives or is lost independently of earlier ones. This covers torn writes, a length
-//!   without its data (zeros), and data without its length (lost). A write that extends a file does so sector by sector. A single sector is
-//!   never torn.
-//! * **A directory's entries** are durable once [`sync_dir`](super::sync_dir) of that directory has returned. Flushing a file does not make
-//!   its name durable. Of the later changes, each creation, removal and renaming survives or is lost independently of earlier ones. A
-//!   renaming within a directory is atomic: at least one of the two names exists. Between two directories it consists of two changes. A new
-//!   directory is an entry of its parent.
+//! * **A file's content and length** are durable once [`File::sync`](super::File::sync) has
+//!   returned. Of the later changes, each written sector (512 bytes) and each change of the length
+//!   survives or is lost independently of earlier ones. This covers torn writes, a length without
+//!   its data (zeros), and data without its length (lost). A write that extends a file does so
+//!   sector by sector. A single sector is never torn.
+//! * **A directory's entries** are durable once [`sync_dir`](super::sync_dir) of that directory has
+//!   returned. Flushing a file does not make its name durable. Of the later changes, each creation,
+//!   removal and renaming survives or is lost independently of earlier ones. A renaming within a
+//!   directory is atomic: at least one of the two names exists. Between two directories it consists
+//!   of two changes. A new directory is an entry of its parent.
 //!
-//! Changes of different files and directories are only ordered by flushes. Journaling file systems guarantee more than that.
+//! Changes of different files and directories are only ordered by flushes. Journaling file systems
+//! guarantee more than that.
 //!
-//! The disk is deterministic: the same calls and seeds result in the same bytes. It uses no clock (except for
-//! [`modified_ms`](super::modified_ms), which returns the host's times), no hash order and no threads.
+//! The disk is deterministic: the same calls and seeds result in the same bytes. It uses no clock
+//! (except for [`modified_ms`](super::modified_ms), which returns the host's times), no hash order
+//! and no threads.
 //!
-//! The visible content of a file is stored in a `memfd`, so that [`File::as_std`](super::File::as_std) returns an ordinary file of the
-//! operating system.
+//! The visible content of a file is stored in a `memfd`, so that
+//! [`File::as_std`](super::File::as_std) returns an ordinary file of the operating system.
 
 pub(super) mod device;
 mod directory;
@@ -178,14 +182,16 @@ impl Disk {
         &self.shared.at
     }
 
-    /// Returns the number of changes since the disk was mounted: creating, renaming and removing files and directories, writes, changes of
-    /// length, and flushes. Reads do not count. The change that was interrupted by a power loss counts.
+    /// Returns the number of changes since the disk was mounted: creating, renaming and removing
+    /// files and directories, writes, changes of length, and flushes. Reads do not count. The
+    /// change that was interrupted by a power loss counts.
     pub fn changes(&self) -> u64 {
         lock(&self.shared.state).changes
     }
 
-    /// Cuts the power after `changes` more [changes](Self::changes). The next change fails, and so does every later call, including reads,
-    /// until the power is restored. The failed change may have been made completely or in part, but a failed flush makes nothing durable.
+    /// Cuts the power after `changes` more [changes](Self::changes). The next change fails, and so
+    /// does every later call, including reads, until the power is restored. The failed change may
+    /// have been made completely or in part, but a failed flush makes nothing durable.
     pub fn power_off_after(&self, changes: u64) {
         lock(&self.shared.state).left = Some(changes);
     }
@@ -202,14 +208,15 @@ impl Disk {
         lock(&self.shared.state).on
     }
 
-    /// Returns the operation that was interrupted by the power loss: a verb and a path. Returns `None` if the power was cut between two
-    /// calls.
+    /// Returns the operation that was interrupted by the power loss: a verb and a path. Returns
+    /// `None` if the power was cut between two calls.
     pub fn lost_at(&self) -> Option<String> {
         lock(&self.shared.state).last.clone()
     }
 
-    /// Restores the power. All remaining data is durable: the data that was durable before, and a part of the other data that `seed`
-    /// selects. If the power is on, it is cut first. Files that were open remain unusable.
+    /// Restores the power. All remaining data is durable: the data that was durable before, and a
+    /// part of the other data that `seed` selects. If the power is on, it is cut first. Files that
+    /// were open remain unusable.
     pub fn power_on(&self, seed: u64) {
         let mut state = lock(&self.shared.state);
         state.root = survivors(&state.root, seed);
@@ -219,8 +226,9 @@ impl Disk {
         state.boot += 1;
     }
 
-    /// Mounts a copy of this disk at `path` in the state after a power loss, as [`power_on`](Self::power_on) with the same seed would leave
-    /// it, with the same fault. This disk is unchanged, so that a test can check several outcomes of one run.
+    /// Mounts a copy of this disk at `path` in the state after a power loss, as
+    /// [`power_on`](Self::power_on) with the same seed would leave it, with the same fault. This
+    /// disk is unchanged, so that a test can check several outcomes of one run.
     #[must_use = "it is mounted until it is dropped"]
     pub fn after_power_loss(&self, path: &Path, seed: u64) -> Self {
         let (root, fault) = {
@@ -230,7 +238,8 @@ impl Disk {
         Self::mount_root(path, root, fault)
     }
 
-    /// Sets the free space to report. At 0 the disk rejects new files and new sectors. Otherwise it accepts all writes.
+    /// Sets the free space to report. At 0 the disk rejects new files and new sectors. Otherwise it
+    /// accepts all writes.
     pub fn set_room(&self, bytes: u64) {
         lock(&self.shared.state).room = bytes;
     }
@@ -305,8 +314,8 @@ impl Shared {
 }
 
 impl State {
-    /// Counts and makes a change: `action` at `path`. If it is interrupted by a power loss, it may take effect but returns an error. Calls
-    /// that fail for another reason do not count.
+    /// Counts and makes a change: `action` at `path`. If it is interrupted by a power loss, it may
+    /// take effect but returns an error. Calls that fail for another reason do not count.
     fn change<T>(
         &mut self,
         action: &str,

@@ -20,8 +20,9 @@ impl Random {
         self.next().is_multiple_of(2)
     }
 
-    /// Selects the changes that survive a power loss: either the first ones up to a random point, or a random subset. This makes all
-    /// changes, no changes, a cut at one point in time and an arbitrary subset all sufficiently likely.
+    /// Selects the changes that survive a power loss: either the first ones up to a random point,
+    /// or a random subset. This makes all changes, no changes, a cut at one point in time and an
+    /// arbitrary subset all sufficiently likely.
     pub(super) fn survivors<'a, T>(&mut self, changes: &'a [T]) -> impl Iterator<Item = &'a T> {
         let whole = self.next() % (changes.len() as u64 + 1);
         let torn = self.coin();

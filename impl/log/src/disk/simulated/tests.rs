@@ -126,7 +126,8 @@ fn lengths_and_data_survive_apart() {
     ];
     assert_eq!(outcomes(&disk, "lengths", look), BTreeSet::from(expected));
 
-    // An unflushed truncation may be lost. If it survives, a later extension does not restore the removed data.
+    // An unflushed truncation may be lost. If it survives, a later extension does not restore the
+    // removed data.
     file.sync().unwrap();
     file.set_len(50).unwrap();
     file.set_len(80).unwrap();
@@ -304,7 +305,8 @@ fn what_was_replaced_once_needs_no_room() {
     disk.set_room(0);
     disk::replace_in_turn(&path, b"another").unwrap();
     assert_eq!(disk::read(&path).unwrap(), b"another");
-    // The first write has only space for the file itself. Reserving space for the next one fails, which is no error.
+    // The first write has only space for the file itself. Reserving space for the next one fails,
+    // which is no error.
     let other = root.join("other");
     disk.set_room(u64::MAX);
     disk::keep_room_to_replace(&other).unwrap();

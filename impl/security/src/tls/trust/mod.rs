@@ -23,7 +23,8 @@ const MAX_SUBJECT_BYTES: usize = 60_000;
 /// The certificates of a trust store.
 #[derive(Debug, Default)]
 pub(super) struct Trust {
-    /// All certificates. As in Java, they are trusted without further checks, even after they have expired.
+    /// All certificates. As in Java, they are trusted without further checks, even after they have
+    /// expired.
     certificates: HashSet<Vec<u8>>,
     /// The certificates that can issue others, by their subjects.
     anchors: HashMap<CanonicalName, Vec<CertificateDer<'static>>>,
@@ -75,7 +76,8 @@ impl Trust {
         Ok(())
     }
 
-    /// Returns the subjects of all certificates, by which clients select their own, or nothing if they do not fit into a message.
+    /// Returns the subjects of all certificates, by which clients select their own, or nothing if
+    /// they do not fit into a message.
     pub(super) fn subjects(&self) -> &[DistinguishedName] {
         let bytes: usize = self.subjects.iter().map(|subject| subject.as_ref().len() + 2).sum();
         if bytes < MAX_SUBJECT_BYTES { &self.subjects } else { &[] }

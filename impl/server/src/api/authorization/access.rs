@@ -92,8 +92,9 @@ impl<'a> Access<'a> {
         Ok(())
     }
 
-    /// Checks an operation on a topic that a request identifies by its id, or by its name if the id is zero. An unknown id fails too: the
-    /// handler may have newer metadata, and would find the topic.
+    /// Checks an operation on a topic that a request identifies by its id, or by its name if the id
+    /// is zero. An unknown id fails too: the handler may have newer metadata, and would find the
+    /// topic.
     pub(super) fn topic_or_id(
         &self,
         operation: Operation,
@@ -132,7 +133,8 @@ impl<'a> Access<'a> {
         self.decide(operation, resource_type, name, Purpose::Request)
     }
 
-    /// Whether an operation is allowed that the client does not request: to filter a list, or because another operation would suffice.
+    /// Whether an operation is allowed that the client does not request: to filter a list, or
+    /// because another operation would suffice.
     pub(super) fn allows(
         &self,
         operation: Operation,
@@ -165,7 +167,8 @@ impl<'a> Access<'a> {
         decision.is_allowed && (self.is_loaded() || decision.rule == Rule::SuperUser)
     }
 
-    /// Removes the operations that are not allowed from a bit field. Without a request for it, the field has the value `i32::MIN`.
+    /// Removes the operations that are not allowed from a bit field. Without a request for it, the
+    /// field has the value `i32::MIN`.
     pub(super) fn retain_allowed(
         &self,
         operations: &mut i32,

@@ -17,7 +17,8 @@ pub(super) enum Purpose {
     Filter,
 }
 
-/// Logs a decision: a denied request at INFO, an allowed one at DEBUG, and the filtering of responses at TRACE.
+/// Logs a decision: a denied request at INFO, an allowed one at DEBUG, and the filtering of
+/// responses at TRACE.
 pub(super) fn log(
     decision: &Decision<'_>,
     client: Client<'_>,

@@ -13,7 +13,8 @@ use crate::controller::{
     elect_leaders, list_partition_reassignments,
 };
 
-/// Implements the rule for requests whose response has an error code. The second list also has error messages.
+/// Implements the rule for requests whose response has an error code. The second list also has
+/// error messages.
 macro_rules! with_error_code {
     ($operation:ident: $($($path:ident)::+,)* ; $($($other:ident)::+,)*) => {
         $(with_error_code!(@ $operation, wire::$($path)::+, |_response, _error| ());)*

@@ -24,8 +24,8 @@ const IDS_SINCE: i16 = 12;
 impl Authorize for MetadataRequest {
     const REQUIRES: &'static str = "topic: Describe; to create it also Create";
 
-    /// The response has the same error for a topic that the client may not describe, whether it exists or not. A list of all topics omits
-    /// it.
+    /// The response has the same error for a topic that the client may not describe, whether it
+    /// exists or not. A list of all topics omits it.
     fn authorize(&mut self, access: &Access<'_>) -> Verdict<MetadataResponse> {
         let Some(topics) = self
             .topics
@@ -98,7 +98,8 @@ impl Authorize for DescribeTopicPartitionsRequest {
 
     fn authorize(&mut self, access: &Access<'_>) -> Verdict<DescribeTopicPartitionsResponse> {
         if self.topics.is_empty() {
-            // If the handler selected the topics, the next cursor could name one that the client may not describe.
+            // If the handler selected the topics, the next cursor could name one that the client
+            // may not describe.
             let names = access.image.topic_ids.keys();
             let names = names.filter(|name| access.allows(Describe, Topic, name));
             self.topics = names.map(|name| TopicRequest { name: Str::from(&**name) }).collect();
@@ -132,7 +133,8 @@ impl Authorize for DescribeTopicPartitionsRequest {
     }
 }
 
-/// Lets the response start with the next topic if that of the cursor is not in the list: it was deleted, or the client may not describe it.
+/// Lets the response start with the next topic if that of the cursor is not in the list: it was
+/// deleted, or the client may not describe it.
 fn skip_cursor(request: &mut DescribeTopicPartitionsRequest) {
     let is_at = |name: &Str| request.topics.iter().any(|topic| topic.name == *name);
     if let Some(cursor) = request.cursor.take_if(|cursor| !is_at(&cursor.topic_name)) {

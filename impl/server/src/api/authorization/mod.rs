@@ -1,7 +1,8 @@
 //! The operations that each API requires, one rule for each type of request.
 //!
-//! A rule runs between the decoding of a request and its handler. It removes the entries that the client may not access, and adds their
-//! errors to the response. Lists of everything are filtered in the response. So handlers do not depend on the authorizer.
+//! A rule runs between the decoding of a request and its handler. It removes the entries that the
+//! client may not access, and adds their errors to the response. Lists of everything are filtered
+//! in the response. So handlers do not depend on the authorizer.
 
 mod access;
 mod audit;
@@ -64,7 +65,8 @@ fn whole<R>(checked: Result<(), ErrorCode>, refuse: impl FnOnce(ErrorCode) -> R)
     }
 }
 
-/// Removes the entries that fail the check, and returns their results. Does not allocate if all pass.
+/// Removes the entries that fail the check, and returns their results. Does not allocate if all
+/// pass.
 fn refused<E, T>(
     entries: &mut Vec<E>,
     check: impl Fn(&E) -> Result<(), ErrorCode>,
@@ -78,8 +80,8 @@ fn refused<E, T>(
     entries.extract_if(.., is_refused).map(|entry| refuse(entry, error.get())).collect()
 }
 
-/// Removes the entries that fail the check, and adds their results to those in the response. If no entry is left, the handler is not
-/// called, because an empty list could request everything.
+/// Removes the entries that fail the check, and adds their results to those in the response. If no
+/// entry is left, the handler is not called, because an empty list could request everything.
 fn each<E, T: Send + 'static, R: Default + 'static>(
     entries: &mut Vec<E>,
     check: impl Fn(&E) -> Result<(), ErrorCode>,
@@ -109,7 +111,8 @@ fn message(error: ErrorCode) -> Str {
     Str::from_static(error.default_message().unwrap_or(unexpected))
 }
 
-/// Returns an error of [`Access`] with its message, for the functions that create the responses of controllers.
+/// Returns an error of [`Access`] with its message, for the functions that create the responses of
+/// controllers.
 fn with_message(error: ErrorCode) -> ControllerError {
     ControllerError::new(error, message(error).as_str())
 }

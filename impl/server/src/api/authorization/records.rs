@@ -71,7 +71,8 @@ fn refused(topic: TopicProduceData, error: ErrorCode) -> TopicProduceResponse {
         ..PartitionProduceResponse::default()
     };
     TopicProduceResponse {
-        // Copied, so that only the allowed records refer to the buffer of the request. Then they need not be copied.
+        // Copied, so that only the allowed records refer to the buffer of the request. Then they
+        // need not be copied.
         name: topic.name.detach(),
         topic_id: topic.topic_id,
         partition_responses: topic
@@ -85,7 +86,8 @@ fn refused(topic: TopicProduceData, error: ErrorCode) -> TopicProduceResponse {
 impl Authorize for FetchRequest {
     const REQUIRES: &'static str = "topic: Read. Followers and controllers, cluster: ClusterAction";
 
-    /// On a broker, `fetch::handle` checks the topics, because a session contains more of them than the request.
+    /// On a broker, `fetch::handle` checks the topics, because a session contains more of them than
+    /// the request.
     fn authorize(&mut self, access: &Access<'_>) -> Verdict<FetchResponse> {
         if !access.is_on_controller() {
             return Verdict::ALLOWED;
@@ -97,7 +99,8 @@ impl Authorize for FetchRequest {
 }
 
 impl Access<'_> {
-    /// Returns the topics of a fetch session that the client may not read. A follower needs an operation on the cluster instead.
+    /// Returns the topics of a fetch session that the client may not read. A follower needs an
+    /// operation on the cluster instead.
     pub(in crate::api) fn unreadable(
         &self,
         topics: &mut dyn Iterator<Item = &Arc<str>>,

@@ -34,7 +34,8 @@ use kraftig_wire::messages::write_txn_markers_response::{
 use super::{Access, Authorize, Verdict, refused, whole, with};
 use crate::broker::is_internal;
 
-/// The first version of `AddPartitionsToTxn` that only brokers send, to verify transactions (KIP-890).
+/// The first version of `AddPartitionsToTxn` that only brokers send, to verify transactions
+/// (KIP-890).
 pub(in crate::api) const OF_BROKERS_SINCE: i16 = 4;
 
 impl Authorize for InitProducerIdRequest {
@@ -93,7 +94,8 @@ impl Authorize for AddPartitionsToTxnRequest {
     }
 }
 
-/// Returns the results for a topic that the client may write to, although it may not write to another one.
+/// Returns the results for a topic that the client may write to, although it may not write to
+/// another one.
 fn not_attempted(
     topic: AddPartitionsToTxnTopic,
     access: &Access<'_>,

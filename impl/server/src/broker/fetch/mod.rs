@@ -25,8 +25,9 @@ const TOPIC_ID_VERSION: i16 = 13;
 const LONG_CHECK: Duration = Duration::from_millis(1);
 /// The duration of the pause, as a multiple of the duration of the check.
 const PAUSE_FACTOR: u32 = 9;
-/// Delay before a waiting follower receives changes other than records: a new high watermark, which the next records may include,
-/// or new partitions to fetch, which may not have reached its metadata yet.
+/// Delay before a waiting follower receives changes other than records: a new high watermark, which
+/// the next records may include, or new partitions to fetch, which may not have reached its
+/// metadata yet.
 const FOLLOWER_UPDATE_DELAY: Duration = Duration::from_millis(10);
 /// Maximum wait of a follower whose metadata may not have all partitions to fetch yet.
 const MAX_FOLLOWER_WAIT: Duration = Duration::from_millis(50);
@@ -49,8 +50,8 @@ impl From<FetchResponse> for Fetched {
 /// The topics that a client may not read, or `None` without an authorizer.
 pub type Unreadable = Option<HashSet<Arc<str>>>;
 
-/// Returns when there are enough bytes, after an error, or after the client's timeout. `authorize` selects the unreadable topics of the session,
-/// and receives whether the client is a follower.
+/// Returns when there are enough bytes, after an error, or after the client's timeout. `authorize`
+/// selects the unreadable topics of the session, and receives whether the client is a follower.
 pub async fn handle(
     replicas: &ReplicaManager,
     sessions: &FetchSessions,
@@ -88,7 +89,8 @@ pub async fn handle(
     }
     let mut waiter: Option<Waiter> = None;
     let mut is_woken = false;
-    // Created once for the whole fetch: a notification may arrive together with another change that is handled first.
+    // Created once for the whole fetch: a notification may arrive together with another change that
+    // is handled first.
     let mut leads_more = pin!(replicas.leads_more());
     let mut may_lead_more = fetch.replica.is_some();
     loop {
@@ -113,8 +115,9 @@ pub async fn handle(
         drop(read);
         let took = began.elapsed();
         if is_woken && took >= LONG_CHECK && request.min_bytes > 1 {
-            // Some records have arrived, but not enough. With thousands of partitions, a check after each append would occupy a
-            // processor. A fetch with `min_bytes` of 1 does not pause.
+            // Some records have arrived, but not enough. With thousands of partitions, a check
+            // after each append would occupy a processor. A fetch with `min_bytes` of 1 does not
+            // pause.
             sleep_until(deadline.min(Instant::now() + PAUSE_FACTOR * took)).await;
         }
         tokio::select! {
@@ -146,7 +149,8 @@ impl Waiter {
         Self { signal, partitions, is_replica }
     }
 
-    /// Whether it is subscribed to these partitions. One may have been deleted and recreated with the same name.
+    /// Whether it is subscribed to these partitions. One may have been deleted and recreated with
+    /// the same name.
     fn waits_for(&self, partitions: &[Arc<Partition>]) -> bool {
         self.partitions.len() == partitions.len()
             && self.partitions.iter().zip(partitions).all(|(one, other)| Arc::ptr_eq(one, other))

@@ -115,8 +115,8 @@ struct Budget {
     taken: usize,
     /// The number of bytes that count towards `fetch.min.bytes`.
     counted: usize,
-    /// Whether a partition has more records in a later segment. Then Kafka does not wait, even if few bytes are left in this
-    /// segment.
+    /// Whether a partition has more records in a later segment. Then Kafka does not wait, even if
+    /// few bytes are left in this segment.
     continues: bool,
     failed: bool,
     /// The time until a throttle permits further records for the follower.
@@ -145,8 +145,8 @@ impl Fetch<'_> {
         budget.failed || budget.continues || budget.counted >= min_bytes.min(self.limit())
     }
 
-    /// Finds the partitions and their available records, without reading them yet. Only the first check processes the positions of
-    /// a follower.
+    /// Finds the partitions and their available records, without reading them yet. Only the first
+    /// check processes the positions of a follower.
     pub(super) fn read(&self, is_first: bool) -> Read {
         let session = self.context.lock();
         let mut budget = self.budget();
@@ -172,7 +172,8 @@ impl Fetch<'_> {
                     PartitionRead { place, partition: Some(partition), outcome }
                 }
                 Err(error) => {
-                    // As in Kafka, a fetch with an unknown or unreadable partition waits for the other ones.
+                    // As in Kafka, a fetch with an unknown or unreadable partition waits for the
+                    // other ones.
                     budget.failed |= error != ErrorCode::UNKNOWN_TOPIC_ID
                         && error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
                         && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED;
@@ -212,7 +213,8 @@ impl Fetch<'_> {
             }
         }
         match (self.replicas.find(session.topic_ref(topic), partition), &topic.name) {
-            // The topic existed when the client first requested it. Another topic may have its name now.
+            // The topic existed when the client first requested it. Another topic may have its name
+            // now.
             (Err(ErrorCode::UNKNOWN_TOPIC_ID), Some(name)) => {
                 self.replicas.find(TopicRef::Name(name), partition)?;
                 Err(ErrorCode::INCONSISTENT_TOPIC_ID)
@@ -221,8 +223,8 @@ impl Fetch<'_> {
         }
     }
 
-    /// Reads a partition. The first one with records returns a complete batch of any size. The others are subject to the remaining
-    /// limits.
+    /// Reads a partition. The first one with records returns a complete batch of any size. The
+    /// others are subject to the remaining limits.
     fn read_partition(
         &self,
         partition: &Partition,

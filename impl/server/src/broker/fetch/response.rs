@@ -1,4 +1,5 @@
-//! Builds the response to a fetch. Small record sets are copied into it, large ones are sent from their files.
+//! Builds the response to a fetch. Small record sets are copied into it, large ones are sent from
+//! their files.
 
 use bytes::Bytes;
 use kraftig_log::ReadSlice;
@@ -19,10 +20,11 @@ use crate::storage::TopicRef;
 const NO_STORAGE_ERROR_VERSION: i16 = 5;
 /// The first version that returns the current leader.
 const CURRENT_LEADER_VERSION: i16 = 16;
-/// Smaller record sets are copied into the response. Larger ones are sent from their file, which needs two more system calls.
-/// Measured on loopback, the costs are equal between 32 and 64 KiB.
+/// Smaller record sets are copied into the response. Larger ones are sent from their file, which
+/// needs two more system calls. Measured on loopback, the costs are equal between 32 and 64 KiB.
 const COPIED: usize = 32 << 10;
-/// Maximum number of bytes that are copied into a response. Further records are sent from their files.
+/// Maximum number of bytes that are copied into a response. Further records are sent from their
+/// files.
 const MAX_COPIED: usize = 1 << 20;
 
 impl Fetch<'_> {
@@ -166,7 +168,8 @@ struct Records {
 }
 
 impl Records {
-    /// Adds the records of a partition. Returns those that the response contains, or null if they are sent from `slices`.
+    /// Adds the records of a partition. Returns those that the response contains, or null if they
+    /// are sent from `slices`.
     fn add(&mut self, slice: Option<ReadSlice>) -> Result<Option<Bytes>, DiskError> {
         match slice {
             None => Ok(Some(Bytes::new())),

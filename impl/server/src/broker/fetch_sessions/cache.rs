@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-/// A session that was not used for this time is evicted first. The session of a consumer never replaces a younger one.
+/// A session that was not used for this time is evicted first. The session of a consumer never
+/// replaces a younger one.
 const EVICTION_MS: i64 = 120_000;
 
-/// A cache that limits the number and the total size of sessions. Times are in ms since an arbitrary start.
+/// A cache that limits the number and the total size of sessions. Times are in ms since an
+/// arbitrary start.
 #[derive(Debug)]
 pub(super) struct Cache<T> {
     /// `max.incremental.fetch.session.cache.slots`.
@@ -31,7 +33,8 @@ pub(super) struct Size {
     pub(super) memory: usize,
 }
 
-/// Whether the session is that of a replica, its number of partitions, and its id. The lowest one is evicted first.
+/// Whether the session is that of a replica, its number of partitions, and its id. The lowest one
+/// is evicted first.
 type Worth = (bool, usize, i32);
 
 #[derive(Debug)]
@@ -60,7 +63,8 @@ impl<T> Cache<T> {
         self.sessions.get(&id).map(|kept| &kept.session)
     }
 
-    /// Adds a session under the first unused one of `ids`, and evicts others if necessary. `None` if all others take precedence.
+    /// Adds a session under the first unused one of `ids`, and evicts others if necessary. `None`
+    /// if all others take precedence.
     pub(super) fn insert(
         &mut self,
         session: T,
@@ -95,8 +99,8 @@ impl<T> Cache<T> {
             .map(|(.., id)| *id)
     }
 
-    /// Updates the size and the time of last use of a session. Returns `false` if it was evicted before, or is now too large and
-    /// was removed.
+    /// Updates the size and the time of last use of a session. Returns `false` if it was evicted
+    /// before, or is now too large and was removed.
     pub(super) fn touch(&mut self, id: i32, size: Size, now: i64) -> bool {
         let Some(kept) = self.take(id) else {
             return false;

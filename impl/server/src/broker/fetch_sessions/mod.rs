@@ -1,4 +1,5 @@
-//! Fetch sessions (KIP-227): a client sends its partitions once. Later requests and responses contain only changes.
+//! Fetch sessions (KIP-227): a client sends its partitions once. Later requests and responses
+//! contain only changes.
 
 mod cache;
 mod session;
@@ -12,7 +13,8 @@ use kraftig_wire::messages::fetch_request::FetchRequest;
 use cache::Cache;
 pub(crate) use session::{CachedPartition, Names, Offsets, Session, Topic};
 
-/// Maximum number of partitions and topics in all sessions: a thousand sessions with 10,000 each. They use up to 440 MB.
+/// Maximum number of partitions and topics in all sessions: a thousand sessions with 10,000 each.
+/// They use up to 440 MB.
 const MAX_PARTITIONS: usize = 10_000_000;
 
 /// The session epoch of a request with all partitions that starts a session.
@@ -40,7 +42,8 @@ enum Kind {
     Sessionless,
     /// The request starts a session if the cache accepts one.
     Full,
-    /// The request continues a session. `next_epoch` is the epoch of the session until another request arrives.
+    /// The request continues a session. `next_epoch` is the epoch of the session until another
+    /// request arrives.
     Incremental { id: i32, next_epoch: i32 },
 }
 

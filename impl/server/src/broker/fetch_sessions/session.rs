@@ -15,7 +15,8 @@ pub(crate) type Names<'a> = &'a dyn Fn(TopicRef<'_>) -> Option<Arc<str>>;
 /// The memory of a partition.
 const PARTITION_BYTES: usize = size_of::<CachedPartition>() + size_of::<u32>();
 
-/// A fetch session. All sessions together may have millions of partitions, each of which uses 52 bytes.
+/// A fetch session. All sessions together may have millions of partitions, each of which uses 52
+/// bytes.
 #[derive(Debug)]
 pub(crate) struct Session {
     /// Whether requests identify topics by id.
@@ -23,7 +24,8 @@ pub(crate) struct Session {
     /// The session epoch of the next request.
     epoch: i32,
     topics: Vec<Topic>,
-    /// In the order in which they are read. Partitions whose records were returned most recently are at the end.
+    /// In the order in which they are read. Partitions whose records were returned most recently
+    /// are at the end.
     partitions: Vec<CachedPartition>,
     /// Indexes in `partitions`, sorted by topic and partition.
     sorted: Vec<u32>,
@@ -174,7 +176,8 @@ impl Session {
         self.partitions[place as usize].last_sent = offsets;
     }
 
-    /// Moves partitions to the end of the read order, in the order of `places`. This prevents starvation.
+    /// Moves partitions to the end of the read order, in the order of `places`. This prevents
+    /// starvation.
     pub(crate) fn move_last(&mut self, places: &[u32]) {
         let others = self.len() - places.len();
         if places.iter().zip(others..).any(|(place, last)| *place as usize != last) {
@@ -232,8 +235,8 @@ impl Session {
         self.sort_added();
     }
 
-    /// Returns the index of a topic, which is added if necessary. `near` is the position in `sorted` of its partitions, if it has
-    /// any.
+    /// Returns the index of a topic, which is added if necessary. `near` is the position in
+    /// `sorted` of its partitions, if it has any.
     fn add_topic(&mut self, topic: &Topic, near: usize) -> u32 {
         let around = self.sorted[near.saturating_sub(1)..].iter().take(2);
         let mut around = around.map(|place| self.partitions[*place as usize].topic);
@@ -253,7 +256,8 @@ impl Session {
         sorted.extend(known as u32..self.len() as u32);
         // A stable sort, which is fast for mostly sorted data.
         sorted.sort_by(|a, b| self.key(*a).cmp(&self.key(*b)));
-        // A partition that occurs twice in a request gets the position of the first occurrence and the values of the last one.
+        // A partition that occurs twice in a request gets the position of the first occurrence and
+        // the values of the last one.
         let mut again = Vec::new();
         let mut first = sorted[0];
         for place in &sorted[1..] {
@@ -358,7 +362,8 @@ mod tests {
         }
     }
 
-    /// Returns the topic, index and offset of each partition, and checks that `find` finds each one.
+    /// Returns the topic, index and offset of each partition, and checks that `find` finds each
+    /// one.
     fn order(session: &Session) -> Vec<(u8, i32, i64)> {
         for (place, (topic, cached)) in session.partitions().enumerate() {
             let found = session.find(topic, cached.partition).unwrap();

@@ -25,7 +25,8 @@ async fn produced_records_are_fetched() {
     assert_eq!(node.fetch_from("t", 0).await.high_watermark, 6);
 }
 
-/// The errors, base offsets and log start offsets are those of Kafka 4.2.0, except where it returns -1 or no response.
+/// The errors, base offsets and log start offsets are those of Kafka 4.2.0, except where it returns
+/// -1 or no response.
 #[tokio::test]
 async fn wrong_batches_are_refused() {
     let mut node = Node::new();

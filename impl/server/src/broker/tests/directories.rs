@@ -74,10 +74,12 @@ async fn missing_assignments_are_reported_to_the_controller() {
     let assignments = soon(replicas.next_assignments(10)).await;
     let reported: Vec<_> = assignments.iter().map(|one| (one.partition, one.directory)).collect();
     assert_eq!(reported, [(1, places(&replicas, "t", 3)[1].unwrap())]);
-    // An assignment that the controller has not accepted is sent again, unless the partition was deleted.
+    // An assignment that the controller has not accepted is sent again, unless the partition was
+    // deleted.
     replicas.put_back_assignments(assignments.clone());
     assert_eq!(soon(replicas.next_assignments(10)).await, assignments);
-    // This also applies after the directory has failed: the controller needs the assignment to elect another leader.
+    // This also applies after the directory has failed: the controller needs the assignment to
+    // elect another leader.
     replicas.put_back_assignments(assignments.clone());
     let failed = IDS.iter().position(|id| *id == assignments[0].directory).unwrap();
     let path = log_dir(root.path(), failed);

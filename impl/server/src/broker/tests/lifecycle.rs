@@ -48,7 +48,8 @@ async fn a_recreated_topic_keeps_its_records_after_a_crash() {
         node.produce("t", batch_at(5, now_ms() - age)).await;
     }
     node.replicas.find(TopicRef::Name("t"), 0).unwrap().clean(now_ms(), i64::MIN);
-    // The checkpoints have the offsets 15 and 10 for the deleted topic, from this start and earlier ones.
+    // The checkpoints have the offsets 15 and 10 for the deleted topic, from this start and earlier
+    // ones.
     let mut node = node.after_stop();
     node.change(|image| {
         remove(image, "t");

@@ -1,4 +1,5 @@
-//! Tests of the request handlers with a replica manager in a temporary directory, without a network.
+//! Tests of the request handlers with a replica manager in a temporary directory, without a
+//! network.
 
 mod appending;
 mod compaction;

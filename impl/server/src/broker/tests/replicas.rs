@@ -1,4 +1,5 @@
-//! Partitions with several replicas: leaders that wait for followers, and followers that copy the leader's log.
+//! Partitions with several replicas: leaders that wait for followers, and followers that copy the
+//! leader's log.
 
 use kraftig_spec::partition::{EpochEnd, FetchAnswer, Fetched};
 use kraftig_spec::types::Epoch;
@@ -239,7 +240,8 @@ async fn consumers_are_sent_to_the_replica_in_their_rack() {
 async fn waiting_followers_are_notified_about_new_leaderships() {
     let mut node = Node::new();
     change(&mut node, 1, LEADER_EPOCH, &[1, 2]);
-    // Directly after an election, fetches of followers have a short timeout, because their metadata may be outdated.
+    // Directly after an election, fetches of followers have a short timeout, because their metadata
+    // may be outdated.
     while node.replicas.has_recent_leaderships() {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
@@ -302,7 +304,8 @@ async fn repeated_divergence_is_truncated_repeatedly() {
         copy_from_leader(&node, count, epoch);
     }
     change(&mut node, 1, 5, &[1, 2]);
-    // The follower's log has epoch 1 up to offset 8, and then epoch 3. The last fetch contains no partition.
+    // The follower's log has epoch 1 up to offset 8, and then epoch 3. The last fetch contains no
+    // partition.
     let mut session = (0, 0);
     for (asked, agreed) in [(Some((9, 3)), (2, 8)), (Some((8, 1)), (1, 5)), (None, (1, 5))] {
         let (offset, last_epoch) = asked.unwrap_or_default();

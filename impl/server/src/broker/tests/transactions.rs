@@ -1,4 +1,5 @@
-//! Transactions in partitions: verification with the coordinator, markers, and recovery after a crash.
+//! Transactions in partitions: verification with the coordinator, markers, and recovery after a
+//! crash.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
@@ -114,7 +115,8 @@ impl Node {
         (response.error_code, response.base_offset)
     }
 
-    /// Ends a transaction in partition 0 of a topic. `by` is the coordinator epoch and `transaction.version`.
+    /// Ends a transaction in partition 0 of a topic. `by` is the coordinator epoch and
+    /// `transaction.version`.
     async fn end(&self, topic: &str, epoch: i16, commits: bool, by: (i32, i8)) -> i16 {
         let topic = WritableTxnMarkerTopic { name: topic.into(), partition_indexes: vec![0] };
         let marker = WritableTxnMarker {
@@ -132,8 +134,8 @@ impl Node {
         written.await.markers[0].topics[0].partitions[0].error_code
     }
 
-    /// Returns the offsets that a `read_committed` consumer receives, the last stable offset, and the first offsets of aborted
-    /// transactions.
+    /// Returns the offsets that a `read_committed` consumer receives, the last stable offset, and
+    /// the first offsets of aborted transactions.
     async fn committed(&self) -> (Vec<i64>, i64, Vec<i64>) {
         let (mut offsets, mut aborted) = (Vec::new(), BTreeSet::new());
         loop {
@@ -151,7 +153,8 @@ impl Node {
         }
     }
 
-    /// Returns the epoch, the coordinator epoch and the start of the open transaction of the only producer.
+    /// Returns the epoch, the coordinator epoch and the start of the open transaction of the only
+    /// producer.
     fn producer(&self) -> (i32, i32, i64) {
         let topic = TopicRequest { name: "t".into(), partition_indexes: vec![0] };
         let request = DescribeProducersRequest { topics: vec![topic] };

@@ -89,7 +89,8 @@ impl Peer {
             {
                 waiting.push(more);
             }
-            // A response has one result per transaction, so further requests for the same one wait for the next batch.
+            // A response has one result per transaction, so further requests for the same one wait
+            // for the next batch.
             let mut ids = HashSet::new();
             waiting.retain(|queued: &Queued| !queued.reply.is_closed());
             let (now, later): (Vec<_>, _) = waiting
@@ -130,7 +131,8 @@ impl Peer {
             Ok(Err(error)) => error.to_string(),
             Err(_) => format!("no response within {} ms", limit.as_millis()),
         };
-        // Logged at debug level, because producers receive the error and retry until there is another coordinator.
+        // Logged at debug level, because producers receive the error and retry until there is
+        // another coordinator.
         tracing::debug!(
             "Cannot reach the transaction coordinator on broker {}: {problem}",
             self.to

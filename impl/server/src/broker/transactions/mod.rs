@@ -1,8 +1,10 @@
-//! Verification of transactions: a partition asks the transaction coordinator before it appends the first batch (KIP-890).
+//! Verification of transactions: a partition asks the transaction coordinator before it appends the
+//! first batch (KIP-890).
 //!
-//! The coordinator is the leader of the transactional id's partition of `__transaction_state`. A remote coordinator has one
-//! connection with one request at a time, which contains all verifications since the previous one ([`connection`]). The local
-//! [`TransactionCoordinator`] is called directly.
+//! The coordinator is the leader of the transactional id's partition of `__transaction_state`. A
+//! remote coordinator has one connection with one request at a time, which contains all
+//! verifications since the previous one ([`connection`]). The local [`TransactionCoordinator`] is
+//! called directly.
 
 mod connection;
 
@@ -28,7 +30,8 @@ use super::{TRANSACTIONS_TOPIC, partition_of};
 use crate::storage::{Partition, now_ms};
 use connection::CoordinatorConnection;
 
-/// Maximum time that a Produce request waits for the coordinator. A waiting request occupies memory for its records.
+/// Maximum time that a Produce request waits for the coordinator. A waiting request occupies memory
+/// for its records.
 const MAX_COORDINATOR_WAIT: Duration = Duration::from_secs(5);
 /// Interval at which a waiting request checks whether the coordinator has changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -44,8 +47,8 @@ pub trait TransactionCoordinator: Send + Sync {
 
 /// The group coordinator, which stores the offsets that producers commit in transactions.
 pub trait GroupOffsets: Send + Sync {
-    /// Reports the end of a transaction in a partition of `__consumer_offsets` that this node leads. Its marker at `offset` is
-    /// committed. May be called more than once for a marker.
+    /// Reports the end of a transaction in a partition of `__consumer_offsets` that this node
+    /// leads. Its marker at `offset` is committed. May be called more than once for a marker.
     fn transaction_ended(&self, partition: i32, marker: &Marker, offset: i64);
 }
 
@@ -129,8 +132,9 @@ impl Transactions {
         self.offsets.get()?.upgrade()
     }
 
-    /// Prepares to append batches of a transaction, each with the sequence number of its first record. Returns the guard for each
-    /// append that needs one. If the transaction is not open yet, waits for its coordinator.
+    /// Prepares to append batches of a transaction, each with the sequence number of its first
+    /// record. Returns the guard for each append that needs one. If the transaction is not open
+    /// yet, waits for its coordinator.
     pub(crate) async fn verify(
         &self,
         transaction: &Transaction,
@@ -169,8 +173,8 @@ impl Transactions {
                     *guard = Err(error);
                 }
             }
-            // The previous transaction is still ending. A producer would wait for longer before it retries, and send its records
-            // again.
+            // The previous transaction is still ending. A producer would wait for longer before it
+            // retries, and send its records again.
             let is_early = guards.contains(&Err(ErrorCode::CONCURRENT_TRANSACTIONS));
             if !adds || !is_early || begun.elapsed() >= patience {
                 return guards;
@@ -180,7 +184,8 @@ impl Transactions {
         }
     }
 
-    /// Requests that the coordinator adds partitions to a transaction, or verifies that they belong to it.
+    /// Requests that the coordinator adds partitions to a transaction, or verifies that they belong
+    /// to it.
     async fn send_to_coordinator(
         &self,
         transaction: &Transaction,
@@ -244,7 +249,8 @@ impl Transactions {
         }
     }
 
-    /// Returns the coordinator's response, or `None` after a timeout or a change of the coordinator.
+    /// Returns the coordinator's response, or `None` after a timeout or a change of the
+    /// coordinator.
     async fn with_time_limit<T>(
         &self,
         id: &str,

@@ -1,4 +1,5 @@
-//! The definitions of all configuration keys, for parsing, validation, `DescribeConfigs` and the documentation.
+//! The definitions of all configuration keys, for parsing, validation, `DescribeConfigs` and the
+//! documentation.
 
 mod documentation;
 mod table;
@@ -68,7 +69,8 @@ pub enum Rule {
     AtLeast(i64),
     /// An inclusive range.
     Between(i64, i64),
-    /// A number of threads, at least 1. A change while the node runs can at most double or halve it.
+    /// A number of threads, at least 1. A change while the node runs can at most double or halve
+    /// it.
     Threads,
     /// A number from 0 to this one, inclusive.
     Fraction(f64),
@@ -105,7 +107,8 @@ pub enum Update {
     ClusterWideOrListener,
 }
 
-/// The effect of a key on this node, with its documentation: the meaning of the key, or the reason why it has none.
+/// The effect of a key on this node, with its documentation: the meaning of the key, or the reason
+/// why it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// The key takes effect, including the changes that [`Update`] allows.
@@ -238,8 +241,8 @@ pub fn base(name: &str) -> &str {
     own.map_or(name, |(_, key)| key)
 }
 
-/// Returns the definition of a key that can be set while a broker runs: a key of [`broker`], possibly with a listener prefix, or the rate
-/// of a replication throttle.
+/// Returns the definition of a key that can be set while a broker runs: a key of [`broker`],
+/// possibly with a listener prefix, or the rate of a replication throttle.
 pub fn resolve(name: &str) -> Option<&'static Definition> {
     find(base(name)).or_else(|| table::THROTTLES.iter().find(|definition| definition.name == name))
 }

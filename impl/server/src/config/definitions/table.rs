@@ -1,8 +1,10 @@
-//! The configuration keys of Kafka 4.2, and those that only this program has. Each key is one row: its name, type, default, valid values,
-//! when it can change, and its effect with the documentation.
+//! The configuration keys of Kafka 4.2, and those that only this program has. Each key is one row:
+//! its name, type, default, valid values, when it can change, and its effect with the
+//! documentation.
 //!
-//! `docs/configuration.md` and `DescribeConfigs` take their texts from here. Keys with an effect also need a field in `Config` (see
-//! `sections.rs`). Topic keys are in `spec/src/controller/topic_config.rs`.
+//! `docs/configuration.md` and `DescribeConfigs` take their texts from here. Keys with an effect
+//! also need a field in `Config` (see `sections.rs`). Topic keys are in
+//! `spec/src/controller/topic_config.rs`.
 
 use super::Default::{Null, Required, Value};
 use super::Effect::{AtStart, NoEffect, OnlyDefault, TakesEffect};

@@ -1,4 +1,5 @@
-//! The login modules of listeners: `listener.name.NAME.MECHANISM.sasl.jaas.config`, or the blocks of a JAAS file.
+//! The login modules of listeners: `listener.name.NAME.MECHANISM.sasl.jaas.config`, or the blocks
+//! of a JAAS file.
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
@@ -58,7 +59,8 @@ impl LoginModules {
         Ok(Self { blocks, missing: OnceCell::new() })
     }
 
-    /// Returns the login module of a mechanism, whose keys are in `scope`, or `None` if it is missing.
+    /// Returns the login module of a mechanism, whose keys are in `scope`, or `None` if it is
+    /// missing.
     pub(super) fn find(
         &self,
         listener: &str,

@@ -31,8 +31,9 @@ pub struct SecurityConfig {
     pub listeners: BTreeMap<String, Arc<ListenerSecurity>>,
     /// `early.start.listeners`: the listeners that respond before the ACLs are loaded.
     pub early_start_listeners: BTreeSet<String>,
-    /// An error if a login module is missing. The node does not start then. Other commands need no login modules, and the variable
-    /// `KAFKA_OPTS`, which can name a file with them, may be set only for the server.
+    /// An error if a login module is missing. The node does not start then. Other commands need no
+    /// login modules, and the variable `KAFKA_OPTS`, which can name a file with them, may be set
+    /// only for the server.
     pub missing_login_module: Option<ConfigError>,
     /// The configuration of the authorizer, or `None` if every client may perform every operation.
     pub authorizer: Option<Rules>,
@@ -49,7 +50,8 @@ pub struct ListenerSecurity {
     pub protocol: SecurityProtocol,
     /// The values of `ssl.*` for this listener.
     pub tls: Settings,
-    /// The configuration of SASL for clients of this listener, or `None` if its protocol does not include SASL.
+    /// The configuration of SASL for clients of this listener, or `None` if its protocol does not
+    /// include SASL.
     pub sasl: Option<SaslConfig>,
     /// The credentials of this node for connections to this listener of other nodes.
     pub login: Option<Login>,
@@ -75,8 +77,9 @@ pub struct MechanismConfig {
     pub max_reauth_ms: i64,
     /// The users of PLAIN with their passwords.
     pub users: BTreeMap<String, String>,
-    /// The settings of the validator for OAUTHBEARER: `sasl.oauthbearer.*`, `sasl.server.callback.handler.class`, and the options of the
-    /// login module with the prefix `jaas.`.
+    /// The settings of the validator for OAUTHBEARER: `sasl.oauthbearer.*`,
+    /// `sasl.server.callback.handler.class`, and the options of the login module with the prefix
+    /// `jaas.`.
     pub oauth: Settings,
 }
 

@@ -3,8 +3,9 @@
 /// The attributes that Java writes by name, in upper case.
 const ATTRIBUTES: [&str; 9] = ["CN", "OU", "O", "L", "ST", "C", "STREET", "DC", "UID"];
 
-/// Returns the probable spelling of a distinguished name if certificates do not have this one: Java writes no blanks around commas, escapes
-/// commas within a value, and begins with the last attribute.
+/// Returns the probable spelling of a distinguished name if certificates do not have this one: Java
+/// writes no blanks around commas, escapes commas within a value, and begins with the last
+/// attribute.
 pub(super) fn corrected(name: &str) -> Option<String> {
     let separator = if name.starts_with('/') { '/' } else { ',' };
     let mut attributes: Vec<String> = Vec::new();

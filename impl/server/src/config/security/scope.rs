@@ -7,7 +7,8 @@ use super::super::definitions::Definition;
 use super::super::values::Values;
 use super::super::{ConfigError, Properties, config_error, definitions};
 
-/// The security keys that apply to one listener, or to one mechanism on it. The key with the longest prefix counts.
+/// The security keys that apply to one listener, or to one mechanism on it. The key with the
+/// longest prefix counts.
 pub(super) struct Scope<'a> {
     properties: &'a Properties,
     /// The prefixes of the keys, longest first.

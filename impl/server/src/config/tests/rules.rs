@@ -3,7 +3,8 @@
 use super::super::*;
 use super::COMBINED;
 
-/// Parses the combined node with these lines, after the edits in `advice`: a key and its value, or `-KEY` to remove a key.
+/// Parses the combined node with these lines, after the edits in `advice`: a key and its value, or
+/// `-KEY` to remove a key.
 pub(super) fn edited(lines: &str, advice: &str) -> Result<Config, ConfigError> {
     let mut properties = parse_properties(format!("{COMBINED}{lines}").as_bytes()).unwrap();
     for edit in advice.lines() {

@@ -105,7 +105,8 @@ fn the_jaas_file_applies_to_listeners_without_a_login_module() {
     assert!(error.contains("line 2") && !error.contains("secret"), "{error}");
 }
 
-/// Lines with an error, the key in the error, a part of the rule, and the edits that the advice suggests.
+/// Lines with an error, the key in the error, a part of the rule, and the edits that the advice
+/// suggests.
 #[test]
 #[expect(clippy::too_many_lines, reason = "a table of cases")]
 fn invalid_security_is_refused_with_a_solution() {

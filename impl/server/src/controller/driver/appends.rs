@@ -14,7 +14,8 @@ use super::super::{ControllerError, Reply};
 use super::{Active, Controller, When};
 use crate::quorum::{Acknowledge, ChangeError, ChangeVoters, NotLeader};
 
-/// Maximum size of a record in its batch without its value: three lengths of up to five, five and three bytes, and four constant bytes.
+/// Maximum size of a record in its batch without its value: three lengths of up to five, five and
+/// three bytes, and four constant bytes.
 const RECORD_OVERHEAD_BYTES: usize = 17;
 
 /// A change of the voters with its acknowledgement and reply channel.
@@ -95,7 +96,8 @@ impl Controller {
         }
     }
 
-    /// Adds the records of a decision to the metadata and to the queue for the next append. On an error, nothing changes.
+    /// Adds the records of a decision to the metadata and to the queue for the next append. On an
+    /// error, nothing changes.
     pub(super) fn gather(&mut self, decided: &[Record], atomic: bool) -> Result<(), Unwritable> {
         let Some(active) = &mut self.active else {
             return Err(Unwritable::NotActive);
@@ -160,7 +162,8 @@ impl Controller {
             Appended::Voters { end: None } => {}
             Appended::Records { expected, base: Ok(base) } if base == expected => {}
             Appended::Records { expected, base: Ok(base) } => {
-                // Some records contain offsets (for example broker epochs), so they are invalid at any other position.
+                // Some records contain offsets (for example broker epochs), so they are invalid at
+                // any other position.
                 tracing::error!(
                     "Records for offset {expected} were appended at offset {base}. Resigning"
                 );

@@ -8,7 +8,8 @@ use super::super::{ControllerError, Reply, Request};
 use super::{Controller, When};
 
 impl Controller {
-    /// Decides on an event with the metadata of all earlier decisions. Returns `None` if this controller is not active.
+    /// Decides on an event with the metadata of all earlier decisions. Returns `None` if this
+    /// controller is not active.
     fn step(
         &mut self,
         event: &Event,
@@ -27,7 +28,8 @@ impl Controller {
         Some(controller::step(&mut active.sessions, context, event))
     }
 
-    /// Decides on an event of another node or a client, and responds when the records are committed.
+    /// Decides on an event of another node or a client, and responds when the records are
+    /// committed.
     fn decide(&mut self, event: &Event, invalid_expressions: &HashSet<String>, reply: Reply) {
         if let Some(decision) = self.step(event, invalid_expressions) {
             self.append(decision, When::of(event), reply);

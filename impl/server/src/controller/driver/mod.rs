@@ -35,9 +35,11 @@ pub use appends::Unwritable;
 use appends::{InFlight, VotersChange, appended};
 use periodic::Schedule;
 
-/// How long a stopping controller waits for the commit of its decisions, and then for their publication.
+/// How long a stopping controller waits for the commit of its decisions, and then for their
+/// publication.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum time for which requests are decided before their records are appended and periodic tasks run.
+/// Maximum time for which requests are decided before their records are appended and periodic tasks
+/// run.
 pub(super) const MAX_ROUND_TIME: Duration = Duration::from_millis(10);
 
 /// Why the controller failed. The node must stop, because its metadata would become outdated.
@@ -158,7 +160,8 @@ struct Active {
     changes: VecDeque<VotersChange>,
     /// The append in progress. Further requests wait for it.
     in_flight: Option<InFlight>,
-    /// Pending responses in order, each with the last record that it depends on and the condition for sending it.
+    /// Pending responses in order, each with the last record that it depends on and the condition
+    /// for sending it.
     pending: VecDeque<(Offset, When, Respond)>,
     schedule: Schedule,
 }
@@ -176,8 +179,8 @@ pub(super) enum When {
 }
 
 impl When {
-    /// Returns when the response to an event is sent. Clients can use the result of a request immediately. Requests of other nodes must
-    /// not wait for the disks of this one.
+    /// Returns when the response to an event is sent. Clients can use the result of a request
+    /// immediately. Requests of other nodes must not wait for the disks of this one.
     fn of(event: &Event) -> Self {
         match event {
             Event::RegisterBroker { .. }
@@ -229,13 +232,14 @@ impl Controller {
             if is_stopping && self.active.as_ref().is_none_or(|active| active.pending.is_empty()) {
                 return Ok(());
             }
-            // During activation, requests stay in the queue and are decided afterwards, so that clients need not retry.
+            // During activation, requests stay in the queue and are decided afterwards, so that
+            // clients need not retry.
             let accepts_requests = !in_flight && !is_stopping && self.claim.is_none();
             let deadline = self.next_deadline();
             tokio::select! {
                 biased;
-                // With many partitions, the blocks below may take long. `block_in_place` lets the other tasks of this thread continue,
-                // including heartbeats.
+                // With many partitions, the blocks below may take long. `block_in_place` lets the
+                // other tasks of this thread continue, including heartbeats.
                 event = events.recv() => match event {
                     Some(event) => block_in_place(|| self.event(event))?,
                     None => return Err(ControllerFailure::Gone),
@@ -287,7 +291,8 @@ impl Controller {
             }
             QuorumEvent::Snapshot { id, file, at_start } => {
                 self.loader.load(id, &file)?;
-                // The state at the start may be outdated. It is published when the leader reports the high watermark.
+                // The state at the start may be outdated. It is published when the leader reports
+                // the high watermark.
                 if !at_start {
                     self.publish();
                 }
@@ -312,7 +317,8 @@ impl Controller {
     fn deactivate(&mut self) {
         self.claim = None;
         let pending = self.active.take().map(|active| active.pending);
-        // This follows the removal of `active`, so that `activate` cannot report the former leadership.
+        // This follows the removal of `active`, so that `activate` cannot report the former
+        // leadership.
         self.is_active.send_replace(false);
         for (.., respond) in pending.into_iter().flatten() {
             respond(Err(ControllerError::not_controller()));
@@ -373,7 +379,8 @@ impl Controller {
             "Controller is active in epoch {epoch}; brokers: {brokers}, topics: {topics}"
         );
         self.tracer.activated(epoch, epoch_start, next_offset, &committed, &self.options.settings);
-        // A trace contains the first records of a cluster without their event, because the event does not contain them.
+        // A trace contains the first records of a cluster without their event, because the event
+        // does not contain them.
         if image.metadata_version().is_some() {
             self.tracer.deciding(|| Event::Activate, &sessions, now_ms);
         }
@@ -399,8 +406,8 @@ impl Controller {
         {
             self.decide_own(&Event::RegisterController(registration.clone()));
         }
-        // The controller becomes active when its initial metadata is published, so that this node can serve it. It may have lost the
-        // leadership by then.
+        // The controller becomes active when its initial metadata is published, so that this node
+        // can serve it. It may have lost the leadership by then.
         let is_active = self.is_active.clone();
         self.respond(When::Shown, move |_| {
             is_active.send_if_modified(|active| {

@@ -9,8 +9,8 @@ use super::super::delegation_tokens::now_ms;
 use super::super::probes::ProbeReport;
 use super::{Controller, ms_since};
 
-/// Minimum time between two expirations of sessions. If this process was suspended, all sessions have expired, but the sockets may contain
-/// heartbeats. They are processed in the meantime.
+/// Minimum time between two expirations of sessions. If this process was suspended, all sessions
+/// have expired, but the sockets may contain heartbeats. They are processed in the meantime.
 const SESSION_EXPIRY_PAUSE: Duration = Duration::from_millis(10);
 
 /// The times of the next periodic tasks. `None` means never.
@@ -92,7 +92,8 @@ impl Controller {
         }
     }
 
-    /// Elects leaders. Returns the time of the next elections, which is `now` if some are left: requests are handled in between.
+    /// Elects leaders. Returns the time of the next elections, which is `now` if some are left:
+    /// requests are handled in between.
     fn elect(
         &mut self,
         event: &Event,

@@ -66,7 +66,8 @@ mod tests {
         assert_eq!(connect(refuses, LONG).await, ProbeOutcome::Refused);
         assert_eq!(connect(accepts, LONG).await, ProbeOutcome::Accepted);
 
-        // The process is frozen, and its backlog full: the system takes one connection more than that.
+        // The process is frozen, and its backlog full: the system takes one connection more than
+        // that.
         let (frozen, address) = socket();
         let _frozen = frozen.listen(1).unwrap();
         let mut waiting = Vec::new();

@@ -110,7 +110,8 @@ impl Prober {
         }
     }
 
-    /// Probes a listener until it accepts. That of a fenced broker is probed once: it may have ended.
+    /// Probes a listener until it accepts. That of a fenced broker is probed once: it may have
+    /// ended.
     async fn discover(self: Arc<Self>, broker: Arc<Broker>, end_point: Endpoint) {
         let (since, mut pause) = (Instant::now(), FIRST_PAUSE);
         loop {

@@ -52,7 +52,8 @@ pub fn encode(record: &Record, metadata_version: MetadataVersion) -> Result<Byte
     Ok(message.encode(version)?)
 }
 
-/// Deserializes a record. Unknown types and versions become [`Record::Unknown`], which cannot be replayed.
+/// Deserializes a record. Unknown types and versions become [`Record::Unknown`], which cannot be
+/// replayed.
 pub fn decode(value: &[u8]) -> Result<Record, DecodeError> {
     match MetadataRecord::decode(value) {
         Ok(message) => Ok(from_wire(message)),

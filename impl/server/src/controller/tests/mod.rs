@@ -412,7 +412,8 @@ async fn a_snapshot_is_taken() {
     running.stop().await;
 }
 
-/// The metadata of a restarted node may be outdated, so it is not published before a leader announces the high watermark.
+/// The metadata of a restarted node may be outdated, so it is not published before a leader
+/// announces the high watermark.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restarted_controller_publishes_nothing_without_a_leader() {
     let dir = tempfile::tempdir().unwrap();
@@ -461,7 +462,8 @@ async fn cluster_with_invalid_bootstrap_records_does_not_start() {
     node.quorum.stop().await;
 }
 
-/// Starts a node with these voters and without a leader. The returned sender simulates the quorum's events.
+/// Starts a node with these voters and without a leader. The returned sender simulates the quorum's
+/// events.
 fn with_simulated_quorum(dir: &Path, voters: &[NodeId]) -> (Running, mpsc::Sender<QuorumEvent>) {
     // No node responds at this port.
     let other = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -491,8 +493,8 @@ fn leads() -> QuorumEvent {
     QuorumEvent::BecameLeader { epoch: Epoch(1), epoch_start: Offset::ZERO }
 }
 
-/// Waits until all earlier events are handled. The queue has a single slot: when the third event is queued, the second one was received, so
-/// the first one is handled.
+/// Waits until all earlier events are handled. The queue has a single slot: when the third event is
+/// queued, the second one was received, so the first one is handled.
 async fn settled(events: &mpsc::Sender<QuorumEvent>) {
     for _ in 0..2 {
         events.send(QuorumEvent::LostLeader { epoch: Epoch(1) }).await.unwrap();
@@ -511,7 +513,8 @@ fn topic(name: &str, id: u8) -> Bytes {
     bytes(&Record::Topic { name: name.to_owned(), topic_id: TopicId(Uuid([id; 16])) })
 }
 
-/// A record of a newer release does not stop a follower. It stops a leader only if no other voter can lead.
+/// A record of a newer release does not stop a follower. It stops a leader only if no other voter
+/// can lead.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn controller_with_an_unknown_record_resigns() {
     for (voters, ends) in [(&[BROKER][..], true), (&[BROKER, NodeId(2)], false)] {
@@ -536,7 +539,8 @@ async fn controller_with_an_unknown_record_resigns() {
     }
 }
 
-/// Topics of an unsupported metadata version may be invisible to this node, so their partitions must not be deleted.
+/// Topics of an unsupported metadata version may be invisible to this node, so their partitions
+/// must not be deleted.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn partitions_are_unchanged_at_an_unsupported_metadata_version() {
     let dir = tempfile::tempdir().unwrap();

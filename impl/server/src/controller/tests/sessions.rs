@@ -161,8 +161,8 @@ async fn sessions_end_while_requests_keep_coming() {
     node.stop().await;
 }
 
-/// A decision about many partitions takes long. Connections must be served in the meantime, even with a single processor, and a broker with
-/// a queued heartbeat must not be fenced.
+/// A decision about many partitions takes long. Connections must be served in the meantime, even
+/// with a single processor, and a broker with a queued heartbeat must not be fenced.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn busy_controller_does_not_fence_running_brokers() {
     const SESSION: Duration = Duration::from_millis(10);
@@ -192,8 +192,8 @@ async fn busy_controller_does_not_fence_running_brokers() {
     node.stop().await;
 }
 
-/// After a pause of the process, all sessions have expired. Between two expirations the controller handles requests, so that queued
-/// heartbeats keep brokers alive.
+/// After a pause of the process, all sessions have expired. Between two expirations the controller
+/// handles requests, so that queued heartbeats keep brokers alive.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sessions_end_one_by_one() {
     let dir = tempfile::tempdir().unwrap();

@@ -25,7 +25,8 @@ pub(super) fn add(
         Ok(topic) => {
             offsets.push(Committing {
                 partition: TopicPartition { topic: topic.name.clone(), partition },
-                // Stored for all versions, so that another topic of this name does not inherit the offset.
+                // Stored for all versions, so that another topic of this name does not inherit the
+                // offset.
                 topic_id: topic.id,
                 offset,
                 leader_epoch,

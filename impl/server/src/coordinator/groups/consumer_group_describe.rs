@@ -1,4 +1,5 @@
-//! `ConsumerGroupDescribe` (key 69): describes groups of the consumer protocol and their members (KIP-848).
+//! `ConsumerGroupDescribe` (key 69): describes groups of the consumer protocol and their members
+//! (KIP-848).
 
 use std::collections::HashSet;
 

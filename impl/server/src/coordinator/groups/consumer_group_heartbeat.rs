@@ -1,4 +1,5 @@
-//! `ConsumerGroupHeartbeat` (key 68): joins, sends a heartbeat, or leaves, for a member of the consumer protocol (KIP-848).
+//! `ConsumerGroupHeartbeat` (key 68): joins, sends a heartbeat, or leaves, for a member of the
+//! consumer protocol (KIP-848).
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! The embedded protocol of classic consumers: bytes that the coordinator usually passes on unchanged.
+//! The embedded protocol of classic consumers: bytes that the coordinator usually passes on
+//! unchanged.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +47,8 @@ impl EmbeddedProtocol for ConsumerProtocol {
     }
 
     fn topics(&self, metadata: &[u8]) -> Option<Vec<Text>> {
-        // Some clients send version 1 but encode version 0. All versions begin with the fields of version 0.
+        // Some clients send version 1 but encode version 0. All versions begin with the fields of
+        // version 0.
         metadata.first_chunk::<2>()?;
         let mut reader = Reader::new(Bytes::copy_from_slice(&metadata[2..]));
         let read = ConsumerProtocolSubscription::decode(&mut reader, 0).ok()?;

@@ -71,7 +71,8 @@ impl GroupsImage {
         Context { config, topics: self, embedded: &ConsumerProtocol, now, fits }
     }
 
-    /// Returns events for deleted topics that loaded groups still refer to: the node may have stopped before the events were applied.
+    /// Returns events for deleted topics that loaded groups still refer to: the node may have
+    /// stopped before the events were applied.
     pub(super) fn deleted_topics(&self, groups: &GroupMap) -> Vec<Event> {
         if !self.is_complete() {
             return Vec::new();

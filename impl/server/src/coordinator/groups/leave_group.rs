@@ -1,4 +1,5 @@
-//! `LeaveGroup` (key 13): members of the classic protocol leave, or are removed by an administrator (KIP-345).
+//! `LeaveGroup` (key 13): members of the classic protocol leave, or are removed by an administrator
+//! (KIP-345).
 
 use kraftig_spec::group::{Answer, Event, Leave, LeaveAnswer, Leaving, Text};
 use kraftig_wire::messages::leave_group_request::LeaveGroupRequest;

@@ -1,7 +1,8 @@
 //! The group coordinator.
 //!
-//! A group belongs to a partition of `__consumer_offsets`, and the leader of that partition is its coordinator. [`Groups`] is the state of
-//! one partition. Reads of a group ([`Coordinator::read`]) do not wait for queued requests.
+//! A group belongs to a partition of `__consumer_offsets`, and the leader of that partition is its
+//! coordinator. [`Groups`] is the state of one partition. Reads of a group ([`Coordinator::read`])
+//! do not wait for queued requests.
 
 mod committed_offsets;
 pub mod consumer_group_describe;
@@ -49,7 +50,8 @@ use pending_offsets::Writer;
 use search::Searcher;
 use state::{GroupMap, Groups};
 
-/// All operations on a group as a bit field (KIP-430). With an authorizer, its rules remove those that the client lacks.
+/// All operations on a group as a bit field (KIP-430). With an authorizer, its rules remove those
+/// that the client lacks.
 const GROUP_OPERATIONS: i32 = 0b1101_0100_1000;
 /// The feature that enables the consumer protocol.
 const GROUP_VERSION: &str = "group.version";
@@ -89,7 +91,8 @@ impl Coordinator {
         Self { broker, shared, partitions, callers: AtomicU64::new(0) }
     }
 
-    /// Follows the metadata: loads the groups of each partition that this broker leads, and unloads the others. Never returns.
+    /// Follows the metadata: loads the groups of each partition that this broker leads, and unloads
+    /// the others. Never returns.
     pub async fn run(self: Arc<Self>) {
         self.partitions.run().await;
     }
@@ -99,10 +102,12 @@ impl Coordinator {
         self.partitions.close();
     }
 
-    /// Applies an event to a group. Returns the response when all records that it depends on are committed.
+    /// Applies an event to a group. Returns the response when all records that it depends on are
+    /// committed.
     ///
-    /// Events of a `connection` are applied in the order in which they were sent, also if its requests overlap. A request that waits for
-    /// other members fails if the client is closing and later requests are blocked by it.
+    /// Events of a `connection` are applied in the order in which they were sent, also if its
+    /// requests overlap. A request that waits for other members fails if the client is closing and
+    /// later requests are blocked by it.
     async fn request(
         &self,
         connection: Option<&ConnectionContext>,
@@ -151,7 +156,8 @@ impl Coordinator {
         }
     }
 
-    /// Commits offsets of a group in a producer's transaction. Returns the response when they are in the group's log.
+    /// Commits offsets of a group in a producer's transaction. Returns the response when they are
+    /// in the group's log.
     async fn commit_in_transaction(
         &self,
         group: &str,

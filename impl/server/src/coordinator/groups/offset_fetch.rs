@@ -124,7 +124,8 @@ async fn fetch(
     OffsetFetchResponseGroup { topics: topics.collect(), ..refused }
 }
 
-/// Waits until everything that a read of the group returns is committed. Until then a crash may undo it.
+/// Waits until everything that a read of the group returns is committed. Until then a crash may
+/// undo it.
 async fn written(coordinator: &Coordinator, group: &str) -> Result<(), ErrorCode> {
     // Deleting no offsets changes nothing, and the response follows those of all earlier events.
     let nothing = |caller| Event::DeleteOffsets(caller, Vec::new());

@@ -1,4 +1,5 @@
-//! Offsets that are not final: their records are uncommitted, or part of a producer's open transaction.
+//! Offsets that are not final: their records are uncommitted, or part of a producer's open
+//! transaction.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -16,8 +17,8 @@ use crate::coordinator::runtime::{EndedTransaction, Output, Reply};
 /// The offsets of all groups of a partition that are not final.
 #[derive(Debug, Default)]
 pub(super) struct PendingOffsets {
-    /// The previous values of offsets whose new values are uncommitted. `OffsetFetch` returns these, because a consumer must not start from
-    /// an offset that may get lost.
+    /// The previous values of offsets whose new values are uncommitted. `OffsetFetch` returns
+    /// these, because a consumer must not start from an offset that may get lost.
     replaced: HashMap<Text, Vec<(TopicPartition, Option<Committed>)>>,
     /// Open transactions with group offsets, by producer id.
     open: BTreeMap<i64, OpenTransaction>,
@@ -115,7 +116,8 @@ impl Groups {
                     output.respond(reply, answer);
                     Ok(())
                 }
-                // The producer was fenced, or its transaction has ended in the meantime. Other requests are not affected.
+                // The producer was fenced, or its transaction has ended in the meantime. Other
+                // requests are not affected.
                 Err(error @ (ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::INVALID_TXN_STATE)) => {
                     // The caller may have disconnected.
                     let _ = reply.send(Err(error));
@@ -143,7 +145,8 @@ impl Groups {
         open.groups.insert(id.clone());
     }
 
-    /// Applies the marker that ends a producer's transaction. A late notification about an earlier transaction has no effect.
+    /// Applies the marker that ends a producer's transaction. A late notification about an earlier
+    /// transaction has no effect.
     pub(super) fn end_transaction(&mut self, ended: EndedTransaction) {
         let EndedTransaction { producer_id, is_committed, offset } = ended;
         let open = &mut self.pending_offsets.open;

@@ -18,7 +18,8 @@ use crate::net::{Identity, RequestContext};
 /// The topics that each regular expression matches. `None` if the expression is invalid.
 type Found = BTreeMap<Text, Option<BTreeSet<Text>>>;
 
-/// The member that causes a search. The group receives only topics that this member may describe, as in Kafka.
+/// The member that causes a search. The group receives only topics that this member may describe,
+/// as in Kafka.
 pub(super) struct Searcher {
     broker: Arc<Broker>,
     identity: Arc<Identity>,
@@ -79,7 +80,8 @@ pub(super) async fn search(
 }
 
 impl Groups {
-    /// Applies the result of a search. Invalid expressions, which another node has accepted, match the same topics as before.
+    /// Applies the result of a search. Invalid expressions, which another node has accepted, match
+    /// the same topics as before.
     fn apply_search(&mut self, id: &Text, found: Found, version: i64, output: &mut Output<Self>) {
         let before = self.by_id.get(id).and_then(|group| match &group.kind {
             Kind::Consumer(consumer) => Some(&consumer.regexes),

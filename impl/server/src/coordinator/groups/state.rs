@@ -35,7 +35,8 @@ pub(super) struct Groups {
     pub(super) shared: Arc<Shared>,
     pub(super) by_id: GroupMap,
     pub(super) pending_offsets: PendingOffsets,
-    /// The client whose request is being processed, if there is an authorizer and the request can cause a search for topics.
+    /// The client whose request is being processed, if there is an authorizer and the request can
+    /// cause a search for topics.
     pub(super) searcher: Option<Searcher>,
     encoder: Encoder,
     /// Callers whose response depends on a later event.
@@ -189,8 +190,8 @@ impl StateMachine for Groups {
 impl Groups {
     /// Applies an event to a group, and removes the group if it is empty afterwards.
     ///
-    /// While the log lacks replicas, only events that need no record are applied: members continue to consume, but cannot join, because a
-    /// rebalance could not complete. Other requests fail.
+    /// While the log lacks replicas, only events that need no record are applied: members continue
+    /// to consume, but cannot join, because a rebalance could not complete. Other requests fail.
     pub(super) fn apply(
         &mut self,
         id: &Text,
@@ -278,8 +279,8 @@ impl Groups {
         }
     }
 
-    /// Appends the records of one step. They share a batch, unless they are larger than a segment: a coordinator that takes over before the
-    /// last batch is written loads a part of such a step.
+    /// Appends the records of one step. They share a batch, unless they are larger than a segment:
+    /// a coordinator that takes over before the last batch is written loads a part of such a step.
     fn append(&mut self, id: &Text, records: &[Record], output: &mut Output<Self>) {
         if records.is_empty() {
             return;

@@ -1,4 +1,5 @@
-//! `SyncGroup` (key 14): distributes the leader's assignment to the members of a group of the classic protocol.
+//! `SyncGroup` (key 14): distributes the leader's assignment to the members of a group of the
+//! classic protocol.
 
 use bytes::Bytes;
 use kraftig_spec::group::{Answer, Event, Sync, Text};

@@ -65,13 +65,14 @@ impl Journal {
         self.max_batch_bytes
     }
 
-    /// Maximum size of a batch with the records of one step. It may exceed `max.message.bytes`: readers accept any batch that is returned
-    /// alone.
+    /// Maximum size of a batch with the records of one step. It may exceed `max.message.bytes`:
+    /// readers accept any batch that is returned alone.
     pub(crate) fn max_step_bytes(&self) -> usize {
         self.max_step_bytes
     }
 
-    /// Returns the batch for the records of a step, which have at most `bytes`. Records in one batch are written atomically.
+    /// Returns the batch for the records of a step, which have at most `bytes`. Records in one
+    /// batch are written atomically.
     pub(crate) fn batch_for(&mut self, bytes: usize) -> &mut BatchBuilder {
         let max_batch_bytes = self.max_batch_bytes;
         let full = self.batch.take_if(|batch| batch.size() + bytes > max_batch_bytes);
@@ -88,8 +89,9 @@ impl Journal {
         Ok(())
     }
 
-    /// Appends a batch if this broker still leads the partition in the same epoch: the records are based on the log of that epoch. Returns
-    /// the offset. `guard` is checked before the batch starts a producer's transaction.
+    /// Appends a batch if this broker still leads the partition in the same epoch: the records are
+    /// based on the log of that epoch. Returns the offset. `guard` is checked before the batch
+    /// starts a producer's transaction.
     pub(crate) fn append(
         &mut self,
         batch: BatchBuilder,
@@ -123,7 +125,8 @@ impl Journal {
         Ok(())
     }
 
-    /// Waits until all appended records are committed. Returns `false` if the log lacks replicas for that after `patience`.
+    /// Waits until all appended records are committed. Returns `false` if the log lacks replicas
+    /// for that after `patience`.
     pub(super) async fn commit(&mut self, patience: Duration) -> Result<bool, ErrorCode> {
         if let Some(end) = self.flush_to.take() {
             flush(self.partition.clone(), end).await?;

@@ -32,7 +32,8 @@ pub(crate) struct EndedTransaction {
     pub(crate) offset: i64,
 }
 
-/// Applies all batches that are visible at this isolation level, reading `buffer_bytes` at a time. Blocks.
+/// Applies all batches that are visible at this isolation level, reading `buffer_bytes` at a time.
+/// Blocks.
 pub(crate) fn load<C: StateMachine>(
     mut state: C,
     partition: &Partition,
@@ -69,7 +70,8 @@ pub(crate) fn load<C: StateMachine>(
             };
             let batch = chunk.split_to(header.size());
             if header.next_offset() > next {
-                // Skipping an invalid batch could change committed offsets, and consumers might repeat or skip records.
+                // Skipping an invalid batch could change committed offsets, and consumers might
+                // repeat or skip records.
                 replay(&mut state, &header, &batch, &mut unknown_kinds).map_err(|error| {
                     tracing::error!("Cannot load {name}: invalid batch at offset {next}: {error}");
                     ErrorCode::CORRUPT_MESSAGE

@@ -1,9 +1,10 @@
 //! Runs state machines whose changes are records of an internal topic.
 //!
-//! The leader of a partition of such a topic coordinates everything that the partition stores. [`Partitions`] follows the metadata and
-//! starts a [task](task) for each partition that this broker leads. The task loads the [state machine](StateMachine) from the log, applies
-//! requests to it, and appends the records of all queued requests as one batch. When they are committed, it sends the responses. The cost
-//! per request therefore falls as the load grows.
+//! The leader of a partition of such a topic coordinates everything that the partition stores.
+//! [`Partitions`] follows the metadata and starts a [task](task) for each partition that this
+//! broker leads. The task loads the [state machine](StateMachine) from the log, applies requests to
+//! it, and appends the records of all queued requests as one batch. When they are committed, it
+//! sends the responses. The cost per request therefore falls as the load grows.
 
 mod journal;
 mod load;
@@ -33,8 +34,8 @@ pub(super) const RETRY: Duration = Duration::from_secs(1);
 
 /// A state machine whose changes are records of one partition of an internal topic.
 ///
-/// Requests are [functions](Step) that are called with the state. They and all methods run while the state is locked, so they must not wait
-/// or access a disk.
+/// Requests are [functions](Step) that are called with the state. They and all methods run while
+/// the state is locked, so they must not wait or access a disk.
 pub(super) trait StateMachine: Send + Sized + 'static {
     /// The internal topic.
     const TOPIC: &'static str;
@@ -46,7 +47,8 @@ pub(super) trait StateMachine: Send + Sized + 'static {
     type Response: Send;
     type Timer: Clone + Eq + Hash + Ord + Send;
 
-    /// Applies new cluster metadata to the shared state. Returns a step for each partition if their states depend on the change.
+    /// Applies new cluster metadata to the shared state. Returns a step for each partition if their
+    /// states depend on the change.
     fn update(_shared: &Self::Shared, _image: &Arc<Image>) -> Option<Arc<SharedStep<Self>>> {
         None
     }
@@ -54,7 +56,8 @@ pub(super) trait StateMachine: Send + Sized + 'static {
     /// Creates the state of an empty log, for a leader in this epoch.
     fn new(shared: &Arc<Self::Shared>, leader_epoch: i32) -> Self;
 
-    /// Applies a record of the log. `transaction` is the header of its batch if that is part of a producer's transaction.
+    /// Applies a record of the log. `transaction` is the header of its batch if that is part of a
+    /// producer's transaction.
     fn replay(
         &mut self,
         key: &Bytes,
@@ -65,7 +68,8 @@ pub(super) trait StateMachine: Send + Sized + 'static {
     /// Applies a marker of the log.
     fn replay_marker(&mut self, _ended: EndedTransaction) {}
 
-    /// Starts to serve a state that was loaded from the log. The log may [lack replicas](Output::lacks_replicas).
+    /// Starts to serve a state that was loaded from the log. The log may [lack
+    /// replicas](Output::lacks_replicas).
     fn start(&mut self, output: &mut Output<Self>);
 
     fn handle_timer(&mut self, timer: Self::Timer, output: &mut Output<Self>);
@@ -73,8 +77,8 @@ pub(super) trait StateMachine: Send + Sized + 'static {
     /// Starts to look for expired objects.
     fn start_sweep(&mut self);
 
-    /// Looks for some of the expired objects, or continues another operation on many objects. Called after each batch of requests. Returns
-    /// whether parts remain.
+    /// Looks for some of the expired objects, or continues another operation on many objects.
+    /// Called after each batch of requests. Returns whether parts remain.
     fn continue_sweep(&mut self, output: &mut Output<Self>) -> bool;
 
     /// Continues after the log has lacked replicas for `ms`. Timers did not fire in the meantime.

@@ -18,7 +18,8 @@ type Append<C> = Box<dyn FnOnce(&StateCell<C>, &mut Output<C>) -> Result<(), Err
 pub(crate) struct Output<C: StateMachine> {
     pub(crate) journal: Journal,
     pub(crate) timers: Timers<C::Timer>,
-    /// Schedules steps, also from background tasks. They precede queued requests, and wait while the log lacks replicas.
+    /// Schedules steps, also from background tasks. They precede queued requests, and wait while
+    /// the log lacks replicas.
     pub(crate) steps: mpsc::UnboundedSender<Step<C>>,
     /// The wall clock time of the batch in ms.
     pub(crate) now_ms: i64,
@@ -46,13 +47,14 @@ impl<C: StateMachine> Output<C> {
         }
     }
 
-    /// Returns whether fewer replicas are in sync than `min.insync.replicas`. Then the log accepts no records, and responses are sent
-    /// without waiting for earlier records.
+    /// Returns whether fewer replicas are in sync than `min.insync.replicas`. Then the log accepts
+    /// no records, and responses are sent without waiting for earlier records.
     pub(crate) fn lacks_replicas(&self) -> bool {
         self.lacks_replicas_since.is_some()
     }
 
-    /// Calls a function after the records of all steps are appended, without the lock on the state. It may append more batches.
+    /// Calls a function after the records of all steps are appended, without the lock on the state.
+    /// It may append more batches.
     pub(crate) fn after_append(
         &mut self,
         append: impl FnOnce(&StateCell<C>, &mut Self) -> Result<(), ErrorCode> + Send + 'static,
@@ -65,7 +67,8 @@ impl<C: StateMachine> Output<C> {
         self.responses.push((reply, response));
     }
 
-    /// Calls a function when all records before it are committed, even if that takes longer than a request may wait.
+    /// Calls a function when all records before it are committed, even if that takes longer than a
+    /// request may wait.
     pub(crate) fn after_commit(&mut self, effect: impl FnOnce() + Send + 'static) {
         self.effects.push(Box::new(effect));
     }

@@ -124,7 +124,8 @@ impl<C: StateMachine> Partitions<C> {
                 && let Some(topic) = topic_id
                 && let Ok(partition) = self.broker.replicas.find(TopicRef::Id(topic.0), index)
             {
-                // Disk I/O may hold the lock of a partition, so this check runs before `led` is locked for writing.
+                // Disk I/O may hold the lock of a partition, so this check runs before `led` is
+                // locked for writing.
                 let is_empty = partition.is_empty();
                 new.push((index, epoch, partition, is_empty));
             }

@@ -33,8 +33,9 @@ impl<C: StateMachine> Shard<C> {
         self.task.abort();
     }
 
-    /// Applies a request and returns its response, when all records that it depends on are committed. Requests of one connection are
-    /// applied in the order in which they were sent. Fails immediately while the state is being loaded.
+    /// Applies a request and returns its response, when all records that it depends on are
+    /// committed. Requests of one connection are applied in the order in which they were sent.
+    /// Fails immediately while the state is being loaded.
     pub(crate) async fn request<T: Send + 'static>(
         &self,
         connection: Option<&ConnectionContext>,
@@ -107,7 +108,8 @@ impl<C> StateCell<C> {
     }
 }
 
-/// Waits for a response until `deadline`. Converts errors to those that clients of a coordinator handle.
+/// Waits for a response until `deadline`. Converts errors to those that clients of a coordinator
+/// handle.
 pub(crate) async fn with_deadline<T>(
     deadline: Instant,
     response: impl Future<Output = Result<T, ErrorCode>>,
@@ -122,7 +124,8 @@ pub(crate) fn of_log(error: ErrorCode) -> ErrorCode {
         ErrorCode::NOT_LEADER_OR_FOLLOWER
         | ErrorCode::KAFKA_STORAGE_ERROR
         | ErrorCode::CORRUPT_MESSAGE => ErrorCode::NOT_COORDINATOR,
-        // An error of the transaction coordinator: producers retry, and do not look up the group coordinator again.
+        // An error of the transaction coordinator: producers retry, and do not look up the group
+        // coordinator again.
         ErrorCode::NETWORK_EXCEPTION => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
         | ErrorCode::NOT_ENOUGH_REPLICAS

@@ -1,4 +1,5 @@
-//! The task of a partition: loads its state, applies requests to it, and writes the resulting records.
+//! The task of a partition: loads its state, applies requests to it, and writes the resulting
+//! records.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +17,8 @@ use crate::threads::yield_now;
 
 /// Maximum number of requests per batch.
 const MAX_BATCH: usize = 1024;
-/// Maximum delay before a log is read again. Each failure doubles the delay, because each attempt may read the whole log.
+/// Maximum delay before a log is read again. Each failure doubles the delay, because each attempt
+/// may read the whole log.
 const MAX_RETRY: Duration = Duration::from_mins(1);
 /// Minimum interval between warnings about failed writes: every request can cause one.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
@@ -70,7 +72,8 @@ impl<C: StateMachine> Task<C> {
         }
     }
 
-    /// Serves the partition until the task is aborted. After a failed write, the contents of the log are unknown, so it is loaded again.
+    /// Serves the partition until the task is aborted. After a failed write, the contents of the
+    /// log are unknown, so it is loaded again.
     pub(super) async fn run(mut self) {
         let name = format!("{}-{}", self.partition.topic, self.partition.index);
         let mut warned: Option<Instant> = None;
@@ -105,8 +108,10 @@ impl<C: StateMachine> Task<C> {
         let mut state = C::new(&self.shared, self.leader_epoch);
         let is_empty = self.partition.is_empty();
         if !is_empty {
-            // Records that a former leader left uncommitted are committed by this one, which may take long if the log lacks replicas. Then
-            // all of the log is read: acknowledged records may lie beyond the high watermark, because a new leader starts with an older one.
+            // Records that a former leader left uncommitted are committed by this one, which may
+            // take long if the log lacks replicas. Then all of the log is read: acknowledged
+            // records may lie beyond the high watermark, because a new leader starts with an older
+            // one.
             self.output.journal.include_former_records()?;
             self.is_committed = self.output.journal.commit(RETRY).await?;
             let isolation =
@@ -136,7 +141,8 @@ impl<C: StateMachine> Task<C> {
         self.state.set(Ok(state));
     }
 
-    /// Fails pending requests with `error`, and later ones with `next` until the log is loaded again.
+    /// Fails pending requests with `error`, and later ones with `next` until the log is loaded
+    /// again.
     fn fail(&mut self, error: ErrorCode, next: ErrorCode) {
         self.state.set(Err(next));
         self.output.send_responses(Err(error));
@@ -209,7 +215,8 @@ impl<C: StateMachine> Task<C> {
                 self.apply(step);
             }
         }
-        // Queued requests show that their senders are alive. So a timer fires only after all requests that arrived before it expired.
+        // Queued requests show that their senders are alive. So a timer fires only after all
+        // requests that arrived before it expired.
         let mut reached = 0;
         for (received, request) in requests.drain(..) {
             reached = reached.max(self.output.clock(received));
@@ -251,7 +258,8 @@ impl<C: StateMachine> Task<C> {
         self.state.lock().as_mut().ok().map(|state| step(state, output))
     }
 
-    /// Writes the records of the steps. When they are committed, sends the responses and carries out the other effects.
+    /// Writes the records of the steps. When they are committed, sends the responses and carries
+    /// out the other effects.
     pub(crate) async fn write(&mut self) -> Result<(), ErrorCode> {
         self.output.journal.append_steps()?;
         for append in std::mem::take(&mut self.output.appends) {

@@ -4,8 +4,9 @@ use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap};
 use std::hash::Hash;
 
-/// Timers that are usually reset before they expire. A heartbeat only updates the entry in the map. The queue has one entry for each timer,
-/// which is moved to the current expiry time when the old one is reached.
+/// Timers that are usually reset before they expire. A heartbeat only updates the entry in the map.
+/// The queue has one entry for each timer, which is moved to the current expiry time when the old
+/// one is reached.
 #[derive(Debug)]
 pub(crate) struct Timers<K> {
     due: HashMap<K, Due>,

@@ -1,5 +1,5 @@
-//! `AddPartitionsToTxn` (key 24): adds partitions to transactions. Producers send versions up to 3. Later versions are sent by partition
-//! leaders, for many transactions at once.
+//! `AddPartitionsToTxn` (key 24): adds partitions to transactions. Producers send versions up to 3.
+//! Later versions are sent by partition leaders, for many transactions at once.
 
 use std::pin::Pin;
 use std::sync::Weak;
@@ -28,7 +28,8 @@ const FENCED_SINCE: i16 = 2;
 const BATCHED_SINCE: i16 = 4;
 /// The first version that supports `TRANSACTION_ABORTABLE`.
 const ABORTABLE_SINCE: i16 = 5;
-/// How long a request of another broker may wait for the end of a transaction. It blocks the broker's next requests.
+/// How long a request of another broker may wait for the end of a transaction. It blocks the
+/// broker's next requests.
 const MAX_HOLD_FOR_BROKERS: Duration = Duration::from_millis(10);
 
 /// Adds partitions to transactions, or verifies that they were added.

@@ -1,7 +1,7 @@
 //! Requests that wait for the end of the previous transaction of their id.
 //!
-//! A client that receives `CONCURRENT_TRANSACTIONS` pauses for 20 ms or more, but most transactions end within one. So the request is held
-//! until the state of its id has changed, and then repeated.
+//! A client that receives `CONCURRENT_TRANSACTIONS` pauses for 20 ms or more, but most transactions
+//! end within one. So the request is held until the state of its id has changed, and then repeated.
 
 use std::collections::BTreeMap;
 

@@ -11,7 +11,8 @@ use super::{CALLER, Coordinator, MAX_HOLD};
 /// The first version that supports `PRODUCER_FENCED`.
 const FENCED_SINCE: i16 = 4;
 
-/// Returns a new epoch for the producer, which fences earlier producers and aborts their open transaction.
+/// Returns a new epoch for the producer, which fences earlier producers and aborts their open
+/// transaction.
 pub async fn handle(
     coordinator: &Coordinator,
     version: i16,

@@ -1,4 +1,5 @@
-//! Sends transaction markers to the partition leaders until all partitions of the transaction have written them.
+//! Sends transaction markers to the partition leaders until all partitions of the transaction have
+//! written them.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -53,7 +54,8 @@ impl Senders {
         Self { broker, queues: Mutex::default() }
     }
 
-    /// Sends markers until all partitions have written them, or another coordinator has taken over the transaction.
+    /// Sends markers until all partitions have written them, or another coordinator has taken over
+    /// the transaction.
     pub(super) async fn deliver(self: Arc<Self>, delivery: Delivery) {
         let Delivery { sender, steps, id, mut markers } = delivery;
         let mut pause = FIRST_PAUSE;
@@ -97,8 +99,8 @@ impl Senders {
         }
     }
 
-    /// Returns the deleted partitions, which need no marker, and the others by leader. Partitions without a leader are omitted until they
-    /// have one.
+    /// Returns the deleted partitions, which need no marker, and the others by leader. Partitions
+    /// without a leader are omitted until they have one.
     fn leaders(
         &self,
         markers: &Markers,
@@ -119,8 +121,8 @@ impl Senders {
         (deleted, by_leader)
     }
 
-    /// Sends markers to a leader and returns the result of each partition. Empty if the leader is unreachable, or has been replaced for all
-    /// of them.
+    /// Sends markers to a leader and returns the result of each partition. Empty if the leader is
+    /// unreachable, or has been replaced for all of them.
     async fn send(
         &self,
         leader: NodeId,
@@ -143,7 +145,8 @@ impl Senders {
                 let _ = queue.send(QueuedMarker { marker, reply }).await;
                 result.await.ok()
             };
-            // A failed host may not even refuse the connection, so this also ends when the leader is replaced.
+            // A failed host may not even refuse the connection, so this also ends when the leader
+            // is replaced.
             tokio::select! {
                 answer = answer => answer,
                 () = replaced => None,
@@ -207,8 +210,8 @@ fn marker(markers: &Markers, partitions: Vec<TopicPartition>) -> WritableTxnMark
     }
 }
 
-/// A task with a connection to one leader. It sends one request at a time. The next request contains all markers that have been queued in
-/// the meantime.
+/// A task with a connection to one leader. It sends one request at a time. The next request
+/// contains all markers that have been queued in the meantime.
 struct Leader {
     to: NodeId,
     broker: Arc<Broker>,
@@ -224,7 +227,8 @@ impl Leader {
             if waiting.is_empty() {
                 continue;
             }
-            // A response identifies markers by producer id only, so further markers of a producer wait for the next request.
+            // A response identifies markers by producer id only, so further markers of a producer
+            // wait for the next request.
             let mut producers = HashSet::new();
             let (mut now, later): (Vec<QueuedMarker>, _) = waiting
                 .drain(..)

@@ -1,7 +1,8 @@
 //! The transaction coordinator (KIP-98, KIP-890).
 //!
-//! A transactional id belongs to a partition of `__transaction_state`, and the leader of that partition is its coordinator.
-//! [`Transactions`] is the state of one partition. When a transaction has ended, its coordinator sends [markers] to its partitions.
+//! A transactional id belongs to a partition of `__transaction_state`, and the leader of that
+//! partition is its coordinator. [`Transactions`] is the state of one partition. When a transaction
+//! has ended, its coordinator sends [markers] to its partitions.
 
 pub mod add_offsets_to_txn;
 pub mod add_partitions_to_txn;
@@ -30,14 +31,16 @@ use crate::broker::transactions::TransactionCoordinator;
 use markers::Senders;
 use state::{Ids, Request, Transactions};
 
-/// How long a request may wait for the end of the previous transaction. Clients retry after 20 to 100 ms.
+/// How long a request may wait for the end of the previous transaction. Clients retry after 20 to
+/// 100 ms.
 const MAX_HOLD: Duration = Duration::from_millis(500);
 /// Maximum size of a transactional id in the key of a record.
 const MAX_ID_BYTES: usize = i16::MAX as usize;
 /// Each request is answered within its step, so callers need not be distinguished.
 const CALLER: Caller = Caller(0);
 
-/// Coordinates the transactional ids of the `__transaction_state` partitions that this broker leads.
+/// Coordinates the transactional ids of the `__transaction_state` partitions that this broker
+/// leads.
 pub struct Coordinator {
     shared: Arc<Shared>,
     partitions: Partitions<Transactions>,
@@ -70,7 +73,8 @@ impl Coordinator {
         Arc::new(add_partitions_to_txn::Local(Arc::downgrade(self)))
     }
 
-    /// Follows the metadata: loads the ids of each partition that this broker leads, and unloads the others. Never returns.
+    /// Follows the metadata: loads the ids of each partition that this broker leads, and unloads
+    /// the others. Never returns.
     pub async fn run(self: Arc<Self>) {
         self.partitions.run().await;
     }
@@ -80,8 +84,9 @@ impl Coordinator {
         self.partitions.close();
     }
 
-    /// Applies an event to an id. Returns the response when all records that it depends on are committed. If the previous transaction has
-    /// not ended yet, the request is held until then, up to `max_hold`.
+    /// Applies an event to an id. Returns the response when all records that it depends on are
+    /// committed. If the previous transaction has not ended yet, the request is held until then, up
+    /// to `max_hold`.
     async fn request(
         &self,
         id: &str,

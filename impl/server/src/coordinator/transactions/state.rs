@@ -171,7 +171,8 @@ impl Transactions {
         }
     }
 
-    /// Applies an event to an id, and then the requests that have waited for it. Removes the id if it is empty afterwards.
+    /// Applies an event to an id, and then the requests that have waited for it. Removes the id if
+    /// it is empty afterwards.
     fn apply(
         &mut self,
         id: &Text,

@@ -1,4 +1,5 @@
-//! The metrics of a node. They have the names that the example rules of Prometheus' JMX exporter give to Kafka's metrics.
+//! The metrics of a node. They have the names that the example rules of Prometheus' JMX exporter
+//! give to Kafka's metrics.
 
 mod broker;
 mod cluster;

@@ -8,7 +8,8 @@ use rustix::process::{Resource, getrlimit};
 
 use super::super::page::Page;
 
-/// The boot time of the system since 1970. Cached, because the file is long: it has a line for each processor.
+/// The boot time of the system since 1970. Cached, because the file is long: it has a line for each
+/// processor.
 static BOOT: LazyLock<Duration> = LazyLock::new(|| {
     let stat = std::fs::read_to_string("/proc/stat").unwrap_or_default();
     let line = stat.lines().find_map(|line| line.strip_prefix("btime "));
@@ -27,7 +28,8 @@ struct Stat {
 
 impl Stat {
     fn parse(text: &str) -> Option<Self> {
-        // The program name is in parentheses and may contain blanks. The fields after it are numbered from 3.
+        // The program name is in parentheses and may contain blanks. The fields after it are
+        // numbered from 3.
         let (_, fields) = text.rsplit_once(')')?;
         let fields: Vec<&str> = fields.split_whitespace().collect();
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();

@@ -30,7 +30,8 @@ impl<W: AsyncWrite + Unpin> EncryptedPeer<'_, W> {
         slices: Vec<(usize, ReadSlice)>,
         limit: impl Fn(&Path) -> Option<Arc<Semaphore>>,
     ) -> Result<(), SendError> {
-        // Parts of the frame and records share chunks, because each write costs a system call and a TLS record.
+        // Parts of the frame and records share chunks, because each write costs a system call and a
+        // TLS record.
         let in_files: usize = slices.iter().map(|(_, slice)| slice.len()).sum();
         let mut chunk = Vec::with_capacity(if in_files == 0 {
             0

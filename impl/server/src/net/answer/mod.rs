@@ -1,5 +1,5 @@
-//! A response on its way to a client: a frame, and records that are sent directly from their files (`sendfile`), unless they have to be
-//! encrypted.
+//! A response on its way to a client: a frame, and records that are sent directly from their files
+//! (`sendfile`), unless they have to be encrypted.
 
 mod encrypted;
 
@@ -41,8 +41,9 @@ impl From<BytesMut> for Answer {
 }
 
 impl Answer {
-    /// Builds the response to a fetch: each partition with null records receives the next one of `slices`. Null and empty records differ
-    /// only in their encoded length, so the frame is encoded with both to find the positions of the slices.
+    /// Builds the response to a fetch: each partition with null records receives the next one of
+    /// `slices`. Null and empty records differ only in their encoded length, so the frame is
+    /// encoded with both to find the positions of the slices.
     pub fn fetched(
         correlation_id: i32,
         version: i16,
@@ -161,7 +162,8 @@ struct Peer<'a> {
 }
 
 impl Peer<'_> {
-    /// Runs `write` when the socket is writable. Fails if the peer makes no progress for too long. The total time is not limited.
+    /// Runs `write` when the socket is writable. Fails if the peer makes no progress for too long.
+    /// The total time is not limited.
     async fn take(
         &mut self,
         write: impl FnMut() -> io::Result<usize>,

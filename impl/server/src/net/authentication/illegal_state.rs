@@ -6,8 +6,8 @@ use kraftig_wire::{ErrorCode, Request, encode_response_frame};
 use super::Header;
 use crate::net::Answer;
 
-/// Encodes the response with the error for the APIs whose responses have one for the whole request. The connection of other requests is only
-/// closed.
+/// Encodes the response with the error for the APIs whose responses have one for the whole request.
+/// The connection of other requests is only closed.
 macro_rules! responses {
     ($header:expr, $($request:ident::$type:ident,)+) => {
         match $header.key {

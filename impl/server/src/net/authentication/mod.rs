@@ -46,7 +46,8 @@ pub(super) struct Authentication {
 /// What happens to a received frame.
 #[derive(Debug)]
 pub(super) enum Receipt {
-    /// It is a request of an authenticated client, or `ApiVersions` before the handshake: the handlers process it.
+    /// It is a request of an authenticated client, or `ApiVersions` before the handshake: the
+    /// handlers process it.
     Request(Bytes),
     /// The connection continues after this response.
     Answer(Answer),
@@ -57,8 +58,8 @@ pub(super) enum Receipt {
         /// For the log line `Failed authentication with ...`.
         reason: String,
     },
-    /// The session has expired, so the connection is closed at once. This is no failure: some clients reconnect instead of
-    /// re-authenticating.
+    /// The session has expired, so the connection is closed at once. This is no failure: some
+    /// clients reconnect instead of re-authenticating.
     Expired,
 }
 
@@ -115,18 +116,21 @@ impl Authentication {
         }
     }
 
-    /// Returns whether the client was authenticated before, so that a failure is logged as `Failed re-authentication with ...`.
+    /// Returns whether the client was authenticated before, so that a failure is logged as
+    /// `Failed re-authentication with ...`.
     pub(super) fn is_reauthentication(&self) -> bool {
         self.state.is_authenticated()
     }
 
-    /// Returns the maximum size of a frame until the client is authenticated (`sasl.server.max.receive.size`).
+    /// Returns the maximum size of a frame until the client is authenticated
+    /// (`sasl.server.max.receive.size`).
     pub(super) fn max_frame_bytes(&self) -> Option<usize> {
         let sasl = self.listener.config.sasl.as_ref().filter(|_| !self.state.is_authenticated())?;
         usize::try_from(sasl.max_receive_bytes).ok()
     }
 
-    /// Decodes a frame as far as its authentication requires. There is no header if the frame is only a token.
+    /// Decodes a frame as far as its authentication requires. There is no header if the frame is
+    /// only a token.
     fn decode(&self, frame: &Bytes) -> Result<(Option<Header>, Event), DecodeError> {
         if self.state.expects_bare_token() {
             return Ok((None, Event::Token(Secret(frame.to_vec()))));

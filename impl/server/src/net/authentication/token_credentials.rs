@@ -1,5 +1,5 @@
-//! The SCRAM credentials of delegation tokens. They are derived from the tokens' passwords, which takes milliseconds, so that each is
-//! derived only once.
+//! The SCRAM credentials of delegation tokens. They are derived from the tokens' passwords, which
+//! takes milliseconds, so that each is derived only once.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +13,8 @@ use tokio::task::spawn_blocking;
 const ITERATIONS: u32 = 4096;
 /// Maximum number of credentials. Above, all are derived again.
 const MAX_CREDENTIALS: usize = 10_000;
-/// Maximum number of credentials that are derived at a time, so that clients cannot occupy all processors.
+/// Maximum number of credentials that are derived at a time, so that clients cannot occupy all
+/// processors.
 const MAX_CONCURRENT: usize = 2;
 
 /// The credentials of the delegation tokens that clients have used.
@@ -36,7 +37,8 @@ impl Default for TokenCredentials {
 }
 
 impl TokenCredentials {
-    /// Returns the credential of the token with this id and password, or `None` if the node shuts down or has no random numbers.
+    /// Returns the credential of the token with this id and password, or `None` if the node shuts
+    /// down or has no random numbers.
     pub(super) async fn get(
         &self,
         hash: ScramHash,

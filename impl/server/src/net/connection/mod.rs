@@ -31,9 +31,11 @@ use crate::threads::yield_now;
 
 /// Time after which a connection with further requests yields to others.
 const TIME_SLICE: Duration = Duration::from_micros(100);
-/// Maximum number of requests that are processed together with the first one. They take about as long as `TIME_SLICE`.
+/// Maximum number of requests that are processed together with the first one. They take about as
+/// long as `TIME_SLICE`.
 const MAX_AHEAD: usize = 31;
-/// Interval of TCP probes to a client that has closed its sending side while its request is pending.
+/// Interval of TCP probes to a client that has closed its sending side while its request is
+/// pending.
 const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a request may be pending after its client has disconnected.
 const TIME_FOR_EFFECT: Duration = Duration::from_secs(1);
@@ -61,8 +63,8 @@ enum CloseReason {
     TooLarge { key: i16, size: usize },
 }
 
-/// Serves a connection until it is closed. All requests that were received are processed in order, even if the client
-/// has disconnected meanwhile: a consumer may leave its group and hang up.
+/// Serves a connection until it is closed. All requests that were received are processed in order,
+/// even if the client has disconnected meanwhile: a consumer may leave its group and hang up.
 pub(super) async fn serve<S: Service>(
     stream: TcpStream,
     mut context: RequestContext,
@@ -85,7 +87,8 @@ pub(super) async fn serve<S: Service>(
         ended.as_ref().err().map_or_else(|| "the client closed it".to_owned(), ToString::to_string)
     );
     match ended {
-        // Clients may disconnect at any time. `Limits` logs why it displaces connections, and `Failures` failed authentications.
+        // Clients may disconnect at any time. `Limits` logs why it displaces connections, and
+        // `Failures` failed authentications.
         Ok(())
         | Err(
             CloseReason::Frame(FrameError::Io(_) | FrameError::GaveUp(_))
@@ -126,8 +129,9 @@ async fn answer_all<S: Service>(
         let waits_for = service.waits_for(key);
         let cost = slot.pool().cost(key, size, waits_for);
         let cost = cost.ok_or(CloseReason::TooLarge { key, size })?;
-        // All of it at once, before the rest is read. Otherwise requests that hold memory could wait for each other.
-        // Requests of unauthenticated clients are hardly decoded, and must not reserve the memory of others.
+        // All of it at once, before the rest is read. Otherwise requests that hold memory could
+        // wait for each other. Requests of unauthenticated clients are hardly decoded, and must not
+        // reserve the memory of others.
         let reserved = if max_unauthenticated.is_some() { size } else { cost.held };
         slot.hold(reserved).await?;
         let mut frame = frames.body(head, &mut stream, slot).await?;
@@ -206,8 +210,8 @@ async fn answer_all<S: Service>(
     }
 }
 
-/// Returns the number of received requests that can be processed together with one that holds `held` bytes, and the memory of
-/// all of them. It does not wait for memory.
+/// Returns the number of received requests that can be processed together with one that holds
+/// `held` bytes, and the memory of all of them. It does not wait for memory.
 fn sent_ahead<S: Service>(
     frames: &Frames,
     mut held: usize,
@@ -225,7 +229,8 @@ fn sent_ahead<S: Service>(
     if count > 0 && slot.hold_more(held) { (count, held) } else { (0, 0) }
 }
 
-/// Processes requests that may overlap. Responses that are ready at the same time are sent by one write.
+/// Processes requests that may overlap. Responses that are ready at the same time are sent by one
+/// write.
 async fn answer_together<S: Service>(
     requests: Vec<(RequestContext, Bytes)>,
     held: usize,
@@ -261,7 +266,8 @@ async fn answer_together<S: Service>(
     }
 }
 
-/// Sends a response. If the client has disconnected, the response is discarded, and so are all later ones.
+/// Sends a response. If the client has disconnected, the response is discarded, and so are all
+/// later ones.
 async fn send<S: Service>(
     answer: Answer,
     stream: &mut ClientStream,
@@ -273,8 +279,8 @@ async fn send<S: Service>(
         Ok(()) => Ok(()),
         Err(SendError::GaveUp(reason)) => Err(reason.into()),
         Err(SendError::Disconnected) => {
-            // Nothing may follow a partial response. What was received can still be read. The call fails if the connection
-            // is closed already.
+            // Nothing may follow a partial response. What was received can still be read. The call
+            // fails if the connection is closed already.
             let _ = SockRef::from(stream.tcp()).shutdown(Shutdown::Both);
             slot.set_disconnected();
             Ok(())
@@ -286,8 +292,8 @@ async fn send<S: Service>(
     }
 }
 
-/// Stops reading the connection for some time, because its client has exceeded a quota. Ends earlier if the client has disconnected and
-/// sent no further requests.
+/// Stops reading the connection for some time, because its client has exceeded a quota. Ends
+/// earlier if the client has disconnected and sent no further requests.
 async fn pause(
     time: Duration,
     stream: &mut ClientStream,
@@ -325,11 +331,12 @@ async fn between_requests(slot: &ConnectionSlot, slice_start: &mut Instant) -> R
     Ok(())
 }
 
-/// Returns when the client of a pending request has disconnected, and the request has had time to take effect: the end of a
-/// transaction may wait for the previous one.
+/// Returns when the client of a pending request has disconnected, and the request has had time to
+/// take effect: the end of a transaction may wait for the previous one.
 async fn abandoned(stream: &mut ClientStream, frames: &mut Frames, connection: &ConnectionContext) {
     if ended_with_requests(stream, frames).await {
-        // A consumer that closes leaves its group by the next request. Otherwise the group would have to wait for it.
+        // A consumer that closes leaves its group by the next request. Otherwise the group would
+        // have to wait for it.
         connection.set_cancelled(true);
         yield_now().await;
     }
@@ -337,7 +344,8 @@ async fn abandoned(stream: &mut ClientStream, frames: &mut Frames, connection: &
     sleep(TIME_FOR_EFFECT).await;
 }
 
-/// Waits until the client has closed at least its sending side. Returns whether it has sent further requests before.
+/// Waits until the client has closed at least its sending side. Returns whether it has sent further
+/// requests before.
 async fn ended_with_requests(stream: &mut ClientStream, frames: &mut Frames) -> bool {
     if let ClientStream::Tls(_) = stream {
         // The end may be a `close_notify`, which only a read can distinguish from a request.
@@ -362,8 +370,9 @@ async fn finished_sending(stream: &TcpStream) {
 
 /// Returns when a client that has finished sending can receive no response any more.
 ///
-/// A client that closes its socket and one that closes only its sending side look the same at first. A closed socket answers
-/// TCP probes with a reset once its host has forgotten it: on Linux after a minute.
+/// A client that closes its socket and one that closes only its sending side look the same at
+/// first. A closed socket answers TCP probes with a reset once its host has forgotten it: on Linux
+/// after a minute.
 async fn disconnected(stream: &TcpStream) {
     // If this fails, the request ends when it is answered.
     let _ = sockopt::set_tcp_keepidle(stream, PROBE_INTERVAL);

@@ -24,7 +24,8 @@ pub(super) struct HostQuotas {
 #[derive(Debug)]
 pub(super) struct HostRates {
     quotas: Arc<HostQuotas>,
-    /// By whether the listener is protected: clients on a broker's host cannot block connections of other brokers from there.
+    /// By whether the listener is protected: clients on a broker's host cannot block connections of
+    /// other brokers from there.
     rates: HashMap<(bool, IpAddr), CreationRate>,
     pruned: Option<Instant>,
     /// When the rejected connections are closed.
@@ -65,7 +66,8 @@ impl HostQuotas {
 }
 
 impl HostRates {
-    /// Creates the state of a node without quotas. `descriptors` is the maximum number of connections.
+    /// Creates the state of a node without quotas. `descriptors` is the maximum number of
+    /// connections.
     pub(super) fn new(descriptors: usize) -> Self {
         Self {
             quotas: Arc::default(),
@@ -86,7 +88,8 @@ impl HostRates {
         self.rates.clear();
     }
 
-    /// Counts a connection. If it exceeds the quota, returns how long it must be held before it is closed.
+    /// Counts a connection. If it exceeds the quota, returns how long it must be held before it is
+    /// closed.
     pub(super) fn count(&mut self, host: (bool, IpAddr), now: Instant) -> Result<(), Duration> {
         let Some(quota) = self.quotas.of(host.1) else { return Ok(()) };
         if self.pruned.is_none_or(|pruned| now.duration_since(pruned) >= PRUNE_INTERVAL) {

@@ -1,7 +1,8 @@
 //! The choice of connections that lose their memory to other requests.
 //!
-//! Requests reserve memory in the order in which they arrive, before their bodies are read. A request keeps its memory while its peer makes
-//! progress, so under any load the requests that were started complete. Connections with stalled peers are closed.
+//! Requests reserve memory in the order in which they arrive, before their bodies are read. A
+//! request keeps its memory while its peer makes progress, so under any load the requests that were
+//! started complete. Connections with stalled peers are closed.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -33,8 +34,8 @@ impl Limits {
         self.now().saturating_sub(u64::try_from(patience.as_millis()).unwrap_or(u64::MAX))
     }
 
-    /// Closes connections whose peers have been inactive since `since` until `wanted` bytes are free. Those with the most memory are closed
-    /// first, to close as few as possible.
+    /// Closes connections whose peers have been inactive since `since` until `wanted` bytes are
+    /// free. Those with the most memory are closed first, to close as few as possible.
     fn displace_stalled(&self, pool: &Pool, wanted: usize, since: u64) {
         let mut open = self.lock();
         let of_pool = |entry: &&Arc<Entry>| std::ptr::eq(self.pool(entry.listener), pool);

@@ -1,7 +1,9 @@
-//! Connection limits per listener, and the choice of the connections to close when a limit is exceeded.
+//! Connection limits per listener, and the choice of the connections to close when a limit is
+//! exceeded.
 //!
-//! The listeners of brokers and of controllers have separate limits, as Kafka has a socket server for each. If clients and brokers use
-//! different listeners, the inter-broker listener is protected: its connections may displace those of clients, but not the reverse.
+//! The listeners of brokers and of controllers have separate limits, as Kafka has a socket server
+//! for each. If clients and brokers use different listeners, the inter-broker listener is
+//! protected: its connections may displace those of clients, but not the reverse.
 
 mod hosts;
 mod memory;
@@ -24,17 +26,22 @@ use hosts::HostRates;
 use kraftig_spec::quota::ClientQuotas;
 pub(crate) use usage::{ListenerUsage, Usage};
 
-/// Minimum interval between warnings about connections that are closed for lack of descriptors or memory.
+/// Minimum interval between warnings about connections that are closed for lack of descriptors or
+/// memory.
 const WARNING_PAUSE: Duration = Duration::from_mins(1);
-/// Delay before another attempt to admit a connection while many displaced connections are still closing.
+/// Delay before another attempt to admit a connection while many displaced connections are still
+/// closing.
 const LEAVING_PAUSE: Duration = Duration::from_millis(1);
-/// Maximum number of warnings about single connections per `WARNING_PAUSE`, so that clients cannot fill the disk with log lines.
+/// Maximum number of warnings about single connections per `WARNING_PAUSE`, so that clients cannot
+/// fill the disk with log lines.
 const MAX_WARNINGS: u32 = 100;
-/// Memory for requests and responses if `queued.max.request.bytes` is not set. Kafka has no limit then, and fails when its heap is full.
+/// Memory for requests and responses if `queued.max.request.bytes` is not set. Kafka has no limit
+/// then, and fails when its heap is full.
 const MEMORY: usize = 256 << 20;
 
-/// The limits of the broker or controller listeners of a node: `max.connections`, `max.connections.per.ip`, `max.connection.creation.rate`,
-/// and the part of the open file limit that is available to connections.
+/// The limits of the broker or controller listeners of a node: `max.connections`,
+/// `max.connections.per.ip`, `max.connection.creation.rate`, and the part of the open file limit
+/// that is available to connections.
 #[derive(Debug)]
 pub struct Limits {
     /// Maximum number of connections by the open file limit.
@@ -79,13 +86,15 @@ struct Caps {
 #[derive(Debug)]
 struct Open {
     caps: Caps,
-    /// By age: of two connections that have been idle equally long, the older one is displaced first.
+    /// By age: of two connections that have been idle equally long, the older one is displaced
+    /// first.
     connections: BTreeMap<u64, Arc<Entry>>,
     /// In the order of the listeners.
     by_listener: Vec<usize>,
     /// Connections accepted since the start, in the order of the listeners.
     accepted: Vec<u64>,
-    /// By whether the listener is protected: a client on a broker's host cannot block other brokers' connections from there.
+    /// By whether the listener is protected: a client on a broker's host cannot block other
+    /// brokers' connections from there.
     by_ip: HashMap<(bool, IpAddr), usize>,
     /// Number of displaced connections that are not closed yet.
     leaving: usize,
@@ -98,13 +107,14 @@ struct Open {
 }
 
 impl Limits {
-    /// Creates the limits of the controller listeners, or of all others. Hosts of `max.connections.per.ip.overrides` are looked up once;
-    /// hosts without an address are ignored.
+    /// Creates the limits of the controller listeners, or of all others. Hosts of
+    /// `max.connections.per.ip.overrides` are looked up once; hosts without an address are ignored.
     pub fn new(config: &Config, of_controllers: bool) -> Arc<Self> {
         let descriptors = getrlimit(Resource::Nofile).current;
         let descriptors =
             descriptors.and_then(|count| usize::try_from(count).ok()).unwrap_or(usize::MAX);
-        // A quarter is reserved for files: without them partitions go offline, which is worse than a client that has to reconnect.
+        // A quarter is reserved for files: without them partitions go offline, which is worse than
+        // a client that has to reconnect.
         let share = match (of_controllers, config.roles.broker && config.roles.controller) {
             (_, false) => descriptors - descriptors / 4,
             (true, true) => descriptors / 8,
@@ -156,7 +166,8 @@ impl Limits {
         })
     }
 
-    /// Applies a changed configuration. Open connections are not affected. Blocks if hosts have to be looked up.
+    /// Applies a changed configuration. Open connections are not affected. Blocks if hosts have to
+    /// be looked up.
     pub fn change(&self, sockets: &SocketConfig) {
         let known = {
             let caps = &self.lock().caps;
@@ -186,8 +197,9 @@ impl Limits {
         }
     }
 
-    /// Counts a new connection for the quota `connection_creation_rate` of its host. If the host exceeds it, returns how long the connection
-    /// must be held before it is closed, so that the client does not reconnect at once.
+    /// Counts a new connection for the quota `connection_creation_rate` of its host. If the host
+    /// exceeds it, returns how long the connection must be held before it is closed, so that the
+    /// client does not reconnect at once.
     pub(super) fn excess_of_host(&self, listener: usize, peer: SocketAddr) -> Option<Duration> {
         let is_protected = self.listeners[listener].is_protected;
         let host = (is_protected, peer.ip().to_canonical());
@@ -209,9 +221,10 @@ impl Limits {
         &self.pools[usize::from(self.listeners[listener].is_protected)]
     }
 
-    /// Waits until the listener may have one more connection, and admits it. Returns `None` if its host has reached its limit, or if no
-    /// descriptor is available and all other connections are busy. Above the limit, another connection is displaced: one that never sent a
-    /// request, or the one that has been idle for longest.
+    /// Waits until the listener may have one more connection, and admits it. Returns `None` if its
+    /// host has reached its limit, or if no descriptor is available and all other connections are
+    /// busy. Above the limit, another connection is displaced: one that never sent a request, or
+    /// the one that has been idle for longest.
     pub(super) async fn admit(
         self: &Arc<Self>,
         listener: usize,
@@ -490,7 +503,8 @@ pub(super) mod tests {
         busy.works();
         later().await;
         new.waits();
-        // A request of the size of the limit does not fit beside the busy connection, even if the stalled one is closed.
+        // A request of the size of the limit does not fit beside the busy connection, even if the
+        // stalled one is closed.
         let (got, left) = tokio::join!(new.hold(500 << 10), async {
             let left = slow.guard(std::future::pending::<()>()).await;
             drop(slow);

@@ -1,5 +1,5 @@
-//! Monitors the free disk space of the metadata log. A node must stop writing before the disk is full, because it cannot continue after a
-//! failed write.
+//! Monitors the free disk space of the metadata log. A node must stop writing before the disk is
+//! full, because it cannot continue after a failed write.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -12,18 +12,22 @@ use super::{Driver, Environment, QuorumError};
 /// Interval between checks while nothing is written. Each write is preceded by a check.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Free disk space, in bytes, that must remain after a write: twice the size of the largest batch
-/// (`internal.metadata.max.batch.size.in.bytes`, 8 MiB). It is for writes without a check: the first batch of a leader, which has some
-/// hundred bytes, the files of a new segment, and `leader-epoch-checkpoint`, which temporarily exists twice (`quorum-state` is overwritten
-/// in place). It is also for other programs that write to the same file system between a check and the write.
+/// (`internal.metadata.max.batch.size.in.bytes`, 8 MiB). It is for writes without a check: the
+/// first batch of a leader, which has some hundred bytes, the files of a new segment, and
+/// `leader-epoch-checkpoint`, which temporarily exists twice (`quorum-state` is overwritten in
+/// place). It is also for other programs that write to the same file system between a check and the
+/// write.
 const LOW: u64 = 16 << 20;
-/// Free disk space, in bytes, at which a full disk counts as usable again. The difference to [`LOW`] prevents frequent changes.
+/// Free disk space, in bytes, at which a full disk counts as usable again. The difference to
+/// [`LOW`] prevents frequent changes.
 const HIGH: u64 = 2 * LOW;
 
 /// The disk space state of a directory.
 pub(super) struct DiskSpace {
     directory: PathBuf,
     look_at: Duration,
-    /// The size of the write that did not fit, in bytes, or `None` while there is enough disk space.
+    /// The size of the write that did not fit, in bytes, or `None` while there is enough disk
+    /// space.
     lacking: Option<u64>,
 }
 

@@ -29,7 +29,8 @@ use disk_space::DiskSpace;
 use requests::Parked;
 use voters::Change;
 
-/// Interval at which the log and its snapshots are checked against the retention limits, as in Kafka.
+/// Interval at which the log and its snapshots are checked against the retention limits, as in
+/// Kafka.
 const CLEAN_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The environment of a [`Driver`], except for its disk: clocks, random numbers and connections.
@@ -46,10 +47,12 @@ pub trait Environment {
     /// Returns a random number below `bound`, or 0 if none is available.
     fn random_below(&mut self, bound: u64) -> u64;
 
-    /// Sends a request to another voter. The response, if any, arrives by [`Driver::answered`] with the same correlation id.
+    /// Sends a request to another voter. The response, if any, arrives by [`Driver::answered`] with
+    /// the same correlation id.
     fn send(&mut self, to: NodeId, correlation: u32, request: Request);
 
-    /// Sends a response. Its records are whole batches. `chunk` contains the bytes of a snapshot, and is empty in other responses.
+    /// Sends a response. Its records are whole batches. `chunk` contains the bytes of a snapshot,
+    /// and is empty in other responses.
     fn answer(&mut self, reply: Self::Reply, response: Response<Bytes>, chunk: Bytes);
 
     /// Sends an event to the controller.
@@ -76,15 +79,17 @@ pub struct DriverOptions {
     pub request_timeout: Duration,
     /// Delay before a failed request is retried.
     pub retry_backoff: Duration,
-    /// Approximate maximum size of the records or the snapshot chunk in a fetch response. A single batch may exceed it.
+    /// Approximate maximum size of the records or the snapshot chunk in a fetch response. A single
+    /// batch may exceed it.
     pub fetch_bytes: usize,
     /// The trace of all events and effects.
     pub trace: Option<Tracer>,
 }
 
-/// A node of the quorum with its disk. It blocks only on the disk and on [`Environment`]. The owner calls [`settle`](Self::settle) after a group
-/// of events, and [`fire`](Self::fire) at the [`deadline`](Self::deadline). After an error it must be dropped, because the content of the
-/// disk is unknown.
+/// A node of the quorum with its disk. It blocks only on the disk and on [`Environment`]. The owner
+/// calls [`settle`](Self::settle) after a group of events, and [`fire`](Self::fire) at the
+/// [`deadline`](Self::deadline). After an error it must be dropped, because the content of the disk
+/// is unknown.
 pub struct Driver<E: Environment> {
     env: E,
     state: State,
@@ -181,7 +186,8 @@ impl<E: Environment> Driver<E> {
         &mut self.env
     }
 
-    /// Appends batches of framed metadata records as leader of `epoch`. Returns the base offset of the first.
+    /// Appends batches of framed metadata records as leader of `epoch`. Returns the base offset of
+    /// the first.
     pub fn append(
         &mut self,
         epoch: Epoch,
@@ -199,7 +205,8 @@ impl<E: Environment> Driver<E> {
         Ok(self.step(event)?.appended.ok_or(NotLeader))
     }
 
-    /// Handles the response of another voter, with the bytes of a snapshot, if any. Ignores it if the request is no longer pending.
+    /// Handles the response of another voter, with the bytes of a snapshot, if any. Ignores it if
+    /// the request is no longer pending.
     pub fn answered(
         &mut self,
         from: NodeId,
@@ -261,7 +268,8 @@ impl<E: Environment> Driver<E> {
             && !quorum::requests(&self.state).is_empty()
     }
 
-    /// Flushes the appended records with a single flush, then sends the pending requests to other voters.
+    /// Flushes the appended records with a single flush, then sends the pending requests to other
+    /// voters.
     pub fn settle(&mut self) -> Result<(), QuorumError> {
         while std::mem::take(&mut self.flush) {
             let end = self.storage.flush(self.env.unix_ms())?;
@@ -272,7 +280,8 @@ impl<E: Environment> Driver<E> {
         if !requests.is_empty()
             && let Some(tracer) = &mut self.tracer
         {
-            // An event without effects may cause a request. Write it to the trace before the request is sent.
+            // An event without effects may cause a request. Write it to the trace before the
+            // request is sent.
             tracer.write()?;
         }
         for (to, correlation, request) in requests {
@@ -330,7 +339,8 @@ impl<E: Environment> Driver<E> {
         self.storage.close(self.env.unix_ms())
     }
 
-    /// Splits the records of a response into batches. Returns `None` if they are invalid, or if the diverging offset is inside a batch.
+    /// Splits the records of a response into batches. Returns `None` if they are invalid, or if the
+    /// diverging offset is inside a batch.
     fn checked(
         &mut self,
         response: &Response<Bytes>,

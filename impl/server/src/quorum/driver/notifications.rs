@@ -46,7 +46,8 @@ impl<E: Environment> Driver<E> {
         if id.is_none() { Ok(None) } else { Ok(Some((id, self.snapshots.open(id)?))) }
     }
 
-    /// Returns some batches from an offset on, committed or not. Returns none at the end of the log.
+    /// Returns some batches from an offset on, committed or not. Returns none at the end of the
+    /// log.
     pub(crate) fn batches(&mut self, from: Offset) -> Result<Vec<CommittedBatch>, QuorumError> {
         let end = self.state.log().end;
         if from >= end {
@@ -69,7 +70,8 @@ impl<E: Environment> Driver<E> {
 
     /// Sends new committed batches to the controller.
     pub(super) fn send_committed(&mut self, to: Offset) -> Result<(), QuorumError> {
-        // The status must be up to date when the controller receives the batches, so that it can detect the last one.
+        // The status must be up to date when the controller receives the batches, so that it can
+        // detect the last one.
         self.publish_status();
         let LogSummary { start, latest, .. } = *self.state.log();
         if self.delivered < start.end {

@@ -1,4 +1,5 @@
-//! Handles the requests of other nodes. The protocol responds immediately, except to fetches that wait for new records.
+//! Handles the requests of other nodes. The protocol responds immediately, except to fetches that
+//! wait for new records.
 
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ pub(super) struct Parked<R> {
 }
 
 impl<E: Environment> Driver<E> {
-    /// Handles a request of another node. The response to a fetch can be delayed by up to half a second.
+    /// Handles a request of another node. The response to a fetch can be delayed by up to half a
+    /// second.
     pub fn request(
         &mut self,
         request: Request,
@@ -61,7 +63,8 @@ impl<E: Environment> Driver<E> {
                 let until = self.env.now() + wait;
                 self.parked.push_back(Parked { fetch, until, reply });
             }
-            // The protocol responds to every request or parks it. A dropped reply would close the connection.
+            // The protocol responds to every request or parks it. A dropped reply would close the
+            // connection.
             (None, _) => {}
         }
         if outcome.wake { self.wake() } else { Ok(()) }

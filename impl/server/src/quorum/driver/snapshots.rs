@@ -15,7 +15,8 @@ use super::super::voters::named_by;
 use super::{Driver, Environment, QuorumError, Retention};
 
 impl<E: Environment> Driver<E> {
-    /// Handles the request of another node for a chunk of a snapshot. The response contains at most `max_bytes` bytes.
+    /// Handles the request of another node for a chunk of a snapshot. The response contains at most
+    /// `max_bytes` bytes.
     pub fn fetch_snapshot(
         &mut self,
         fetch: FetchSnapshot,
@@ -41,8 +42,9 @@ impl<E: Environment> Driver<E> {
         Ok(())
     }
 
-    /// Deletes the oldest snapshots, and the log before the next ones, while the retention limits are exceeded. On a full disk nothing is
-    /// deleted, because a shorter log needs a new `leader-epoch-checkpoint`.
+    /// Deletes the oldest snapshots, and the log before the next ones, while the retention limits
+    /// are exceeded. On a full disk nothing is deleted, because a shorter log needs a new
+    /// `leader-epoch-checkpoint`.
     pub fn clean(&mut self) -> Result<(), QuorumError> {
         if !self.has_space_for(0)? {
             return Ok(());
@@ -98,8 +100,9 @@ impl<E: Environment> Driver<E> {
         Ok(Bytes::new())
     }
 
-    /// Handles the last chunk of the snapshot that is being received. If the snapshot is damaged, replaces the response by an error of the
-    /// current epoch, so that the protocol ends the download. Returns whether it did so.
+    /// Handles the last chunk of the snapshot that is being received. If the snapshot is damaged,
+    /// replaces the response by an error of the current epoch, so that the protocol ends the
+    /// download. Returns whether it did so.
     pub(super) fn is_damaged_end(
         &mut self,
         from: NodeId,
@@ -134,8 +137,8 @@ impl<E: Environment> Driver<E> {
         Ok(true)
     }
 
-    /// Delays requests to a leader whose snapshot is damaged, to avoid fetching it in a loop. Half of the fetch timeout is short enough not
-    /// to start an election.
+    /// Delays requests to a leader whose snapshot is damaged, to avoid fetching it in a loop. Half
+    /// of the fetch timeout is short enough not to start an election.
     pub(super) fn back_off_after_damaged_end(&mut self, leader: NodeId) {
         let half = Duration::from_millis(self.state.config().timeouts.fetch_ms / 2);
         self.peers.back_off_until(leader, self.env.now() + half);

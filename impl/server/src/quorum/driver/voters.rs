@@ -21,7 +21,8 @@ pub(super) struct Change {
 }
 
 impl<E: Environment> Driver<E> {
-    /// Changes a voter if this node is the leader and the protocol permits it. Returns the new log end offset.
+    /// Changes a voter if this node is the leader and the protocol permits it. Returns the new log
+    /// end offset.
     pub(in super::super) fn change_voters(
         &mut self,
         change: ChangeVoters,
@@ -70,8 +71,8 @@ impl<E: Environment> Driver<E> {
         Ok(is_appended.then_some(end))
     }
 
-    /// Checks whether this node could change the voters now, assuming that a new one has caught up: the protocol must permit it, and the
-    /// record must not be too large.
+    /// Checks whether this node could change the voters now, assuming that a new one has caught up:
+    /// the protocol must permit it, and the record must not be too large.
     pub(in super::super) fn may_change_voters(
         &self,
         change: &ChangeVoters,
@@ -96,8 +97,9 @@ impl<E: Environment> Driver<E> {
         if self.storage.can_name(&keys, described) { Ok(()) } else { Err(ChangeError::TooLarge) }
     }
 
-    /// Whether the log already contains the change. A follower repeats its request if the response was lost. Apache Kafka then appends a
-    /// duplicate, which blocks other changes until it is committed.
+    /// Whether the log already contains the change. A follower repeats its request if the response
+    /// was lost. Apache Kafka then appends a duplicate, which blocks other changes until it is
+    /// committed.
     fn is_in_log(&self, change: &ChangeVoters) -> bool {
         let ChangeVoters::Update(voter) = change else { return false };
         self.storage.voters().get(voter.replica.id).is_some_and(|known| known.is_as(voter))

@@ -22,8 +22,8 @@ const CONTROLLERS: i8 = 2;
 pub(super) const RETRY: Duration = Duration::from_secs(5);
 /// The beginning of the client id of [`watch`]. The directory id of its node follows.
 const CLIENT_ID: &str = "own-address-check-";
-/// The response of a node to the `ApiVersions` request of its own [`watch`]. It ends the check before
-/// any request that needs authorization.
+/// The response of a node to the `ApiVersions` request of its own [`watch`]. It ends the check
+/// before any request that needs authorization.
 pub(crate) const REACHED_ITSELF: ErrorCode = ErrorCode::DUPLICATE_VOTER;
 
 /// Whether a client id is that of the [`watch`] of the node with this directory.
@@ -40,7 +40,8 @@ pub(super) async fn cluster(connection: &Connection, limit: Duration) -> Option<
     Some(answer.cluster_id).filter(|id| !id.is_empty())
 }
 
-/// Returns the replica that responds on a connection, if available. Apache Kafka does not return it.
+/// Returns the replica that responds on a connection, if available. Apache Kafka does not return
+/// it.
 pub(super) async fn node(connection: &Connection, limit: Duration) -> Option<ReplicaKey> {
     let partitions = vec![PartitionData { partition_index: PARTITION }];
     let topics = vec![TopicData { topic_name: Str::from_static(TOPIC), partitions }];
@@ -62,9 +63,11 @@ async fn send_within<R: Request>(
     timeout(limit, connection.send(request)).await.ok()?.ok()
 }
 
-/// Checks which node listens at this node's address in the voter set. Two nodes with the same id would both vote and count as one, so this
-/// node stops if it finds another one. Repeats the check until it finds itself or the quorum's thread has ended. Nodes of other clusters
-/// are ignored. The other node may be about to shut down, so this node stops only after two equal results, `retry` apart.
+/// Checks which node listens at this node's address in the voter set. Two nodes with the same id
+/// would both vote and count as one, so this node stops if it finds another one. Repeats the check
+/// until it finds itself or the quorum's thread has ended. Nodes of other clusters are ignored. The
+/// other node may be about to shut down, so this node stops only after two equal results, `retry`
+/// apart.
 pub(super) async fn watch(
     own: Peer,
     local: ReplicaKey,
@@ -98,7 +101,8 @@ pub(super) async fn watch(
     }
 }
 
-/// Returns the directory id of the node at this address if it has the same id and cluster: this node or another one.
+/// Returns the directory id of the node at this address if it has the same id and cluster: this
+/// node or another one.
 async fn namesake(
     own: &Peer,
     local: ReplicaKey,

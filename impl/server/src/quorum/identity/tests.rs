@@ -72,7 +72,8 @@ async fn answer_all(mut stream: TcpStream, met: u8, cluster_id: &str) {
     }
 }
 
-/// Returns the directory for which this node stops, after it finds the given directories in order, and then itself.
+/// Returns the directory for which this node stops, after it finds the given directories in order,
+/// and then itself.
 async fn stops_for(directories: &[u8], cluster_id: &str) -> Option<DirectoryId> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let host = "127.0.0.1".to_owned();

@@ -1,8 +1,9 @@
 //! A link: a task with a connection to another controller.
 //!
-//! The connection stays open between requests, because its end shows that the peer may have failed. The task then reconnects once,
-//! immediately. If the new connection is refused, or closed before the first response, the peer is
-//! [unreachable](Command::Unreachable). The next attempt follows with the next request.
+//! The connection stays open between requests, because its end shows that the peer may have failed.
+//! The task then reconnects once, immediately. If the new connection is refused, or closed before
+//! the first response, the peer is [unreachable](Command::Unreachable). The next attempt follows
+//! with the next request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -51,8 +52,8 @@ pub(super) struct Shared {
     pub(super) outcomes: Outcomes,
 }
 
-/// The voters at whose addresses another node responds, with the times of the first and the last such response. A single one is no
-/// proof, because it may come from a former node at that address.
+/// The voters at whose addresses another node responds, with the times of the first and the last
+/// such response. A single one is no proof, because it may come from a former node at that address.
 #[derive(Default)]
 pub(super) struct Misplaced(BTreeMap<NodeId, (Instant, Instant)>);
 
@@ -80,7 +81,8 @@ impl Shared {
         lock(&self.outcomes).remove(&id);
     }
 
-    /// Whether the other voters are a majority. Without known voters: whether there are other bootstrap servers.
+    /// Whether the other voters are a majority. Without known voters: whether there are other
+    /// bootstrap servers.
     fn can_do_without(&self, nodes: &BTreeSet<NodeId>) -> bool {
         let voters = lock(&self.voters).clone();
         if voters.voters.is_empty() {
@@ -133,7 +135,8 @@ impl Link {
             let Some(connection) = &self.connection else { continue };
             let answer = tokio::select! {
                 answer = exchange(connection, &self.shared, &request) => answer,
-                // Another request replaced this one. A late response would delay the next ones, so the connection is closed.
+                // Another request replaced this one. A late response would delay the next ones, so
+                // the connection is closed.
                 changed = self.pending.changed() => {
                     if changed.is_err() {
                         return;
@@ -151,8 +154,8 @@ impl Link {
                     if let Some(peer) = leader {
                         self.notify_driver(Command::Located { peer, itself: false, place: None });
                     }
-                    // The responding node is the right one: it checks the voter in the request, or that it is the leader. Errors and
-                    // responses to EndQuorumEpoch prove nothing.
+                    // The responding node is the right one: it checks the voter in the request, or
+                    // that it is the leader. Errors and responses to EndQuorumEpoch prove nothing.
                     if response.error == Error::None
                         && !matches!(request, Request::EndQuorumEpoch(_))
                     {
@@ -241,8 +244,8 @@ impl Link {
         }
     }
 
-    /// Handles a peer of another cluster. If so many voters belong to another one that the others are no majority, this node can
-    /// never take part in its quorum, so it stops.
+    /// Handles a peer of another cluster. If so many voters belong to another one that the others
+    /// are no majority, this node can never take part in its quorum, so it stops.
     async fn foreign(&self) {
         let foreign = {
             let mut foreign = lock(&self.shared.foreign);
@@ -263,10 +266,12 @@ impl Link {
         }));
     }
 
-    /// Handles a response from another node than the voter. With too many such voters this node stops, but not immediately: a host
-    /// name may be about to get another address. So the connection is closed, and the next one resolves the name again.
+    /// Handles a response from another node than the voter. With too many such voters this node
+    /// stops, but not immediately: a host name may be about to get another address. So the
+    /// connection is closed, and the next one resolves the name again.
     ///
-    /// With dynamic voters no node stops, as the voter may have lost its disk and can be removed and added again.
+    /// With dynamic voters no node stops, as the voter may have lost its disk and can be removed
+    /// and added again.
     async fn misplaced(&mut self) {
         let found = match &self.connection {
             Some(connection) => identity::node(connection, self.limit()).await,

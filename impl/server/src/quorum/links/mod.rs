@@ -1,5 +1,5 @@
-//! Connections to the other controllers. Each controller has a [`link`] with a task and a connection. The set of links follows the
-//! voters and the leader.
+//! Connections to the other controllers. Each controller has a [`link`] with a task and a
+//! connection. The set of links follows the voters and the leader.
 
 mod link;
 
@@ -153,7 +153,8 @@ impl Links {
         self.close_useless();
     }
 
-    /// Closes links to nodes that are neither voters nor leaders. A removed voter may lead until its removal is committed.
+    /// Closes links to nodes that are neither voters nor leaders. A removed voter may lead until
+    /// its removal is committed.
     fn close_useless(&mut self) {
         let voters = lock(&self.shared.voters).clone();
         let leads = [self.leader, self.unlisted_leader];
@@ -182,8 +183,9 @@ impl Links {
         }
     }
 
-    /// Handles the address of the leader in a response. The addresses in the log have priority, unless the leader cannot be reached
-    /// there: the log of a node that was down may have a former address.
+    /// Handles the address of the leader in a response. The addresses in the log have priority,
+    /// unless the leader cannot be reached there: the log of a node that was down may have a former
+    /// address.
     pub(super) fn located(&mut self, leader: Peer, itself: bool) {
         let voters = lock(&self.shared.voters).clone();
         let logged = voters.address(leader.id, &self.listener);
@@ -193,7 +195,8 @@ impl Links {
         if let Some(logged) = logged.clone().filter(|_| !itself) {
             let tried = lock(&self.addresses).get(&leader.id).cloned();
             if tried.is_some() && lock(&self.shared.lost).get(&leader.id) == tried.as_ref() {
-                // The other node may know less than the log, so the two addresses are tried alternately.
+                // The other node may know less than the log, so the two addresses are tried
+                // alternately.
                 let next = if tried.as_ref() == Some(&leader) { logged } else { leader };
                 self.reach(next);
             }

@@ -1,7 +1,9 @@
-//! Handlers for the requests of other nodes to the quorum: Vote, `BeginQuorumEpoch`, `EndQuorumEpoch` and Fetch of the metadata log
-//! (KIP-595, KIP-996), and `FetchSnapshot` in `snapshot` (KIP-630).
+//! Handlers for the requests of other nodes to the quorum: Vote, `BeginQuorumEpoch`,
+//! `EndQuorumEpoch` and Fetch of the metadata log (KIP-595, KIP-996), and `FetchSnapshot` in
+//! `snapshot` (KIP-630).
 //!
-//! The handlers check the cluster id and the topic, in the same order as Apache Kafka. The protocol checks everything else.
+//! The handlers check the cluster id and the topic, in the same order as Apache Kafka. The protocol
+//! checks everything else.
 
 /// Returns the value of a result, or ends the handler with a response that has only the error:
 /// `or_refuse!(VoteResponse, self.send_to_driver(request).await)`.
@@ -77,7 +79,8 @@ const ANY_VOTER: i32 = -1;
 const STOPPED: ErrorCode = ErrorCode::BROKER_NOT_AVAILABLE;
 /// Maximum number of requests in progress.
 const MAX_REQUESTS: usize = 64;
-/// Maximum number of fetches that wait for records, in addition to [`MAX_REQUESTS`]. Further ones get a response at once.
+/// Maximum number of fetches that wait for records, in addition to [`MAX_REQUESTS`]. Further ones
+/// get a response at once.
 const MAX_WAITING_FETCHES: usize = 512;
 /// The first version of Fetch with `ReplicaState` (KIP-903).
 const REPLICA_STATE_VERSION: i16 = 15;
@@ -97,7 +100,8 @@ pub struct Peers {
 }
 
 impl Peers {
-    /// Creates the handlers for the node `local`. `listener` is the name of the listener between controllers.
+    /// Creates the handlers for the node `local`. `listener` is the name of the listener between
+    /// controllers.
     pub fn new(quorum: QuorumHandle, local: NodeId, cluster_id: Str, listener: String) -> Self {
         Self {
             quorum,
@@ -181,8 +185,8 @@ impl Peers {
         respond!(end_quorum_epoch_response::EndQuorumEpochResponse, version, response, endpoint)
     }
 
-    /// Handles Fetch of the metadata log. As in Apache Kafka, the leader determines the size of the response. `endpoint` returns the
-    /// address of a node for the sender.
+    /// Handles Fetch of the metadata log. As in Apache Kafka, the leader determines the size of the
+    /// response. `endpoint` returns the address of a node for the sender.
     pub async fn fetch(
         &self,
         version: i16,
@@ -255,7 +259,8 @@ impl Peers {
         if id == ANY_VOTER { replica(self.local.0, Uuid::ZERO) } else { replica(id, directory) }
     }
 
-    /// Checks that a request is for this cluster and has one topic, and returns what `find` finds in that topic.
+    /// Checks that a request is for this cluster and has one topic, and returns what `find` finds
+    /// in that topic.
     fn requested<'a, T, P>(
         &self,
         cluster_id: Option<&Str>,

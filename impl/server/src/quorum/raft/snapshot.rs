@@ -1,4 +1,5 @@
-//! The handler of `FetchSnapshot`, for replicas that are behind the start of the metadata log (KIP-630).
+//! The handler of `FetchSnapshot`, for replicas that are behind the start of the metadata log
+//! (KIP-630).
 
 use bytes::Bytes;
 use kraftig_spec::controller::record::Endpoint;
@@ -11,8 +12,9 @@ use kraftig_wire::{ErrorCode, Str};
 use super::{PARTITION, Peers, STOPPED, TOPIC, code, leader_address, leader_id, only, replica};
 
 impl Peers {
-    /// Handles `FetchSnapshot`. Errors of the partition are in its part of the response, as KIP-630 specifies (Kafka 4.2.0 fails to
-    /// send them). `endpoint` returns the address of a node for the sender.
+    /// Handles `FetchSnapshot`. Errors of the partition are in its part of the response, as KIP-630
+    /// specifies (Kafka 4.2.0 fails to send them). `endpoint` returns the address of a node for the
+    /// sender.
     pub async fn fetch_snapshot(
         &self,
         version: i16,

@@ -272,7 +272,8 @@ fn follower_with_a_full_disk_writes_only_votes() {
     let Recorder { status, sent, .. } = driver.env();
     assert_eq!((status.end, status.refused, sent.len()), (Offset::ZERO, 0, 0));
 
-    // Operations that other nodes depend on continue without disk space, if they only overwrite existing data.
+    // Operations that other nodes depend on continue without disk space, if they only overwrite
+    // existing data.
     disk.set_room(0);
     let (candidate, voter) = (replica(3), replica(1));
     let vote = |epoch| {

@@ -174,8 +174,8 @@ async fn all_queued_commands_are_handled() {
     handle.stop().await;
 }
 
-/// Truncates and damages a log with three data batches. An incomplete write at the end is removed; other damage is an error and changes
-/// nothing.
+/// Truncates and damages a log with three data batches. An incomplete write at the end is removed;
+/// other damage is an error and changes nothing.
 #[tokio::test]
 async fn only_a_torn_tail_is_cut_off() {
     let directory = tempfile::tempdir().unwrap();
@@ -192,7 +192,8 @@ async fn only_a_torn_tail_is_cut_off() {
     for (position, refused) in [
         (70, true),
         (last - batch + 9, true),
-        // The checksum does not cover the epoch. This one is later than those of the following batches.
+        // The checksum does not cover the epoch. This one is later than those of the following
+        // batches.
         (last - batch + 14, true),
         (last - 3, true),
         (last + 20, false),
@@ -219,7 +220,8 @@ async fn only_a_torn_tail_is_cut_off() {
     assert!(matches!(start(options(directory.path())), Err(QuorumError::NoBeginning { .. })));
 }
 
-/// After a power failure, any sectors of unflushed data may be missing, even in front of intact batches.
+/// After a power failure, any sectors of unflushed data may be missing, even in front of intact
+/// batches.
 #[tokio::test]
 async fn missing_sector_is_truncated_with_the_following_batches() {
     let directory = tempfile::tempdir().unwrap();

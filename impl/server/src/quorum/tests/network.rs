@@ -1,5 +1,5 @@
-//! Tests of several voters in one process that communicate over loopback. The fetch timeout is a minute, so an earlier election is the
-//! result of a closed connection or a resignation.
+//! Tests of several voters in one process that communicate over loopback. The fetch timeout is a
+//! minute, so an earlier election is the result of a closed connection or a resignation.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

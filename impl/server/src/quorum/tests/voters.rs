@@ -1,4 +1,5 @@
-//! Tests of dynamic voters: in the directory, the log and snapshots, and in the records of a leader.
+//! Tests of dynamic voters: in the directory, the log and snapshots, and in the records of a
+//! leader.
 
 use std::path::Path;
 
@@ -226,7 +227,8 @@ fn change_with_an_oversized_record_is_rejected() {
         voter.endpoints = vec![voter.endpoints[0].clone(); count];
         voter
     };
-    // One host name is too long for a string of the protocol. The other voters exceed the size of the record.
+    // One host name is too long for a string of the protocol. The other voters exceed the size of
+    // the record.
     for (count, host) in [(1, 70_000), (70_000, 1), (300, 255)] {
         for wrong in [
             ChangeVoters::Add(listens(2, count, host)),

@@ -78,7 +78,8 @@ impl Fetcher {
         followed.backoff = (2 * followed.backoff).min(self.broker.config.replication.fetch_backoff);
     }
 
-    /// Handles the response for a partition. Returns whether the log was restarted at another offset.
+    /// Handles the response for a partition. Returns whether the log was restarted at another
+    /// offset.
     async fn take_partition(
         &self,
         partition: &Arc<Partition>,

@@ -26,10 +26,12 @@ use crate::storage::{FetchPosition, Key, Next, Partition, flush};
 const TOPIC_ID_VERSION: i16 = 13;
 /// The first version with the broker epoch of the follower (KIP-903).
 const REPLICA_STATE_VERSION: i16 = 15;
-/// The first retry of a failed partition waits for `replica.fetch.backoff.ms` divided by this. The backoff then doubles up to the
-/// whole value. Usually the leader has only not received the latest metadata yet.
+/// The first retry of a failed partition waits for `replica.fetch.backoff.ms` divided by this. The
+/// backoff then doubles up to the whole value. Usually the leader has only not received the latest
+/// metadata yet.
 const FIRST_BACKOFF: u32 = 16;
-/// Maximum time that the next fetch waits for flushes, so that a slow disk does not delay the partitions on other disks.
+/// Maximum time that the next fetch waits for flushes, so that a slow disk does not delay the
+/// partitions on other disks.
 const MAX_FLUSH_WAIT: Duration = Duration::from_millis(100);
 /// Timeout for connecting to a leader, and for the authentication.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -164,7 +166,8 @@ impl Fetcher {
         self.partitions.values_mut().for_each(|followed| followed.requested = None);
     }
 
-    /// Waits before a retry after the leader has not responded. By then other brokers usually lead its partitions.
+    /// Waits before a retry after the leader has not responded. By then other brokers usually lead
+    /// its partitions.
     async fn pause_all(&mut self) {
         let backoff = self.broker.config.replication.fetch_backoff;
         tokio::select! {
@@ -247,7 +250,8 @@ impl Fetcher {
             let (at, process) = at.ok_or_else(|| FetchFailure::NoEndpoint(listener.clone()))?;
             self.process = process;
             let options = ClientOptions {
-                // With TLS and SASL this takes longer, and a busy leader must not lose its follower.
+                // With TLS and SASL this takes longer, and a busy leader must not lose its
+                // follower.
                 connect_timeout: CONNECT_TIMEOUT,
                 // The first batch is returned whatever its size.
                 max_response_bytes: i32::MAX as usize,
@@ -267,8 +271,8 @@ impl Fetcher {
         self.send_request(version, &request).await
     }
 
-    /// Sends a request and waits for the response while the metadata has this leader process. A host that has vanished closes no
-    /// connection.
+    /// Sends a request and waits for the response while the metadata has this leader process. A
+    /// host that has vanished closes no connection.
     async fn send_request<R: Request>(
         &self,
         version: i16,
@@ -350,7 +354,8 @@ impl Fetcher {
         let until = self.paused.first().map(|(at, _)| at.saturating_duration_since(Instant::now()));
         let mut wait = until.map_or(config.fetch_wait, |until| until.min(config.fetch_wait));
         if self.starts.is_busy() {
-            // `DeleteRecords` waits until the leader has received the new log start offset of this replica.
+            // `DeleteRecords` waits until the leader has received the new log start offset of this
+            // replica.
             wait = wait.min(config.fetch_backoff / FIRST_BACKOFF);
         }
         let me = self.broker.id().0;

@@ -1,7 +1,7 @@
 //! Raises the log start offsets of followers to those of their leaders.
 //!
-//! Before records are deleted, the log has to be flushed, and then files are removed. Both may take long, so fetches do not wait
-//! for it.
+//! Before records are deleted, the log has to be flushed, and then files are removed. Both may take
+//! long, so fetches do not wait for it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,7 +27,8 @@ pub(super) struct Start {
 /// The pending log start offsets of a fetcher.
 pub(super) struct Starts {
     replicas: Arc<ReplicaManager>,
-    /// Receives each partition whose log start offset was raised, because its leader has to be notified.
+    /// Receives each partition whose log start offset was raised, because its leader has to be
+    /// notified.
     inbox: Arc<Inbox>,
     /// Delay before a retry when the disk is full.
     backoff: Duration,
@@ -38,7 +39,8 @@ pub(super) struct Starts {
 #[derive(Debug, Default)]
 struct Waiting {
     starts: BTreeMap<Key, Start>,
-    /// Partitions with a running task. There is at most one per partition, even if the disk is slow.
+    /// Partitions with a running task. There is at most one per partition, even if the disk is
+    /// slow.
     at_work: BTreeSet<Key>,
     /// Whether `run` is active.
     is_busy: bool,
@@ -81,7 +83,8 @@ impl Starts {
         }
     }
 
-    /// Runs until nothing is pending. Partitions do not wait for each other, because they may be on different disks.
+    /// Runs until nothing is pending. Partitions do not wait for each other, because they may be on
+    /// different disks.
     async fn run(self: Arc<Self>) {
         let mut tasks = JoinSet::new();
         while self.begin(&mut tasks) {

@@ -18,7 +18,8 @@ fn directory(number: u8) -> DirectoryId {
     DirectoryId(Uuid([number; 16]))
 }
 
-/// Returns three replicas with two records each that follow node 2. The first one has its own log directory.
+/// Returns three replicas with two records each that follow node 2. The first one has its own log
+/// directory.
 fn followers(path: &Path) -> (Arc<ReplicaManager>, Vec<Arc<Partition>>) {
     let properties = [
         ("process.roles", "broker"),

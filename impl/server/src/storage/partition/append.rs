@@ -25,7 +25,8 @@ pub(crate) struct Appended {
     pub(crate) log_start: i64,
     /// Whether the response has to wait for a flush.
     pub(crate) must_flush: bool,
-    /// Completes when the records are committed. `None` if `acks` does not require that, or if they already are.
+    /// Completes when the records are committed. `None` if `acks` does not require that, or if they
+    /// already are.
     pub(crate) commit: Option<Commit>,
     /// Whether a segment is complete and should be flushed.
     pub(crate) rolled: bool,
@@ -34,9 +35,11 @@ pub(crate) struct Appended {
 /// The origin of a batch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Source {
-    /// A producer. The first batch of a transaction needs the guard of its [verification](Partition::verify).
+    /// A producer. The first batch of a transaction needs the guard of its
+    /// [verification](Partition::verify).
     Writer(Option<Guard>),
-    /// The group or transaction coordinator of the partition, with the leader epoch in which it was elected.
+    /// The group or transaction coordinator of the partition, with the leader epoch in which it was
+    /// elected.
     Owner(i32, Option<Guard>),
     /// A transaction coordinator with this `transaction.version`, which ends a transaction.
     TransactionMarker(Marker, i8),
@@ -64,8 +67,9 @@ impl Partition {
             return Err(ErrorCode::NOT_ENOUGH_REPLICAS.into());
         }
         let with_start = |refusal| match refusal {
-            // The previous batch failed for lack of disk space and will be retried, so this one has to be retried too. After an
-            // out-of-order error the client would start a new epoch, and might duplicate records that are in the log.
+            // The previous batch failed for lack of disk space and will be retried, so this one has
+            // to be retried too. After an out-of-order error the client would start a new epoch,
+            // and might duplicate records that are in the log.
             producer::Refusal::OutOfOrder if last_write_failed => {
                 ErrorCode::KAFKA_STORAGE_ERROR.into()
             }
@@ -127,7 +131,8 @@ impl Partition {
         })
     }
 
-    /// Starts to verify a transaction before its first batch is appended; see [`producer::State::verify`].
+    /// Starts to verify a transaction before its first batch is appended; see
+    /// [`producer::State::verify`].
     pub(crate) fn verify(
         &self,
         producer_id: i64,
@@ -141,7 +146,8 @@ impl Partition {
         producers.verify(producer_id, epoch, first_sequence, adds, now).map_err(code)
     }
 
-    /// Returns a receiver that completes when all current records are committed, or `None` if they already are.
+    /// Returns a receiver that completes when all current records are committed, or `None` if they
+    /// already are.
     pub(crate) fn commit_of_all(&self) -> Result<Option<Commit>, ErrorCode> {
         let mut state = self.lock();
         let end = self.leader_log(&mut state)?.end_offset();
@@ -150,7 +156,8 @@ impl Partition {
 }
 
 impl State {
-    /// Returns a receiver that completes when the records below `end` are committed, if `acks` requires that.
+    /// Returns a receiver that completes when the records below `end` are committed, if `acks`
+    /// requires that.
     fn wait_for_commit(&mut self, end: i64, acks: i16) -> Option<Commit> {
         (acks == ALL && self.high_watermark() < end).then(|| self.delayed.watch(end))
     }

@@ -1,4 +1,5 @@
-//! Callers that wait until records are committed: producers with `acks=all`, and group coordinators.
+//! Callers that wait until records are committed: producers with `acks=all`, and group
+//! coordinators.
 
 use std::collections::VecDeque;
 
@@ -32,7 +33,8 @@ impl DelayedProduces {
         commit
     }
 
-    /// Completes callers up to the high watermark. `has_min_isr`: the ISR has at least `min.insync.replicas` members.
+    /// Completes callers up to the high watermark. `has_min_isr`: the ISR has at least
+    /// `min.insync.replicas` members.
     pub(super) fn complete_up_to(&mut self, high_watermark: i64, has_min_isr: bool) {
         let outcome =
             if has_min_isr { Ok(()) } else { Err(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND) };

@@ -93,7 +93,8 @@ impl Partition {
             self.index
         );
         without_blocking_others(|| {
-            // Lowered again after the truncation, because housekeeping may have written the checkpoints in between.
+            // Lowered again after the truncation, because housekeeping may have written the
+            // checkpoints in between.
             let lower = || self.directory.lower_checkpoints(self, end);
             let taken = if lower() { take()? } else { return Err(ErrorCode::KAFKA_STORAGE_ERROR) };
             if lower() { Ok(taken) } else { Err(ErrorCode::KAFKA_STORAGE_ERROR) }

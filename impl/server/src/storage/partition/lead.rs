@@ -1,4 +1,5 @@
-//! The leader's part of replication: it serves the fetches of followers and requests changes of the ISR.
+//! The leader's part of replication: it serves the fetches of followers and requests changes of the
+//! ISR.
 
 use kraftig_spec::partition::lag::Seen;
 use kraftig_spec::partition::{
@@ -74,8 +75,8 @@ pub(crate) struct IsrRequest {
 }
 
 impl Partition {
-    /// Records the state of a follower before its fetch is [served](Self::read). Returns the offset to which the follower has to
-    /// truncate its log, if any.
+    /// Records the state of a follower before its fetch is [served](Self::read). Returns the offset
+    /// to which the follower has to truncate its log, if any.
     pub(crate) fn fetched_by(&self, fetch: &ReplicaFetch) -> Result<Option<EpochEnd>, ErrorCode> {
         let mut guard = self.lock();
         let state = &mut *guard;
@@ -120,8 +121,8 @@ impl Partition {
         Ok(None)
     }
 
-    /// Recomputes the high watermark after a change of the eligible replicas: a replica that was about to join the ISR may have
-    /// become ineligible.
+    /// Recomputes the high watermark after a change of the eligible replicas: a replica that was
+    /// about to join the ISR may have become ineligible.
     pub(crate) fn recheck_high_watermark(&self) {
         self.lock().take(&self.cluster, Event::Grown);
     }
@@ -162,7 +163,8 @@ impl Partition {
         self.lock().isr_request()
     }
 
-    /// Handles the controller's response. Returns whether the ISR has changed, and whether there is another change to request.
+    /// Handles the controller's response. Returns whether the ISR has changed, and whether there is
+    /// another change to request.
     pub(crate) fn handle_isr_response(
         &self,
         answer: Result<Altered, AlterFailure>,
@@ -183,7 +185,8 @@ impl Partition {
         (has_changed, state.isr_request().is_some())
     }
 
-    /// Returns an in-sync replica in this rack that has the record at `offset`, if a consumer there should read from it instead.
+    /// Returns an in-sync replica in this rack that has the record at `offset`, if a consumer there
+    /// should read from it instead.
     pub(crate) fn nearer(&self, offset: i64, rack: &str) -> Option<NodeId> {
         if !self.cluster.redirects(rack) {
             return None;

@@ -1,4 +1,5 @@
-//! A partition on this node: its log, its replication state, and the requests that wait for changes.
+//! A partition on this node: its log, its replication state, and the requests that wait for
+//! changes.
 
 mod append;
 mod delayed_produce;
@@ -36,7 +37,8 @@ use lead::Follower;
 pub(crate) use lead::{IsrRequest, ReplicaFetch};
 pub(crate) use read::{Isolation, Readable, Reader, Wanted};
 
-/// Number of attempts to acquire a lock before the thread blocks. An append that does not wait for the disk finishes in this time.
+/// Number of attempts to acquire a lock before the thread blocks. An append that does not wait for
+/// the disk finishes in this time.
 const SPINS: usize = 100;
 
 /// A replica of a partition on this node.
@@ -53,8 +55,8 @@ pub(crate) struct Partition {
     state: Mutex<State>,
 }
 
-/// The fetches that wait for a partition. They have their own locks, because a finished fetch removes itself and must not wait for
-/// a disk, as users of the state may.
+/// The fetches that wait for a partition. They have their own locks, because a finished fetch
+/// removes itself and must not wait for a disk, as users of the state may.
 #[derive(Debug, Default)]
 struct Waiters {
     /// Notified when more records are visible to consumers.
@@ -77,7 +79,8 @@ struct State {
     waiters: Arc<Waiters>,
     /// Whether the last append failed with a disk error, such as a lack of disk space.
     last_write_failed: bool,
-    /// Whether the log was truncated. A concurrent reader of the removed records may find other records, or none.
+    /// Whether the log was truncated. A concurrent reader of the removed records may find other
+    /// records, or none.
     was_truncated: bool,
     /// Traces the steps of the replica, if enabled.
     traced: Option<Box<Traced>>,
@@ -204,14 +207,16 @@ impl Partition {
         (self.topic_id, self.index)
     }
 
-    /// Locks the state. No method panics while it holds the lock, and the log would be intact after a panic. The lock may be held
-    /// during a write to a slow disk, so callers must not delay requests to other partitions.
+    /// Locks the state. No method panics while it holds the lock, and the log would be intact after
+    /// a panic. The lock may be held during a write to a slow disk, so callers must not delay
+    /// requests to other partitions.
     fn lock(&self) -> MutexGuard<'_, State> {
         self.lock_if_free()
             .unwrap_or_else(|| wait(|| self.state.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
-    /// Locks the state, or returns `None` if that takes longer than an append that does not wait for the disk.
+    /// Locks the state, or returns `None` if that takes longer than an append that does not wait
+    /// for the disk.
     fn lock_if_free(&self) -> Option<MutexGuard<'_, State>> {
         for _ in 0..SPINS {
             match self.state.try_lock() {
@@ -275,8 +280,8 @@ impl Partition {
         self.log(&mut state.log)
     }
 
-    /// Returns the log for a client that may send a leader epoch. The epoch is checked first: a client with a newer epoch than this
-    /// node has to retry here, not look for another leader.
+    /// Returns the log for a client that may send a leader epoch. The epoch is checked first: a
+    /// client with a newer epoch than this node has to retry here, not look for another leader.
     fn leader_log_at<'a>(
         &self,
         state: &'a mut State,
@@ -311,7 +316,8 @@ impl Partition {
         Leadership { leader: known.leader, epoch: known.leader_epoch.0 }
     }
 
-    /// Whether this node is the leader and the ISR is smaller than `min.insync.replicas`. Then no records are committed.
+    /// Whether this node is the leader and the ISR is smaller than `min.insync.replicas`. Then no
+    /// records are committed.
     pub(crate) fn lacks_replicas(&self) -> bool {
         let writable = self.lock().replica.writable(true);
         matches!(writable, Err(NotWritable::NotEnoughReplicas { .. }))
@@ -330,7 +336,8 @@ impl Partition {
         state.wake();
     }
 
-    /// Calls `work` with the log and the high watermark. Returns `None` if there is no log or its directory is offline.
+    /// Calls `work` with the log and the high watermark. Returns `None` if there is no log or its
+    /// directory is offline.
     pub(crate) fn with_log<T>(&self, work: impl FnOnce(&mut Log, i64) -> T) -> Option<T> {
         let mut guard = self.lock();
         let high_watermark = guard.high_watermark();
@@ -391,8 +398,8 @@ impl Partition {
         }
     }
 
-    /// Notifies `waiter` of every change that a fetch may wait for, until it is [unsubscribed](Self::unsubscribe). Replicas are
-    /// notified before records are committed.
+    /// Notifies `waiter` of every change that a fetch may wait for, until it is
+    /// [unsubscribed](Self::unsubscribe). Replicas are notified before records are committed.
     pub(crate) fn subscribe(&self, waiter: &Arc<Notify>, is_replica: bool) {
         self.waiters.of(is_replica).push(waiter.clone());
     }
@@ -421,14 +428,16 @@ impl Partition {
         self.with_log(|log, _| log.start_offset() == log.end_offset()).unwrap_or_default()
     }
 
-    /// Returns the size of the log in bytes, and by how many records it ends before the high watermark. `None` if there is no log.
+    /// Returns the size of the log in bytes, and by how many records it ends before the high
+    /// watermark. `None` if there is no log.
     pub(crate) fn size_and_lag(&self) -> Option<(u64, i64)> {
         let state = self.lock();
         let log = state.log.as_ref()?;
         Some((log.size(), (state.high_watermark() - log.end_offset()).max(0)))
     }
 
-    /// Returns the producer states of the log, each converted by `describe`. `None` if there is no log.
+    /// Returns the producer states of the log, each converted by `describe`. `None` if there is no
+    /// log.
     pub(crate) fn producers<T>(&self, describe: impl Fn(i64, &Producer) -> T) -> Option<Vec<T>> {
         let state = self.lock();
         let producers = state.log.as_ref()?.producers().iter();
@@ -495,8 +504,8 @@ impl State {
         self.replica.known().leader_epoch.0
     }
 
-    /// Applies an event to the replica and notifies waiting requests of the result. Returns the effects for the log and the
-    /// response.
+    /// Applies an event to the replica and notifies waiting requests of the result. Returns the
+    /// effects for the log and the response.
     fn take(&mut self, cluster: &Cluster, event: Event) -> Vec<Effect> {
         let effects = self.step(cluster, event);
         self.apply_effects(cluster, &effects);

@@ -51,7 +51,8 @@ pub(crate) struct Readable {
     pub(crate) log_start: i64,
     /// The aborted transactions in the slice, for `read_committed`.
     pub(crate) aborted: Option<Vec<AbortedTransaction>>,
-    /// The end of the common log of a follower. The follower has to truncate its log to it, and there is nothing to read.
+    /// The end of the common log of a follower. The follower has to truncate its log to it, and
+    /// there is nothing to read.
     pub(crate) diverging: Option<EpochEnd>,
     /// The preferred read replica (KIP-392).
     pub(crate) nearer: Option<NodeId>,
@@ -164,7 +165,8 @@ impl Partition {
         }
     }
 
-    /// Finds an offset. `None` if there is no such record. Fails on a new leader until it knows its high watermark (KIP-207).
+    /// Finds an offset. `None` if there is no such record. Fails on a new leader until it knows its
+    /// high watermark (KIP-207).
     pub(crate) fn find(
         &self,
         wanted: Wanted,
@@ -212,7 +214,8 @@ impl Partition {
         }
     }
 
-    /// Returns the latest leader epoch up to `wanted` and its end offset. `None` if this log has no such information.
+    /// Returns the latest leader epoch up to `wanted` and its end offset. `None` if this log has no
+    /// such information.
     pub(crate) fn end_of_epoch(
         &self,
         wanted: i32,

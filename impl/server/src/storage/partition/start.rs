@@ -10,7 +10,8 @@ use super::{Partition, State};
 const HIGH_WATERMARK: i64 = -1;
 
 impl Partition {
-    /// Deletes expired segments (`retention.*`) and removes producers without records since `before`.
+    /// Deletes expired segments (`retention.*`) and removes producers without records since
+    /// `before`.
     pub(crate) fn clean(&self, now: i64, forget_producers_before: i64) {
         let expires = {
             let mut state = self.lock();
@@ -20,8 +21,9 @@ impl Partition {
                 log.prepare_to_expire(high_watermark, now).is_ok_and(|count| count > 0)
             })
         };
-        // The remaining records have to be flushed before any are deleted. This happens without the lock. If it fails, either the
-        // directory is offline, or there is no disk space for indexes and the deletion frees some.
+        // The remaining records have to be flushed before any are deleted. This happens without the
+        // lock. If it fails, either the directory is offline, or there is no disk space for indexes
+        // and the deletion frees some.
         if expires {
             let _ = self.flush(now);
         }
@@ -57,8 +59,9 @@ impl Partition {
         }
     }
 
-    /// Raises the log start offset of a follower to that of the leader in `leader_epoch`. The records below have to be flushed
-    /// before, otherwise the flush blocks all users of the partition. Returns whether the offset was raised. Blocks.
+    /// Raises the log start offset of a follower to that of the leader in `leader_epoch`. The
+    /// records below have to be flushed before, otherwise the flush blocks all users of the
+    /// partition. Returns whether the offset was raised. Blocks.
     pub(crate) fn raise_start(
         &self,
         offset: i64,
@@ -81,7 +84,8 @@ impl Partition {
         Ok(is_later)
     }
 
-    /// Returns the log start offset after the deletion of the records below `offset`, or of all records if it is -1.
+    /// Returns the log start offset after the deletion of the records below `offset`, or of all
+    /// records if it is -1.
     pub(crate) fn start_after_deletion(&self, offset: i64) -> Result<i64, ErrorCode> {
         self.check_deletion(&mut self.lock(), offset)
     }
@@ -100,8 +104,9 @@ impl Partition {
         Ok(offset)
     }
 
-    /// Deletes the records below `offset` and the segments without other records. Returns the log start offset. The records below
-    /// have to be flushed before, otherwise the flush blocks all users of the partition.
+    /// Deletes the records below `offset` and the segments without other records. Returns the log
+    /// start offset. The records below have to be flushed before, otherwise the flush blocks all
+    /// users of the partition.
     pub(crate) fn delete_before(&self, offset: i64, now: i64) -> Result<i64, ErrorCode> {
         let mut guard = self.lock();
         let state = &mut *guard;

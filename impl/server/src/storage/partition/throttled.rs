@@ -1,4 +1,5 @@
-//! Replication throttles of a partition. Replicas that the high watermark depends on are never throttled.
+//! Replication throttles of a partition. Replicas that the high watermark depends on are never
+//! throttled.
 
 use std::time::Duration;
 
@@ -7,7 +8,8 @@ use kraftig_spec::types::NodeId;
 use super::{Partition, joins};
 
 impl Partition {
-    /// Returns the time for which a follower receives no records, or `None` if it is not throttled now.
+    /// Returns the time for which a follower receives no records, or `None` if it is not throttled
+    /// now.
     pub(crate) fn throttle_delay_of(&self, follower: NodeId) -> Option<Duration> {
         let throttle = &self.cluster.throttles.leader;
         let wait = Some(throttle.wait()).filter(|wait| throttle.is_on() && !wait.is_zero())?;

@@ -31,14 +31,15 @@ const LONGEST_ANSWER: usize = 16 << 20;
 /// Maximum number of controllers to query. A quorum usually has three or five.
 const MAX_COUNT: usize = 64;
 const CONTROLLERS: i8 = 2;
-/// Upper limit for the time that a fetch waits at the leader: 500 ms, and some tolerance. The leader updates the fetch time again when it
-/// sends the response, even if the follower has failed.
+/// Upper limit for the time that a fetch waits at the leader: 500 ms, and some tolerance. The
+/// leader updates the fetch time again when it sends the response, even if the follower has failed.
 const WAITING_FETCH: Duration = Duration::from_millis(750);
 /// Time within which a running follower sends its next fetch.
 const NEXT_FETCH: Duration = Duration::from_secs(2);
 /// Interval between repeated queries of a leader.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// Versions since 13 identify the log by its id. Responses since version 12 contain the epoch and its leader.
+/// Versions since 13 identify the log by its id. Responses since version 12 contain the epoch and
+/// its leader.
 const FETCH_VERSION: i16 = 17;
 
 /// An address, and the result of querying it.
@@ -86,7 +87,8 @@ impl Place {
     }
 }
 
-/// Queries the given controllers, and the voters that they report. A broker is replaced by its controllers, with a note for each broker.
+/// Queries the given controllers, and the voters that they report. A broker is replaced by its
+/// controllers, with a note for each broker.
 pub(super) async fn all(named: &[HostPort], security: &SharedSecurity) -> (Survey, Vec<String>) {
     let mut places = Vec::new();
     query_new(&mut places, named.to_vec(), security).await;
@@ -110,11 +112,13 @@ pub(super) async fn all(named: &[HostPort], security: &SharedSecurity) -> (Surve
 /// The time of each follower's last fetch, by the leader's clock.
 type Fetches = BTreeMap<i32, i64>;
 
-/// A voter that is unreachable from here may still follow its leader, or may have failed a moment ago. If the majority depends on such a
-/// voter, this queries the leader until the voter has fetched again, or should have.
+/// A voter that is unreachable from here may still follow its leader, or may have failed a moment
+/// ago. If the majority depends on such a voter, this queries the leader until the voter has
+/// fetched again, or should have.
 async fn with_sure_majority(mut places: Vec<Place>, security: &SharedSecurity) -> Survey {
     let begun = Instant::now();
-    // The fetch times after the leader has answered all fetches that were pending at the first query.
+    // The fetch times after the leader has answered all fetches that were pending at the first
+    // query.
     let mut last: Option<Fetches> = None;
     loop {
         let believed = survey(places.clone());
@@ -173,7 +177,8 @@ pub(super) async fn one(at: &HostPort, deadline: Instant, security: &SharedSecur
     }
 }
 
-/// Returns the cluster id of the first node that responds. The addresses from the command line come first.
+/// Returns the cluster id of the first node that responds. The addresses from the command line come
+/// first.
 fn cluster(places: &[Place]) -> Option<&str> {
     places.iter().find_map(|place| match &place.outcome {
         Outcome::Answer(answer) => Some(answer.cluster_id.as_str()),
@@ -182,8 +187,8 @@ fn cluster(places: &[Place]) -> Option<&str> {
     })
 }
 
-/// Returns the voters from the most reliable source: the leader of the latest epoch, or another controller in it. If no controller reports
-/// voters, returns the registered controllers.
+/// Returns the voters from the most reliable source: the leader of the latest epoch, or another
+/// controller in it. If no controller reports voters, returns the registered controllers.
 fn voters(places: &[Place]) -> (VoterSource, Vec<Voter>) {
     let cluster = cluster(places);
     let answers = || places.iter().filter_map(|place| place.answer_of(cluster));
@@ -281,7 +286,8 @@ async fn query(
         let broker = broker::query(&connection).await;
         return Err(broker.map_or_else(|| Outcome::Broken(broker::silent()), Outcome::Broker));
     }
-    // At a low `metadata.version` the node cannot list the controllers, but it does report its cluster id.
+    // At a low `metadata.version` the node cannot list the controllers, but it does report its
+    // cluster id.
     if cluster.error_code != ErrorCode::NONE.0 && cluster.cluster_id.is_empty() {
         return Err(Outcome::Broken(format!("it answers {}", ErrorCode(cluster.error_code))));
     }

@@ -1,4 +1,5 @@
-//! Determines the leader of the metadata quorum, or why there is none: a pure function of the controllers' responses.
+//! Determines the leader of the metadata quorum, or why there is none: a pure function of the
+//! controllers' responses.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +9,9 @@ use super::broker::Broker;
 
 /// How long a follower may lack records of the leader's log before it is reported as lagging.
 const BEHIND_MS: i64 = 2000;
-/// How recently a follower must have fetched to count as following the leader. A leader that receives no fetches from a majority for one
-/// and a half times `controller.quorum.fetch.timeout.ms` resigns.
+/// How recently a follower must have fetched to count as following the leader. A leader that
+/// receives no fetches from a majority for one and a half times
+/// `controller.quorum.fetch.timeout.ms` resigns.
 const WITH_LEADER_MS: i64 = 3000;
 
 /// The results of all requests.
@@ -27,7 +29,8 @@ pub(super) struct Survey {
 pub(super) enum VoterSource {
     /// Reported by a leader, or by a kraftig node.
     Voters,
-    /// Followers of Apache Kafka report only the registered controllers, which are voters or observers.
+    /// Followers of Apache Kafka report only the registered controllers, which are voters or
+    /// observers.
     Registered,
     /// The voters are unknown.
     Neither,
@@ -142,7 +145,8 @@ impl Controller {
         }
     }
 
-    /// Returns the reason why the controller cannot take part in the quorum of a cluster, as far as it can be seen from here.
+    /// Returns the reason why the controller cannot take part in the quorum of a cluster, as far as
+    /// it can be seen from here.
     fn trouble(&self, cluster_id: &str) -> Option<String> {
         let answer = match &self.outcome {
             Outcome::Refused => return Some("refuses connections".to_owned()),
@@ -377,8 +381,8 @@ fn disagreement(present: &[(&Controller, &Answer)]) -> Option<String> {
     differ.then(|| lines.collect::<Vec<_>>().join(", "))
 }
 
-/// Explains the state if the voters are unknown. Then there is no leader, because it would report them, and majorities cannot be
-/// determined.
+/// Explains the state if the voters are unknown. Then there is no leader, because it would report
+/// them, and majorities cannot be determined.
 fn without_known_voters(
     all: &[&Controller],
     present: &[(&Controller, &Answer)],

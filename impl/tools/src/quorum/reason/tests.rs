@@ -338,7 +338,8 @@ fn controllers_with_full_disks_cannot_lead() {
 
 #[test]
 fn nodes_that_do_not_say_what_they_are() {
-    // Followers of Apache Kafka report the epoch and its leader, and its leader reports the followers.
+    // Followers of Apache Kafka report the epoch and its leader, and its leader reports the
+    // followers.
     let kafka = |id, leader| {
         let epoch = Some(7);
         let outcome = Answer { cluster_id: "A".to_owned(), epoch, leader, ..Answer::default() };

@@ -1,4 +1,5 @@
-//! `kraftig quorum recover`: restores the quorum after a permanent loss of the majority of the controllers.
+//! `kraftig quorum recover`: restores the quorum after a permanent loss of the majority of the
+//! controllers.
 
 mod next;
 mod others;
@@ -28,7 +29,8 @@ pub(crate) struct Recover {
     /// The server.properties of the controller to recover
     #[arg(short, long, value_name = "FILE")]
     config: PathBuf,
-    /// Directories of other controllers: metadata log directories, or the server.properties that name them. They are only read
+    /// Directories of other controllers: metadata log directories, or the server.properties that
+    /// name them. They are only read
     #[arg(long, value_name = "PATH", num_args = 1..)]
     compare: Vec<PathBuf>,
     /// Print what would be done and what may be lost, and change nothing
@@ -138,7 +140,8 @@ fn explained(why: &RecoveryError) -> Failure {
     })
 }
 
-/// Returns the reason to refuse the recovery if other old voters respond, or another quorum of this cluster.
+/// Returns the reason to refuse the recovery if other old voters respond, or another quorum of this
+/// cluster.
 fn refused(
     queried: &Queried,
     voters: &Voters,

@@ -70,7 +70,8 @@ impl Queried {
         self.voters.iter().flat_map(|voter| &voter.places).chain(&self.beside)
     }
 
-    /// Returns descriptions of controllers that belong to another active quorum than that of these voters.
+    /// Returns descriptions of controllers that belong to another active quorum than that of these
+    /// voters.
     pub(super) fn living(&self, voters: &VoterSet, cluster_id: &str) -> Vec<String> {
         let mut living = Vec::new();
         for place in self.places() {
@@ -89,8 +90,8 @@ impl Queried {
         living
     }
 
-    /// Returns descriptions of nodes that may be old voters, because they do not report that they are not. This includes nodes that report
-    /// the id of the local node, which is stopped.
+    /// Returns descriptions of nodes that may be old voters, because they do not report that they
+    /// are not. This includes nodes that report the id of the local node, which is stopped.
     pub(super) fn unclear(&self, local: NodeId, cluster_id: &str) -> Vec<String> {
         let broken = |place: &Place| match &place.outcome {
             Outcome::Broken(why) => Some(format!("{} ({why})", place.address())),
@@ -210,7 +211,8 @@ fn sorted(voters: &[&Voter], places: &[Place], cluster_id: &str) -> Queried {
     queried
 }
 
-/// Returns whether a controller of the cluster may be that replica. Apache Kafka reports the id only on leaders.
+/// Returns whether a controller of the cluster may be that replica. Apache Kafka reports the id
+/// only on leaders.
 fn may_be(answer: &Answer, replica: ReplicaKey) -> bool {
     let known = replica.directory != DirectoryId::ABSENT;
     let other = |directory| known && DirectoryId(directory) != replica.directory;
@@ -293,7 +295,8 @@ fn compared(options: &QuorumOptions, voters: &Voters, path: &Path) -> Result<Com
     Ok(Compared { directory, replica, log, bytes_lost, election })
 }
 
-/// Returns the log directory for a path: the directory itself, its metadata log, or a configuration file that names it.
+/// Returns the log directory for a path: the directory itself, its metadata log, or a configuration
+/// file that names it.
 fn home(path: &Path) -> Result<PathBuf, Failure> {
     if path.is_file() {
         return Ok(Config::load(path, &[])?.metadata_log_dir);

@@ -79,7 +79,8 @@ impl Report<'_> {
         &self.found.restored.log
     }
 
-    /// Returns the offset up to which all records are known to be committed: the end of the snapshot.
+    /// Returns the offset up to which all records are known to be committed: the end of the
+    /// snapshot.
     fn committed(&self) -> Option<Offset> {
         Some(self.log().latest).filter(|latest| !latest.is_none()).map(|latest| latest.end)
     }

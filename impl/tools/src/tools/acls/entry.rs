@@ -1,4 +1,5 @@
-//! Access control entries and the resources that they apply to (KIP-11, KIP-290), with their numbers in requests and their names.
+//! Access control entries and the resources that they apply to (KIP-11, KIP-290), with their
+//! numbers in requests and their names.
 
 use std::fmt;
 

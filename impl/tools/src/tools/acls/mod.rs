@@ -31,7 +31,8 @@ Examples:
 
 /// List, add and remove access control entries (kafka-acls.sh)
 ///
-/// The output is that of Kafka's tool, errors included. Brokers without authorizer.class.name refuse the requests.
+/// The output is that of Kafka's tool, errors included. Brokers without authorizer.class.name
+/// refuse the requests.
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]

@@ -37,7 +37,8 @@ pub(super) struct Selection {
     /// A user whose delegation tokens may be created or described
     #[arg(long, value_name = "TYPE:NAME")]
     user_principal: Vec<String>,
-    /// 'literal' or 'prefixed'. With --list and --remove also 'any' for both, or 'match' for all entries that affect the resource
+    /// 'literal' or 'prefixed'. With --list and --remove also 'any' for both, or 'match' for all
+    /// entries that affect the resource
     #[arg(long, value_name = "TYPE", value_parser = parse_pattern_type, default_value = "literal")]
     resource_pattern_type: i8,
     /// An operation, such as Read, Write or Describe [default: All]
@@ -46,7 +47,8 @@ pub(super) struct Selection {
     /// A principal that is allowed to execute the operations, such as User:ann
     #[arg(long, value_name = "TYPE:NAME", value_parser = principal, conflicts_with = "list")]
     allow_principal: Vec<String>,
-    /// A principal that is not allowed to execute the operations. This has priority over all permissions
+    /// A principal that is not allowed to execute the operations. This has priority over all
+    /// permissions
     #[arg(long, value_name = "TYPE:NAME", value_parser = principal, conflicts_with_all = ["list", "producer", "consumer"])]
     deny_principal: Vec<String>,
     /// A host from which --allow-principal applies [default: *]

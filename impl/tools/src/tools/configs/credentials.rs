@@ -97,7 +97,8 @@ fn upsertion(
     })
 }
 
-/// Returns the iterations and the password in `iterations=COUNT,password=PASSWORD`. The iterations are optional.
+/// Returns the iterations and the password in `iterations=COUNT,password=PASSWORD`. The iterations
+/// are optional.
 fn parse(value: &str) -> Option<(i64, &str)> {
     let default = i64::from(DEFAULT_ITERATIONS);
     let (iterations, rest) = match value.strip_prefix("iterations=") {

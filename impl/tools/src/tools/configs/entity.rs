@@ -94,7 +94,8 @@ const DEFAULTS: [(&str, Kind, &str); 4] = [
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entities {
     pub(super) kinds: Vec<Kind>,
-    /// The names in the order of the types. The name of defaults is empty. Types without a name select all their entities.
+    /// The names in the order of the types. The name of defaults is empty. Types without a name
+    /// select all their entities.
     pub(super) names: Vec<String>,
 }
 

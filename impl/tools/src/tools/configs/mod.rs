@@ -56,7 +56,8 @@ pub(crate) struct Configs {
     all: bool,
     #[command(flatten)]
     entities: Entities,
-    /// The configurations to set. Square brackets enclose a value with commas: cleanup.policy=[compact,delete]
+    /// The configurations to set. Square brackets enclose a value with commas:
+    /// cleanup.policy=[compact,delete]
     #[arg(long, value_name = "KEY=VALUE,...", conflicts_with = "add_config_file")]
     add_config: Option<Added>,
     /// A properties file with the configurations to set

@@ -30,7 +30,8 @@ pub(super) struct Resource<'a> {
     pub(super) name: &'a str,
 }
 
-/// Prints the configurations of an entity, or of all entities of the type. Without `all`, only those that are set for the entity itself.
+/// Prints the configurations of an entity, or of all entities of the type. Without `all`, only
+/// those that are set for the entity itself.
 pub(super) async fn describe(
     client: &Client,
     kind: Kind,
@@ -93,7 +94,8 @@ impl Resource<'_> {
         }
     }
 
-    /// Returns the source of the configurations that are set for the entity itself, or `None` if it has no others.
+    /// Returns the source of the configurations that are set for the entity itself, or `None` if it
+    /// has no others.
     fn own_source(self) -> Option<i8> {
         match self.kind {
             Kind::Topics => Some(1),
@@ -105,7 +107,8 @@ impl Resource<'_> {
         }
     }
 
-    /// Returns the receiver of requests: only a broker itself knows its static configurations and its loggers.
+    /// Returns the receiver of requests: only a broker itself knows its static configurations and
+    /// its loggers.
     fn receiver(self) -> Result<To<'static>, Failure> {
         match self.kind {
             Kind::Brokers | Kind::BrokerLoggers if !self.name.is_empty() => {
@@ -214,7 +217,8 @@ async fn names(client: &Client, kind: Kind) -> Result<Vec<String>, Failure> {
     }
 }
 
-/// Returns the names of the entities with configurations, or `None` if the broker does not list them.
+/// Returns the names of the entities with configurations, or `None` if the broker does not list
+/// them.
 async fn configured(client: &Client, kind: Kind) -> Result<Option<Vec<String>>, Failure> {
     let number = Resource { kind, name: "" }.number();
     let list = async |types: &[i8]| {

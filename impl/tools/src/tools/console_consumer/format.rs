@@ -105,7 +105,8 @@ impl Type {
     }
 }
 
-/// Returns a number in the notation of Java, which has an exponent below 0.001 and from 10 million on.
+/// Returns a number in the notation of Java, which has an exponent below 0.001 and from 10 million
+/// on.
 fn java_number(size: f64, plain: String, scientific: String) -> String {
     if !size.is_finite() {
         return plain.replace("inf", "Infinity");

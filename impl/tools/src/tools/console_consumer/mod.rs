@@ -78,13 +78,15 @@ pub(crate) struct ConsoleConsumer {
     /// Exit after this number of records
     #[arg(long, value_name = "COUNT", allow_hyphen_values = true)]
     max_messages: Option<i32>,
-    /// Exit if no record arrives for this time. The status is 1 unless all partitions are read to their end
+    /// Exit if no record arrives for this time. The status is 1 unless all partitions are read to
+    /// their end
     #[arg(long, value_name = "MS", allow_hyphen_values = true)]
     timeout_ms: Option<i64>,
     /// Continue if a record cannot be printed
     #[arg(long)]
     skip_message_on_error: bool,
-    /// `read_committed` omits the records of open and aborted transactions [default: `read_uncommitted`]
+    /// `read_committed` omits the records of open and aborted transactions [default:
+    /// `read_uncommitted`]
     #[arg(long, value_name = "LEVEL")]
     isolation_level: Option<String>,
     /// A property of the format, such as print.key=true. Can be repeated
@@ -96,7 +98,9 @@ pub(crate) struct ConsoleConsumer {
     /// A file with such properties
     #[arg(long, value_name = "FILE")]
     formatter_config: Option<PathBuf>,
-    /// The class that prints records: `DefaultMessageFormatter`, `LoggingMessageFormatter`, `NoOpMessageFormatter`, or for the internal topics `OffsetsMessageFormatter`, `GroupMetadataMessageFormatter` and `TransactionLogMessageFormatter`
+    /// The class that prints records: `DefaultMessageFormatter`, `LoggingMessageFormatter`,
+    /// `NoOpMessageFormatter`, or for the internal topics `OffsetsMessageFormatter`,
+    /// `GroupMetadataMessageFormatter` and `TransactionLogMessageFormatter`
     #[arg(long, value_name = "CLASS")]
     formatter: Option<Class>,
     /// The same as --formatter-property key.deserializer=CLASS

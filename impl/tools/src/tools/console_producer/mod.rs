@@ -64,7 +64,8 @@ pub(crate) struct ConsoleProducer {
     /// Delay of a batch that is not full [default: 1000]
     #[arg(long, value_name = "MS")]
     timeout: Option<u32>,
-    /// The replicas that have a record before it is acknowledged: all, or 1 for the leader only [default: -1]
+    /// The replicas that have a record before it is acknowledged: all, or 1 for the leader only
+    /// [default: -1]
     #[arg(long, value_name = "ACKS", allow_hyphen_values = true)]
     request_required_acks: Option<String>,
     /// Timeout for a response [default: 1500]

@@ -38,8 +38,8 @@ Examples:
 
 /// List, describe and delete consumer groups, and reset their offsets (kafka-consumer-groups.sh)
 ///
-/// The output is that of Kafka's tool, errors included. The exit status is 1 after an error, also if it concerns only one group or
-/// partition.
+/// The output is that of Kafka's tool, errors included. The exit status is 1 after an error, also
+/// if it concerns only one group or partition.
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]
@@ -65,7 +65,8 @@ pub(crate) struct ConsumerGroups {
     /// Delete groups without members, with their offsets
     #[arg(long, requires = "selection", conflicts_with = "topic")]
     delete: bool,
-    /// Change the committed offsets of groups without members. Choose partitions and new offsets with the flags below
+    /// Change the committed offsets of groups without members. Choose partitions and new offsets
+    /// with the flags below
     #[arg(long, requires = "selection", requires = "target")]
     reset_offsets: bool,
     /// Delete the committed offsets of a group for topics
@@ -89,7 +90,8 @@ pub(crate) struct ConsumerGroups {
     /// Describe the members
     #[arg(long, conflicts_with = "state")]
     members: bool,
-    /// Describe the state of groups. With --list, print the state, and only groups in the given states
+    /// Describe the state of groups. With --list, print the state, and only groups in the given
+    /// states
     #[arg(long, value_name = "STATE,...", num_args = 0..=1, default_missing_value = "", conflicts_with_all = ["delete", "reset_offsets", "delete_offsets"])]
     state: Option<States>,
     /// With --list, print the type, and only groups of the given types: classic, consumer

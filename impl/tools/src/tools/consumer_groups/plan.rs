@@ -1,4 +1,5 @@
-//! The file of `--export` and `--from-file`: `TOPIC,PARTITION,OFFSET` in each line, after the group if there are several.
+//! The file of `--export` and `--from-file`: `TOPIC,PARTITION,OFFSET` in each line, after the group
+//! if there are several.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

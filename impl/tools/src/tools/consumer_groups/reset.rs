@@ -1,4 +1,5 @@
-//! `--reset-offsets`: computes new offsets for groups without members, and commits them with `--execute`.
+//! `--reset-offsets`: computes new offsets for groups without members, and commits them with
+//! `--execute`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -50,7 +51,8 @@ pub(super) struct Reset {
     /// Reset to the committed offset, or to the end if there is none
     #[arg(long)]
     to_current: bool,
-    /// Reset to the first record since this time, in UTC without a time zone: YYYY-MM-DDThh:mm:ss.sss
+    /// Reset to the first record since this time, in UTC without a time zone:
+    /// YYYY-MM-DDThh:mm:ss.sss
     #[arg(long, value_name = "TIME", value_parser = parse_date)]
     to_datetime: Option<i64>,
     /// Reset to the first record within this time before now: PnDTnHnMnS
@@ -59,7 +61,8 @@ pub(super) struct Reset {
     /// Add a number to the committed offset
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true)]
     shift_by: Option<i64>,
-    /// Reset to the offsets in a CSV file with the lines TOPIC,PARTITION,OFFSET. For several groups, the group is the first field
+    /// Reset to the offsets in a CSV file with the lines TOPIC,PARTITION,OFFSET. For several
+    /// groups, the group is the first field
     #[arg(long, value_name = "FILE", conflicts_with_all = ["topic", "all_topics"])]
     from_file: Option<PathBuf>,
 }

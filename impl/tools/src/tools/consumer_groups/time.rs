@@ -2,7 +2,8 @@
 
 use regex::{Captures, Regex};
 
-/// Parses `YYYY-MM-DDThh:mm:ss.sss` with an optional time zone, which is UTC by default. Returns milliseconds since 1970.
+/// Parses `YYYY-MM-DDThh:mm:ss.sss` with an optional time zone, which is UTC by default. Returns
+/// milliseconds since 1970.
 pub(super) fn parse_date(text: &str) -> Result<i64, String> {
     let pattern = r"^([0-9]{4})-([0-9]{1,2})-([0-9]{1,2})T([0-9]{1,2}):([0-9]{1,2}):([0-9]{1,2})(?:\.([0-9]{1,3}))?(?:Z|([+-][0-9]{2}):?([0-9]{2})?)?$";
     // As in Java, the digits after the period are a number of milliseconds.

@@ -36,7 +36,8 @@ impl FromStr for Topic {
     }
 }
 
-/// The topics of the cluster. Requests with a recent version contain the ids of topics instead of their names.
+/// The topics of the cluster. Requests with a recent version contain the ids of topics instead of
+/// their names.
 pub(super) struct Topics {
     pub(super) ids: BTreeMap<Str, Uuid>,
     pub(super) partitions: BTreeSet<Partition>,
@@ -72,7 +73,8 @@ impl Topics {
         self.ids.iter().find(|(_, known)| **known == id).map(|(name, _)| name.clone())
     }
 
-    /// Returns the selected partitions. For a topic that does not exist, `None` stands for its partitions.
+    /// Returns the selected partitions. For a topic that does not exist, `None` stands for its
+    /// partitions.
     pub(super) fn select(&self, topics: &[Topic]) -> BTreeSet<(Str, Option<i32>)> {
         let mut selected = BTreeSet::new();
         for topic in topics {

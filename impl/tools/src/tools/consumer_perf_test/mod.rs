@@ -100,7 +100,8 @@ struct Progress {
 }
 
 impl Progress {
-    /// Returns the columns after the time: total MB, MB/s, total records, records/s, and the same rates without rebalances.
+    /// Returns the columns after the time: total MB, MB/s, total records, records/s, and the same
+    /// rates without rebalances.
     fn columns(&self, since: &Self) -> String {
         let mib = |bytes: usize| bytes as f64 / (1024.0 * 1024.0);
         let (read, records) = (mib(self.bytes - since.bytes), self.records - since.records);

@@ -70,7 +70,8 @@ impl<'a> Shell<'a> {
         }
     }
 
-    /// Returns the result of a command as JSON. Returns `None` for other commands, and if a path does not exist.
+    /// Returns the result of a command as JSON. Returns `None` for other commands, and if a path
+    /// does not exist.
     pub(super) fn json(&self, words: &[String]) -> Option<Value> {
         let (command, targets) = words.split_first()?;
         let mut results = Vec::new();

@@ -4,7 +4,8 @@ use regex::Regex;
 
 use super::tree::Node;
 
-/// Calls `visit` for each node that a path selects, with the names on the way to it. Returns false if there is none.
+/// Calls `visit` for each node that a path selects, with the names on the way to it. Returns false
+/// if there is none.
 pub(super) fn select<'a>(
     path: &[String],
     node: &Node<'a>,

@@ -16,7 +16,8 @@ use crate::output::{Failure, Output, fail};
 #[derive(Default)]
 pub(super) struct Loaded {
     metadata: Metadata,
-    /// The offset and the epoch of the last record, and the time of its batch in milliseconds since 1970.
+    /// The offset and the epoch of the last record, and the time of its batch in milliseconds
+    /// since 1970.
     pub(super) offset: i64,
     pub(super) epoch: i32,
     pub(super) timestamp_ms: i64,
@@ -103,7 +104,8 @@ impl Loaded {
         Ok(())
     }
 
-    /// Replays a record at the current offset. A record that cannot be replayed is skipped, as nodes do.
+    /// Replays a record at the current offset. A record that cannot be replayed is skipped, as
+    /// nodes do.
     fn replay(&mut self, value: &[u8], out: &Output) -> Result<(), Failure> {
         let (offset, epoch) = (Offset(self.offset), Epoch(self.epoch));
         let record = records::decode(value)

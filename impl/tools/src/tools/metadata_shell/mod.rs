@@ -26,13 +26,14 @@ Examples:
 
 /// Browse the metadata of a cluster like a file system (kafka-metadata-shell.sh)
 ///
-/// The commands are ls, cat, tree and find; without a command, the shell reads lines, and also accepts cd, pwd, history, help and exit. The
-/// metadata is read from files, which a node may be using, and never changed.
+/// The commands are ls, cat, tree and find; without a command, the shell reads lines, and also
+/// accepts cd, pwd, history, help and exit. The metadata is read from files, which a node may be
+/// using, and never changed.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct MetadataShell {
-    /// A snapshot, a segment of the metadata log, or a log directory: its latest snapshot and the records after it. The last records of a
-    /// log may not be committed yet
+    /// A snapshot, a segment of the metadata log, or a log directory: its latest snapshot and the
+    /// records after it. The last records of a log may not be committed yet
     #[arg(short, long, value_name = "PATH", required = true)]
     snapshot: PathBuf,
     /// Print the result of the command as JSON

@@ -20,7 +20,8 @@ pub(super) fn provenance(loaded: &Loaded) -> String {
 fn time(ms: i64) -> String {
     let (days, ms) = (ms.div_euclid(86_400_000), ms.rem_euclid(86_400_000));
     let (seconds, ms) = (ms / 1000, ms % 1000);
-    // The calendar repeats every 400 years, which have 146097 days. A year starts in March here, so that a leap day is its last.
+    // The calendar repeats every 400 years, which have 146097 days. A year starts in March here, so
+    // that a leap day is its last.
     let days = days + 719_468;
     let (era, day) = (days.div_euclid(146_097), days.rem_euclid(146_097));
     let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
@@ -116,7 +117,8 @@ pub(super) fn partition(partition: &Partition) -> String {
     )
 }
 
-/// Returns the name of a resource, such as `TOPIC:orders`. The defaults of all brokers are `BROKER`.
+/// Returns the name of a resource, such as `TOPIC:orders`. The defaults of all brokers are
+/// `BROKER`.
 pub(super) fn resource(resource: &ConfigResource) -> String {
     let kind = match resource.resource_type {
         2 => "TOPIC",
@@ -129,7 +131,8 @@ pub(super) fn resource(resource: &ConfigResource) -> String {
     if resource.name.is_empty() { kind.to_owned() } else { format!("{kind}:{}", resource.name) }
 }
 
-/// Returns the name of an entity, such as `clientId(a)_user(b)`. The name of a default entity is empty.
+/// Returns the name of an entity, such as `clientId(a)_user(b)`. The name of a default entity is
+/// empty.
 pub(super) fn quota_entity(entity: &QuotaEntity) -> String {
     let part = |(kind, name): (&String, &Option<String>)| {
         let kind = if kind == "client-id" { "clientId" } else { kind };

@@ -33,7 +33,8 @@ impl Node<'_> {
     }
 }
 
-/// Creates a directory from the names of its children and a function that creates the child for a key.
+/// Creates a directory from the names of its children and a function that creates the child for a
+/// key.
 fn directory<'a, K: Clone + 'a>(
     keys: impl IntoIterator<Item = (String, K)>,
     child: impl Fn(K) -> Node<'a> + Clone + 'a,

@@ -82,10 +82,12 @@ pub(crate) struct ProducerPerfTest {
     /// Interval between progress lines
     #[arg(long, value_name = "MS", default_value_t = 5000, value_parser = clap::value_parser!(u64).range(1..))]
     reporting_interval: u64,
-    /// Write in transactions with this id [default: transactional.id in the configuration, or a random id with --transaction-duration-ms]
+    /// Write in transactions with this id [default: transactional.id in the configuration, or a
+    /// random id with --transaction-duration-ms]
     #[arg(long, value_name = "ID")]
     transactional_id: Option<String>,
-    /// Write in transactions, and commit each after this time [default: 3000 with a transactional id]
+    /// Write in transactions, and commit each after this time [default: 3000 with a transactional
+    /// id]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(i64).range(1..))]
     transaction_duration_ms: Option<i64>,
     /// Print the numbers of records and errors at the end, as metrics of Kafka's producer

@@ -45,7 +45,8 @@ impl Cluster {
         Ok(brokers)
     }
 
-    /// Returns the replicas of all partitions of these topics. Topics that do not exist are omitted.
+    /// Returns the replicas of all partitions of these topics. Topics that do not exist are
+    /// omitted.
     pub(super) async fn replicas(&self, topics: BTreeSet<&Str>) -> Result<Assignment, Failure> {
         let topic =
             |name: &Str| MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone()) };
@@ -116,7 +117,8 @@ impl Cluster {
         Ok(failures)
     }
 
-    /// Returns the log directories of the brokers with these replicas. They contain no other partitions.
+    /// Returns the log directories of the brokers with these replicas. They contain no other
+    /// partitions.
     pub(super) async fn log_dirs(
         &self,
         replicas: impl IntoIterator<Item = Replica>,

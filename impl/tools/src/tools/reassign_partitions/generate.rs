@@ -76,7 +76,8 @@ impl Broker {
     }
 }
 
-/// Distributes partitions evenly over brokers, with the replicas of each partition in as many racks as possible.
+/// Distributes partitions evenly over brokers, with the replicas of each partition in as many racks
+/// as possible.
 fn propose(current: &Assignment, mut brokers: Vec<Broker>) -> Result<Assignment, Failure> {
     let mut proposed = Assignment::new();
     for (partition, replicas) in current {

@@ -34,8 +34,8 @@ plan.json, which --generate proposes:
 
 /// Move partitions to other brokers (kafka-reassign-partitions.sh)
 ///
-/// The output is that of Kafka's tool, errors included. After --execute with a throttle, run --verify until the reassignment is completed:
-/// it removes the throttle.
+/// The output is that of Kafka's tool, errors included. After --execute with a throttle, run
+/// --verify until the reassignment is completed: it removes the throttle.
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]
@@ -57,7 +57,8 @@ pub(crate) struct ReassignPartitions {
     /// Start the reassignment in a file
     #[arg(long, requires = "reassignment_json_file", conflicts_with = "bootstrap_controller")]
     execute: bool,
-    /// Print the progress of the reassignment in a file. Removes all throttles when no reassignment is active
+    /// Print the progress of the reassignment in a file. Removes all throttles when no reassignment
+    /// is active
     #[arg(long, requires = "reassignment_json_file", conflicts_with = "bootstrap_controller")]
     verify: bool,
     /// Cancel the reassignments of the partitions in a file
@@ -87,7 +88,8 @@ pub(crate) struct ReassignPartitions {
     /// Has no effect: this tool does not move replicas between log directories
     #[arg(long, value_name = "MS", hide = true, conflicts_with_all = ["generate", "verify", "list"])]
     timeout: Option<i64>,
-    /// Start the reassignment although others are active. To change a throttle, repeat the active reassignment with this flag
+    /// Start the reassignment although others are active. To change a throttle, repeat the active
+    /// reassignment with this flag
     #[arg(long, conflicts_with_all = ["generate", "verify", "cancel", "list"])]
     additional: bool,
     /// Refuse to change the number of replicas

@@ -98,7 +98,8 @@ pub(super) async fn limit_directory_moves(
     Ok(())
 }
 
-/// Removes the limits of all brokers, and of the topics in the plan. Any broker may have sent records.
+/// Removes the limits of all brokers, and of the topics in the plan. Any broker may have sent
+/// records.
 pub(super) async fn clear(cluster: &Cluster, plan: &Plan, out: &mut Output) -> Result<(), Failure> {
     let mut brokers: BTreeSet<i32> =
         plan.partitions.iter().flat_map(|(_, replicas)| replicas).copied().collect();
@@ -128,7 +129,8 @@ pub(super) async fn clear(cluster: &Cluster, plan: &Plan, out: &mut Output) -> R
     Ok(cluster.alter_configs(To::Controller, topics).await?)
 }
 
-/// Changes configurations of brokers. A broker that is not running is skipped with a warning, because only itself accepts the change.
+/// Changes configurations of brokers. A broker that is not running is skipped with a warning,
+/// because only itself accepts the change.
 async fn alter_brokers(
     cluster: &Cluster,
     brokers: &BTreeSet<i32>,

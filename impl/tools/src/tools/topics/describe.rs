@@ -289,7 +289,8 @@ fn ids(brokers: &[i32]) -> String {
     brokers.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
 }
 
-/// Converts the metadata of brokers that do not describe eligible leader replicas (before Kafka 3.8).
+/// Converts the metadata of brokers that do not describe eligible leader replicas (before Kafka
+/// 3.8).
 fn without_elr(topics: &[MetadataResponseTopic]) -> BTreeMap<Str, Vec<Partition>> {
     let partitions = |topic: &MetadataResponseTopic| {
         let partitions = topic.partitions.iter().map(|it| Partition {
@@ -328,7 +329,8 @@ async fn configs(
     Ok(configs)
 }
 
-/// Returns all reassignments in progress. As in Kafka, there are none if the client may not list them.
+/// Returns all reassignments in progress. As in Kafka, there are none if the client may not list
+/// them.
 async fn reassignments(client: &Client) -> Result<BTreeMap<(Str, i32), Reassignment>, Failure> {
     let request =
         ListPartitionReassignmentsRequest { timeout_ms: timeout_ms(client), topics: None };

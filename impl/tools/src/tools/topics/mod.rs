@@ -50,20 +50,23 @@ pub(crate) struct Topics {
     /// Delete topics
     #[arg(long, requires = "topic")]
     delete: bool,
-    /// The name of the topic. Unless a topic is created, this can be several names with commas between them, or a regular expression
+    /// The name of the topic. Unless a topic is created, this can be several names with commas
+    /// between them, or a regular expression
     #[arg(long, value_name = "NAME")]
     topic: Option<String>,
     /// The id of the topic to describe
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     topic_id: Option<Uuid>,
-    /// The number of partitions after --create or --alter. When it changes, new records with a key may go to another partition than earlier
-    /// ones [default: num.partitions of the cluster]
+    /// The number of partitions after --create or --alter. When it changes, new records with a key
+    /// may go to another partition than earlier ones [default: num.partitions of the cluster]
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true, conflicts_with_all = ["list", "describe", "delete"])]
     partitions: Option<i32>,
-    /// The number of replicas of each partition [default: default.replication.factor of the cluster]
+    /// The number of replicas of each partition [default: default.replication.factor of the
+    /// cluster]
     #[arg(long, value_name = "COUNT", allow_negative_numbers = true, conflicts_with_all = ["list", "describe", "alter", "delete"])]
     replication_factor: Option<i32>,
-    /// The brokers of each partition: a colon between brokers, a comma between partitions. 1:2,2:3 are two partitions on two brokers each
+    /// The brokers of each partition: a colon between brokers, a comma between partitions. 1:2,2:3
+    /// are two partitions on two brokers each
     #[arg(long, value_name = "ID:ID,...", conflicts_with_all = ["list", "describe", "delete", "replication_factor"])]
     replica_assignment: Option<Assignment>,
     /// A configuration of the new topic, such as retention.ms=3600000. Can be repeated

@@ -64,7 +64,8 @@ impl Abort {
                 producer_epoch,
                 transaction_result: false,
                 topics: topics.map(topic).collect(),
-                // -1 if the partition has no marker of this producer yet. No coordinator has a smaller epoch than 0.
+                // -1 if the partition has no marker of this producer yet. No coordinator has a
+                // smaller epoch than 0.
                 coordinator_epoch: coordinator_epoch.max(0),
                 ..WritableTxnMarker::default()
             };

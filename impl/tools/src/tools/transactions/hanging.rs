@@ -22,7 +22,8 @@ pub(super) struct FindHanging {
     /// Search only the replicas on this broker
     #[arg(long, value_name = "ID", required_unless_present = "topic")]
     broker_id: Option<i32>,
-    /// Maximum duration of regular transactions in minutes: transaction.max.timeout.ms of the brokers
+    /// Maximum duration of regular transactions in minutes: transaction.max.timeout.ms of the
+    /// brokers
     #[arg(long, value_name = "MINUTES", default_value_t = 15)]
     max_transaction_timeout: i32,
     /// Search only this topic
@@ -111,7 +112,8 @@ impl FindHanging {
     }
 }
 
-/// Returns the producers and partitions to which a coordinator will still write the end of a transaction.
+/// Returns the producers and partitions to which a coordinator will still write the end of a
+/// transaction.
 async fn expected(
     client: &Client,
     open: &[(Partition, requests::Producer)],

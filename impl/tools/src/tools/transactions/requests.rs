@@ -14,7 +14,8 @@ use kraftig_wire::messages::list_transactions_request::ListTransactionsRequest;
 pub(super) use kraftig_wire::messages::list_transactions_response::TransactionState as Listed;
 use kraftig_wire::{ErrorCode, Str};
 
-/// Returns the transactions of each coordinator. An empty list of producers and a negative duration select all.
+/// Returns the transactions of each coordinator. An empty list of producers and a negative duration
+/// select all.
 pub(super) async fn list(
     client: &Client,
     producer_id_filters: Vec<i64>,
@@ -80,7 +81,8 @@ pub(super) async fn fence(client: &Client, id: &str) -> Result<(), Error> {
     };
     let response = client.send(To::Transaction(id), &request, |response| {
         match ErrorCode(response.error_code) {
-            // The coordinator is still aborting the transaction. The client repeats the request after this code.
+            // The coordinator is still aborting the transaction. The client repeats the request
+            // after this code.
             ErrorCode::CONCURRENT_TRANSACTIONS => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS.0,
             error => error.0,
         }

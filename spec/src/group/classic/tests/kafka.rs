@@ -1,4 +1,5 @@
-//! Compares random scripts with the results of Kafka's coordinator in `tests/kafka/golden/classic_groups.txt`.
+//! Compares random scripts with the results of Kafka's coordinator in
+//! `tests/kafka/golden/classic_groups.txt`.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! `uniform` for members with different subscriptions. For each topic, partitions move from the members with the most partitions to those
-//! with the fewest, until the assignment is balanced.
+//! `uniform` for members with different subscriptions. For each topic, partitions move from the
+//! members with the most partitions to those with the fewest, until the assignment is balanced.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,8 +9,8 @@ use super::super::super::state::MemberId;
 use super::Spec;
 use crate::types::TopicId;
 
-/// Maximum number of rounds. Members whose subscriptions overlap partially can pass partitions on for long, and the result hardly
-/// improves.
+/// Maximum number of rounds. Members whose subscriptions overlap partially can pass partitions on
+/// for long, and the result hardly improves.
 const MAX_ROUNDS: usize = 16;
 
 /// The assignment in progress. Members are indexes in the order of their ids.
@@ -68,11 +68,13 @@ impl Balance {
         Self { topics, sizes }
     }
 
-    /// Sorts topics by descending partitions per subscriber, then by ascending number of subscribers.
+    /// Sorts topics by descending partitions per subscriber, then by ascending number of
+    /// subscribers.
     fn sorted_topics(&self) -> Vec<TopicId> {
         let mut topics: Vec<_> = self.topics.iter().collect();
         topics.sort_by(|(id, topic), (other_id, other)| {
-            // Compares the fractions a/b and c/d as ad and cb. Kafka compares ids as two signed numbers.
+            // Compares the fractions a/b and c/d as ad and cb. Kafka compares ids as two signed
+            // numbers.
             let (per, other_per) = (
                 topic.owners.len() * other.readers.len(),
                 other.owners.len() * topic.readers.len(),
@@ -117,7 +119,8 @@ impl Balance {
         }
     }
 
-    /// Moves partitions of a topic from the members with the most partitions to those with the fewest. Returns whether one was moved.
+    /// Moves partitions of a topic from the members with the most partitions to those with the
+    /// fewest. Returns whether one was moved.
     fn even_out_topic(&mut self, id: &TopicId) -> bool {
         let Some(topic) = self.topics.get_mut(id) else { return false };
         let sizes = topic.readers.iter().map(|member| self.sizes[*member]);
@@ -151,8 +154,9 @@ impl Balance {
     }
 }
 
-/// The members of a topic, sorted by their number of partitions. Those with the fewest receive one partition each per round, and the next
-/// members join them when they have as many. Donors are selected likewise from the other end.
+/// The members of a topic, sorted by their number of partitions. Those with the fewest receive one
+/// partition each per round, and the next members join them when they have as many. Donors are
+/// selected likewise from the other end.
 struct Levels {
     members: Vec<usize>,
     /// `members[..receivers_end]` receive partitions.
@@ -161,7 +165,8 @@ struct Levels {
     receiver_size: isize,
     /// Index of the next receiver.
     next_receiver: usize,
-    /// `members[donors_start..donors_end]` give partitions away. Members behind them have none left to give.
+    /// `members[donors_start..donors_end]` give partitions away. Members behind them have none left
+    /// to give.
     donors_start: usize,
     donors_end: usize,
     /// Number of partitions of each donor before this round.

@@ -1,5 +1,5 @@
-//! The assignors of consumer groups. Both return the same assignment as Kafka's assignors of the same name. Where Kafka's depend on the
-//! order of a hash table, these use the order of ids.
+//! The assignors of consumer groups. Both return the same assignment as Kafka's assignors of the
+//! same name. Where Kafka's depend on the order of a hash table, these use the order of ids.
 
 mod balance;
 mod range;
@@ -20,7 +20,8 @@ use crate::types::TopicId;
 pub enum Assignor {
     /// Balances the number of partitions per member and moves few partitions.
     Uniform,
-    /// Assigns contiguous partitions of each topic. Members get the same partition numbers of topics with as many partitions.
+    /// Assigns contiguous partitions of each topic. Members get the same partition numbers of
+    /// topics with as many partitions.
     Range,
 }
 
@@ -60,7 +61,8 @@ impl Assignor {
         }
     }
 
-    /// Returns the assignor that most members request. With equal votes or none, it is the first of the configured ones.
+    /// Returns the assignor that most members request. With equal votes or none, it is the first of
+    /// the configured ones.
     pub(super) fn preferred<'a>(
         config: &Config,
         requested: &(impl Iterator<Item = &'a Text> + Clone),

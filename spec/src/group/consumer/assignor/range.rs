@@ -7,7 +7,8 @@ use super::super::super::state::MemberId;
 use super::Spec;
 
 pub(super) fn assign(spec: &Spec) -> BTreeMap<MemberId, Partitions> {
-    // Static members are sorted by `group.instance.id` and come first, so a new member id after a restart changes nothing.
+    // Static members are sorted by `group.instance.id` and come first, so a new member id after a
+    // restart changes nothing.
     let mut members: Vec<_> = spec.members.iter().collect();
     members.sort_by_key(|(id, member)| match &member.instance {
         Some(instance) => (0, instance),

@@ -1,4 +1,5 @@
-//! Compares assignments of random groups and topic hashes with Kafka's in `tests/kafka/golden/assignments.txt`.
+//! Compares assignments of random groups and topic hashes with Kafka's in
+//! `tests/kafka/golden/assignments.txt`.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -1,5 +1,5 @@
-//! `uniform` for members with the same subscription. The numbers of partitions differ by at most one, and members retain as many of their
-//! partitions as that allows.
+//! `uniform` for members with the same subscription. The numbers of partitions differ by at most
+//! one, and members retain as many of their partitions as that allows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,7 +35,8 @@ pub(super) fn assign(spec: &Spec) -> BTreeMap<MemberId, Partitions> {
                 kept.insert(*topic, partitions);
             }
         }
-        // Members that already have an extra partition retain it, unless all remaining members must take one.
+        // Members that already have an extra partition retain it, unless all remaining members must
+        // take one.
         if capacity > 0 && has_extra && count - index > extra {
             capacity -= 1;
             has_extra = false;

@@ -1,4 +1,5 @@
-//! Compares responses and records for random consumers with those of Kafka's coordinator in `tests/kafka/golden/consumer_groups.txt`.
+//! Compares responses and records for random consumers with those of Kafka's coordinator in
+//! `tests/kafka/golden/consumer_groups.txt`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,5 @@
-//! Compares random groups of both protocols with the results of Kafka's coordinator in `tests/kafka/golden/mixed_groups.txt`.
+//! Compares random groups of both protocols with the results of Kafka's coordinator in
+//! `tests/kafka/golden/mixed_groups.txt`.
 
 use std::collections::BTreeSet;
 

@@ -25,7 +25,8 @@ fn pending_offsets_take_effect_with_the_marker() {
     end_transaction(&mut node.group, 1, false);
     assert_eq!(fetch(&node, true), Ok(Some(5)));
 
-    // A later commit without a transaction takes precedence. The offset remains pending, but never takes effect.
+    // A later commit without a transaction takes precedence. The offset remains pending, but never
+    // takes effect.
     pending(&mut node, 1, 0, 7);
     node.commits(0, 8);
     assert_eq!((fetch(&node, true), fetch(&node, false)), (Err(Unstable), Ok(Some(8))));

@@ -15,7 +15,8 @@ use crate::types::{Epoch, NodeId, Offset};
 /// An action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LiveAction {
-    /// A node handles a request, and the response arrives: sender, receiver and name of the request.
+    /// A node handles a request, and the response arrives: sender, receiver and name of the
+    /// request.
     Rpc(NodeId, NodeId, &'static str),
     /// A node has flushed its log.
     Flush(NodeId),
@@ -51,8 +52,8 @@ struct Output {
 }
 
 impl LiveWorld {
-    /// The initial world, with nodes that have never run. If the log contains the voters, the world begins after epoch 1, with its
-    /// voters record committed.
+    /// The initial world, with nodes that have never run. If the log contains the voters, the world
+    /// begins after epoch 1, with its voters record committed.
     pub(super) fn initial(bounds: LiveBounds) -> Self {
         let LiveBounds { nodes, faults, values, voters } = bounds;
         let all = NodeSet::of_indices(0..usize::from(nodes));
@@ -123,7 +124,8 @@ impl LiveWorld {
         self.indices().flat_map(of).filter(|(from, to, _)| self.linked(*from, *to)).collect()
     }
 
-    /// Adds the timers that fire in this round. Returns the nodes whose timers are waiting, a bit for each.
+    /// Adds the timers that fire in this round. Returns the nodes whose timers are waiting, a bit
+    /// for each.
     fn timers(&self, found: &mut Vec<(LiveAction, Self)>) -> u8 {
         let waits = |node: &usize| {
             let timer = self.members[*node].timer();
@@ -247,8 +249,8 @@ impl LiveWorld {
         }
     }
 
-    /// Whether periodic messages between the nodes reset the timer of `node` again and again. Only called when no other step changes the
-    /// state.
+    /// Whether periodic messages between the nodes reset the timer of `node` again and again. Only
+    /// called when no other step changes the state.
     fn is_reset_periodically(&self, node: usize, timer: Timer) -> bool {
         let mut world = self.clone();
         let fetches = |world: &mut Self, from: usize, to: usize| {
@@ -299,8 +301,8 @@ impl LiveWorld {
                     if committed.iter().any(|entry| entry.value) {
                         self.status = ValueStatus::Decided;
                     }
-                    // Each committed change brings the voters closer to the desired ones. A node that lags behind may know only an
-                    // earlier change.
+                    // Each committed change brings the voters closer to the desired ones. A node
+                    // that lags behind may know only an earlier change.
                     let record = committed.iter().rev().find(|entry| entry.voters != NodeSet::NONE);
                     if let Some(Entry { voters, .. }) = record
                         && voters.distance(self.desired) < self.committed.distance(self.desired)
@@ -316,7 +318,8 @@ impl LiveWorld {
         output
     }
 
-    /// `from` sends a request to `to`. Returns the result of the step in which `from` handles the response.
+    /// `from` sends a request to `to`. Returns the result of the step in which `from` handles the
+    /// response.
     fn rpc(&mut self, from: usize, to: usize, request: &Request, arrives: bool) -> Output {
         // A fetch that waits for new records is eventually answered.
         let request = match request {

@@ -17,7 +17,8 @@ pub struct LiveBounds {
     pub faults: u8,
     /// The number of values that clients propose.
     pub values: u8,
-    /// The initial and the desired voters, if the log contains them. `None`: all nodes vote, and this never changes.
+    /// The initial and the desired voters, if the log contains them. `None`: all nodes vote, and
+    /// this never changes.
     pub voters: Option<LiveVoters>,
 }
 
@@ -62,7 +63,8 @@ impl LiveModel {
         Self { mutants, ..self }
     }
 
-    /// Describes a path with known actions: the initial world, and each action with the resulting world.
+    /// Describes a path with known actions: the initial world, and each action with the resulting
+    /// world.
     pub fn describe(&self, path: &[(Option<LiveAction>, LiveWorld)]) -> Path {
         display::path(path)
     }

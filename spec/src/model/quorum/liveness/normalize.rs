@@ -5,8 +5,8 @@ use crate::model::quorum::state::clear_unused;
 use crate::quorum::Role;
 use crate::types::{Epoch, Offset};
 
-/// Maximum distance between epochs. Larger distances are equivalent, because a node advances to the highest epoch through messages from
-/// others.
+/// Maximum distance between epochs. Larger distances are equivalent, because a node advances to the
+/// highest epoch through messages from others.
 const MAX_EPOCH_DISTANCE: i32 = 4;
 
 impl LiveWorld {
@@ -33,9 +33,9 @@ impl LiveWorld {
         }
     }
 
-    /// Removes offsets that are equivalent to the next one: all logs that extend that far have the same flushed entries at both, and no
-    /// offset in a node's state lies between them. A node with a shorter log may become the leader later; then both entries are
-    /// truncated.
+    /// Removes offsets that are equivalent to the next one: all logs that extend that far have the
+    /// same flushed entries at both, and no offset in a node's state lies between them. A node with
+    /// a shorter log may become the leader later; then both entries are truncated.
     fn remove_equivalent_offsets(&mut self) {
         let longest = self.members.iter().map(|member| member.log.len()).max().unwrap_or(0);
         let mut kept = Vec::with_capacity(longest);
@@ -91,8 +91,8 @@ impl LiveWorld {
         }
     }
 
-    /// Renumbers epochs. Of those up to the lowest current epoch of any node only the order matters; of the others also the distance, up
-    /// to a limit.
+    /// Renumbers epochs. Of those up to the lowest current epoch of any node only the order
+    /// matters; of the others also the distance, up to a limit.
     fn renumber_epochs(&mut self) {
         let lowest = self.members.iter().map(|member| member.state.election.epoch.0).min();
         let lowest = lowest.unwrap_or(0);

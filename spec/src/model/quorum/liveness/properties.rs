@@ -7,18 +7,21 @@ use crate::quorum::{Contact, Role};
 
 liveness_properties! {
     for LiveModel;
-    /// While any majority is connected, there is infinitely often a leader that a majority follows over links that are up.
+    /// While any majority is connected, there is infinitely often a leader that a majority follows
+    /// over links that are up.
     EventuallyLeader: AlwaysEventually(|_, world| is_led(world)),
     /// Eventually there is such a leader forever, or no majority is connected.
     LeaderStays: EventuallyAlways(|_, world| is_led(world)),
     /// A leader that is disconnected from every majority resigns.
     NoZombieLeader: LeadsTo(|_, world| has_zombie(world), |_, world| !has_zombie(world)),
-    /// A proposed value is eventually committed or lost, if a leader with a majority of followers has it or is linked to a node that has
-    /// it.
+    /// A proposed value is eventually committed or lost, if a leader with a majority of followers
+    /// has it or is linked to a node that has it.
     ValueDecided: LeadsTo(|_, world| can_decide(world), |_, world| !can_decide(world)),
-    /// A node that is linked to a leader with a majority of followers eventually follows it, and has flushed the leader's whole log.
+    /// A node that is linked to a leader with a majority of followers eventually follows it, and
+    /// has flushed the leader's whole log.
     FollowersConverge: AlwaysEventually(|_, world| have_converged(world)),
-    /// Eventually the voters are the desired ones, if a leader with a majority of followers is linked to the nodes to add.
+    /// Eventually the voters are the desired ones, if a leader with a majority of followers is
+    /// linked to the nodes to add.
     VotersChange: LeadsTo(|_, world| can_change(world), |_, world| !can_change(world)),
 }
 
@@ -77,7 +80,8 @@ impl LiveWorld {
         self.voters_of(node).has_majority_in(NodeSet::of_indices(linked.chain([node])))
     }
 
-    /// Whether some fully connected nodes include a majority of the committed voters, and of each set of voters that may follow them.
+    /// Whether some fully connected nodes include a majority of the committed voters, and of each
+    /// set of voters that may follow them.
     fn is_majority_connected(&self) -> bool {
         let records = self.members.iter().flat_map(|member| &member.log).map(|entry| entry.voters);
         let distance = self.committed.distance(self.desired);

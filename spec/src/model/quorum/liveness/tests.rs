@@ -64,7 +64,8 @@ fn final_worlds_have_the_desired_voters() {
     }
 }
 
-/// The equivalent world after further epochs, and with another entry at the start of the logs, if this entry is one that is removed.
+/// The equivalent world after further epochs, and with another entry at the start of the logs, if
+/// this entry is one that is removed.
 fn earlier(world: &LiveWorld) -> Option<LiveWorld> {
     let mut world = world.clone();
     let first = *world.members.iter().find_map(|member| member.log.first())?;
@@ -74,8 +75,8 @@ fn earlier(world: &LiveWorld) -> Option<LiveWorld> {
             return None;
         }
         state.election.epoch = Epoch(state.election.epoch.0 + 3);
-        // A node without the entry may become the leader. The other nodes then truncate one entry or two: this makes no difference, but
-        // the worlds are not equal.
+        // A node without the entry may become the leader. The other nodes then truncate one entry
+        // or two: this makes no difference, but the worlds are not equal.
         let Entry { epoch, value, voters } = *member.log.first()?;
         if member.log[0] != first || value || state.log.flushed == Offset::ZERO {
             return None;
@@ -109,7 +110,8 @@ fn normalization_preserves_successors() {
         let mut normalized = other.clone();
         normalized.normalize();
         assert_eq!(normalized, world);
-        // Whether timers fire depends on whether other steps change the state, which is determined on canonical worlds.
+        // Whether timers fire depends on whether other steps change the state, which is determined
+        // on canonical worlds.
         let next = |world: &LiveWorld| {
             let mut next = world.successors();
             next.retain(|(action, next)| {
@@ -161,7 +163,8 @@ fn a_timer_that_is_reset_periodically_does_not_fire() {
         count += 1;
         let leads = world.members.iter().filter(|member| member.state.is_leader()).count();
         assert_eq!(leads, 1, "{world:?}");
-        // After the links are down, the leader waits for its check-quorum timer, and the followers for their fetch timers.
+        // After the links are down, the leader waits for its check-quorum timer, and the followers
+        // for their fetch timers.
         let leader = world.members.iter().position(|member| member.state.is_leader()).unwrap();
         let mut cut = LiveWorld { fired: 0, ..world.clone() };
         for other in (0..3).filter(|other| *other != leader) {

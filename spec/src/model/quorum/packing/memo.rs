@@ -1,8 +1,9 @@
 //! A cache of steps, by the nodes that they involve.
 //!
-//! With static voters and whole RPCs, an action involves one or two nodes and the committed entries. A search meets few different nodes,
-//! and few pairs of them, in a large number of worlds. Each step is computed once, by the same functions as without the cache, and
-//! looked up from then on. Steps do not depend on names: the nodes involved are renamed to be the first of the world.
+//! With static voters and whole RPCs, an action involves one or two nodes and the committed
+//! entries. A search meets few different nodes, and few pairs of them, in a large number of worlds.
+//! Each step is computed once, by the same functions as without the cache, and looked up from then
+//! on. Steps do not depend on names: the nodes involved are renamed to be the first of the world.
 //!
 //! The cache makes no decisions; `tests` compare its results with those of stepping every world.
 
@@ -176,7 +177,8 @@ impl Memo {
         let Scratch { mut needed, mut found, mut bytes } = std::mem::take(&mut self.scratch);
         needed.clear();
         self.list_steps(&parts, &mut needed);
-        // All lookups are done before any result is used, so that the processor can overlap their cache misses.
+        // All lookups are done before any result is used, so that the processor can overlap their
+        // cache misses.
         found.clear();
         for it in &mut needed {
             it.known = self.steps.get(&it.key).copied();
@@ -195,7 +197,8 @@ impl Memo {
         self.scratch = Scratch { needed, found, bytes };
     }
 
-    /// Lists all steps: for each node those without another node, and those with each node that it can send requests to.
+    /// Lists all steps: for each node those without another node, and those with each node that it
+    /// can send requests to.
     fn list_steps(&mut self, parts: &Parts, needed: &mut Vec<NeededStep>) {
         let value = self.proposable(parts);
         let crashes = if parts.crashes == UNLIMITED { 2 } else { parts.crashes.min(2) as u8 };
@@ -237,7 +240,8 @@ impl Memo {
         }
     }
 
-    /// Computes a step of a node, alone or with another one, unless it is cached by now. Returns the range of the results in `outcomes`.
+    /// Computes a step of a node, alone or with another one, unless it is cached by now. Returns
+    /// the range of the results in `outcomes`.
     fn step(&mut self, model: &QuorumModel, parts: &Parts, frame: &Frame, key: &Key) -> (u32, u32) {
         if let Some(known) = self.steps.get(key) {
             return *known;

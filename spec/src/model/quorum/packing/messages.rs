@@ -49,7 +49,8 @@ fn snapshot(bits: &mut Bits<2>) -> SnapshotId {
     SnapshotId { end: Offset(bits.get(NUMBER) as i64), epoch: Epoch(bits.get(NUMBER) as i32) }
 }
 
-/// The directories of the sender and of the receiver, as far as the request contains them; 0 for none.
+/// The directories of the sender and of the receiver, as far as the request contains them; 0 for
+/// none.
 fn generations(request: &Request) -> (u8, u8) {
     match request {
         Request::Vote(Vote { candidate, voter, .. }) => {
@@ -90,7 +91,8 @@ impl Message {
                 to.put(1, KIND);
                 to.put(epoch.0 as u64, NUMBER);
             }
-            // The successors in the request affect only timing, and the model's nodes do not store them.
+            // The successors in the request affect only timing, and the model's nodes do not store
+            // them.
             Request::EndQuorumEpoch(EndQuorumEpoch { epoch, .. }) => {
                 to.put(3, KIND);
                 to.put(epoch.0 as u64, NUMBER);

@@ -1,7 +1,8 @@
-//! The compact form in which a search stores worlds, and the cache of steps on this form. Nothing here affects the behaviour of the
-//! model.
+//! The compact form in which a search stores worlds, and the cache of steps on this form. Nothing
+//! here affects the behaviour of the model.
 //!
-//! This file and [`messages`] define the encoding, which checkpoints contain. [`memo`] caches steps between [`pieces`] of it.
+//! This file and [`messages`] define the encoding, which checkpoints contain. [`memo`] caches steps
+//! between [`pieces`] of it.
 
 mod bits;
 mod memo;
@@ -29,13 +30,15 @@ use crate::types::{Epoch, NodeId, Offset, SnapshotId};
 
 const WORDS: usize = 10;
 
-/// A canonical world. Two packed worlds are equal exactly if renaming nodes and values turns one into the other.
+/// A canonical world. Two packed worlds are equal exactly if renaming nodes and values turns one
+/// into the other.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Packed {
     bits: [u64; WORDS],
     /// The messages in flight, in ascending order.
     messages: Box<[u128]>,
-    /// The properties that the step into this world violated. A world with violations is not explored further.
+    /// The properties that the step into this world violated. A world with violations is not
+    /// explored further.
     pub violations: Violations,
 }
 
@@ -70,8 +73,8 @@ impl Bounds {
         let n = u32::from(nodes);
         let snapshot_bits = if snapshots == Snapshots::None { 0 } else { 4 * OFFSET + 2 };
         let node = ROLE + EPOCH + 2 * ID + 3 * OFFSET + OFFSET * (n - 1) + 1 + snapshot_bits;
-        // With dynamic voters, a node has two directory numbers (its own and that of the candidate it voted for), and logs contain
-        // records that name voters.
+        // With dynamic voters, a node has two directory numbers (its own and that of the candidate
+        // it voted for), and logs contain records that name voters.
         let records = voters.map_or(0, |(_, Changes { adds, removes, recovers, .. })| {
             u32::from(adds) + u32::from(removes) + u32::from(recovers) + 1
         });
@@ -120,7 +123,8 @@ impl Bounds {
     }
 }
 
-/// New names: `nodes[old]` is the position of a node, `values[old]` the name of a value once it has one.
+/// New names: `nodes[old]` is the position of a node, `values[old]` the name of a value once it has
+/// one.
 #[derive(Clone)]
 struct Renaming<'a> {
     nodes: &'a [u8],
@@ -178,8 +182,8 @@ impl Renaming<'_> {
 }
 
 impl Packed {
-    /// Appends the encoded world to `to`: the number of bytes of state bits, these bits without trailing zeros, and the violations and
-    /// messages if there are any.
+    /// Appends the encoded world to `to`: the number of bytes of state bits, these bits without
+    /// trailing zeros, and the violations and messages if there are any.
     pub(super) fn encode(&self, to: &mut Vec<u8>) {
         encode_bits(&self.bits, self.violations, to);
         if self.violations == 0 && !self.messages.is_empty() {
@@ -285,7 +289,8 @@ pub(super) fn pack_unrenamed(world: &World, violations: Violations) -> Packed {
     pack_as(world, &IDENTITY[..world.nodes.len()], SAME_VALUES, violations)
 }
 
-/// Packs a world with its nodes in this order. Values without a name are named in order of appearance.
+/// Packs a world with its nodes in this order. Values without a name are named in order of
+/// appearance.
 fn pack_as(world: &World, order: &[u8], values: [Value; 16], violations: Violations) -> Packed {
     let mut places = [0; 8];
     for (place, node) in order.iter().enumerate() {
@@ -358,12 +363,14 @@ fn put_node<const N: usize>(
     }
 }
 
-/// The number of entries that are omitted because a snapshot contains them. All of them are committed, unless a mutant is active.
+/// The number of entries that are omitted because a snapshot contains them. All of them are
+/// committed, unless a mutant is active.
 fn entries_in_snapshot(start: SnapshotId, committed: &[Entry<Value>]) -> usize {
     committed.len().min(start.end.0 as usize)
 }
 
-/// Snapshots are encoded without their epoch, which is that of the last committed entry that they contain.
+/// Snapshots are encoded without their epoch, which is that of the last committed entry that they
+/// contain.
 fn put_snapshots<const N: usize>(to: &mut Bits<N>, state: &State, known: Offset) {
     let LogSummary { start, latest, .. } = state.log;
     let download = match state.role {
@@ -404,8 +411,8 @@ fn read_snapshots<const N: usize>(
     (start, latest, known, download)
 }
 
-/// The messages in ascending order. Values that are no longer in any log are named in every possible way, and the smallest result is
-/// used.
+/// The messages in ascending order. Values that are no longer in any log are named in every
+/// possible way, and the smallest result is used.
 fn pack_messages(world: &World, names: &Renaming<'_>) -> Vec<u128> {
     let sent = world.messages.iter().flat_map(|message| message.values());
     let mut unnamed: Vec<u8> = sent.map(|value| value as u8).collect();

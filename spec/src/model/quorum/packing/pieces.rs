@@ -1,6 +1,7 @@
 //! Worlds split into pieces: each node, and the committed entries.
 //!
-//! A search meets few different pieces in a large number of worlds. Each has a number, and its renamed forms are cached.
+//! A search meets few different pieces in a large number of worlds. Each has a number, and its
+//! renamed forms are cached.
 
 use hashbrown::HashMap;
 
@@ -296,7 +297,8 @@ impl Names {
         self.map >> (4 * value) & 15
     }
 
-    /// The new name of each value, four bits each; [`SAME_NAMES`] if all named values keep their names.
+    /// The new name of each value, four bits each; [`SAME_NAMES`] if all named values keep their
+    /// names.
     pub(super) fn map(&self) -> u32 {
         let given = (self.map | self.map >> 1 | self.map >> 2) & 0x1111_1111;
         if (self.map ^ SAME_NAMES) & (given * 15) == 0 { SAME_NAMES } else { self.map }

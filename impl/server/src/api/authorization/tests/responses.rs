@@ -3,7 +3,8 @@
 use bytes::{Buf, Bytes};
 use kraftig_wire_generator::schema::{Field, Message, Type};
 
-/// Returns the number of errors in a response. If a struct in it has neither an error nor structs with errors, returns its name.
+/// Returns the number of errors in a response. If a struct in it has neither an error nor structs
+/// with errors, returns its name.
 pub(super) fn errors(message: &Message, version: i16, response: &Bytes) -> Result<usize, String> {
     let is_flexible = version >= message.flexible_since();
     let mut decoder = Decoder { message, version, is_flexible, rest: response.clone() };

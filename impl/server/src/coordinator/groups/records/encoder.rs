@@ -9,7 +9,8 @@ use kraftig_wire::{EncodeError, Message as _, Str};
 /// The kind of `OffsetCommitKey`.
 const OFFSET: i16 = 1;
 
-/// Adds records to batches. Most are offsets of one group and topic, so the encoded names are reused.
+/// Adds records to batches. Most are offsets of one group and topic, so the encoded names are
+/// reused.
 pub(in super::super) struct Encoder {
     offset: OffsetCommitKey,
     key: BytesMut,

@@ -41,7 +41,8 @@ const CLASSIC_VERSION: i16 = 3;
 /// The only version with the expiry time of an offset.
 const EXPIRING_OFFSET_VERSION: i16 = 1;
 const OFFSET_VERSION: i16 = 4;
-/// Returns the type of an unsupported group that a record belongs to: one of a member, an assignment or a topology.
+/// Returns the type of an unsupported group that a record belongs to: one of a member, an
+/// assignment or a topology.
 fn of_other_group(kind: i16) -> Option<Taken> {
     match kind {
         10 | 12..=15 => Some(Taken::Share),
@@ -58,16 +59,19 @@ fn target_epoch_of(taken: Taken) -> i16 {
     }
 }
 
-/// Returns the same key for a record of another kind. Each key begins with its kind, and these continue with the group id only.
+/// Returns the same key for a record of another kind. Each key begins with its kind, and these
+/// continue with the group id only.
 fn of_kind(key: &Bytes, kind: i16) -> Bytes {
     [&kind.to_be_bytes()[..], &key[size_of::<i16>()..]].concat().into()
 }
 
-/// Returns the key and the value of a record of `group`. A record without a value deletes the previous one.
+/// Returns the key and the value of a record of `group`. A record without a value deletes the
+/// previous one.
 ///
 /// # Panics
 ///
-/// If a text is longer than 32,767 bytes. Texts from requests are shorter, and generated ids must be as well.
+/// If a text is longer than 32,767 bytes. Texts from requests are shorter, and generated ids must
+/// be as well.
 pub(super) fn encode(group: &str, record: &Record) -> (Bytes, Option<Bytes>) {
     let key = match record {
         Record::OfOther(_, key, _) => key.clone(),

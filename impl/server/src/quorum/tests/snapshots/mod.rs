@@ -1,4 +1,5 @@
-//! A leader and an observer that take and delete snapshots. The tests simulate a power failure at every change of either disk.
+//! A leader and an observer that take and delete snapshots. The tests simulate a power failure at
+//! every change of either disk.
 
 mod damaged;
 
@@ -293,7 +294,8 @@ fn restart_nodes(leader: &Path, observer: &Path, reached: &Reached) -> Result<()
     Ok(())
 }
 
-/// Simulates a power failure at every change of one of the disks. Returns the number of changes, or the data that was lost.
+/// Simulates a power failure at every change of one of the disks. Returns the number of changes, or
+/// the data that was lost.
 fn everywhere(name: &str, of: NodeId, fault: Option<Fault>) -> Result<u64, String> {
     let root = Path::new("/simulated").join(name);
     for changes in 0.. {
