@@ -23,7 +23,6 @@ from tests.harness.topic_creations import admin, create
 from tests.harness.waiting import LIMIT_S, until
 from tests.quorum.tools import dump
 
-pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 SMALL: dict = {
     "metadata_log_max_record_bytes_between_snapshots": 5000,
     "metadata_max_retention_bytes": 20000,
@@ -100,6 +99,14 @@ def without_the_log(node, kind, expected):
     eq(min(node.batches()), latest[0], "the first offset of the log")
 
 
+def test_a_single_voter_starts_from_its_snapshot_alone(tmp_path):
+    node = Member("kraftig", tmp_path, **SMALL)
+    node.format()
+    without_the_log(node, "kraftig", fill(node))
+
+
+@pytest.mark.slow
+@pytest.mark.kafka
 def test_one_node(server, tmp_path, step):
     node = Member(server, tmp_path, **SMALL)
     node.format()
@@ -237,6 +244,8 @@ class Quorum(Cluster):
         eq(self.logged_errors(f"{HARMLESS}|only supported for testing"), [], "errors")
 
 
+@pytest.mark.slow
+@pytest.mark.kafka
 def test_three_voters(tmp_path, step):
     """The quorums run in parallel, as they mostly wait for Kafka's interval of 60 s. Only the main thread can report steps, so it does that afterwards."""
     quorums, outcomes = [Quorum(tmp_path, name) for name in ("kkk", "kka", "aak")], []

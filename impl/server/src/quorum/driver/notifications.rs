@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kraftig_log::snapshot::SnapshotFile;
-use kraftig_spec::quorum::LogSummary;
+use kraftig_spec::quorum::{Effect, LogSummary};
 use kraftig_spec::types::{Offset, SnapshotId};
 
 use super::super::replicas::{QuorumDescription, ReplicaDescription};
@@ -50,7 +50,9 @@ impl<E: Environment> Driver<E> {
     /// log.
     pub(crate) fn batches(&mut self, from: Offset) -> Result<Vec<CommittedBatch>, QuorumError> {
         let end = self.state.log().end;
-        if from >= end {
+        // A stored log that does not reach the snapshot is replaced only by `begin`.
+        let is_obsolete = self.first.iter().any(|it| matches!(it, Effect::ReplaceLog { .. }));
+        if is_obsolete || from >= end {
             return Ok(Vec::new());
         }
         self.storage.committed(from, end, COMMITTED_BYTES)
