@@ -11,6 +11,8 @@ from tests.harness.steps import as_subtests
 
 pytest.register_assert_rewrite("tests.security.checks", "tests.security.secure_node")
 
+FAILED_STEPS = pytest.StashKey[list[str]]()
+
 
 def pytest_addoption(parser):
     parser.addoption("--server", choices=["kraftig", "kafka"], default="kraftig", help="the node under test; kafka shows whether a test itself is right")
@@ -33,6 +35,14 @@ def pytest_generate_tests(metafunc):
         metafunc.parametrize("seed", range(int(first), int(last or first) + 1) if first else marker.args, ids="seed {}".format)
 
 
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item):
+    """Fails a test whose steps have failed. pytest does so too, but only after it has decided to remove the test's directory."""
+    yield
+    if failed := item.stash.get(FAILED_STEPS, []):
+        pytest.fail(f"failed steps: {'; '.join(failed)}", pytrace=False)
+
+
 @pytest.fixture(scope="module", autouse=True)
 def cleanup_after_module():
     with cleanup.scope():
@@ -47,8 +57,8 @@ def cleanup_after_test(tmp_path):
 
 
 @pytest.fixture
-def step(subtests):
-    return as_subtests(subtests)
+def step(request, subtests):
+    return as_subtests(subtests, request.node.stash.setdefault(FAILED_STEPS, []))
 
 
 @pytest.fixture(scope="session")

@@ -9,10 +9,16 @@ import pytest
 Step = Callable[..., Any]
 
 
-def as_subtests(subtests: pytest.Subtests) -> Step:
+def as_subtests(subtests: pytest.Subtests, failed: list[str]) -> Step:
+    """Returns steps that add their names to `failed` if they fail."""
+
     def step(name: str, function: Callable[..., Any], *args: object) -> Any:
         with subtests.test(name):
-            result = function(*args)
+            try:
+                result = function(*args)
+            except (Exception, pytest.fail.Exception):
+                failed.append(name)
+                raise
             return True if result is None else result
         return None
 

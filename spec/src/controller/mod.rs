@@ -1,9 +1,10 @@
 //! Decisions of the active controller, and the state that the metadata log describes (KIP-631).
 //!
-//! [`step`] decides on an [`Event`]: a request or a timer. It returns the records to append, and the [`Response`] to send once they
-//! are committed. A decision depends on the [`Metadata`], the [`Sessions`] of the brokers and the
-//! [`Settings`]. [`Metadata`] replays records into an [`Image`]. The active controller replays the
-//! records of a decision before the next one. All other readers see committed records only.
+//! [`step`] decides on an [`Event`]: a request or a timer. It returns the records to append, and
+//! the [`Response`] to send once they are committed. A decision depends on the [`Metadata`], the
+//! [`Sessions`] of the brokers and the [`Settings`]. [`Metadata`] replays records into an
+//! [`Image`]. The active controller replays the records of a decision before the next one. All
+//! other readers see committed records only.
 //!
 //! Each decision is also a function of its own, for example [`create_topics`]. None uses a clock,
 //! randomness or serialized records: times are milliseconds of a monotonic clock, and new ids are
