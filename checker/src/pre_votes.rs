@@ -49,7 +49,7 @@ impl PreVotes {
             && !has_enough(before, from)
             && has_enough(step, from)
         {
-            step.action = step.action.replace(RESPONSE_LOST, ", answer on its suffix");
+            step.action = step.action.replace(RESPONSE_LOST, ", answer on its way");
             self.granted.insert(from, to);
         } else if step.action.contains(ARRIVES)
             && has_enough(before, to)
@@ -96,7 +96,7 @@ mod tests {
         let wanted = [
             "start",
             "1 times out",
-            "PreVote 1 -> 2, answer on its suffix",
+            "PreVote 1 -> 2, answer on its way",
             "PreVote 1 -> 2: its answer arrives",
         ];
         assert_eq!(actions, wanted);

@@ -35,12 +35,8 @@ pub(super) struct Change<'a> {
 }
 
 /// Returns all successors of a state, each checked with all queries.
-pub(super) fn successors(
-    model: &Authorizer,
-    state: &State,
-    enabled: Violations,
-) -> Vec<Transition> {
-    let (before, rules) = (index_of(&model.acls_of(*state)), Rules::default());
+pub(super) fn successors(model: &Authorizer, state: State, enabled: Violations) -> Vec<Transition> {
+    let (before, rules) = (index_of(&model.acls_of(state)), Rules::default());
     let allowed: Vec<_> = queries().map(|it| it.decide(&before, &rules).is_allowed).collect();
     let has_place = state.numbers().count() < model.bounds.acls.into();
     let is_known = |number: &u8| state.numbers().any(|known| known == *number);

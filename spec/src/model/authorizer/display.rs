@@ -15,8 +15,8 @@ pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
 }
 
 /// The fields of each lane.
-pub(super) fn state_fields(model: &Authorizer, state: &State) -> Vec<Fields> {
-    let texts = model.acls_of(*state).into_iter().map(|acl| text(&acl));
+pub(super) fn state_fields(model: &Authorizer, state: State) -> Vec<Fields> {
+    let texts = model.acls_of(state).into_iter().map(|acl| text(&acl));
     let texts = texts.chain(std::iter::repeat(String::new()));
     texts.take(model.bounds.acls.into()).map(|text| vec![("", text)]).collect()
 }

@@ -54,7 +54,7 @@ impl System for Authorizer {
     }
 
     fn successors(&self, state: &State, enabled: u64) -> Vec<Transition> {
-        successors(self, state, enabled as Violations)
+        successors(self, *state, enabled as Violations)
     }
 
     fn violations(state: &State) -> u64 {
@@ -79,6 +79,6 @@ impl System for Authorizer {
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {
-        display::state_fields(self, state)
+        display::state_fields(self, *state)
     }
 }

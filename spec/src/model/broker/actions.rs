@@ -235,7 +235,7 @@ impl<'a> Successors<'a> {
         if !tracks_ends && !state.faults_stopped {
             self.restarts(at);
         }
-        let Some(stage) = machine.stage else {
+        let Some(current) = machine.stage else {
             if !state.faults_stopped && tracks_ends {
                 self.change(Action::Start(at), at, |machine| {
                     (machine.stage, machine.run) = (Some(Stage::Registering), NEW_RUN);
@@ -243,13 +243,13 @@ impl<'a> Successors<'a> {
             }
             return;
         };
-        for request in self.requests(at, machine, stage) {
+        for request in self.requests(at, machine, current) {
             let what = Request::of(request);
             for input in inputs(&state, request, self.bounds) {
                 let on_response = |state: &mut State, answer| {
                     // The short form derives the stage from the registration.
                     if tracks_ends {
-                        receive(state.machine_mut(at), stage, answer);
+                        receive(state.machine_mut(at), current, answer);
                     }
                 };
                 self.decided(

@@ -37,8 +37,8 @@ fn serves(bounds: Bounds, state: &State, at: u8) -> bool {
     match (machine.stage, machine.epoch) {
         (None | Some(Stage::Leaving | Stage::Stopping), _) | (_, Epoch::Former) => true,
         (Some(Stage::Registering), _) => state.runs(id).is_some_and(|other| other != at),
-        (Some(stage), _) => {
-            stage == Stage::Serving && state.registered(id).is_some_and(Registered::is_online)
+        (Some(current), _) => {
+            current == Stage::Serving && state.registered(id).is_some_and(Registered::is_online)
         }
     }
 }

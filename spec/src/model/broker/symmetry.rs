@@ -62,9 +62,9 @@ pub(in crate::model) fn signature(state: &State, id: u8) -> u64 {
         let bits = [is_fenced, stops, was_stopped].map(u64::from);
         signature.add(1 | bits[0] << 1 | bits[1] << 2 | bits[2] << 3 | session << 4);
     }
-    let Machine { stage, epoch, found, lacks, .. } = *state.machine(id);
-    let stage = stage.map_or(0, |stage| 1 + stage as u64);
-    signature.add(stage | (epoch as u64) << 3 | (found as u64) << 5 | u64::from(lacks) << 7);
+    let Machine { stage: running, epoch, found, lacks, .. } = *state.machine(id);
+    let running = running.map_or(0, |it| 1 + it as u64);
+    signature.add(running | (epoch as u64) << 3 | (found as u64) << 5 | u64::from(lacks) << 7);
     signature.get()
 }
 
@@ -172,7 +172,7 @@ fn forget_what_ends(state: &mut State, brokers: u8) {
     for at in 0..MACHINES as u8 {
         let id = broker_on(at, brokers);
         let stops = state.registered(id).is_some_and(|broker| broker.stops && !broker.is_fenced);
-        let stage = if stops { Stage::Leaving } else { Stage::Serving };
+        let assumed = if stops { Stage::Leaving } else { Stage::Serving };
         let runs = state.runs(id) == Some(at);
         // A replica gets all records before it joins the ISR, so that missing ones matter only for
         // present candidates.
@@ -181,7 +181,7 @@ fn forget_what_ends(state: &mut State, brokers: u8) {
         machine.lacks &= is_eligible;
         machine.found = Epoch::None;
         machine.epoch = if runs { Epoch::Present } else { Epoch::None };
-        machine.stage = runs.then_some(stage);
+        machine.stage = runs.then_some(assumed);
     }
     for broker in state.known.brokers.iter_mut().flatten().filter(|broker| broker.is_fenced) {
         let Registered { process, .. } = *broker;

@@ -53,8 +53,8 @@ witnesses! {
     // Messages in a set are never lost.
     AnswerLost = "action: answer lost" if bounds.has_rpcs() && !network.duplicates(),
     // With two nodes and no crashes, the resigned leader uses up the second epoch.
-    PartialFetch = "action: fetch that brings a part" if bounds.has_rpcs()
-        && (bounds.values >= 1 || bounds.epochs >= 2 && (bounds.nodes >= 3 || bounds.may_crash())),
+    PartialFetch = "action: fetch that brings a part" if bounds.has_rpcs() &&
+        (bounds.values >= 1 || bounds.epochs >= 2 && (bounds.nodes >= 3 || bounds.may_crash())),
     Unattached = "role: Unattached" if bounds.nodes >= 2,
     Follower = "role: Follower" if bounds.has_rpcs(),
     Prospective = "role: Prospective" if bounds.has_rpcs(),

@@ -505,9 +505,9 @@ fn read_node<const N: usize>(
                 .map(|id| {
                     let end = Offset(from.get(OFFSET) as i64);
                     // With voters from the static configuration, no node loses its disk.
-                    let voter = voters.key(id);
+                    let key = voters.key(id);
                     let own = replica(id.0 as u8 - 1, own);
-                    let directory = if voters.is_fixed() { own } else { voter }.directory;
+                    let directory = if voters.is_fixed() { own } else { key }.directory;
                     (id, Progress { directory, end })
                 })
                 .filter(|(_, known)| known.end > Offset::ZERO)
