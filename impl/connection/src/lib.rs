@@ -11,4 +11,4 @@ pub use config::{ConfigError, HostPort, Properties};
 pub use connection::{BoxFuture, Connection, decode_response, in_common};
 pub use error::ClientError;
 pub use foreign::refused_request;
-pub use options::{ClientOptions, SharedSecurity};
+pub use options::{ClientOptions, NodeConfig, SharedSecurity};

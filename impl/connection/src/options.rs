@@ -30,9 +30,27 @@ pub struct ClientOptions {
 }
 
 impl ClientOptions {
-    /// Returns the options of a configuration, such as a node's, for a listener with this security.
-    pub fn of(config: impl Into<Self>, security: &SharedSecurity) -> Self {
-        Self { security: security.clone(), ..config.into() }
+    /// Returns the options of a node's configuration, for a listener with this security.
+    pub fn of(config: &impl NodeConfig, security: &SharedSecurity) -> Self {
+        Self { security: security.clone(), ..config.client_options() }
+    }
+}
+
+/// The configuration of a node, as far as its connections to other nodes depend on it.
+pub trait NodeConfig {
+    /// Returns the options of these connections, without TLS and SASL.
+    fn client_options(&self) -> ClientOptions;
+}
+
+impl<C: NodeConfig> NodeConfig for Arc<C> {
+    fn client_options(&self) -> ClientOptions {
+        C::client_options(self)
+    }
+}
+
+impl<C: NodeConfig> NodeConfig for &C {
+    fn client_options(&self) -> ClientOptions {
+        C::client_options(self)
     }
 }
 

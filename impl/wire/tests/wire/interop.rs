@@ -42,8 +42,5 @@ fn kafka_agrees() {
     feeder.join().expect("the feeder ends").expect("java reads everything");
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{printed}");
-    assert!(
-        printed.starts_with(&format!("{compared} ")) && printed.lines().count() == 1,
-        "{printed}"
-    );
+    assert_eq!(printed, format!("{compared} compared\n"));
 }

@@ -154,7 +154,7 @@ impl Peer {
                 let listener = &config.listeners.inter_broker_name;
                 endpoint(&broker.end_points, listener).ok_or(ClientError::NoAddress)?.clone()
             };
-            let options = ClientOptions::of(&*config, self.config.security.brokers());
+            let options = ClientOptions::of(&config, self.config.security.brokers());
             Connection::open(&at.host, at.port, &options).await?
         };
         let version = connection.version::<AddPartitionsToTxnRequest>()?;
