@@ -276,11 +276,11 @@ impl<'a> Successors<'a> {
         }
         if tracks_ends {
             self.change(Action::Crash(at), at, crashes);
-            match stage {
+            match current {
                 // Before it serves, a broker leads no partition that it would have to move.
                 Stage::Registering | Stage::Joining => self.change(Action::Stop(at), at, stops),
                 Stage::Leaving | Stage::Stopping => {
-                    self.change(Action::GiveUp(at), at, |it| receive(it, stage, Answer::Silence));
+                    self.change(Action::GiveUp(at), at, |it| receive(it, current, Answer::Silence));
                 }
                 Stage::Serving => {
                     self.change(Action::Stop(at), at, |it| it.stage = Some(Stage::Leaving));
