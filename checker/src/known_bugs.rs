@@ -113,9 +113,9 @@ impl Rows {
         let words = ["kraftig-check"].into_iter().chain(command.split(' '));
         let command = Cli::try_parse_from(words).map_err(|error| error.to_string())?.command;
         let (check, mut expected) = match (command, sentence) {
-            (Command::Live(live), Sentence::Violates { properties }) => {
-                if live.model.name == model.name {
-                    self.live.push(LiveRow { mutant, flags: live.flags, violates: properties });
+            (Command::Live(args), Sentence::Violates { properties }) => {
+                if args.model.name == model.name {
+                    self.live.push(LiveRow { mutant, flags: args.flags, violates: properties });
                 }
                 return Ok(());
             }

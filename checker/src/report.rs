@@ -258,9 +258,9 @@ impl Report {
         }
         line("memory", &memory);
         let _ = writeln!(text, "\nproperties");
-        for PropertyResult { name, status, meaning } in &self.properties {
-            let status = status.replace("violated", "VIOLATED");
-            let line = format!("  {name:<32} {status:<13} {meaning}");
+        for PropertyResult { name, status: result, meaning } in &self.properties {
+            let result = result.replace("violated", "VIOLATED");
+            let line = format!("  {name:<32} {result:<13} {meaning}");
             let _ = writeln!(text, "{}", line.trim_end());
         }
         if !self.witnesses.is_empty() {

@@ -59,8 +59,8 @@ fn instrumented_crates_agree_with_their_originals() {
         assert!(dependencies(copy, true).all(|it| it["optional"] == false), "{name}");
 
         let features = |package: &Value| -> BTreeSet<String> {
-            let names = package["features"].as_object().unwrap().keys();
-            names.filter(|name| *name != "default").cloned().collect()
+            let keys = package["features"].as_object().unwrap().keys();
+            keys.filter(|name| *name != "default").cloned().collect()
         };
         let defaults = copy["features"]["default"].as_array().into_iter().flatten();
         assert_eq!(features(copy), features(original), "{name}");

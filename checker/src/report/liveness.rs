@@ -117,10 +117,10 @@ impl LiveReport {
         line("memory", &format!("{peak} MiB at most, {graph} MiB for the graph"));
         let _ = writeln!(text, "\nliveness properties");
         for property in &self.properties {
-            let (status, pending) =
+            let (result, pending) =
                 (property.status.replace("broken", "BROKEN"), property.pending_text());
             let separator = if pending.is_empty() { "" } else { "; " };
-            let _ = writeln!(text, "  {:<32} {status}{separator}{pending}", property.name);
+            let _ = writeln!(text, "  {:<32} {result}{separator}{pending}", property.name);
         }
         for counterexample in &self.counterexamples {
             let _ = write!(text, "\n{}", counterexample.text());

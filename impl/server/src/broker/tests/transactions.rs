@@ -383,9 +383,9 @@ async fn requests_to_a_remote_coordinator_are_batched() {
         }
         asked
     };
-    let (asked, a, b, c, again) = soon(async {
+    let (asked, a, b, c, again) = soon(Box::pin(async {
         tokio::join!(coordinate, write("a", 1), write("b", 2), write("c", 3), write("a", 1))
-    })
+    }))
     .await;
     assert_eq!((a, b, c, again), (0, 0, 0, 0));
     assert!(asked.len() < 4, "{asked:?}");
