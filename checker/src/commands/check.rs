@@ -235,11 +235,11 @@ fn sample(model: &dyn AnyModel, args: &CheckArgs, seeds: Range<u64>) -> Result<R
         if walked.violations.is_empty() { ("sampled", 3) } else { ("violated", 1) };
     let violations = walked.violations.iter();
     let found = violations.clone().map(|(seed, it)| (it.property, *seed)).collect();
-    let (shard, depth) = ((number, of), args.depth);
+    let (depth, position) = (args.depth, (number, of));
     Ok(Report {
         engine: "swarm",
         verdict: Verdict::new(name, &sentence, status),
-        sample: Some(Sample { seeds, shard, depth, walks: walked.walks, found }),
+        sample: Some(Sample { seeds, shard: position, depth, walks: walked.walks, found }),
         generated: walked.steps,
         depth: walked.longest,
         violated: violations.clone().map(|(_, it)| it.property).collect(),
