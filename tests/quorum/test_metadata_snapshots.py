@@ -89,20 +89,33 @@ def decoded(node):
     assert len(topics) > 20, topics
 
 
-def without_the_log(node, kind, expected):
-    """Deletes everything except for the latest snapshot, so that a start must load it."""
+def delete_the_log(node):
+    """Deletes everything except for the latest snapshot, so that a start must load it. Returns the snapshot's end offset."""
     *old, (latest, _) = node.snapshots().items()
     directory = node.metadata_log.parent
     for file in [*directory.glob("*.log"), *directory.glob("*.index"), *directory.glob("*.timeindex"), *(file for _, file in old)]:
         file.unlink()
+    return latest[0]
+
+
+def without_the_log(node, kind, expected):
+    end = delete_the_log(node)
     starts_with(node, kind, expected)
-    eq(min(node.batches()), latest[0], "the first offset of the log")
+    eq(min(node.batches()), end, "the first offset of the log")
 
 
 def test_a_single_voter_starts_from_its_snapshot_alone(tmp_path):
     node = Member("kraftig", tmp_path, **SMALL)
     node.format()
-    without_the_log(node, "kraftig", fill(node))
+    client = admin(node.start())
+    # The records of this topic exceed the limit between snapshots, and are one batch.
+    client.create_topics([NewTopic("large", 200, 1)])["large"].result(LIMIT_S)
+    until("a snapshot is taken", node.snapshots)
+    node.stop()
+    end = delete_the_log(node)
+    eq(len(admin(node.start()).list_topics(timeout=LIMIT_S).topics["large"].partitions), 200, "partitions")
+    node.stop()
+    eq(min(node.batches()), end, "the first offset of the log")
 
 
 @pytest.mark.slow
