@@ -11,7 +11,8 @@ from tests.harness.programs import KRAFTIG_CHECK
 from tests.harness.waiting import until
 
 STEPS = 3
-QUORUM = "quorum --mutant grants-twice --epochs 1 --values 0"
+# Without crashes a state has few successors. Stateright reconstructs its counterexamples for each successor that it shows.
+QUORUM = "quorum --mutant grants-twice --epochs 1 --values 0 --crashes 0"
 OTHER_MODELS = ["group", "partition", "broker", "cluster", "transaction --epochs 2", "kraft-tla --servers 2"]
 VIOLATION = re.compile(r"ElectionSafety.* An epoch has at most one leader\. Broken by nodes \d and \d, which both lead epoch 1\.", re.DOTALL)
 
