@@ -14,7 +14,8 @@ STEPS = 3
 # Without crashes a state has few successors. Stateright reconstructs its counterexamples for each successor that it shows.
 QUORUM = "quorum --mutant grants-twice --epochs 1 --values 0 --crashes 0"
 OTHER_MODELS = ["group", "partition", "broker", "cluster", "transaction --epochs 2", "kraft-tla --servers 2"]
-VIOLATION = re.compile(r"ElectionSafety.* An epoch has at most one leader\. Broken by nodes \d and \d, which both lead epoch 1\.", re.DOTALL)
+# Stateright's threads find different counterexamples. In some of them, the first leader has resigned.
+VIOLATION = re.compile(r"ElectionSafety.* An epoch has at most one leader\. Broken by nodes? \d[^.]* epoch 1\.", re.DOTALL)
 
 # Parts of Stateright's page. It has no ids, so they are found by their bindings.
 NEXT = 'ul[data-bind="foreach: selectedStep().nextSteps"] a'
