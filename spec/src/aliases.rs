@@ -3,7 +3,12 @@
 /// Hides each item from the documentation, and deprecates it with a note.
 macro_rules! deprecated {
     ($($note:literal $item:item)+) => {
-        $(#[doc(hidden)] #[deprecated(note = $note)] #[allow(deprecated)] $item)+
+        $(
+            #[doc(hidden)]
+            #[deprecated(note = $note)]
+            #[allow(deprecated, reason = "an alias may use other aliases")]
+            $item
+        )+
     };
 }
 
