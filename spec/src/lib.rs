@@ -25,6 +25,7 @@ mod aliases;
 pub mod authorizer;
 pub mod broker;
 pub mod controller;
+pub mod coordinator;
 pub mod group;
 pub mod partition;
 pub mod producer;
