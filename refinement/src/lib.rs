@@ -16,9 +16,23 @@
 //! | `tests/replay/simulation.rs` | so does the quorum with lost messages, crashes and power losses |
 //! | the others in `tests/replay/` | the replay refuses traces with a changed number or a missing line |
 
+#[macro_use]
+mod deviation;
+
+mod checked;
+mod clients;
+mod coordinators;
+mod groups;
+mod lifecycle;
+mod partitions;
+mod transactions;
+
+pub mod brokers;
 pub mod decisions;
 pub mod directory;
 pub mod disk;
-pub mod partitions;
 pub mod replay;
 pub mod simulation;
+
+pub use checked::Checked;
+pub use deviation::Deviation;

@@ -15,7 +15,7 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use kraftig_refinement::replay::{ReplayError, Together, Trace, replay_together};
-use kraftig_refinement::{decisions, partitions};
+use kraftig_refinement::{brokers, decisions};
 use kraftig_server::{Node, ServerOptions};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::create_topics_request::CreatableReplicaAssignment;
@@ -81,7 +81,7 @@ fn a_tampered_trace_is_refused() {
 /// Replays the quorum, the controllers and the partitions, each with the traces of all nodes.
 fn replay(
     traces: &Traces,
-) -> Result<(Together, decisions::Replayed, partitions::Replayed), ReplayError> {
+) -> Result<(Together, decisions::Replayed, brokers::Replayed), ReplayError> {
     let directory = tempfile::tempdir().unwrap();
     let files = |file| {
         let paths = NODES.map(|id| directory.path().join(format!("{id}-{file}")));
@@ -92,7 +92,7 @@ fn replay(
     Ok((
         replay_together(voters.into())?,
         decisions::replay(&files(DECISIONS))?,
-        partitions::replay(&files(PARTITIONS))?,
+        brokers::replay(&files(PARTITIONS))?,
     ))
 }
 

@@ -7,7 +7,7 @@ use kraftig_refinement::directory::{self, Compared, DirectoryError};
 use kraftig_refinement::replay::{
     ReplayError, Replayed, Together, Trace, group, replay, replay_together,
 };
-use kraftig_refinement::{decisions, partitions};
+use kraftig_refinement::{brokers, decisions};
 use serde_json::json;
 
 use super::{Status, print};
@@ -40,7 +40,7 @@ pub(super) fn run(args: &ReplayArgs) -> Status {
         let is_of = |kind: fn(&Path) -> Result<bool, ReplayError>| {
             kind(&file).map_err(|error| error.to_string())
         };
-        let of = match (is_of(partitions::is_trace)?, is_of(decisions::is_trace)?) {
+        let of = match (is_of(brokers::is_trace)?, is_of(decisions::is_trace)?) {
             (true, _) => &mut of_partitions,
             (_, true) => &mut of_controllers,
             _ => &mut of_quorum,
@@ -120,21 +120,21 @@ decisions    {decisions}, {believed} more whose requests are not in the trace, {
 }
 
 fn all_partitions(files: &[PathBuf]) -> Result<Outcome, String> {
-    let replayed = match partitions::replay(files) {
+    let replayed = match brokers::replay(files) {
         Err(error @ (ReplayError::Read(..) | ReplayError::Empty(_))) => {
             return Err(error.to_string());
         }
         Err(error) => return Ok(Err(error.to_string())),
         Ok(replayed) => replayed,
     };
-    let partitions::Replayed { nodes, partitions, committed } = &replayed;
+    let brokers::Replayed { nodes, partitions, committed, .. } = &replayed;
     let mut text = format!(
         "verdict      accepted: every traced step of a replica is the model's, every log that a start found is one that was left, the properties hold over all nodes
 partitions   {partitions}, with {committed} committed records
 "
     );
     for (id, node) in nodes {
-        let partitions::NodeReplayed { starts, events, effects, found, torn, gaps } = node;
+        let brokers::NodeReplayed { starts, events, effects, found, torn, gaps } = node;
         let _ = writeln!(
             text,
             "node {id:<7} {starts} starts, {found} logs found again, {events} events, {effects} effects, {torn} torn lines, {gaps} gaps"

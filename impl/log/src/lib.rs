@@ -29,6 +29,8 @@ pub mod checkpoint;
 pub mod disk;
 pub mod lock;
 pub mod meta_properties;
+#[cfg(feature = "mutants")]
+pub mod mutant;
 pub mod partition_dir;
 pub mod properties;
 pub mod quorum_state;

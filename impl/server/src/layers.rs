@@ -64,7 +64,7 @@ fn modules_use_only_lower_layers() {
     read(&src, 0, &mut |path, depth, source| {
         let file = path.strip_prefix(&src).unwrap().to_str().unwrap();
         let from = file.split(['/', '.']).next().unwrap();
-        if ["lib", "layers"].contains(&from) {
+        if ["lib", "layers", "mutant"].contains(&from) {
             return;
         }
         for to in imported(source, depth) {

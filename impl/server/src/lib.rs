@@ -13,6 +13,8 @@ pub mod documentation;
 mod layers;
 pub mod loggers;
 mod metrics;
+#[cfg(feature = "mutants")]
+pub mod mutant;
 pub mod net;
 mod node;
 pub mod quorum;

@@ -4,10 +4,54 @@ use std::fs::{File, OpenOptions};
 use std::io::{Error, ErrorKind, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use kraftig_log::disk::DiskError;
+use kraftig_spec::partition::trace::TraceRecord;
+use kraftig_spec::trace::{FORMAT, Line};
+use kraftig_spec::types::NodeId;
 use serde::Serialize;
+
+const OF_BROKER: FirstLine = FirstLine {
+    whole: "{\"record\":\"partitions\",\"format\":2,\"whole\":true }\n",
+    not_whole: "{\"record\":\"partitions\",\"format\":2,\"whole\":false}\n",
+    former: Some(&FirstLine {
+        whole: "{\"record\":\"partitions\",\"format\":1,\"whole\":true }\n",
+        not_whole: "{\"record\":\"partitions\",\"format\":1,\"whole\":false}\n",
+        former: None,
+    }),
+};
+
+/// The trace of a broker ([`kraftig_spec::trace`]), if enabled.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct BrokerTrace(Option<Arc<TraceFile>>);
+
+impl BrokerTrace {
+    /// Opens the trace at `path` or creates it, and records the start of the node.
+    pub(crate) fn open(path: &Path, node: NodeId) -> Result<Self, DiskError> {
+        let (file, is_whole) = TraceFile::open(path, OF_BROKER)?;
+        let gap = (!is_whole).then_some(TraceRecord::Gap);
+        let start = gap.into_iter().chain([TraceRecord::Start { node }]).map(Line::Partition);
+        file.write(start.chain([Line::Format(FORMAT)]));
+        Ok(Self(Some(Arc::new(file))))
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Writes a line. Without a trace, `line` is not called.
+    pub(crate) fn write(&self, line: impl FnOnce() -> Line) {
+        self.write_all(|| [line()]);
+    }
+
+    /// Writes lines without others in between. Without a trace, `lines` is not called.
+    pub(crate) fn write_all<L: IntoIterator<Item = Line>>(&self, lines: impl FnOnce() -> L) {
+        if let Some(file) = &self.0 {
+            file.write(lines());
+        }
+    }
+}
 
 /// The first line of a trace, in two variants of the same length.
 #[derive(Clone, Copy, Debug)]

@@ -16,7 +16,7 @@ type FetchPosition = (Epoch, Offset, Option<Epoch>);
 
 /// The state of a partition across all nodes.
 #[derive(Default)]
-pub(super) struct Common {
+pub(crate) struct Common {
     /// All fetches that each replica could have sent.
     fetch_positions: HashMap<NodeId, BTreeSet<FetchPosition>>,
     /// The leaders by epoch.
@@ -24,7 +24,7 @@ pub(super) struct Common {
     /// The leader, leader epoch and ISR at each partition epoch.
     known: BTreeMap<i32, (Option<NodeId>, Epoch, BTreeSet<NodeId>)>,
     /// All records that were ever committed.
-    pub(super) committed: ReplicaLog,
+    pub(crate) committed: ReplicaLog,
 }
 
 /// A leader in its epoch.
@@ -41,7 +41,7 @@ struct Term {
 impl Common {
     /// Returns the message of a step that no node has sent yet. Messages of nodes without a
     /// complete trace are not checked.
-    pub(super) fn missing(
+    pub(crate) fn missing(
         &self,
         node: NodeId,
         replica: &Running,
@@ -100,7 +100,7 @@ impl Common {
     }
 
     /// Checks a replica after a line of its trace, and adds the messages that it may have sent.
-    pub(super) fn check(
+    pub(crate) fn check(
         &mut self,
         node: NodeId,
         running: &Running,

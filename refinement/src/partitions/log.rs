@@ -5,21 +5,21 @@ use kraftig_spec::partition::{self, EpochEnd};
 use kraftig_spec::types::{Epoch, Offset};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct ReplicaLog {
-    pub(super) start: Offset,
-    pub(super) end: Offset,
+pub(crate) struct ReplicaLog {
+    pub(crate) start: Offset,
+    pub(crate) end: Offset,
     /// All lower offsets are flushed.
-    pub(super) flushed: Offset,
+    pub(crate) flushed: Offset,
     safe_end: Offset,
     /// Whether compaction may have removed all records of an epoch.
-    pub(super) compacted: bool,
+    pub(crate) compacted: bool,
     /// Each leader epoch and its first offset.
     epochs: Vec<(i32, i64)>,
 }
 
 impl ReplicaLog {
     /// Creates the log from a line. If the line contains no epochs, those of `before` are used.
-    pub(super) fn new(summary: LogSummary, before: Option<&Self>) -> Result<Self, String> {
+    pub(crate) fn new(summary: LogSummary, before: Option<&Self>) -> Result<Self, String> {
         let LogSummary { start, end, flushed, safe_end, compacted, epochs } = summary;
         if start < Offset::ZERO
             || start > end
@@ -37,25 +37,25 @@ impl ReplicaLog {
         Ok(Self { start, end, flushed, safe_end, compacted, epochs })
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.start == self.end
     }
 
     /// Returns the epoch of the record at an offset, if it is known.
-    pub(super) fn epoch_at(&self, offset: Offset) -> Option<Epoch> {
+    pub(crate) fn epoch_at(&self, offset: Offset) -> Option<Epoch> {
         let after = self.epochs.partition_point(|(_, start)| *start <= offset.0);
         let known = after.checked_sub(1).filter(|_| (self.start..self.end).contains(&offset))?;
         Some(Epoch(self.epochs[known].0))
     }
 
     /// Returns the epoch of the last record.
-    pub(super) fn last_epoch(&self) -> Option<Epoch> {
+    pub(crate) fn last_epoch(&self) -> Option<Epoch> {
         self.epoch_at(Offset(self.end.0 - 1))
     }
 
     /// Returns the first offset below `end` at which both logs have a record, but in different
     /// epochs. If a log is compacted, this is unknown.
-    pub(super) fn differs(&self, other: &Self, end: Offset) -> Option<Offset> {
+    pub(crate) fn differs(&self, other: &Self, end: Offset) -> Option<Offset> {
         if self.compacted || other.compacted {
             return None;
         }
@@ -71,7 +71,7 @@ impl ReplicaLog {
     }
 
     /// Returns the first offset from `from` on whose record has another epoch.
-    pub(super) fn not_of(&self, epoch: Epoch, from: Offset) -> Option<Offset> {
+    pub(crate) fn not_of(&self, epoch: Epoch, from: Offset) -> Option<Offset> {
         let boundaries = self.epochs.iter().map(|(_, start)| Offset(*start));
         let places = std::iter::once(from).chain(boundaries.filter(|start| *start > from));
         places.into_iter().find(|at| self.epoch_at(*at).is_some_and(|other| other != epoch))
@@ -79,7 +79,7 @@ impl ReplicaLog {
 
     /// Extends the log up to `end` with the records of another one. If that one begins later, the
     /// records in between are deleted.
-    pub(super) fn extend(&mut self, other: &Self, end: Offset) {
+    pub(crate) fn extend(&mut self, other: &Self, end: Offset) {
         let from = if other.start > self.end || self.is_empty() {
             *self = Self { start: other.start, end: other.start, ..Self::default() };
             other.start
@@ -101,10 +101,10 @@ impl ReplicaLog {
 }
 
 /// The log at a step of its replica.
-pub(super) struct View<'a> {
-    pub(super) log: Option<&'a ReplicaLog>,
+pub(crate) struct View<'a> {
+    pub(crate) log: Option<&'a ReplicaLog>,
     /// The current leader epoch of the replica.
-    pub(super) epoch: Epoch,
+    pub(crate) epoch: Epoch,
 }
 
 impl partition::Log for View<'_> {

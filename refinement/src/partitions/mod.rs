@@ -1,116 +1,206 @@
-//! Replays the traces of partitions ([`kraftig_spec::partition::trace`]) with the functions of the
-//! model.
+//! Replays the replicas of partitions ([`kraftig_spec::partition::trace`]).
 //!
 //! Every step of every replica must have the same effects as in the model, every log must match
-//! these effects, and the state at a start must be a possible result of the previous run. The
-//! traces of several nodes are replayed together: the next line of a node is processed as soon as
-//! all messages that it received have been sent. Every such order is a possible order of the
-//! cluster's events, so the properties must hold in each. Messages of nodes without a trace are not
-//! checked.
+//! these effects, and the state at a start must be a possible result of the previous run.
 
 mod common;
 mod log;
-mod node;
 mod replica;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
+use std::collections::{BTreeSet, HashMap};
 
-use kraftig_spec::partition::trace::TraceRecord;
-use kraftig_spec::types::NodeId;
+use kraftig_spec::partition::trace::{Opened, Step, TraceRecord};
+use kraftig_spec::types::{NodeId, TopicId};
 
-use crate::replay::{ReplayError, Trace};
-pub use node::NodeReplayed;
-use node::{Node, Partitions};
+use crate::Deviation;
+use crate::brokers::{self, NodeReplayed};
+use common::Common;
+use replica::Disk;
+pub(crate) use replica::Running;
 
-/// The beginning of a partition trace.
-const START: &str = r#"{"record":"partitions","#;
-
-/// The result of a replay.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Replayed {
-    /// The result for each node.
-    pub nodes: Vec<(NodeId, NodeReplayed)>,
-    /// The number of partitions.
-    pub partitions: u64,
-    /// The number of committed records in all partitions, starting with the first one in the
-    /// traces.
-    pub committed: i64,
+deviations! {
+    /// Each step of a replica has the effects that the core returns for its event.
+    ReplicaStep,
+    /// A log changes only as the steps of its replica require.
+    LogFollowsSteps,
+    /// The log that a start finds is a possible result of the previous run.
+    LogSurvives,
+    /// The replicas of a partition agree on its leaders and its committed records.
+    ReplicasAgree,
+    /// Each fetch and each response that a replica receives was sent.
+    FetchWasSent,
 }
 
-/// Returns whether the file is a trace of partitions.
-pub fn is_trace(path: &Path) -> Result<bool, ReplayError> {
-    crate::replay::begins_with(path, START)
+/// A partition: the topic id and the partition index.
+pub(crate) type Key = (TopicId, i32);
+pub(crate) type Partitions = HashMap<Key, Common>;
+
+/// The replicas of a node.
+pub(crate) struct Replicas {
+    id: NodeId,
+    /// The replicas since the last start, by number.
+    replicas: HashMap<u64, (Key, Running)>,
+    /// The number of the replica that owns the partition's log.
+    log_owners: HashMap<Key, u64>,
+    /// The state of the logs at the end of the previous run.
+    disks: HashMap<Key, Disk>,
+    pub(crate) seen: BTreeSet<Key>,
+    pub(crate) done: NodeReplayed,
 }
 
-/// Replays traces of partitions. The traces of a node must be in order, the oldest first.
-pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
-    let mut by_node = BTreeMap::<NodeId, Vec<PathBuf>>::new();
-    // Nodes with gaps in their traces, which may have sent messages in them.
-    let mut gaps = BTreeSet::new();
-    for file in files {
-        let Some((node, is_whole)) = begins(file)? else { continue };
-        by_node.entry(node).or_default().push(file.clone());
-        if !is_whole {
-            gaps.insert(node);
+impl Replicas {
+    pub(crate) fn new(id: NodeId) -> Self {
+        Self {
+            id,
+            replicas: HashMap::new(),
+            log_owners: HashMap::new(),
+            disks: HashMap::new(),
+            seen: BTreeSet::new(),
+            done: NodeReplayed::default(),
         }
     }
-    if by_node.is_empty() {
-        return Err(ReplayError::Empty(files.to_vec()));
+
+    /// Returns the replica with this number in the trace, and its partition.
+    pub(crate) fn by_number(&self, number: u64) -> Option<&(Key, Running)> {
+        self.replicas.get(&number)
     }
-    let nodes = by_node.into_iter().map(|(id, files)| Node::new(id, Trace::files(&files)?));
-    let mut nodes = nodes.collect::<Result<Vec<_>, _>>()?;
-    let traced: BTreeSet<_> =
-        nodes.iter().map(|node| node.id).filter(|id| !gaps.contains(id)).collect();
-    let is_traced = |id: NodeId| traced.contains(&id);
-    let mut partitions = Partitions::new();
-    loop {
-        let mut advanced = false;
-        for node in &mut nodes {
-            while node.missing(&partitions, is_traced).is_none() {
-                let Some(taken) = node.take(&mut partitions) else { break };
-                taken.map_err(|why| node.refused(why))?;
-                node.read()?;
-                advanced = true;
+
+    /// Returns the replica that has the log of a partition.
+    pub(crate) fn by_key(&self, key: Key) -> Option<&Running> {
+        self.by_number(*self.log_owners.get(&key)?).map(|(_, running)| running)
+    }
+
+    /// Returns the message in a step that no node has sent yet.
+    pub(crate) fn missing(
+        &self,
+        step: &Step,
+        partitions: &Partitions,
+        is_traced: impl Fn(NodeId) -> bool,
+    ) -> Option<Deviation> {
+        let (key, running) = self.replicas.get(&step.replica)?;
+        // `record` returns this error.
+        running.check_ready(&step.event).ok()?;
+        let why = partitions.get(key)?.missing(self.id, running, step, is_traced)?;
+        Some(Rule::FetchWasSent.broken(why).of(&running.name))
+    }
+
+    /// Processes a line.
+    pub(crate) fn record(
+        &mut self,
+        record: &TraceRecord,
+        partitions: &mut Partitions,
+    ) -> Result<(), Deviation> {
+        match record {
+            TraceRecord::Gap => {
+                self.done.gaps += 1;
+                self.replicas.clear();
+                self.disks.clear();
             }
+            TraceRecord::Start { .. } => {
+                self.done.starts += 1;
+                for (key, replica) in self.log_owners.drain() {
+                    let left = self.replicas.get(&replica).and_then(|(_, one)| one.leaves());
+                    self.disks.extend(left.map(|left| (key, left)));
+                }
+                self.replicas.clear();
+            }
+            record => return self.of_replica(record, partitions),
         }
-        if !advanced {
-            break;
+        Ok(())
+    }
+
+    fn of_replica(
+        &mut self,
+        record: &TraceRecord,
+        partitions: &mut Partitions,
+    ) -> Result<(), Deviation> {
+        let (number, step) = match *record {
+            TraceRecord::Opened(ref opened) => {
+                let number = opened.replica;
+                self.open(opened.clone())?;
+                (number, None)
+            }
+            TraceRecord::Log { replica, ref log } => {
+                self.running(replica)?
+                    .named(Rule::LogFollowsSteps, |it| it.look_at(log.clone()))?;
+                (replica, None)
+            }
+            TraceRecord::Step(ref step) => {
+                self.done.events += 1;
+                self.done.effects += step.effects.len() as u64;
+                self.running(step.replica)?.named(Rule::ReplicaStep, |it| it.step(step))?;
+                (step.replica, Some(step))
+            }
+            TraceRecord::Closed { replica } => {
+                self.running(replica)?.close();
+                return Ok(());
+            }
+            TraceRecord::Deleted { replica } => {
+                // From now on the log may exist or not.
+                let (key, _) = self.replicas.get(&replica).ok_or_else(unknown)?;
+                self.disks.remove(key);
+                self.log_owners.remove(key);
+                return Ok(());
+            }
+            _ => return Ok(()),
+        };
+        self.check(number, step, partitions)
+    }
+
+    fn running(&mut self, replica: u64) -> Result<&mut Running, Deviation> {
+        self.replicas.get_mut(&replica).map(|(_, running)| running).ok_or_else(unknown)
+    }
+
+    fn open(&mut self, opened: Opened) -> Result<(), Deviation> {
+        let (number, key) = (opened.replica, (opened.topic_id, opened.partition));
+        if self.replicas.contains_key(&number) {
+            let why = format!("there is a replica {number} already: a start is missing");
+            return Err(brokers::Rule::WellFormed.broken(why));
         }
+        // Two replicas may be created at the same time. The second one is then closed before it has
+        // any records.
+        let is_first = !self.log_owners.contains_key(&key);
+        let left = self.disks.get(&key).filter(|_| is_first);
+        self.done.found += u64::from(left.is_some());
+        let name = format!("{}-{}", opened.topic, opened.partition);
+        let running = Running::open(self.id, opened, left)
+            .map_err(|why| Rule::LogSurvives.broken(why).of(name))?;
+        if is_first {
+            self.log_owners.insert(key, number);
+        }
+        self.seen.insert(key);
+        self.replicas.insert(number, (key, running));
+        Ok(())
     }
-    // If several nodes are blocked, one of them is the cause, and the others wait for its later
-    // messages.
-    let waiting = |node: &Node| Some(node.refused(node.missing(&partitions, is_traced)?));
-    let all: Vec<ReplayError> = nodes.iter().filter_map(waiting).collect();
-    if !all.is_empty() {
-        return Err(ReplayError::Waiting(all));
+
+    fn check(
+        &mut self,
+        number: u64,
+        step: Option<&Step>,
+        partitions: &mut Partitions,
+    ) -> Result<(), Deviation> {
+        let Some((key, running)) = self.replicas.get(&number) else { return Ok(()) };
+        if self.log_owners.get(key) != Some(&number) {
+            return Ok(());
+        }
+        let common = partitions.entry(*key).or_default();
+        common
+            .check(self.id, running, step)
+            .map_err(|why| Rule::ReplicasAgree.broken(why).of(&running.name))
     }
-    let seen: BTreeSet<_> = nodes.iter().flat_map(|node| &node.seen).collect();
-    let committed = partitions.values().map(|one| one.committed.end.0 - one.committed.start.0);
-    Ok(Replayed {
-        partitions: seen.len() as u64,
-        committed: committed.fold(0, i64::saturating_add),
-        nodes: nodes.into_iter().map(|node| (node.id, node.done)).collect(),
-    })
 }
 
-/// Returns the node of a trace and whether the trace is complete. Returns `None` if it is empty.
-fn begins(path: &PathBuf) -> Result<Option<(NodeId, bool)>, ReplayError> {
-    let failed = |error| ReplayError::Read(path.clone(), error);
-    let mut is_whole = None;
-    for (line, text) in (1..).zip(BufReader::new(File::open(path).map_err(failed)?).split(b'\n')) {
-        match (serde_json::from_slice(&text.map_err(failed)?), is_whole) {
-            (Ok(TraceRecord::Partitions { whole, .. }), None) => is_whole = Some(whole),
-            (Ok(TraceRecord::Start { node }), Some(is_whole)) => return Ok(Some((node, is_whole))),
-            // An incomplete line after a crash.
-            (Ok(TraceRecord::Gap) | Err(_), Some(_)) => {}
-            _ => {
-                let why = "no trace of partitions begins like this".to_owned();
-                return Err(ReplayError::Refused { file: path.clone(), line, why });
-            }
-        }
+impl Running {
+    /// Calls `work` and adds the rule and the partition's name to its error.
+    fn named(
+        &mut self,
+        rule: Rule,
+        work: impl FnOnce(&mut Self) -> Result<(), String>,
+    ) -> Result<(), Deviation> {
+        work(self).map_err(|why| rule.broken(why).of(&self.name))
     }
-    Ok(None)
+}
+
+fn unknown() -> Deviation {
+    brokers::Rule::WellFormed.broken("no replica of this number was opened since the node's start")
 }

@@ -6,16 +6,16 @@ use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset};
 
 use super::log::{ReplicaLog, View};
 
-pub(super) struct Running {
+pub(crate) struct Running {
     /// The topic name and partition index.
-    pub(super) name: String,
+    pub(crate) name: String,
     directory: DirectoryId,
-    pub(super) replica: Replica,
-    pub(super) log: Option<ReplicaLog>,
+    pub(crate) replica: Replica,
+    pub(crate) log: Option<ReplicaLog>,
     /// The last log, if the replica has none now.
     last: Option<ReplicaLog>,
     /// The change of the log that the last step requested, until a line shows it.
-    pub(super) pending: Option<Change>,
+    pub(crate) pending: Option<Change>,
     /// Whether an append was incomplete: the next line must report the failure.
     cut_short: bool,
     is_closed: bool,
@@ -23,7 +23,7 @@ pub(super) struct Running {
 
 /// A change of the log that a step requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Change {
+pub(crate) enum Change {
     /// Append records up to this offset.
     Append(Offset),
     /// Truncate the log to this offset.
@@ -34,7 +34,7 @@ pub(super) enum Change {
 
 /// The state of a replica when its node stops.
 #[derive(Clone, Debug)]
-pub(super) struct Disk {
+pub(crate) struct Disk {
     directory: DirectoryId,
     log: ReplicaLog,
     pending: Option<Change>,
@@ -46,7 +46,7 @@ pub(super) struct Disk {
 
 impl Running {
     /// Starts a replica, with the state `left` of the previous run if there is one.
-    pub(super) fn open(node: NodeId, opened: Opened, left: Option<&Disk>) -> Result<Self, String> {
+    pub(crate) fn open(node: NodeId, opened: Opened, left: Option<&Disk>) -> Result<Self, String> {
         let Opened { topic, partition, directory, high_watermark, log, .. } = opened;
         let log = log.map(|log| ReplicaLog::new(log, None)).transpose()?;
         let (start, end) = log.as_ref().map_or_else(Default::default, |log| (log.start, log.end));
@@ -77,12 +77,12 @@ impl Running {
         })
     }
 
-    pub(super) fn epoch(&self) -> Epoch {
+    pub(crate) fn epoch(&self) -> Epoch {
         self.replica.known().leader_epoch
     }
 
     /// Updates the log from a line.
-    pub(super) fn look_at(&mut self, log: Option<LogSummary>) -> Result<(), String> {
+    pub(crate) fn look_at(&mut self, log: Option<LogSummary>) -> Result<(), String> {
         let log = log.map(|log| ReplicaLog::new(log, self.log.as_ref())).transpose()?;
         let pending = self.pending.take();
         if let (Some(before), Some(now)) = (&self.log, &log) {
@@ -97,7 +97,7 @@ impl Running {
 
     /// Checks whether the replica can process an event: the change that the last step requested
     /// must be completed or have failed.
-    pub(super) fn check_ready(&self, event: &Event) -> Result<(), String> {
+    pub(crate) fn check_ready(&self, event: &Event) -> Result<(), String> {
         match self.pending {
             _ if *event == Event::NotAppended => Ok(()),
             Some(Change::Append(end)) => Err(format!("the log was to end at {end} before this")),
@@ -109,7 +109,7 @@ impl Running {
     }
 
     /// Processes an event. The effects must match the model.
-    pub(super) fn step(&mut self, line: &Step) -> Result<(), String> {
+    pub(crate) fn step(&mut self, line: &Step) -> Result<(), String> {
         self.check_ready(&line.event)?;
         self.pending = None;
         self.cut_short = false;
@@ -132,12 +132,12 @@ impl Running {
     }
 
     /// Marks the log as closed and flushed.
-    pub(super) fn close(&mut self) {
+    pub(crate) fn close(&mut self) {
         self.is_closed = true;
     }
 
     /// Returns the state if the node stops now, or `None` if the replica never had a log.
-    pub(super) fn leaves(&self) -> Option<Disk> {
+    pub(crate) fn leaves(&self) -> Option<Disk> {
         Some(Disk {
             directory: self.directory,
             log: self.log.clone().or_else(|| self.last.clone())?,
@@ -150,7 +150,7 @@ impl Running {
 
     /// Returns the fetch that the replica can send: its leader epoch, its log end offset, and the
     /// epoch of its last record.
-    pub(super) fn fetch_position(&self) -> Option<(Epoch, Offset, Option<Epoch>)> {
+    pub(crate) fn fetch_position(&self) -> Option<(Epoch, Offset, Option<Epoch>)> {
         let log = self.log.as_ref().filter(|_| *self.replica.role() == Role::Follower)?;
         Some((self.epoch(), log.end, log.last_epoch()))
     }

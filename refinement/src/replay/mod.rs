@@ -25,6 +25,7 @@ use kraftig_spec::types::{NodeId, Offset};
 pub(crate) use lines::Lines;
 pub use lines::Trace;
 
+use crate::Deviation;
 use crate::disk::{Content, Disk};
 use messages::Messages;
 use node::Node;
@@ -109,6 +110,18 @@ pub enum ReplayError {
         line: u64,
         /// The difference from the model.
         why: String,
+    },
+    /// A line breaks a rule.
+    #[error("{file}:{line}: node {node} breaks the rule {}: {}", deviation.rule, deviation.why)]
+    Deviates {
+        /// The trace.
+        file: PathBuf,
+        /// The line, counted from 1.
+        line: u64,
+        /// The node that has written it.
+        node: NodeId,
+        /// The rule, and how it is broken.
+        deviation: Deviation,
     },
     /// All nodes are blocked: their next lines contain messages that were never sent.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\nand "))]

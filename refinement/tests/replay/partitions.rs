@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kraftig_refinement::partitions::{Replayed, replay};
+use kraftig_refinement::brokers::{Replayed, replay};
 use serde_json::Value;
 
 use crate::{numbers, with};

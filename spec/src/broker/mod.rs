@@ -7,6 +7,7 @@
 #[cfg(feature = "mutants")]
 pub mod mutant;
 pub mod properties;
+pub mod trace;
 
 #[cfg(test)]
 mod tests;

@@ -17,6 +17,7 @@
 //! a closure in the server, a number in a trace.
 
 mod state;
+pub mod trace;
 
 use serde::{Deserialize, Serialize};
 pub use state::{Access, State, step};

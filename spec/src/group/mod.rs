@@ -24,6 +24,7 @@ mod without_records;
 
 pub mod classic;
 pub mod consumer;
+pub mod trace;
 
 pub use classic::{DescribedMember, Description};
 pub use event::{

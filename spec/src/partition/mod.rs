@@ -9,6 +9,7 @@
 //! request to send. The log belongs to the caller: a step reads its offsets and epochs through
 //! [`Log`], but no records. Only [`lag`] depends on time.
 
+pub mod client_trace;
 mod event;
 mod follower;
 pub mod lag;

@@ -1,6 +1,7 @@
-//! The trace of all replicas of a running node, from which every step can be repeated.
+//! The lines of a broker's [trace](crate::trace) from which every step of its replicas can be
+//! repeated.
 //!
-//! A trace is a text file with a JSON object in each line. A [`Step`] is written before its effects
+//! A [`Step`] is written before its effects
 //! run. A change of a log is written before the step that reads it, and before other nodes can read
 //! it. So everything on disk and on other nodes follows from the trace, even after a crash. The
 //! last line may be incomplete.
@@ -12,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::event::{Effect, Event};
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, TopicId};
 
-/// The current format.
+/// The format of these lines. That of the whole trace is [`crate::trace::FORMAT`].
 pub const FORMAT: u32 = 1;
 
 /// A line of a trace.
@@ -21,7 +22,7 @@ pub const FORMAT: u32 = 1;
 pub enum TraceRecord {
     /// The first line.
     Partitions {
-        /// [`FORMAT`].
+        /// The [format](crate::trace::FORMAT) of the trace.
         format: u32,
         /// Whether the trace is complete. Lines may be missing after a disk error.
         whole: bool,

@@ -18,6 +18,7 @@ mod state;
 mod step;
 #[cfg(test)]
 mod tests;
+pub mod trace;
 
 pub use event::{
     AddPartitions, Answer, Caller, Effect, End, Error, Event, Init, Markers, VerifyAnswer,

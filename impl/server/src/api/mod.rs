@@ -9,6 +9,7 @@ mod configs;
 mod delegation_tokens;
 mod forward;
 mod handler;
+mod observed;
 mod records;
 mod requests;
 mod table;
@@ -42,6 +43,7 @@ use crate::quotas::{self, ClientUsage};
 use crate::storage::now_ms;
 use authorization::{Access, OF_BROKERS_SINCE};
 use handler::{Call, Handler, Listeners};
+pub(crate) use observed::Observer;
 pub(crate) use requests::{Phase, Requests};
 pub(crate) use table::documentation;
 
@@ -58,6 +60,8 @@ pub(crate) struct Services {
     pub(crate) coordinator: Arc<Coordinator>,
     pub(crate) transactions: Arc<transactions::Coordinator>,
     pub(crate) requests: Requests,
+    /// Traces requests and responses, if enabled.
+    pub(crate) observer: Option<Observer>,
 }
 
 impl Services {
@@ -116,6 +120,7 @@ impl Service for Services {
         let is_forwarded = api.is_some_and(|api| api.is_forwarded_on(&context.listener));
         let request = if is_forwarded { frame.clone() } else { Bytes::new() };
         let size = frame.len();
+        let observed = self.observer.as_ref().and_then(|it| it.received(&self.broker, &frame));
         let mut reader = match key {
             Some(ProduceRequest::KEY) => {
                 let most = MAX_EMPTY + frame.len() / RECORDS_BYTES;
@@ -175,6 +180,9 @@ impl Service for Services {
         .await;
         if let Some(usage) = &usage {
             usage.finish();
+        }
+        if let (Some(request), Ok(Some(response))) = (observed, &answer) {
+            request.responded(&self.broker, response);
         }
         answer
     }

@@ -54,6 +54,7 @@ use crate::net::client::ClientOptions;
 use crate::quorum::QuorumHandle;
 use crate::quorum::raft::Peers;
 use crate::storage::ReplicaManager;
+use crate::trace::BrokerTrace;
 use dynamic_config::DynamicConfig;
 use fetch_sessions::FetchSessions;
 use init_producer_id::ProducerIds;
@@ -117,6 +118,7 @@ pub struct Broker {
     pub transactions: Transactions,
     /// The delegation tokens.
     pub tokens: DelegationTokens,
+    pub(crate) trace: BrokerTrace,
     epoch: AtomicI64,
     is_leaving: AtomicBool,
     /// The topics that are being created automatically.
@@ -164,6 +166,7 @@ impl Broker {
             ),
             transactions: Transactions::new(dynamic.clone(), metadata.clone()),
             tokens: DelegationTokens::new(&config.security.tokens),
+            trace: replicas.trace(),
             controller,
             quorum,
             config,

@@ -30,7 +30,7 @@ use kraftig_wire::messages::broker_registration_request::BrokerRegistrationReque
 use tokio::sync::mpsc::Receiver;
 use tokio::task::{JoinHandle, block_in_place};
 
-use crate::api::{Requests, Services};
+use crate::api::{Observer, Requests, Services};
 use crate::broker::dynamic_config::DynamicConfig;
 use crate::broker::{Broker, directories, lifecycle};
 use crate::config::Config;
@@ -44,7 +44,8 @@ use crate::metrics::{self, Metrics, Stage};
 use crate::net::{BindError, Bound, Security};
 use crate::quorum::{QuorumEvent, QuorumHandle};
 use crate::replication;
-use crate::storage::{ReplicaManager, Tracer};
+use crate::storage::ReplicaManager;
+use crate::trace::BrokerTrace;
 
 use announced::registration;
 pub use error::NodeError;
@@ -59,7 +60,7 @@ pub use stopped::{StoppedNode, check_unused};
 pub struct ServerOptions {
     /// The file for the trace of the metadata quorum.
     pub trace: Option<PathBuf>,
-    /// The directory for the traces of the quorum, the controller and the partitions.
+    /// The directory for the traces of the quorum, the controller and the broker.
     pub trace_dir: Option<PathBuf>,
 }
 
@@ -272,7 +273,8 @@ impl Running {
         config.voters.extend(voters);
 
         let decisions = decisions(&config, &bound, settings.clone(), first_records)?;
-        let (tracer, of_controller) = open_tracers(&config, options.trace_dir.as_deref())?;
+        let is_traced = options.trace_dir.is_some();
+        let (trace, of_controller) = open_tracers(&config, options.trace_dir.as_deref())?;
         let options = quorum_options(&config, &ensemble, &bound, security.controllers(), options)?;
         let (quorum, events) = block_in_place(|| {
             let mut recovered = crate::quorum::recover(options)?;
@@ -289,8 +291,8 @@ impl Running {
         }
         let metadata = Arc::new(ArcSwap::from_pointee(Image::default()));
         let replicas = ReplicaManager::new(&config, settings.clone(), metadata.clone(), &log_dirs);
-        if let Some(tracer) = tracer {
-            replicas.trace(tracer);
+        if trace.is_enabled() {
+            replicas.enable_trace(trace);
         }
         let announced = decisions.registration.clone();
         let dynamic = Arc::new(DynamicConfig::new(config.clone(), replicas.clone(), security));
@@ -311,7 +313,7 @@ impl Running {
         let broker =
             Broker::new(config, dynamic, settings, metadata, replicas, handle, quorum.clone());
         let broker = Arc::new(broker);
-        let services = services(&broker, listener.is_some());
+        let services = services(&broker, listener.is_some(), is_traced);
         let mut running = Self {
             metrics: Metrics::serve(listener, services.clone())?,
             services,
@@ -514,32 +516,34 @@ fn bind(config: &Config) -> Result<Vec<Bound>, BindError> {
         .collect()
 }
 
-/// Opens the traces of the partitions and of the controller, if there is a directory for them.
+/// Opens the traces of the broker and of the controller, if there is a directory for them.
 fn open_tracers(
     config: &Config,
     directory: Option<&Path>,
-) -> Result<(Option<Tracer>, controller::Tracer), NodeError> {
-    let (mut of_partitions, mut of_controller) = (None, controller::Tracer::default());
+) -> Result<(BrokerTrace, controller::Tracer), NodeError> {
+    let (mut of_broker, mut of_controller) =
+        (BrokerTrace::default(), controller::Tracer::default());
     if let Some(directory) = directory {
         disk::create_dir(directory)?;
         if config.roles.controller {
             of_controller = controller::Tracer::open(&directory.join(CONTROLLER_TRACE))?;
         }
         if config.roles.broker {
-            of_partitions = Some(Tracer::open(&directory.join(PARTITIONS_TRACE), config.node_id)?);
+            of_broker = BrokerTrace::open(&directory.join(PARTITIONS_TRACE), config.node_id)?;
         }
     }
-    Ok((of_partitions, of_controller))
+    Ok((of_broker, of_controller))
 }
 
 /// Creates the coordinators, and connects them to the broker.
-fn services(broker: &Arc<Broker>, has_metrics: bool) -> Arc<Services> {
+fn services(broker: &Arc<Broker>, has_metrics: bool, is_traced: bool) -> Arc<Services> {
     let coordinator = Arc::new(Coordinator::new(broker.clone()));
     let transactions = Arc::new(transactions::Coordinator::new(broker.clone()));
     broker.transactions.set_coordinator(transactions.for_own_partitions());
     broker.transactions.set_offsets(&coordinator);
     let requests = Requests::new(has_metrics);
-    Arc::new(Services { broker: broker.clone(), coordinator, transactions, requests })
+    let observer = is_traced.then(Observer::default);
+    Arc::new(Services { broker: broker.clone(), coordinator, transactions, requests, observer })
 }
 
 /// Returns the function that applies a new metadata image on this node.

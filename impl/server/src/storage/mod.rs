@@ -37,6 +37,7 @@ use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
 
 use crate::config::Config;
+use crate::trace::BrokerTrace;
 
 use assignments::Assignments;
 use checkpoints::{Kind, StaleEntries};
@@ -56,7 +57,7 @@ pub(crate) use partition::{
     ReplicaFetch, Source, Wanted,
 };
 pub use recovery::OpenError;
-pub(crate) use tracer::Tracer;
+use tracer::Tracer;
 pub(crate) use traffic::{COUNTS, Count, Extent, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
 
@@ -238,9 +239,14 @@ impl ReplicaManager {
     }
 
     /// Enables traces of all replicas. Must be called before the first [`apply`](Self::apply).
-    pub(crate) fn trace(&self, tracer: Tracer) {
+    pub(crate) fn enable_trace(&self, trace: BrokerTrace) {
         // Called once, so the tracer is not set yet.
-        let _ = self.cluster.tracer.set(Arc::new(tracer));
+        let _ = self.cluster.tracer.set(Arc::new(Tracer::new(trace)));
+    }
+
+    /// Returns the trace of this broker.
+    pub(crate) fn trace(&self) -> BrokerTrace {
+        self.cluster.tracer.get().map(|tracer| tracer.trace.clone()).unwrap_or_default()
     }
 
     /// Returns a partition, or the error if this node does not serve it.

@@ -1,39 +1,32 @@
 //! Writes traces of the steps and requests of replicas (see [`kraftig_spec::partition::trace`]).
 
 use std::cell::RefCell;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraftig_log::Log;
-use kraftig_log::disk::DiskError;
 use kraftig_spec::partition::trace::{LogSummary, Opened, Step, TraceRecord};
 use kraftig_spec::partition::{Effect, Event, Log as _};
+use kraftig_spec::trace::Line;
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 
 use super::partition::View;
-use crate::trace::{FirstLine, TraceFile};
-
-const FIRST: FirstLine = FirstLine {
-    whole: "{\"record\":\"partitions\",\"format\":1,\"whole\":true }\n",
-    not_whole: "{\"record\":\"partitions\",\"format\":1,\"whole\":false}\n",
-    former: None,
-};
+use crate::trace::BrokerTrace;
 
 /// The trace of a node's partitions.
 #[derive(Debug)]
-pub(crate) struct Tracer {
-    file: TraceFile,
+pub(super) struct Tracer {
+    pub(super) trace: BrokerTrace,
     replicas: AtomicU64,
 }
 
 impl Tracer {
-    /// Opens the trace at `path`, and appends to it if it exists.
-    pub(crate) fn open(path: &Path, node: NodeId) -> Result<Self, DiskError> {
-        let (file, is_whole) = TraceFile::open(path, FIRST)?;
-        let gap = (!is_whole).then_some(TraceRecord::Gap);
-        file.write(gap.into_iter().chain([TraceRecord::Start { node }]));
-        Ok(Self { file, replicas: AtomicU64::new(0) })
+    pub(super) fn new(trace: BrokerTrace) -> Self {
+        Self { trace, replicas: AtomicU64::new(0) }
+    }
+
+    fn write(&self, records: impl IntoIterator<Item = TraceRecord>) {
+        self.trace.write_all(|| records.into_iter().map(Line::Partition));
     }
 
     /// Starts the trace of a replica whose log is in the state `view`, and assigns its number.
@@ -51,7 +44,7 @@ impl Tracer {
             Some(TraceRecord::Log { log, .. }) => log,
             _ => None,
         };
-        self.file.write([TraceRecord::Opened(Opened { replica, log, ..opened })]);
+        self.write([TraceRecord::Opened(Opened { replica, log, ..opened })]);
         traced
     }
 }
@@ -96,7 +89,7 @@ impl Traced {
     /// Writes the stored change. Called before the log becomes visible to others.
     pub(super) fn write(&mut self) {
         if let Some(change) = self.change.take() {
-            self.tracer.file.write([change]);
+            self.tracer.write([change]);
         }
     }
 
@@ -120,18 +113,18 @@ impl Traced {
         if change.is_some() || event != Event::Grown || !effects.is_empty() {
             let (replica, joins) = (self.replica, joining.into_inner());
             let step = Step { replica, event, joins, effects: effects.clone() };
-            self.tracer.file.write(change.into_iter().chain([TraceRecord::Step(step)]));
+            self.tracer.write(change.into_iter().chain([TraceRecord::Step(step)]));
         }
         effects
     }
 
     /// Traces that the log was flushed and closed.
     pub(super) fn closed(&self) {
-        self.tracer.file.write([TraceRecord::Closed { replica: self.replica }]);
+        self.tracer.write([TraceRecord::Closed { replica: self.replica }]);
     }
 
     /// Traces that the log is about to be deleted.
     pub(super) fn deleted(&self) {
-        self.tracer.file.write([TraceRecord::Deleted { replica: self.replica }]);
+        self.tracer.write([TraceRecord::Deleted { replica: self.replica }]);
     }
 }

@@ -7,7 +7,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use bytes::{Buf, BufMut, BytesMut};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kraftig_log::ReadSlice;
 use kraftig_log::disk::DiskError;
 use kraftig_wire::messages::fetch_request::FetchRequest;
@@ -100,6 +100,18 @@ impl Answer {
     #[cfg(test)]
     pub(crate) fn frame(&self) -> &[u8] {
         &self.frame
+    }
+
+    /// Returns the bytes that the client receives, including those in files.
+    pub(crate) fn read(&self) -> Result<Bytes, DiskError> {
+        let (mut bytes, mut copied) = (BytesMut::new(), 0);
+        for (place, slice) in &self.slices {
+            bytes.put_slice(&self.frame[copied..*place]);
+            bytes.put_slice(&slice.read()?);
+            copied = *place;
+        }
+        bytes.put_slice(&self.frame[copied..]);
+        Ok(bytes.freeze())
     }
 
     /// Returns the memory in bytes that sending it needs.

@@ -1,0 +1,3 @@
+//! The known bugs of the log, from `known_bugs.txt`. They show that replay detects such bugs.
+
+kraftig_mutable::known_bugs_of_drivers!();

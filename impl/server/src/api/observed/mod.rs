@@ -1,0 +1,97 @@
+//! Traces requests as they arrive, and responses as they leave.
+//!
+//! Both are decoded again from their bytes. So the trace shows what a client receives, whatever the
+//! handler has traced about its decisions.
+
+mod clients;
+mod controller;
+mod groups;
+mod lifecycle;
+mod transactions;
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use kraftig_wire::messages::response_header::ResponseHeader;
+use kraftig_wire::{Message, Reader, Request, decode_request_header, header_version_response};
+
+use crate::broker::Broker;
+use crate::net::Answer;
+
+/// The size of the length at the start of a frame.
+const LENGTH_BYTES: usize = 4;
+
+/// Observes the requests of all listeners.
+#[derive(Debug, Default)]
+pub(crate) struct Observer {
+    requests: AtomicU64,
+}
+
+impl Observer {
+    /// Traces a request before its handler runs. Returns `None` if its header is invalid.
+    pub(super) fn received(&self, broker: &Broker, frame: &Bytes) -> Option<Box<Observed>> {
+        // A copy, so that the handler can append records from its frame as it does without a trace.
+        let frame = Bytes::copy_from_slice(frame);
+        let header = decode_request_header(&mut Reader::new(frame.clone())).ok()?;
+        let request = Observed {
+            number: self.requests.fetch_add(1, Ordering::Relaxed),
+            key: header.request_api_key,
+            version: header.request_api_version,
+            frame,
+        };
+        clients::received(broker, &request);
+        groups::received(broker, &request);
+        transactions::received(broker, &request);
+        controller::received(broker, &request);
+        Some(Box::new(request))
+    }
+}
+
+/// A request in progress.
+#[derive(Debug)]
+pub(super) struct Observed {
+    /// Distinguishes the requests of a process.
+    number: u64,
+    key: i16,
+    version: i16,
+    frame: Bytes,
+}
+
+impl Observed {
+    /// Traces the response before it is sent.
+    pub(super) fn responded(&self, broker: &Broker, answer: &Answer) {
+        let response = Responded { request: self, answer };
+        lifecycle::responded(broker, &response);
+        clients::responded(broker, &response);
+        groups::responded(broker, &response);
+        transactions::responded(broker, &response);
+        controller::responded(broker, &response);
+    }
+
+    /// Returns the request if it is a valid one of this API.
+    fn decode<R: Request>(&self) -> Option<R> {
+        if self.key != R::KEY {
+            return None;
+        }
+        let mut reader = Reader::new(self.frame.clone());
+        decode_request_header(&mut reader).ok()?;
+        R::decode(&mut reader, self.version).ok()
+    }
+}
+
+/// A request and its response.
+struct Responded<'a> {
+    request: &'a Observed,
+    answer: &'a Answer,
+}
+
+impl Responded<'_> {
+    /// Returns both if they belong to this API. If the records of the response cannot be read, it
+    /// cannot be sent either.
+    fn decode<R: Request>(&self) -> Option<(R, R::Response)> {
+        let (request, version) = (self.request.decode::<R>()?, self.request.version);
+        let mut reader = Reader::new(self.answer.read().ok()?.slice(LENGTH_BYTES..));
+        ResponseHeader::decode(&mut reader, header_version_response(R::KEY, version)?).ok()?;
+        Some((request, R::Response::decode(&mut reader, version).ok()?))
+    }
+}

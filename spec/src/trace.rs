@@ -1,0 +1,37 @@
+//! The trace of a broker: everything that it does, in one order.
+//!
+//! A trace is a text file with a JSON object in each line. It has two kinds of lines. The steps of
+//! the cores are written before their effects run. Observations are written where something enters
+//! or leaves the node, by code that takes no part in the decision. A replay compares the two, so it
+//! detects a driver that executes an effect too early, with another content, or not at all.
+//!
+//! The last line of a process may be incomplete. Format 1 has only [`Line::Partition`].
+
+use serde::{Deserialize, Serialize};
+
+use crate::{broker, coordinator, group, partition, transaction};
+
+/// The current format.
+pub const FORMAT: u32 = 2;
+
+/// A line of a broker's trace.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Line {
+    /// The format of the lines until the next start. It follows each start since format 2.
+    Format(u32),
+    /// The lifecycle of the process.
+    Lifecycle(broker::trace::Line),
+    /// What clients write to partitions, and what they read.
+    Client(partition::client_trace::Line),
+    /// The life of a coordinator.
+    Coordinator(coordinator::trace::Line),
+    /// Consumer groups.
+    Group(group::trace::Line),
+    /// Transactions.
+    Transaction(transaction::trace::Line),
+    /// Replication, and the starts of the node. These lines have the key `record` instead of the
+    /// name of this variant, and are read as [`TraceRecord`](partition::trace::TraceRecord).
+    #[serde(untagged, skip_deserializing)]
+    Partition(partition::trace::TraceRecord),
+}
