@@ -1,109 +1,99 @@
-//! The lifecycle of a broker process: registration, unfencing, serving and controlled shutdown
-//! (KIP-631).
+//! The lifecycle of a broker process: recovery, registration, unfencing, serving, controlled
+//! shutdown and the file of a clean shutdown (KIP-631, 858, 966).
 //!
-//! [`crate::controller`] decides on the requests of brokers. The driver provides timers and
-//! connections.
+//! [`step`] applies an [`Event`] to the [`State`] of a process, and returns the [`Effect`]s to run.
+//! The driver provides timers, connections and files. [`crate::controller`] decides on the requests
+//! of brokers.
 
+mod event;
+mod heartbeat;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 pub mod properties;
+mod shutdown;
+mod stage;
+mod start;
+mod state;
 pub mod trace;
 
 #[cfg(test)]
 mod tests;
 
-use crate::controller::{Heartbeat, HeartbeatReply, Image};
-use crate::types::{DirectoryId, NodeId, Offset};
+use kraftig_mutable::mutable;
 
-/// The stage of a process in its lifecycle.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Stage {
-    /// The process requests its registration.
-    Registering,
-    /// The process is registered and waits to be unfenced.
-    Joining,
-    /// The controller has unfenced the process. If it is fenced again, its next heartbeat unfences
-    /// it.
-    Serving,
-    /// The process requests a controlled shutdown.
-    Leaving,
-    /// The process shuts down.
-    Stopping,
-}
+pub use event::{
+    Directory, Effect, Effects, Event, HeartbeatResult, Reason, Registration, RegistrationResult,
+    Timer,
+};
+pub use shutdown::epoch_at_stop;
+pub use stage::{Answer, Process, Stage};
+pub use state::{Exchange, Metadata, Phase, Registered, State, Status, is_waited_for};
 
-/// The result of a request to the controller.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Answer {
-    /// The process is registered.
-    Registered,
-    /// Another process has the same id. It may be the predecessor, whose session has not expired
-    /// yet.
-    SameId,
-    /// The controller has refused the request for another reason.
-    Refused,
-    /// The controller has accepted the heartbeat.
-    Heartbeat(HeartbeatReply),
-    /// No controller has responded before the timeout.
-    Silence,
-}
+/// Applies an event and returns the effects, which must run in their order.
+#[mutable]
+pub fn step(state: &mut State, event: Event) -> Effects {
+    use Phase::{CatchingUp, ControlledShutdown, Fenced, Flushing, New};
+    use Phase::{Registering, Serving, Starting, Unfenced};
 
-impl Stage {
-    /// Returns the stage after a response.
-    #[must_use]
-    pub fn after(self, answer: Answer) -> Self {
-        match (self, answer) {
-            (Self::Registering, Answer::Registered) => Self::Joining,
-            (Self::Registering, Answer::SameId) => Self::Registering,
-            (Self::Joining, Answer::Heartbeat(reply)) if reply.is_caught_up && !reply.is_fenced => {
-                Self::Serving
+    let mut all = Effects::new();
+    let effects = &mut all;
+    match (state.phase, event) {
+        (New, Event::Start) => state.start(effects),
+        (Starting, Event::CleanShutdownTaken { directories, has_lost_replicas }) => {
+            state.handle_clean_shutdown_taken(&directories, has_lost_replicas);
+        }
+        (Starting, Event::Join) => state.join(effects),
+        (Registering | CatchingUp, Event::LogsRecovered) => state.handle_logs_recovered(effects),
+        (phase, Event::Registration(result)) if state.registration == Exchange::Pending => {
+            match phase {
+                Registering => state.handle_registration(result, effects),
+                Serving => state.handle_directories_registered(result, effects),
+                _ => {}
             }
-            (Self::Leaving, Answer::Heartbeat(reply)) if !reply.should_shut_down => Self::Leaving,
-            // Without the controller's permission, the process shuts down after the timeout. Its
-            // session then expires.
-            (Self::Registering | Self::Leaving, _) => Self::Stopping,
-            (stage, _) => stage,
         }
-    }
-
-    /// Returns the heartbeat that a registered process sends in this stage.
-    pub fn heartbeat(self, process: &Process) -> Heartbeat {
-        Heartbeat {
-            broker_id: process.id,
-            broker_epoch: process.epoch,
-            current_metadata_offset: process.metadata_end.plus(-1),
-            want_fence: false,
-            want_shut_down: self == Self::Leaving,
-            offline_log_dirs: process.offline_log_dirs.clone(),
+        (phase, Event::Heartbeat(result)) if state.heartbeat == Exchange::Pending => match phase {
+            Fenced | Unfenced => state.handle_joining_heartbeat(result, effects),
+            Serving => state.handle_serving_heartbeat(effects),
+            ControlledShutdown => state.handle_shutdown_heartbeat(result, effects),
+            _ => {}
+        },
+        (_, Event::Metadata(metadata)) => state.handle_metadata(metadata, effects),
+        // A new controller does not know how far this broker has replayed the metadata.
+        (Serving, Event::ControllerChanged) => state.request_heartbeat(effects),
+        (_, Event::DirectoryFailed(id)) => state.handle_failed_directory(id, effects),
+        (_, Event::Timeout(timer)) => handle_timeout(state, timer, effects),
+        (phase, Event::Stop) if phase < ControlledShutdown => state.handle_stop(effects),
+        (phase, Event::Fail) if phase < Flushing => state.stop_serving(Reason::Failure, effects),
+        (Flushing, Event::LogsFlushed { directories }) => {
+            state.handle_logs_flushed(directories, effects);
         }
+        _ => {}
     }
+    all
 }
 
-/// The state of a process that its heartbeats report.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Process {
-    /// The broker's id.
-    pub id: NodeId,
-    /// The broker epoch of the registration.
-    pub epoch: i64,
-    /// The end offset of the metadata that the process has applied.
-    pub metadata_end: Offset,
-    /// The failed log directories.
-    pub offline_log_dirs: Vec<DirectoryId>,
-}
+#[mutable]
+fn handle_timeout(state: &mut State, timer: Timer, effects: &mut Effects) {
+    use Phase::{ControlledShutdown, Fenced, Registering, Serving, Unfenced};
 
-/// Whether the controlled shutdown of another broker waits until this one has applied the change of
-/// leaders. An immediate heartbeat then saves it up to `broker.heartbeat.interval.ms`.
-pub fn is_waited_for(image: &Image, id: NodeId) -> bool {
-    let mut others = image.brokers.values().filter(|broker| broker.id != id);
-    others.any(|broker| broker.in_controlled_shutdown && !broker.fenced)
-}
-
-/// Returns the broker epoch that a process stores during a clean shutdown. With it, its successor
-/// proves that no records were lost (KIP-966). Returns `None` if there is no epoch to store.
-///
-/// `found` is the epoch that the predecessor has stored, and `registered` that of the process
-/// itself; -1 for none. The controller remembers the predecessor until it has registered another
-/// process.
-pub fn epoch_at_stop(found: i64, registered: i64) -> Option<i64> {
-    Some(registered.max(found)).filter(|epoch| *epoch >= 0)
+    match (state.phase, timer) {
+        (Registering, Timer::Registration) => state.stop_serving(Reason::NotRegistered, effects),
+        (Registering | Serving, Timer::RegistrationRetry)
+            if state.registration == Exchange::Paused =>
+        {
+            state.send_registration(effects);
+        }
+        (Unfenced | Serving, Timer::HeartbeatInterval) if state.heartbeat != Exchange::Pending => {
+            state.send_heartbeat(effects);
+        }
+        (Fenced | Serving | ControlledShutdown, Timer::HeartbeatPause)
+            if state.heartbeat == Exchange::Paused =>
+        {
+            state.end_heartbeat_pause(effects);
+        }
+        (ControlledShutdown, Timer::ControlledShutdown) => {
+            state.stop_serving(Reason::ControlledShutdownTimeout, effects);
+        }
+        _ => {}
+    }
 }

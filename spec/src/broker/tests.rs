@@ -1,4 +1,5 @@
 use super::*;
+use crate::controller::HeartbeatReply;
 
 fn heard(is_caught_up: bool, is_fenced: bool, should_shut_down: bool) -> Answer {
     Answer::Heartbeat(HeartbeatReply { is_caught_up, is_fenced, should_shut_down })

@@ -204,7 +204,8 @@ pub struct Heartbeat {
 }
 
 /// The response to a [`Heartbeat`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct HeartbeatReply {
     /// Whether the broker has replayed its own registration.
     pub is_caught_up: bool,
