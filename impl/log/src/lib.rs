@@ -49,6 +49,6 @@ pub use error::LogError;
 pub use log::{Appended, FlushHandle, Log};
 pub use lookup::{FetchSearch, Fetched};
 pub use open::{Known, Recovery};
-pub use producers::{parse_snapshot as parse_producers, produced};
+pub use producers::{parse_snapshot as parse_producers, produced, producer_entry};
 pub use read::{Batches, ReadSlice};
 pub use transactions::AbortedTransaction;

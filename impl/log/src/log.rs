@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use kraftig_spec::partition::Epochs;
 use kraftig_spec::producer::{self, Producer, Producers};
 use kraftig_spec::types::TopicId;
 use kraftig_wire::batch::{BatchError, StoredHeader};
@@ -12,12 +13,11 @@ use crate::checkpoint::{self, LEADER_EPOCH, PARTITION_METADATA};
 use crate::compact::Replacement;
 use crate::config::LogConfig;
 use crate::disk::{self, DiskError, ignore_full_disk};
-use crate::epochs::Epochs;
 use crate::error::LogError;
 use crate::partition_dir;
 use crate::producers;
 use crate::segment::{Segment, log_path};
-use crate::transactions::{Marker, Transactions};
+use crate::transactions::Transactions;
 
 /// A replica's log. It has a single writer. [`ReadSlice`](crate::ReadSlice) and [`FlushHandle`] can
 /// be used without access to the log.
@@ -343,8 +343,7 @@ impl Log {
         for (position, header) in headers(batches).filter_map(Result::ok) {
             // Messages before magic 2 have no producer id.
             if let Some(header) = header.batch() {
-                let marker = Marker::parse(header, &batches[position..]);
-                self.note_producer(header, marker, base);
+                self.note_producer(header, &batches[position..], base);
             }
         }
         Ok(Appended { first_offset, end_offset: end, rolled })

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use kraftig_spec::partition::Epochs;
 use kraftig_spec::producer;
 use kraftig_wire::batch::StoredHeader;
 
@@ -11,7 +12,6 @@ use crate::batches::first_offset_of;
 use crate::checkpoint::{self, CheckpointError, LEADER_EPOCH, PARTITION_METADATA};
 use crate::config::LogConfig;
 use crate::disk::{self, DiskError, ignore_full_disk};
-use crate::epochs::Epochs;
 use crate::error::LogError;
 use crate::leftovers;
 use crate::log::Log;

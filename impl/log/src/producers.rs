@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use kraftig_spec::producer::{self, Batch, ProducedBatch, Producer, Producers};
+use bytes::Bytes;
+use kraftig_spec::producer::{self, Batch, Entry, ProducedBatch, Producer, Producers};
 use kraftig_wire::batch::BatchHeader;
 
 use crate::disk::{self, DiskError, ignore_full_disk};
@@ -28,27 +29,33 @@ pub fn produced(batch: &BatchHeader) -> Batch {
     }
 }
 
+/// Converts the batch at the start of `bytes` for [`State`](producer::State). Returns `None` if it
+/// has no producer, or if it is a control batch without a marker. Only a control batch is read.
+pub fn producer_entry(header: &BatchHeader, bytes: &[u8]) -> Option<Entry> {
+    if header.producer_id < 0 {
+        return None;
+    }
+    if !header.is_control() {
+        return Some(Entry::Batch(produced(header)));
+    }
+    let Marker { aborts, coordinator_epoch } = Marker::parse(header, bytes)?;
+    Some(Entry::Marker(producer::Marker {
+        producer_id: header.producer_id,
+        epoch: header.producer_epoch,
+        aborts,
+        coordinator_epoch,
+        timestamp: header.max_timestamp,
+    }))
+}
+
 impl Log {
-    /// Updates the producer and its transaction for a batch that was appended to the segment at
-    /// `base`.
-    pub(crate) fn note_producer(&mut self, batch: &BatchHeader, marker: Option<Marker>, base: i64) {
-        if batch.producer_id < 0 || batch.is_control() && marker.is_none() {
-            return;
-        }
-        match marker {
-            None => self.producers.append(&produced(batch), batch.base_offset),
-            Some(marker) => {
-                let marker = producer::Marker {
-                    producer_id: batch.producer_id,
-                    epoch: batch.producer_epoch,
-                    aborts: marker.aborts,
-                    coordinator_epoch: marker.coordinator_epoch,
-                    timestamp: batch.max_timestamp,
-                };
-                if let Some(aborted) = self.producers.end(&marker, batch.base_offset) {
-                    self.transactions.aborted_in(base, aborted);
-                }
-            }
+    /// Updates the producer and its transaction for the batch at the start of `bytes`, which is in
+    /// the segment at `base`.
+    pub(crate) fn note_producer(&mut self, header: &BatchHeader, bytes: &[u8], base: i64) {
+        if let Some(entry) = producer_entry(header, bytes)
+            && let Some(aborted) = self.producers.apply(&entry, header.base_offset)
+        {
+            self.transactions.aborted_in(base, aborted);
         }
     }
 
@@ -67,9 +74,7 @@ impl Log {
         let mut known = Producers::new();
         for offset in offsets_of(&names, SUFFIX).into_iter().rev() {
             let path = self.directory.join(snapshot_name(offset));
-            // The markers that ended the transactions of a snapshot from before the first segment
-            // may be deleted.
-            if offset < first || offset > self.end.min(rebuild_from) {
+            if !producer::is_usable_snapshot(offset, first, self.end.min(rebuild_from)) {
                 disk::remove(&path)?;
             } else if self.snapshot.is_none() {
                 if let Some(producers) = read_snapshot(&path)? {
@@ -133,12 +138,12 @@ impl Log {
                 let Some(header) = header.batch() else {
                     continue;
                 };
-                let marker = if header.is_control() && header.producer_id >= 0 {
-                    Marker::parse(header, &slice.part(position, header.size()).read()?)
+                let bytes = if header.is_control() && header.producer_id >= 0 {
+                    slice.part(position, header.size()).read()?
                 } else {
-                    None
+                    Bytes::new()
                 };
-                self.note_producer(header, marker, base);
+                self.note_producer(header, &bytes, base);
             }
         }
         Ok(())

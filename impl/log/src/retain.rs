@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
+use kraftig_spec::partition::Epochs;
 use kraftig_spec::producer::Producers;
 
 use crate::disk::{self, DiskError};
-use crate::epochs::Epochs;
 use crate::error::LogError;
 use crate::log::Log;
 use crate::producers;

@@ -216,13 +216,12 @@ impl Transactions {
         offsets: &std::ops::Range<i64>,
     ) -> Result<Vec<AbortedTransaction>, DiskError> {
         let mut found = Vec::new();
-        // If the last stable offset was beyond the end of the range, all later transactions began
-        // after it. Returns whether that is so.
+        // Returns whether the search is complete.
         let mut take = |transaction: AbortedTransaction| {
-            if transaction.last_offset >= offsets.start && transaction.first_offset < offsets.end {
+            if transaction.overlaps(offsets) {
                 found.push(transaction);
             }
-            transaction.last_stable_offset >= offsets.end
+            transaction.is_last_for(offsets)
         };
         for (base, aborted) in self.aborted.range(base..) {
             let is_last = match aborted {

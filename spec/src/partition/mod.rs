@@ -7,9 +7,15 @@
 //!
 //! [`step`] applies an [`Event`] and returns the [`Effect`]s to run. [`requests`] returns the
 //! request to send. The log belongs to the caller: a step reads its offsets and epochs through
-//! [`Log`], but no records. Only [`lag`] depends on time.
+//! [`Log`], but no records. Only [`lag`] and [`Retries`] depend on time.
+//!
+//! Clients do not change the replica. [`Replica::admit`], [`Replica::delay`] and [`PendingWrites`]
+//! decide when their writes are acknowledged. [`Replica::serves`] and [`Isolation::visible_end`]
+//! decide what they may read.
 
+mod alter;
 pub mod client_trace;
+mod epochs;
 mod event;
 mod follower;
 pub mod lag;
@@ -17,17 +23,23 @@ mod leader;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 pub mod properties;
+mod read;
 mod state;
 pub mod trace;
+mod write;
 
 #[cfg(test)]
 mod tests;
 
+pub use alter::{IsrRequest, Retries, Retry};
+pub use epochs::Epochs;
 pub use event::{
     AlterFailure, Altered, Answer, Effect, EpochEnd, Event, Fetch, FetchAnswer, FetchError,
     Fetched, IsrMember, Request,
 };
+pub use read::{Ends, Isolation, Reader};
 pub use state::{Asked, Known, Leader, Log, NotWritable, Peer, Replica, Role, Unreadable};
+pub use write::{Acks, Delay, PendingWrites, WriteFailure};
 
 use crate::types::NodeId;
 

@@ -11,6 +11,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::event::{Effect, Event};
+use crate::producer::Entry;
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, TopicId};
 
 /// The format of these lines. That of the whole trace is [`crate::trace::FORMAT`].
@@ -42,6 +43,14 @@ pub enum TraceRecord {
         replica: u64,
         /// The log, if it exists.
         log: Option<LogSummary>,
+    },
+    /// Batches have entered the log of a replica. The line precedes the one that shows the new end
+    /// of the log.
+    Appended {
+        /// The replica.
+        replica: u64,
+        /// The batches, read back from the log.
+        batches: Vec<StoredBatch>,
     },
     /// A step of a replica.
     Step(Step),
@@ -111,4 +120,23 @@ pub struct LogSummary {
     /// previous line.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epochs: Option<Vec<(Epoch, Offset)>>,
+}
+
+/// A batch in a log, without its records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct StoredBatch {
+    /// The offset of the first record.
+    pub offset: Offset,
+    /// The offset after the last record.
+    pub end: Offset,
+    /// The epoch of the leader that appended it, or -1 in message formats 0 and 1.
+    pub leader_epoch: Epoch,
+    /// The checksum in its header, which covers neither the offset nor the leader epoch.
+    pub crc: u32,
+    /// The largest timestamp, in ms.
+    pub timestamp: i64,
+    /// The producer with its sequence number, or the marker.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub entry: Option<Entry>,
 }

@@ -12,15 +12,19 @@
 //! a request to the coordinator, and appends with the [`Guard`] that it received. A marker
 //! invalidates the guard, so a response from before the marker cannot open a transaction after it.
 
+mod log;
 #[cfg(feature = "mutants")]
 pub mod mutant;
-mod state;
+pub(crate) mod state;
 
 #[cfg(test)]
 mod tests;
 
 use std::collections::{BTreeMap, VecDeque};
 
+use serde::{Deserialize, Serialize};
+
+pub use log::{Entry, aborted_in, is_usable_snapshot};
 pub use state::State;
 
 /// Number of batches per producer that are remembered to detect duplicates.
@@ -34,7 +38,8 @@ pub const EPOCH_PER_TRANSACTION: i8 = 2;
 pub type Producers = BTreeMap<i64, Producer>;
 
 /// The state of a producer in a partition.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Producer {
     /// The producer's epoch.
     pub epoch: i16,
@@ -50,7 +55,8 @@ pub struct Producer {
 }
 
 /// A batch that a producer has appended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct ProducedBatch {
     /// The sequence number of the last record.
     pub last_sequence: i32,
@@ -76,7 +82,8 @@ impl ProducedBatch {
 }
 
 /// The fields of a record batch that producer state depends on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Batch {
     /// The producer's id.
     pub producer_id: i64,
@@ -105,7 +112,8 @@ impl Batch {
 }
 
 /// The control record that ends a transaction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Marker {
     /// The id of the transaction's producer.
     pub producer_id: i64,
@@ -120,7 +128,8 @@ pub struct Marker {
 }
 
 /// An aborted transaction in a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct AbortedTransaction {
     /// The producer's id.
     pub producer_id: i64,
@@ -144,7 +153,7 @@ pub enum Origin {
 
 /// Identifies a verification. A batch with a valid guard was verified after the last marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Guard(u64);
+pub struct Guard(pub(crate) u64);
 
 impl Guard {
     /// Allows any transaction, for partitions without verification

@@ -15,31 +15,31 @@ const NO_EPOCH: i16 = -1;
 /// The producers of a partition and their transactions, as one replica knows them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
-    producers: Producers,
+    pub(crate) producers: Producers,
     /// The producer ids of open transactions, by first offset.
-    open: BTreeMap<i64, i64>,
+    pub(crate) open: BTreeMap<i64, i64>,
     /// The marker offsets of ended transactions by first offset, while the markers may be above the
     /// high watermark.
-    ended: BTreeMap<i64, i64>,
+    pub(crate) ended: BTreeMap<i64, i64>,
     /// Pending and successful verifications of transactions that are not open here, by producer id.
-    verifications: BTreeMap<i64, Verification>,
+    pub(crate) verifications: BTreeMap<i64, Verification>,
     /// Number of verifications so far.
-    guards: u64,
+    pub(crate) guards: u64,
 }
 
 /// The verification of a transaction with its coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Verification {
-    guard: Guard,
+pub(crate) struct Verification {
+    pub(crate) guard: Guard,
     /// The producer's epoch.
-    epoch: i16,
+    pub(crate) epoch: i16,
     /// The lowest sequence number of the epoch that was to be appended. Later batches must wait for
     /// it, as its failure may be temporary.
-    lowest_sequence: i32,
+    pub(crate) lowest_sequence: i32,
     /// Whether the first batch adds the partition to the transaction (`transaction.version` 2).
-    adds: bool,
+    pub(crate) adds: bool,
     /// The start of the verification, in ms.
-    since: i64,
+    pub(crate) since: i64,
 }
 
 #[mutable]
