@@ -2,16 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use super::TopicPartition;
 use super::record::Value;
 use super::state::Producer;
 
 /// Identifies a pending request. The caller chooses it, and no record contains it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Caller(pub u64);
 
 /// An input of a transactional id.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum Event {
     /// A producer requests an id and an epoch (`InitProducerId` with a transactional id).
     Init(Caller, Init),
@@ -39,7 +42,8 @@ pub enum Event {
 }
 
 /// `InitProducerId`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Init {
     /// `transaction.timeout.ms`.
     pub timeout_ms: i32,
@@ -48,7 +52,8 @@ pub struct Init {
 }
 
 /// `AddPartitionsToTxn` for one transactional id.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct AddPartitions {
     /// The producer.
     pub producer: Producer,
@@ -59,7 +64,8 @@ pub struct AddPartitions {
 }
 
 /// `EndTxn`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct End {
     /// The producer.
     pub producer: Producer,
@@ -72,7 +78,8 @@ pub struct End {
 /// An action for the caller. Effects are carried out in order, and those after an
 /// [`Effect::Append`] wait until the record is committed. A response also waits for the records of
 /// earlier steps, as it may depend on them.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum Effect {
     /// Consumes [`super::Context::producer_id`], which must not be offered again. Always the first
     /// effect.
@@ -84,10 +91,8 @@ pub enum Effect {
     /// Sends markers to the partitions' leaders (`WriteTxnMarkers`), and delivers
     /// [`Event::MarkersWritten`] for their responses.
     ///
-    /// The caller retries with each partition's current leader until the marker is written. Only
-    /// `INVALID_PRODUCER_EPOCH` and `TRANSACTION_COORDINATOR_FENCED` end the retries, as another
-    /// coordinator is then in charge. When the log is replayed, earlier requests and their
-    /// responses are discarded.
+    /// [`Markers::end_round`] decides on the responses, and on retries. When the log is replayed,
+    /// earlier requests and their responses are discarded.
     SendMarkers(Markers),
     /// Schedules [`Event::TimerFired`] in `ms`. There is one timer; setting it again replaces it.
     SetTimer {
@@ -99,7 +104,8 @@ pub enum Effect {
 }
 
 /// The markers that end a transaction in its partitions.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Markers {
     /// The producer id and epoch of the markers.
     pub producer: Producer,
@@ -114,7 +120,8 @@ pub struct Markers {
 }
 
 /// The response to an event.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum Answer {
     /// To [`Event::Init`]: the producer's id and epoch.
     Init(Result<Producer, Error>),
@@ -133,7 +140,20 @@ pub type VerifyAnswer = Result<Vec<Option<Error>>, Error>;
 ///
 /// Versions of a request that do not support `PRODUCER_FENCED` get `INVALID_PRODUCER_EPOCH`, and
 /// those that do not support `TRANSACTION_ABORTABLE` get `INVALID_TXN_STATE`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, thiserror::Error)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    Hash,
+    thiserror::Error,
+    Serialize,
+    Deserialize,
+)]
+#[serde(rename_all = "camelCase")]
 #[allow(missing_docs, reason = "each says itself")]
 pub enum Error {
     #[error("the producer id is not that of the transactional id")]

@@ -5,7 +5,11 @@
 //! [`replay`] restores the state from the last record. Effects after a record are held back until
 //! the record is committed. So a step can build on earlier steps whose records are not committed
 //! yet.
+//!
+//! Two decisions are made outside of steps: [`Markers::end_round`] on the responses to markers, and
+//! [`verification`] on the leaders of partitions.
 
+mod delivery;
 mod end;
 mod event;
 mod init;
@@ -19,7 +23,9 @@ mod step;
 #[cfg(test)]
 mod tests;
 pub mod trace;
+pub mod verification;
 
+pub use delivery::{MarkerResult, Round};
 pub use event::{
     AddPartitions, Answer, Caller, Effect, End, Error, Event, Init, Markers, VerifyAnswer,
 };

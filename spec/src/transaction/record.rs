@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use super::TopicPartition;
 use super::state::Producer;
 
@@ -10,7 +12,8 @@ use super::state::Producer;
 ///
 /// Version 0 of the record has neither `previous_producer_id` nor `next_producer_id` nor
 /// `client_version`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Value {
     /// The current producer: `ProducerId` and `ProducerEpoch`. While a transaction ends, its
     /// markers have this id and epoch.
@@ -34,7 +37,10 @@ pub struct Value {
 }
 
 /// The state of a transaction.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(rename_all = "camelCase")]
 pub enum State {
     /// The producer has not begun a transaction.
     #[default]

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use serde::{Deserialize, Serialize};
+
 use super::TopicPartition;
 use super::record::{State, Value};
 
 /// A producer: its id, and the epoch that distinguishes it from its predecessors.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Producer {
     /// `producerId`.
     pub id: i64,
@@ -72,7 +74,8 @@ pub struct Context<'a> {
 }
 
 /// The configuration keys that transactions use. Names and defaults are Kafka's.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 #[allow(missing_docs, reason = "each is the key of its name")]
 pub struct Config {
     pub transaction_max_timeout_ms: i32,

@@ -22,7 +22,7 @@ use tokio::task::{JoinHandle, block_in_place};
 use tokio::time::{Instant, timeout_at};
 
 use super::leaders::Leaders;
-use super::transactions::{Support, Transaction, Transactions};
+use super::transactions::{Support, Transaction, Transactions, unverified};
 use crate::net::half_of_cores;
 use crate::storage::{
     Appended, Commit, MAX_DECOMPRESSED, Partition, Refusal, ReplicaManager, Source, TopicRef,
@@ -327,30 +327,6 @@ async fn verify(
     let guards = transactions.verify(&transaction, &batches).await.into_iter();
     let guards = guards.map(|guard| guard.map_err(|error| unverified(error, support)));
     positions.into_iter().zip(guards).collect()
-}
-
-/// Returns the error for a batch whose transaction could not be verified. Older producers do not
-/// retry after the specific errors. They retry after `NOT_ENOUGH_REPLICAS`, which also does not
-/// make them look for another leader.
-fn unverified(error: ErrorCode, support: Support) -> Refusal {
-    match error {
-        ErrorCode::INVALID_TXN_STATE => {
-            Refusal::new(error, "Partition was not added to the transaction")
-        }
-        ErrorCode::CONCURRENT_TRANSACTIONS if support == Support::Adds => error.into(),
-        ErrorCode::NETWORK_EXCEPTION
-        | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
-        | ErrorCode::COORDINATOR_NOT_AVAILABLE
-        | ErrorCode::NOT_COORDINATOR
-        | ErrorCode::CONCURRENT_TRANSACTIONS => Refusal::new(
-            ErrorCode::NOT_ENOUGH_REPLICAS,
-            format!(
-                "Unable to verify the partition has been added to the transaction. Underlying error: {}",
-                error.name().unwrap_or_default()
-            ),
-        ),
-        error => error.into(),
-    }
 }
 
 async fn append(

@@ -16,7 +16,9 @@ use crate::types::TopicId;
 use open::Open;
 
 /// A partition, identified by its topic's name as in the records of committed offsets.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(
+    Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize,
+)]
 pub struct TopicPartition {
     /// The topic's name.
     pub topic: Text,

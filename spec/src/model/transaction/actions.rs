@@ -1,13 +1,13 @@
 //! The actions of the model, and the successors of a state.
 
 use super::bounds::{Bounds, Protocol};
-use super::bytes::{TIMEOUT_MS, partition};
+use super::bytes::TIMEOUT_MS;
 use super::client::{Client, Mark, Request, Turn, Write};
 use super::draft::{Draft, Setting};
 use super::invariants::Violations;
 use super::state::{ATTEMPTS, PARTITIONS, PendingMarkers, State};
 use super::witnesses::Witness;
-use crate::transaction::{Event, replay, start, step};
+use crate::transaction::{Event, MarkerResult, replay, start, step};
 
 /// An action. Producers and partitions are numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -52,6 +52,8 @@ pub enum Way {
     Delayed,
     /// The partition's leader verifies the batch with the coordinator now, and appends it later.
     AppendedLater,
+    /// The receiver does not process the request, and responds with an error.
+    Failed,
 }
 
 /// An action and the resulting state.
@@ -157,7 +159,7 @@ impl<'a> Successors<'a> {
         if let Request::Write(write) = request {
             let mut checked = draft.clone();
             let needs_verification = checked.needs_verification(write) == Ok(true);
-            if needs_verification && checked.add(write.producer, write.partition).is_ok() {
+            if needs_verification && checked.verify(write).is_ok() {
                 let write = Write { is_checked: true, ..write };
                 checked.state.late.push(Request::Write(write));
                 let log = checked.state.log_mut(write.partition, write.producer.id);
@@ -196,16 +198,16 @@ impl<'a> Successors<'a> {
             let mut draft = self.draft();
             let is_written = draft.deliver(request).is_ok();
             let lost = draft.clone();
-            if is_written {
-                let left = partitions & !(1 << at);
-                let left =
-                    (left != 0).then_some(PendingMarkers { partitions: left, ..pending_markers });
-                draft.state.pending_markers = left;
-                let written = Event::MarkersWritten { producer, partitions: vec![partition(at)] };
-                draft.coordinate(0, |transaction, context| step(transaction, context, written));
-            }
+            // A partition refuses a marker only because of its epochs.
+            let result = if is_written { MarkerResult::Written } else { MarkerResult::Fenced };
+            draft.receive_result(at, result);
             self.push(Action::Tells { request, way: Way::Answered }, draft, false);
             self.push(Action::Tells { request, way: Way::AnswerLost }, lost, true);
+            let mut failed = self.draft();
+            failed.receive_result(at, MarkerResult::Failed);
+            if failed.state != *self.state {
+                self.push(Action::Tells { request, way: Way::Failed }, failed, true);
+            }
             let is_older = self.setting.bounds.protocol == Protocol::Older;
             let may_be_late = if is_older {
                 !self.state.late.iter().any(|request| matches!(request, Request::Mark(_)))

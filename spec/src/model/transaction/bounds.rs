@@ -4,6 +4,7 @@ use thiserror::Error;
 
 use super::state::PRODUCERS;
 use crate::transaction::Producer;
+use crate::transaction::verification::{Request, Support, request_for};
 
 /// The protocol version that producers, coordinator and partitions use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +59,20 @@ impl Bounds {
             Protocol::Current => 2,
             Protocol::Older => 0,
         }
+    }
+
+    /// The features of the producers.
+    pub(super) fn support(self) -> Support {
+        match self.protocol {
+            Protocol::Current => Support::Adds,
+            Protocol::Older => Support::Least,
+        }
+    }
+
+    /// Whether leaders add partitions for the producers. They never verify partitions that the
+    /// producers have added: `transaction.partition.verification.enable` is false.
+    pub(super) fn leaders_add_partitions(self) -> bool {
+        request_for(self.support(), false) == Some(Request::Add)
     }
 
     /// The initial epoch of the first producer id.

@@ -23,7 +23,7 @@ pub(super) fn mask(partitions: &BTreeSet<TopicPartition>) -> u8 {
     partitions.iter().fold(0, |mask, at| mask | 1 << at.partition)
 }
 
-fn set(mask: u8) -> BTreeSet<TopicPartition> {
+pub(super) fn set(mask: u8) -> BTreeSet<TopicPartition> {
     (0..PARTITIONS as u8).filter(|at| mask >> at & 1 == 1).map(partition).collect()
 }
 

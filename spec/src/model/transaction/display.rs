@@ -112,6 +112,7 @@ impl fmt::Display for Action {
         f.write_str(match way {
             Way::Answered => "",
             Way::AnswerLost => "; its answer is lost",
+            Way::Failed => " fails",
             Way::Delayed => " is delayed",
             Way::AppendedLater => " is checked, and will be appended later",
         })

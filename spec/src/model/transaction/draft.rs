@@ -1,17 +1,18 @@
 //! A successor under construction: the coordinator and the partitions handle the requests of an
 //! action.
 
-use super::bounds::{Bounds, Protocol};
-use super::bytes::{TIMEOUT_MS, mask, partition};
+use super::bounds::Bounds;
+use super::bytes::{TIMEOUT_MS, mask, partition, set};
 use super::client::{Mark, Request, Write, Wrong};
 use super::invariants::{Check, Violations};
 use super::partition::{Refused, Verified};
 use super::state::{ATTEMPTS, IDS, PendingMarkers, State};
 use super::witnesses::Witness;
 use crate::transaction::properties::is_replaced;
+use crate::transaction::verification::{self, Outcome, Response};
 use crate::transaction::{
-    AddPartitions, Answer, Caller, Config, Context, Effect, End, Error, Event, Init, Producer,
-    Transaction, step,
+    AddPartitions, Answer, Caller, Config, Context, Effect, End, Error, Event, Init, MarkerResult,
+    Markers, Producer, Round, Transaction, step,
 };
 
 /// Settings that apply to all states of a model.
@@ -87,7 +88,7 @@ impl Draft {
         answer
     }
 
-    pub(super) fn add(&mut self, producer: Producer, at: u8) -> Result<(), Error> {
+    fn add(&mut self, producer: Producer, at: u8) -> Result<(), Error> {
         let client_version = self.setting.bounds.version();
         let add = AddPartitions { producer, partitions: vec![partition(at)], client_version };
         match self.send_request(Some(producer), Event::AddPartitions(Caller(0), add)) {
@@ -98,11 +99,44 @@ impl Draft {
 
     /// Whether the leader has to verify a batch with the coordinator before it appends it.
     pub(super) fn needs_verification(&self, write: Write) -> Result<bool, Refused> {
-        if self.setting.bounds.protocol == Protocol::Older || write.is_checked {
+        if !self.setting.bounds.leaders_add_partitions() || write.is_checked {
             return Ok(false);
         }
         let log = *self.state.log(write.partition, write.producer.id);
         log.needs_verification(write.producer.epoch, write.sequence)
+    }
+
+    /// The leader adds its partition to the transaction of a batch. Succeeds if the batch may be
+    /// appended.
+    pub(super) fn verify(&mut self, write: Write) -> Result<(), Wrong> {
+        let added = self.add(write.producer, write.partition);
+        let response = added.map_or_else(Response::Refused, |()| Response::Confirmed);
+        match verification::outcome(self.setting.bounds.support(), response, true) {
+            Outcome::Append => Ok(()),
+            // A retry of the leader is equivalent to one of the producer.
+            Outcome::Retry => Err(Wrong::Again),
+            Outcome::InvalidProducerEpoch | Outcome::InvalidTxnState => Err(Wrong::Abort),
+            Outcome::ForwardError => Err(added.map_or_else(Wrong::from, |()| Wrong::Again)),
+        }
+    }
+
+    /// The coordinator receives the result of a pending marker.
+    pub(super) fn receive_result(&mut self, at: u8, result: MarkerResult) {
+        let Some(pending) = self.state.pending_markers.take() else { return };
+        let mut markers = Markers {
+            producer: pending.producer,
+            commits: pending.commits,
+            coordinator_epoch: pending.coordinator.into(),
+            version: pending.version.into(),
+            partitions: set(pending.partitions),
+        };
+        let Round::Ended(written) = markers.end_round([(partition(at), result)]) else { return };
+        let partitions = mask(&markers.partitions);
+        self.state.pending_markers =
+            (partitions != 0).then_some(PendingMarkers { partitions, ..pending });
+        if let Some(written) = written {
+            self.coordinate(0, |transaction, context| step(transaction, context, written));
+        }
     }
 
     /// Delivers a request. Returns the producer's new id and epoch, if the response contains them.
@@ -148,16 +182,11 @@ impl Draft {
         self.is_beyond |= self.setting.bounds.faults.is_none() && sequence >= BATCHES;
         let needs_verification = self.needs_verification(write).map_err(|Refused| Wrong::Abort)?;
         if needs_verification {
-            self.add(producer, partition).map_err(|error| match error {
-                // The leader responds with INVALID_PRODUCER_EPOCH: the transaction may have timed
-                // out, and the producer can continue after it has aborted.
-                Error::ProducerFenced => Wrong::Abort,
-                error => error.into(),
-            })?;
+            self.verify(write)?;
         }
-        let is_older = self.setting.bounds.protocol == Protocol::Older;
+        let is_unverified = !self.setting.bounds.leaders_add_partitions();
         let log = self.state.log_mut(partition, producer.id);
-        let verified = if is_older {
+        let verified = if is_unverified {
             Verified::Never
         } else if needs_verification || write.is_checked && log.verified == Some(producer.epoch) {
             Verified::Yes

@@ -1,5 +1,5 @@
-//! Verification of transactions: a partition asks the transaction coordinator before it appends the
-//! first batch (KIP-890).
+//! Verification of transactions: a partition consults the transaction coordinator before it appends the
+//! first batch (KIP-890). [`verification`] makes the decisions.
 //!
 //! The coordinator is the leader of the transactional id's partition of `__transaction_state`. A
 //! remote coordinator has one connection with one request at a time, which contains all
@@ -7,6 +7,7 @@
 //! called directly.
 
 mod connection;
+mod errors;
 
 use std::collections::{BTreeMap, HashMap};
 use std::future::Future;
@@ -17,6 +18,8 @@ use std::time::{Duration, Instant};
 use arc_swap::ArcSwap;
 use kraftig_spec::controller::Image;
 use kraftig_spec::producer::{Guard, Marker};
+pub(crate) use kraftig_spec::transaction::verification::Support;
+use kraftig_spec::transaction::verification::{self, Outcome, Request};
 use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -28,7 +31,9 @@ use tokio::time::{sleep_until, timeout};
 use super::dynamic_config::DynamicConfig;
 use super::{TRANSACTIONS_TOPIC, partition_of};
 use crate::storage::{Partition, now_ms};
-use connection::CoordinatorConnection;
+use connection::{CoordinatorConnection, Failure};
+use errors::Errors;
+pub(super) use errors::unverified;
 
 /// Maximum time that a Produce request waits for the coordinator. A waiting request occupies memory
 /// for its records.
@@ -50,37 +55,6 @@ pub trait GroupOffsets: Send + Sync {
     /// Reports the end of a transaction in a partition of `__consumer_offsets` that this node
     /// leads. Its marker at `offset` is committed. May be called more than once for a marker.
     fn transaction_ended(&self, partition: i32, marker: &Marker, offset: i64);
-}
-
-/// The transaction features that a producer supports, by the version of its request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Support {
-    /// None of the following.
-    Least,
-    /// The error `TRANSACTION_ABORTABLE`.
-    Abortable,
-    /// The first batch adds a partition to the transaction (`transaction.version` 2).
-    Adds,
-}
-
-impl Support {
-    /// Returns the features for a version of Produce.
-    pub(crate) fn of_produce(version: i16) -> Self {
-        match version {
-            ..11 => Self::Least,
-            11 => Self::Abortable,
-            _ => Self::Adds,
-        }
-    }
-
-    /// Returns the features for a version of `TxnOffsetCommit`.
-    pub(crate) fn of_txn_offset_commit(version: i16) -> Self {
-        match version {
-            ..4 => Self::Least,
-            4 => Self::Abortable,
-            _ => Self::Adds,
-        }
-    }
 }
 
 /// A transaction, as identified by its producer.
@@ -141,10 +115,10 @@ impl Transactions {
         batches: &[(Arc<Partition>, i32)],
     ) -> Vec<Result<Option<Guard>, ErrorCode>> {
         let config = self.config.current();
-        let adds = transaction.support == Support::Adds;
-        if !adds && !config.broker.verifies_transactions {
+        let is_enabled = config.broker.verifies_transactions;
+        let Some(request) = verification::request_for(transaction.support, is_enabled) else {
             return vec![Ok(Some(Guard::UNVERIFIED)); batches.len()];
-        }
+        };
         let ms = |ms: i32| Duration::from_millis(u64::try_from(ms).unwrap_or_default());
         let patience =
             ms(config.broker.add_partitions_retry_max_ms.min(config.broker.request_timeout_ms));
@@ -152,7 +126,7 @@ impl Transactions {
         loop {
             let guard_of = |(partition, sequence): &(Arc<Partition>, i32)| {
                 let Transaction { producer_id, epoch, .. } = *transaction;
-                partition.verify(producer_id, epoch, *sequence, adds, now_ms())
+                partition.verify(producer_id, epoch, *sequence, request == Request::Add, now_ms())
             };
             let mut guards: Vec<_> = batches.iter().map(guard_of).collect();
             let mut topics = BTreeMap::<Str, Vec<i32>>::new();
@@ -165,18 +139,23 @@ impl Transactions {
                 return guards;
             }
             let next = tokio::time::Instant::now() + ms(config.broker.add_partitions_retry_ms);
-            let errors = self.send_to_coordinator(transaction, topics).await;
+            let errors = self.send_to_coordinator(transaction, request, topics).await;
+            let may_wait = begun.elapsed() < patience;
+            let mut retries = false;
             for ((partition, _), guard) in batches.iter().zip(&mut guards) {
-                if let Ok(Some(_)) = guard
-                    && let Err(error) = errors.of(&partition.topic, partition.index)
-                {
-                    *guard = Err(error);
+                let Ok(Some(_)) = guard else { continue };
+                let (response, error) = errors.of(&partition.topic, partition.index);
+                match verification::outcome(transaction.support, response, may_wait) {
+                    Outcome::Append => {}
+                    Outcome::Retry => retries = true,
+                    Outcome::InvalidProducerEpoch => {
+                        *guard = Err(ErrorCode::INVALID_PRODUCER_EPOCH);
+                    }
+                    Outcome::InvalidTxnState => *guard = Err(ErrorCode::INVALID_TXN_STATE),
+                    Outcome::ForwardError => *guard = Err(error),
                 }
             }
-            // The previous transaction is still ending. A producer would wait for longer before it
-            // retries, and send its records again.
-            let is_early = guards.contains(&Err(ErrorCode::CONCURRENT_TRANSACTIONS));
-            if !adds || !is_early || begun.elapsed() >= patience {
+            if !retries {
                 return guards;
             }
             // The coordinator may have waited for the end, too.
@@ -189,6 +168,7 @@ impl Transactions {
     async fn send_to_coordinator(
         &self,
         transaction: &Transaction,
+        request: Request,
         topics: BTreeMap<Str, Vec<i32>>,
     ) -> Errors {
         let Some(coordinator) = self.coordinator_of(&transaction.id) else {
@@ -199,7 +179,7 @@ impl Transactions {
             transactional_id: transaction.id.clone(),
             producer_id: transaction.producer_id,
             producer_epoch: transaction.epoch,
-            verify_only: transaction.support != Support::Adds,
+            verify_only: request == Request::Verify,
             topics: topics
                 .map(|(name, partitions)| AddPartitionsToTxnTopic { name, partitions })
                 .collect(),
@@ -209,7 +189,7 @@ impl Transactions {
                 return self.connection(coordinator).add_partitions(to_add).await;
             }
             let Some(coordinator) = self.coordinator.get() else {
-                return Err(connection::Failure::Error(ErrorCode::COORDINATOR_NOT_AVAILABLE));
+                return Err(Failure::Error(ErrorCode::COORDINATOR_NOT_AVAILABLE));
             };
             let request =
                 AddPartitionsToTxnRequest { transactions: vec![to_add], ..Default::default() };
@@ -219,33 +199,11 @@ impl Transactions {
         let Some(results) = self.with_time_limit(&transaction.id, coordinator, answer).await else {
             return Errors::Of(ErrorCode::NETWORK_EXCEPTION);
         };
-        let error_of = |error| match error {
-            // Producers expect this error.
-            ErrorCode::PRODUCER_FENCED => ErrorCode::INVALID_PRODUCER_EPOCH,
-            ErrorCode::TRANSACTION_ABORTABLE if transaction.support == Support::Least => {
-                ErrorCode::INVALID_TXN_STATE
-            }
-            error => error,
-        };
         match results {
-            Ok(Some(topics)) => {
-                let partitions = topics.into_iter().flat_map(|topic| {
-                    let results = topic.results_by_partition.into_iter();
-                    results.map(move |result| {
-                        let error = error_of(ErrorCode(result.partition_error_code));
-                        ((topic.name.clone(), result.partition_index), error)
-                    })
-                });
-                Errors::Each(partitions.collect())
-            }
+            Ok(Some(topics)) => Errors::each(topics),
             Ok(None) => Errors::Of(ErrorCode::UNKNOWN_SERVER_ERROR),
-            // A coordinator that does not support the request expects no verification.
-            Err(connection::Failure::NotServed) => Errors::Of(ErrorCode::NONE),
-            // Clients do not receive authorization errors between brokers.
-            Err(connection::Failure::Error(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)) => {
-                Errors::Of(ErrorCode::INVALID_TXN_STATE)
-            }
-            Err(connection::Failure::Error(error)) => Errors::Of(error),
+            Err(Failure::NotServed) => Errors::NotServed,
+            Err(Failure::Error(error)) => Errors::Of(error),
         }
     }
 
@@ -282,25 +240,5 @@ impl Transactions {
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
         let open = || CoordinatorConnection::open(to, self.config.clone(), self.metadata.clone());
         connections.entry(to).or_insert_with(open).clone()
-    }
-}
-
-/// The coordinator's result for the partitions.
-enum Errors {
-    /// One result for all partitions.
-    Of(ErrorCode),
-    Each(HashMap<(Str, i32), ErrorCode>),
-}
-
-impl Errors {
-    fn of(&self, topic: &str, index: i32) -> Result<(), ErrorCode> {
-        let error = match self {
-            Self::Of(error) => *error,
-            Self::Each(errors) => {
-                let error = errors.get(&(Str::from(topic), index));
-                error.copied().unwrap_or(ErrorCode::UNKNOWN_SERVER_ERROR)
-            }
-        };
-        if error == ErrorCode::NONE { Ok(()) } else { Err(error) }
     }
 }

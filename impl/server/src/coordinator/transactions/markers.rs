@@ -1,12 +1,12 @@
 //! Sends transaction markers to the partition leaders until all partitions of the transaction have
-//! written them.
+//! written them. [`Markers::end_round`] decides what their responses mean.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
 use kraftig_spec::group::Text;
-use kraftig_spec::transaction::{Markers, TopicPartition};
+use kraftig_spec::transaction::{MarkerResult, Markers, Round, TopicPartition};
 use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
@@ -60,36 +60,25 @@ impl Senders {
         let Delivery { sender, steps, id, mut markers } = delivery;
         let mut pause = FIRST_PAUSE;
         while sender.strong_count() > 0 {
-            let (mut written, by_leader) = self.leaders(&markers);
+            let (deleted, by_leader) = self.leaders(&markers);
             let send = |(leader, partitions)| self.send(leader, &markers, partitions);
-            for (partition, error) in concurrently(by_leader.into_iter().map(send)).await.concat() {
-                match error {
-                    ErrorCode::NONE
-                    // Such a partition has no transactions.
-                    | ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT
-                    | ErrorCode::UNSUPPORTED_VERSION => written.push(partition),
-                    ErrorCode::INVALID_PRODUCER_EPOCH
-                    | ErrorCode::TRANSACTION_COORDINATOR_FENCED => {
-                        tracing::info!(
-                            "Another coordinator completes a transaction of {id}: {}-{} rejects the marker: {error}",
-                            partition.topic,
-                            partition.partition
-                        );
-                        return;
-                    }
-                    // The partition may have a new leader.
-                    _ => {}
+            let mut results = concurrently(by_leader.into_iter().map(send)).await.concat();
+            results.extend(deleted.into_iter().map(|at| (at, MarkerResult::Deleted)));
+            match markers.end_round(results) {
+                Round::Ended(None) => {}
+                Round::Ended(Some(written)) => {
+                    let (sender, id) = (sender.clone(), id.clone());
+                    // The task may have stopped.
+                    let _ = steps.send(Box::new(move |ids, output| {
+                        ids.markers_written(&sender, &id, written, output);
+                    }));
                 }
-            }
-            if !written.is_empty() {
-                for partition in &written {
-                    markers.partitions.remove(partition);
+                Round::Fenced(TopicPartition { topic, partition }) => {
+                    tracing::info!(
+                        "Another coordinator completes a transaction of {id}: {topic}-{partition} rejects the marker"
+                    );
+                    return;
                 }
-                let (sender, id, producer) = (sender.clone(), id.clone(), markers.producer);
-                // The task may have stopped.
-                let _ = steps.send(Box::new(move |ids, output| {
-                    ids.markers_written(&sender, &id, producer, written, output);
-                }));
             }
             if markers.partitions.is_empty() {
                 return;
@@ -128,7 +117,7 @@ impl Senders {
         leader: NodeId,
         markers: &Markers,
         partitions: Vec<TopicPartition>,
-    ) -> Vec<(TopicPartition, ErrorCode)> {
+    ) -> Vec<(TopicPartition, MarkerResult)> {
         let replaced = self.replaced(leader, partitions.clone());
         let marker = marker(markers, partitions);
         let result = if leader == self.broker.id() {
@@ -156,8 +145,8 @@ impl Senders {
         let partitions = topics.flat_map(|topic| {
             let name = Text::from(&*topic.name);
             topic.partitions.into_iter().map(move |result| {
-                let partition = result.partition_index;
-                (TopicPartition { topic: name.clone(), partition }, ErrorCode(result.error_code))
+                let at = TopicPartition { topic: name.clone(), partition: result.partition_index };
+                (at, marker_result(ErrorCode(result.error_code)))
             })
         });
         partitions.collect()
@@ -207,6 +196,19 @@ fn marker(markers: &Markers, partitions: Vec<TopicPartition>) -> WritableTxnMark
         topics: topics.collect(),
         coordinator_epoch: markers.coordinator_epoch,
         transaction_version: i8::try_from(markers.version).unwrap_or(i8::MAX),
+    }
+}
+
+fn marker_result(error: ErrorCode) -> MarkerResult {
+    match error {
+        ErrorCode::NONE => MarkerResult::Written,
+        ErrorCode::UNSUPPORTED_FOR_MESSAGE_FORMAT | ErrorCode::UNSUPPORTED_VERSION => {
+            MarkerResult::Unsupported
+        }
+        ErrorCode::INVALID_PRODUCER_EPOCH | ErrorCode::TRANSACTION_COORDINATOR_FENCED => {
+            MarkerResult::Fenced
+        }
+        _ => MarkerResult::Failed,
     }
 }
 

@@ -6,9 +6,7 @@ use std::sync::{Arc, Weak};
 use bytes::Bytes;
 use kraftig_spec::controller::TRANSACTIONS_TOPIC;
 use kraftig_spec::group::Text;
-use kraftig_spec::transaction::{
-    self, Answer, Context, Effect, Event, Producer, TopicPartition, Transaction, Value,
-};
+use kraftig_spec::transaction::{self, Answer, Context, Effect, Event, Transaction, Value};
 use kraftig_wire::batch::BatchHeader;
 use tokio::time::Instant;
 
@@ -162,12 +160,11 @@ impl Transactions {
         &mut self,
         sender: &Weak<()>,
         id: &Text,
-        producer: Producer,
-        partitions: Vec<TopicPartition>,
+        written: Event,
         output: &mut Output<Self>,
     ) {
         if Weak::ptr_eq(sender, &Arc::downgrade(&self.alive)) {
-            self.apply(id, Event::MarkersWritten { producer, partitions }, None, output);
+            self.apply(id, written, None, output);
         }
     }
 
