@@ -25,6 +25,7 @@ mod coordinators;
 mod groups;
 mod lifecycle;
 mod partitions;
+mod traces;
 mod transactions;
 
 pub mod brokers;
@@ -36,3 +37,4 @@ pub mod simulation;
 
 pub use checked::Checked;
 pub use deviation::Deviation;
+pub use traces::Traces;

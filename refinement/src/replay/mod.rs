@@ -82,6 +82,12 @@ pub enum ReplayError {
     /// The trace cannot be read.
     #[error("{0}: {1}")]
     Read(PathBuf, std::io::Error),
+    /// A directory contains no traces.
+    #[error(
+        "{} has none of {}: name a directory of kraftig server start --trace-dir, a parent of such directories, or traces",
+        .0.display(), crate::traces::NAMES.join(", ")
+    )]
+    NoTraces(PathBuf),
     /// The trace contains no start of a node.
     #[error("no start of a node in {0:?}: an empty trace says nothing")]
     Empty(Vec<PathBuf>),
@@ -126,6 +132,17 @@ pub enum ReplayError {
     /// All nodes are blocked: their next lines contain messages that were never sent.
     #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\nand "))]
     Waiting(Vec<Self>),
+}
+
+impl ReplayError {
+    /// Returns the names of the rules that are broken.
+    pub fn rules(&self) -> Vec<&'static str> {
+        match self {
+            Self::Deviates { deviation, .. } => vec![deviation.rule],
+            Self::Waiting(all) => all.iter().flat_map(Self::rules).collect(),
+            _ => Vec::new(),
+        }
+    }
 }
 
 /// Replays the traces of one node. They must be in order, the oldest first.

@@ -1,0 +1,95 @@
+//! Shows that the replay finds each known bug of the drivers, by the rule that its entry names.
+
+use std::num::NonZero;
+use std::path::Path;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use kraftig_refinement::Checked;
+use kraftig_refinement::replay::ReplayError;
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use crate::run::{HOLD, Run, describe, replay};
+use crate::scenarios;
+
+/// The minimum interval at which the traces of a running scenario are replayed.
+const REPLAY_INTERVAL: Duration = Duration::from_millis(500);
+/// Scenarios mostly wait, so that several can share a core.
+const SCENARIOS_PER_CORE: usize = 2;
+const MAX_SCENARIOS: usize = 8;
+
+/// With the variable `MUTANT`, only the bugs whose name or result contains its text are tried.
+#[test]
+fn each_known_bug_of_a_driver_is_found() {
+    let filter = std::env::var("MUTANT").unwrap_or_default();
+    let all = kraftig_server::mutant::ALL.iter().chain(kraftig_log::mutant::ALL);
+    let bugs: Vec<_> =
+        all.filter(|bug| bug.0.contains(&filter) || bug.2.contains(&filter)).collect();
+    assert!(!bugs.is_empty(), "no known bug matches {filter:?}");
+    let (bugs, missed) = (Mutex::new(bugs.into_iter()), Mutex::new(Vec::new()));
+    let next = || bugs.lock().unwrap().next();
+    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+    std::thread::scope(|scope| {
+        for _ in 0..MAX_SCENARIOS.min(SCENARIOS_PER_CORE * cores) {
+            scope.spawn(|| {
+                while let Some((name, _, expected)) = next() {
+                    let started = Instant::now();
+                    match find(name, expected) {
+                        Ok(()) => println!("{name}: {expected}, after {:.1?}", started.elapsed()),
+                        Err(why) => missed.lock().unwrap().push(format!("{name}: {why}")),
+                    }
+                }
+            });
+        }
+    });
+    let missed = missed.into_inner().unwrap();
+    assert!(missed.is_empty(), "{}", missed.join("\n\n"));
+}
+
+/// Checks a result of the form `found by A or B in the scenario NAME`.
+fn find(mutant: &str, expected: &str) -> Result<(), String> {
+    let parts =
+        expected.strip_prefix("found by ").and_then(|it| it.split_once(" in the scenario "));
+    let (rules, scenario) = parts.expect(expected);
+    let rules: Vec<&str> = rules.split(" or ").collect();
+    let mut why = String::new();
+    // On a slow machine, the node may need more time to do what it must not do.
+    for hold in [HOLD, 10 * HOLD] {
+        // A scenario may never end with the bug.
+        let interrupt = async |directory: &Path| broken(directory, &rules).await;
+        let mut run = Run::new(scenarios::named(scenario), Some(mutant), hold, interrupt);
+        let replayed = replay(run.path());
+        if breaks(&replayed, &rules) {
+            return Ok(());
+        }
+        let result = replayed.map_or_else(|errors| describe(&errors), |_| "accepted".to_owned());
+        let end = if run.is_complete { "" } else { "; the scenario has not reached its end" };
+        why = format!("not {expected}: {result}{end}. See {}", run.path().display());
+        run.keep();
+    }
+    Err(why)
+}
+
+/// Returns when the traces of a running scenario seem to break one of the rules. Only the replay
+/// after its end counts, because the files are not read at the same moment.
+async fn broken(directory: &Path, rules: &[&str]) {
+    let mut interval = REPLAY_INTERVAL;
+    loop {
+        sleep(interval).await;
+        let (directory, started) = (directory.to_owned(), Instant::now());
+        let replayed = spawn_blocking(move || replay(&directory)).await.unwrap();
+        let is_deviation = |error: &ReplayError| matches!(error, ReplayError::Deviates { .. });
+        if breaks(&replayed, rules) && replayed.is_err_and(|errors| errors.iter().any(is_deviation))
+        {
+            return;
+        }
+        // The nodes need most of the time.
+        interval = REPLAY_INTERVAL.max(4 * started.elapsed());
+    }
+}
+
+fn breaks(replayed: &Result<Checked, Vec<ReplayError>>, rules: &[&str]) -> bool {
+    let mut broken = replayed.as_ref().err().into_iter().flatten().flat_map(ReplayError::rules);
+    broken.any(|rule| rules.contains(&rule))
+}
