@@ -54,7 +54,7 @@ impl Traces {
             brokers::replay(&self.brokers),
         ) {
             (Ok(quorum), Ok(controllers), Ok(brokers)) => Ok(Checked {
-                quorum: quorum.nodes.iter().map(|(_, node)| node.events).sum(),
+                quorum: quorum.events(),
                 controller: controllers.decisions,
                 ..brokers.checked
             }),

@@ -7,14 +7,15 @@ use kraftig_refinement::directory::{self, Compared, DirectoryError};
 use kraftig_refinement::replay::{
     ReplayError, Replayed, Together, Trace, group, replay, replay_together,
 };
-use kraftig_refinement::{brokers, decisions};
+use kraftig_refinement::{Checked, Traces, brokers, decisions};
 use serde_json::json;
 
 use super::{Status, print};
 
 #[derive(clap::Args)]
 pub(crate) struct ReplayArgs {
-    /// Traces, the oldest of a node first: files, or the directories that the nodes wrote.
+    /// Traces, the oldest of a node first: files, the directories that the nodes wrote, or a parent of
+    /// these directories.
     #[arg(required = true, value_name = "PATH")]
     files: Vec<PathBuf>,
     /// The metadata log of a single node after its last trace. Its content must match the trace.
@@ -26,83 +27,84 @@ pub(crate) struct ReplayArgs {
 }
 
 /// The result for accepted traces, as text and as JSON, or the reason for a rejection.
-type Outcome = Result<(String, serde_json::Value), String>;
+type Outcome = Result<(String, serde_json::Value), Rejection>;
 
-/// The files that `kraftig server start --trace-dir` writes.
-const TRACES: [&str; 3] = ["quorum.jsonl", "controller.jsonl", "partitions.jsonl"];
+/// Why traces are rejected.
+#[derive(Debug)]
+struct Rejection {
+    why: String,
+    /// The node, file, line and rule of the deviation, if it has them.
+    place: serde_json::Value,
+}
+
+impl From<&ReplayError> for Rejection {
+    fn from(error: &ReplayError) -> Self {
+        let first = match error {
+            ReplayError::Waiting(all) => all.first(),
+            error => Some(error),
+        };
+        let place = match first {
+            Some(ReplayError::Deviates { file, line, node, deviation }) => {
+                let file = file.display().to_string();
+                json!({ "node": node.0, "file": file, "line": line, "rule": deviation.rule })
+            }
+            _ => json!({}),
+        };
+        Self { why: error.to_string(), place }
+    }
+}
 
 /// Replays traces and reports the result. Unreadable traces are a usage error, rejected ones are a
 /// verdict.
 pub(super) fn run(args: &ReplayArgs) -> Status {
     let dir = args.dir.as_deref();
-    let [mut of_quorum, mut of_controllers, mut of_partitions] = [const { Vec::new() }; 3];
-    for file in files(&args.files)? {
-        let is_of = |kind: fn(&Path) -> Result<bool, ReplayError>| {
-            kind(&file).map_err(|error| error.to_string())
-        };
-        let of = match (is_of(brokers::is_trace)?, is_of(decisions::is_trace)?) {
-            (true, _) => &mut of_partitions,
-            (_, true) => &mut of_controllers,
-            _ => &mut of_quorum,
-        };
-        of.push(file);
-    }
-    let mut outcomes = Vec::new();
-    if !of_quorum.is_empty() {
-        outcomes.push(quorum(&of_quorum, dir)?);
+    let traces = Traces::find(&args.files).map_err(|error| error.to_string())?;
+    let (mut outcomes, mut checked) = (Vec::new(), Checked::default());
+    if !traces.quorum.is_empty() {
+        outcomes.push(quorum(&traces.quorum, dir, &mut checked)?);
     } else if dir.is_some() {
         return Err("--dir is compared with a trace of the quorum: give that, too".to_owned());
     }
-    if !of_controllers.is_empty() {
-        outcomes.push(all_controllers(&of_controllers)?);
+    if !traces.controllers.is_empty() {
+        outcomes.push(all_controllers(&traces.controllers, &mut checked)?);
     }
-    if !of_partitions.is_empty() {
-        outcomes.push(all_partitions(&of_partitions)?);
+    if !traces.brokers.is_empty() {
+        outcomes.push(all_brokers(&traces.brokers, &mut checked)?);
     }
+    let counts = checked.counts();
+    let text = counts.map(|(subject, count)| format!("{subject} {count}")).join(", ");
+    let counts: serde_json::Map<_, _> =
+        counts.into_iter().map(|(subject, count)| (subject.to_owned(), count.into())).collect();
+    outcomes.push(Ok((format!("checked      {text}\n"), json!({ "checked": counts }))));
     report(all(outcomes), args.json)
-}
-
-/// Returns the traces at these paths: files, or directories with traces.
-fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, String> {
-    let mut files = Vec::new();
-    for path in paths {
-        if !path.is_dir() {
-            files.push(path.clone());
-            continue;
-        }
-        let known = files.len();
-        files.extend(TRACES.iter().map(|name| path.join(name)).filter(|file| file.exists()));
-        if files.len() == known {
-            let path = path.display();
-            return Err(format!(
-                "{path} has none of {}: name a directory of kraftig server start --trace-dir, or traces",
-                TRACES.join(", ")
-            ));
-        }
-    }
-    Ok(files)
 }
 
 /// Combines the results. If any trace is rejected, returns the first reason.
 fn all(outcomes: Vec<Outcome>) -> Outcome {
     let (texts, lines): (Vec<_>, Vec<_>) =
         outcomes.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().unzip();
-    let mut all = serde_json::Map::new();
-    for line in lines {
-        if let serde_json::Value::Object(line) = line {
-            all.extend(line);
-        }
-    }
-    Ok((texts.join("\n"), all.into()))
+    Ok((texts.join("\n"), merged(lines)))
 }
 
-fn all_controllers(files: &[PathBuf]) -> Result<Outcome, String> {
+/// Returns an object with the fields of all these objects.
+fn merged(objects: impl IntoIterator<Item = serde_json::Value>) -> serde_json::Value {
+    let mut all = serde_json::Map::new();
+    for object in objects {
+        if let serde_json::Value::Object(fields) = object {
+            all.extend(fields);
+        }
+    }
+    all.into()
+}
+
+fn all_controllers(files: &[PathBuf], checked: &mut Checked) -> Result<Outcome, String> {
     let replayed = match decisions::replay(files) {
         Err(error @ ReplayError::Read(..)) => return Err(error.to_string()),
-        Err(error) => return Ok(Err(error.to_string())),
+        Err(error) => return Ok(Err((&error).into())),
         Ok(replayed) => replayed,
     };
     let decisions::Replayed { terms, handovers, decisions, believed, records } = replayed;
+    checked.controller = decisions;
     let text = format!(
         "verdict      accepted: every decision whose request is in the trace is the model's
 controllers  {terms} times active, {handovers} times with the metadata that the one before had committed
@@ -119,17 +121,19 @@ decisions    {decisions}, {believed} more whose requests are not in the trace, {
     Ok(Ok((text, json!({ "verdict": "accepted", "controllers": of_controllers }))))
 }
 
-fn all_partitions(files: &[PathBuf]) -> Result<Outcome, String> {
+fn all_brokers(files: &[PathBuf], checked: &mut Checked) -> Result<Outcome, String> {
     let replayed = match brokers::replay(files) {
         Err(error @ (ReplayError::Read(..) | ReplayError::Empty(_))) => {
             return Err(error.to_string());
         }
-        Err(error) => return Ok(Err(error.to_string())),
+        Err(error) => return Ok(Err((&error).into())),
         Ok(replayed) => replayed,
     };
     let brokers::Replayed { nodes, partitions, committed, .. } = &replayed;
+    *checked =
+        Checked { quorum: checked.quorum, controller: checked.controller, ..replayed.checked };
     let mut text = format!(
-        "verdict      accepted: every traced step of a replica is the model's, every log that a start found is one that was left, the properties hold over all nodes
+        "verdict      accepted: every step of a broker is the model's, every response and request is an effect of one, every log that a start found is one that was left, the properties hold over all nodes
 partitions   {partitions}, with {committed} committed records
 "
     );
@@ -156,18 +160,21 @@ partitions   {partitions}, with {committed} committed records
     Ok(Ok((text, json!({ "verdict": "accepted", "partitions": of_partitions }))))
 }
 
-fn quorum(files: &[PathBuf], dir: Option<&Path>) -> Result<Outcome, String> {
+fn quorum(files: &[PathBuf], dir: Option<&Path>, checked: &mut Checked) -> Result<Outcome, String> {
     let nodes = group(files).map_err(|error| error.to_string())?;
     if nodes.len() > 1 {
-        return together(&nodes, dir);
+        return together(&nodes, dir, checked);
     }
     let outcome = match replay(files) {
         Err(error @ ReplayError::Read(..)) => return Err(error.to_string()),
-        Err(error) => Err(error.to_string()),
+        Err(error) => Err((&error).into()),
         Ok(replayed) => match dir.map(|dir| directory::compare(dir, &replayed.disks)).transpose() {
             Err(error @ DirectoryError::Read(_)) => return Err(error.to_string()),
-            Err(error) => Err(error.to_string()),
-            Ok(compared) => Ok((replayed, compared)),
+            Err(error) => Err(Rejection { why: error.to_string(), place: json!({}) }),
+            Ok(compared) => {
+                checked.quorum = replayed.events;
+                Ok((replayed, compared))
+            }
         },
     };
     Ok(outcome
@@ -175,12 +182,18 @@ fn quorum(files: &[PathBuf], dir: Option<&Path>) -> Result<Outcome, String> {
 }
 
 /// Replays the traces of several nodes together.
-fn together(nodes: &[Vec<PathBuf>], dir: Option<&Path>) -> Result<Outcome, String> {
+fn together(
+    nodes: &[Vec<PathBuf>],
+    dir: Option<&Path>,
+    checked: &mut Checked,
+) -> Result<Outcome, String> {
     if dir.is_some() {
         return Err("--dir is one node's: replay its traces alone, too".to_owned());
     }
     let traces = nodes.iter().map(|files| Trace::files(files)).collect::<Result<Vec<_>, _>>();
-    outcome_of(traces.and_then(replay_together))
+    let together = traces.and_then(replay_together);
+    checked.quorum = together.as_ref().map_or(0, Together::events);
+    outcome_of(together)
 }
 
 /// Returns the result for the report. Unreadable traces and missing traces of voters are a usage
@@ -188,7 +201,7 @@ fn together(nodes: &[Vec<PathBuf>], dir: Option<&Path>) -> Result<Outcome, Strin
 fn outcome_of(outcome: Result<Together, ReplayError>) -> Result<Outcome, String> {
     match outcome {
         Err(error @ (ReplayError::Read(..) | ReplayError::Voters { .. })) => Err(error.to_string()),
-        Err(error) => Ok(Err(error.to_string())),
+        Err(error) => Ok(Err((&error).into())),
         Ok(together) => Ok(Ok((all_accepted(&together), all_as_json(&together)))),
     }
 }
@@ -196,8 +209,8 @@ fn outcome_of(outcome: Result<Together, ReplayError>) -> Result<Outcome, String>
 fn report(outcome: Outcome, as_json: bool) -> Status {
     let (text, line, code) = match outcome {
         Ok((text, line)) => (text, line, 0),
-        Err(why) => {
-            let line = json!({ "verdict": "refused", "why": why });
+        Err(Rejection { why, place }) => {
+            let line = merged([json!({ "verdict": "refused", "why": why }), place]);
             (format!("verdict      refused\n{why}\n"), line, 1)
         }
     };
@@ -279,7 +292,7 @@ mod tests {
 
     #[test]
     fn a_missing_trace_is_a_verdict_and_missing_voters_an_error_of_use() {
-        let why = outcome_of(Err(ReplayError::Missing(vec![9]))).unwrap().unwrap_err();
+        let why = outcome_of(Err(ReplayError::Missing(vec![9]))).unwrap().unwrap_err().why;
         assert!(why.contains("the trace of node 9 is missing"), "{why}");
         let voters = ReplayError::Voters { found: vec![1], voters: vec![1, 2] };
         assert!(outcome_of(Err(voters)).is_err());

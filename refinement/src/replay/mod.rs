@@ -9,6 +9,7 @@
 //! as the messages in it have been sent. Every such order is a possible order of the cluster's
 //! events, so the properties must hold in each.
 
+mod before;
 mod lines;
 mod messages;
 mod node;
@@ -74,6 +75,13 @@ pub struct Together {
     pub committed: Offset,
     /// The number of received messages. Each was sent by another node.
     pub messages: u64,
+}
+
+impl Together {
+    /// Returns the number of events of all nodes.
+    pub fn events(&self) -> u64 {
+        self.nodes.iter().map(|(_, node)| node.events).sum()
+    }
 }
 
 /// Why a trace does not match the model.
@@ -209,8 +217,8 @@ pub fn replay_together(traces: Vec<Vec<Trace>>) -> Result<Together, ReplayError>
     }
     // If several nodes are blocked, one of them is the cause, and the others wait for its later
     // messages.
-    let waiting: Vec<(&Node, String)> =
-        nodes.iter().filter_map(|node| Some((node, node.missing(&shared)?))).collect();
+    let waiting: Vec<ReplayError> =
+        nodes.iter().filter_map(|node| Some(node.refused(node.missing(&shared)?))).collect();
     let senders =
         nodes.iter().filter(|node| node.missing(&shared).is_some()).filter_map(Node::next_sender);
     let absent: BTreeSet<i32> =
@@ -218,10 +226,8 @@ pub fn replay_together(traces: Vec<Vec<Trace>>) -> Result<Together, ReplayError>
     if !absent.is_empty() {
         return Err(ReplayError::Missing(absent.into_iter().collect()));
     }
-    if let [(node, why), others @ ..] = &waiting[..] {
-        let others = others.iter().map(|(node, why)| node.refused(why.clone()).to_string());
-        let all: Vec<String> = std::iter::once(why.clone()).chain(others).collect();
-        return Err(node.refused(all.join("\nand ")));
+    if !waiting.is_empty() {
+        return Err(ReplayError::Waiting(waiting));
     }
     Ok(Together {
         committed: shared.committed.last().map_or(Offset::ZERO, |entry| entry.end),
@@ -289,7 +295,7 @@ impl Shared {
 
 /// Checks the properties in the current state. With the traces of only one of several nodes,
 /// durability on a majority cannot be checked.
-fn check_invariants(nodes: &[&Node], shared: &Shared, all: bool) -> Result<(), String> {
+fn check_invariants(nodes: &[&Node], shared: &Shared, all: bool) -> Result<(), Deviation> {
     // Observers do not count for a majority. Their responses show that their logs match the
     // leader's.
     let voting = nodes.iter().filter(|node| node.may_vote());
@@ -301,9 +307,12 @@ fn check_invariants(nodes: &[&Node], shared: &Shared, all: bool) -> Result<(), S
     broken(violations)
 }
 
-fn broken(violations: Violations) -> Result<(), String> {
+fn broken(violations: Violations) -> Result<(), Deviation> {
     match Property::ALL.into_iter().find(|property| violations & property.bit() != 0) {
-        Some(property) => Err(format!("{} does not hold here", property.name())),
+        Some(property) => Err(Deviation {
+            rule: property.name(),
+            why: "this property does not hold here".to_owned(),
+        }),
         None => Ok(()),
     }
 }

@@ -2,25 +2,44 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use kraftig_spec::quorum::properties::{self, Entry, NodeView, Property};
-use kraftig_spec::quorum::trace::TraceRecord;
+use kraftig_spec::quorum::properties::{self, NodeView, Property};
+use kraftig_spec::quorum::trace::{Stored, TraceRecord};
 use kraftig_spec::quorum::{
-    Config, Effect, ElectionState, Event, Request, Restored, State, Timer, VoterSet, VotersAt,
-    requests, start, step,
+    Config, Effect, ElectionState, Event, Request, Restored, State, Timer, VoterSet, requests,
+    start, step,
 };
 use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 
+use super::before::Before;
 use super::lines::{Lines, Trace};
 use super::messages::sender;
 use super::{ReplayError, Replayed, Shared, broken};
+use crate::Deviation;
+use crate::brokers::Rule::WellFormed;
 use crate::disk::{Content, Disk};
+
+deviations! {
+    /// The effects of a node of the quorum are those that the core returns, in this order.
+    QuorumStep,
+    /// A timer or a flush completes only if the core has requested it.
+    EventHasCause,
+    /// Before a message leaves a node, its files have all changes that the core has requested.
+    StoredBeforeMessage,
+    /// The metadata log and the election state at a start are a possible result of the previous
+    /// run.
+    MetadataSurvives,
+    /// Each message that a node of the quorum receives was sent with this content.
+    MessageWasSent,
+}
 
 pub(super) struct Node {
     lines: Lines,
     /// The next line, or an error if it is not a valid record.
     next: Option<Result<TraceRecord<u32>, String>>,
+    /// The node of the last start.
+    id: Option<NodeId>,
     running: Option<Running>,
-    torn: Option<String>,
+    torn: Option<Deviation>,
     pub(super) done: Replayed,
 }
 
@@ -40,82 +59,17 @@ struct Running {
     sent_requests: Vec<(NodeId, Request)>,
 }
 
-/// The data to undo the last effect on the disk.
-enum Before {
-    Election(ElectionState),
-    Appended {
-        batches: usize,
-        voters: Vec<VotersAt>,
-    },
-    Truncated {
-        removed: Vec<Entry<Content>>,
-        voters: Vec<VotersAt>,
-    },
-    /// A snapshot was renamed to its final name.
-    Installed {
-        latest: SnapshotId,
-    },
-    Cleaned {
-        start: SnapshotId,
-    },
-    /// The log files were removed one by one.
-    Replaced {
-        log: Vec<Entry<Content>>,
-        start: SnapshotId,
-        voters: Vec<VotersAt>,
-    },
-}
-
-impl Before {
-    fn of(effect: &Effect<u32>, disk: &Disk) -> Option<Self> {
-        match effect {
-            Effect::WriteElectionState { .. } => Some(Self::Election(disk.election)),
-            Effect::Append { .. } => {
-                Some(Self::Appended { batches: disk.log.len(), voters: disk.voters.clone() })
-            }
-            Effect::Truncate { to } => {
-                let removed = disk.log.iter().filter(|entry| entry.end > *to).cloned().collect();
-                Some(Self::Truncated { removed, voters: disk.voters.clone() })
-            }
-            Effect::InstallSnapshot { .. } => Some(Self::Installed { latest: disk.latest }),
-            Effect::CleanLog { .. } => Some(Self::Cleaned { start: disk.start }),
-            Effect::ReplaceLog { .. } => {
-                let (log, voters) = (disk.log.clone(), disk.voters.clone());
-                Some(Self::Replaced { log, start: disk.start, voters })
-            }
-            _ => None,
-        }
-    }
-
-    fn undo(self, mut disk: Disk) -> Disk {
-        match self {
-            Self::Election(election) => disk.election = election,
-            Self::Appended { batches, voters } => {
-                disk.log.truncate(batches);
-                disk.voters = voters;
-            }
-            // An interrupted truncation may have removed a part of the entries, so none of them
-            // count as flushed.
-            Self::Truncated { removed, voters } => {
-                disk.log.extend(removed);
-                disk.voters = voters;
-            }
-            Self::Installed { latest } => disk.latest = latest,
-            Self::Cleaned { start } => disk.start = start,
-            Self::Replaced { log, start, voters } => {
-                (disk.log, disk.start, disk.flushed) = (log, start, start.end);
-                disk.voters = voters;
-            }
-        }
-        disk
-    }
-}
-
 impl Node {
     pub(super) fn new(traces: Vec<Trace>) -> Result<Self, ReplayError> {
         let lines = Lines::new(traces);
-        let mut node =
-            Self { lines, next: None, running: None, torn: None, done: Replayed::default() };
+        let mut node = Self {
+            lines,
+            next: None,
+            id: None,
+            running: None,
+            torn: None,
+            done: Replayed::default(),
+        };
         node.read()?;
         Ok(node)
     }
@@ -127,9 +81,12 @@ impl Node {
         Ok(())
     }
 
-    pub(super) fn refused(&self, why: String) -> ReplayError {
+    pub(super) fn refused(&self, deviation: Deviation) -> ReplayError {
         let (file, line) = self.lines.place();
-        ReplayError::Refused { file, line, why }
+        match self.id {
+            Some(node) => ReplayError::Deviates { file, line, node, deviation },
+            None => ReplayError::Refused { file, line, why: deviation.why },
+        }
     }
 
     fn config(&self) -> Option<&Config> {
@@ -189,10 +146,10 @@ impl Node {
     }
 
     /// Returns the message in the next line that no node has sent yet.
-    pub(super) fn missing(&self, shared: &Shared) -> Option<String> {
+    pub(super) fn missing(&self, shared: &Shared) -> Option<Deviation> {
         let messages = shared.messages.as_ref()?;
         let local = self.running.as_ref()?.config.local.id;
-        match self.next.as_ref()?.as_ref().ok()? {
+        let why = match self.next.as_ref()?.as_ref().ok()? {
             TraceRecord::Event(Event::Requested { request }) => {
                 messages.was_sent(local, request).err()
             }
@@ -200,7 +157,8 @@ impl Node {
                 messages.was_given(local, *from, request, response).err()
             }
             _ => None,
-        }
+        };
+        why.map(|why| Rule::MessageWasSent.broken(why))
     }
 
     /// Returns the sender of the message in the next line.
@@ -214,7 +172,7 @@ impl Node {
 
     /// Processes the next line. Returns whether a property could have changed, or `None` after the
     /// last line.
-    pub(super) fn take(&mut self, shared: &mut Shared) -> Option<Result<bool, String>> {
+    pub(super) fn take(&mut self, shared: &mut Shared) -> Option<Result<bool, Deviation>> {
         let taken = match self.next.take()? {
             Ok(record) => self.record(record, shared),
             // This is only valid if a start follows.
@@ -228,18 +186,18 @@ impl Node {
         Some(taken)
     }
 
-    fn tear(&mut self, error: &str) -> Result<(), String> {
+    fn tear(&mut self, error: &str) -> Result<(), Deviation> {
         if let Some(torn) = &self.torn {
             return Err(torn.clone());
         }
-        self.torn = Some(format!(
+        self.torn = Some(WellFormed.broken(format!(
             "not a trace record ({error}), and no crash follows that could have torn it"
-        ));
+        )));
         self.done.torn += 1;
         Ok(())
     }
 
-    fn record(&mut self, record: TraceRecord<u32>, shared: &mut Shared) -> Result<bool, String> {
+    fn record(&mut self, record: TraceRecord<u32>, shared: &mut Shared) -> Result<bool, Deviation> {
         if let TraceRecord::Start { config, restored } = record {
             self.torn = None;
             return self.start(config, restored, shared);
@@ -247,7 +205,10 @@ impl Node {
         if let Some(torn) = self.torn.take() {
             return Err(torn);
         }
-        let running = self.running.as_mut().ok_or("the trace does not begin with a start")?;
+        let running = self
+            .running
+            .as_mut()
+            .ok_or_else(|| WellFormed.broken("the trace does not begin with a start"))?;
         match record {
             TraceRecord::Event(event) => {
                 self.done.events += 1;
@@ -265,6 +226,7 @@ impl Node {
                 }
                 running.effect(&effect, shared)
             }
+            TraceRecord::Stored(stored) => running.stored(stored).map(|()| false),
             TraceRecord::Start { .. } => unreachable!("taken above"),
         }
     }
@@ -274,27 +236,35 @@ impl Node {
         config: Config,
         restored: Restored,
         shared: &Shared,
-    ) -> Result<bool, String> {
+    ) -> Result<bool, Deviation> {
         self.done.starts += 1;
+        self.id = Some(config.local.id);
         if restored.log.flushed != restored.log.end {
-            return Err("what is read at a start must be flushed before anything else".to_owned());
+            return Err(Rule::MetadataSurvives
+                .broken("what is read at a start must be flushed before anything else"));
         }
         let disk = match self.running.take() {
             None if shared.messages.is_some() && restored.log.end > Offset::ZERO => {
                 let why = "the log has entries from before this trace: what others fetch of them cannot be checked";
-                return Err(format!("{why}; give the traces from the first start on"));
+                return Err(
+                    WellFormed.broken(format!("{why}; give the traces from the first start on"))
+                );
             }
             None => Disk::found(&restored),
             Some(last) if last.is_replaced_by(&config) => {
                 if restored.log.end > Offset::ZERO || restored.election.voted.is_some() {
-                    return Err("a new directory begins with something".to_owned());
+                    return Err(
+                        Rule::MetadataSurvives.broken("a new directory begins with something")
+                    );
                 }
                 Disk::found(&restored)
             }
-            Some(last) => last.restart(&config, &restored)?,
+            Some(last) => last
+                .restart(&config, &restored)
+                .map_err(|why| Rule::MetadataSurvives.broken(why))?,
         };
-        let (state, effects) =
-            start(config.clone(), restored).map_err(|error| format!("cannot start: {error}"))?;
+        let (state, effects) = start(config.clone(), restored)
+            .map_err(|error| Rule::QuorumStep.broken(format!("cannot start: {error}")))?;
         self.running = Some(Running {
             config,
             state,
@@ -375,24 +345,26 @@ impl Running {
         }
     }
 
-    fn event(&mut self, event: &Event<u32>, shared: &mut Shared) -> Result<(), String> {
+    fn event(&mut self, event: &Event<u32>, shared: &mut Shared) -> Result<(), Deviation> {
         if let Some(missing) = self.expected.front() {
-            return Err(format!("before this event the model does {missing:?}"));
+            return Err(
+                Rule::QuorumStep.broken(format!("before this event the model does {missing:?}"))
+            );
         }
         self.before = None;
         self.received = None;
         match event {
             Event::TimerFired { timer } if !self.timers.remove(timer) => {
-                return Err(format!("timer {timer:?} was not set"));
+                return Err(Rule::EventHasCause.broken(format!("timer {timer:?} was not set")));
             }
             Event::Flushed { .. } if !self.is_flush_pending => {
-                return Err("a flush completed that nothing asked for".to_owned());
+                return Err(Rule::EventHasCause.broken("a flush completed that nothing asked for"));
             }
             Event::Flushed { end } if *end > self.disk.end() => {
-                return Err(format!(
+                return Err(Rule::EventHasCause.broken(format!(
                     "flushed up to {end}, but the log ends at {}",
                     self.disk.end()
-                ));
+                )));
             }
             Event::Flushed { end } => {
                 self.is_flush_pending = false;
@@ -427,12 +399,26 @@ impl Running {
         broken(Property::CampaignHasPreVotes.bit())
     }
 
+    /// Compares what the node has stored with the effects so far.
+    fn stored(&self, found: Stored) -> Result<(), Deviation> {
+        let ElectionState { epoch, leader, voted } = self.disk.election;
+        let (voted, end) = (voted.map(|voted| voted.id), self.disk.end());
+        // The log also flushes by itself, when it begins a segment.
+        let flushed = found.flushed.max(self.disk.flushed).min(end);
+        let expected = Stored { epoch, leader, voted, end, flushed };
+        Rule::StoredBeforeMessage.require(found == expected, || {
+            format!("a message leaves with {found:?}, and the model has {expected:?}")
+        })
+    }
+
     /// Processes an effect. Returns whether a property could have changed.
-    fn effect(&mut self, effect: &Effect<u32>, shared: &mut Shared) -> Result<bool, String> {
+    fn effect(&mut self, effect: &Effect<u32>, shared: &mut Shared) -> Result<bool, Deviation> {
         match self.expected.pop_front() {
             Some(expected) if expected == *effect => {}
-            Some(expected) => return Err(format!("the model does {expected:?} here")),
-            None => return Err("the model does nothing here".to_owned()),
+            Some(expected) => {
+                return Err(Rule::QuorumStep.broken(format!("the model does {expected:?} here")));
+            }
+            None => return Err(Rule::QuorumStep.broken("the model does nothing here")),
         }
         self.before = Before::of(effect, &self.disk);
         match effect {

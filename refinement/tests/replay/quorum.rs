@@ -144,7 +144,9 @@ async fn no_change_of_a_trace_goes_unseen() {
             // An invalid request can have any values, and the delays of timers that a single voter
             // never uses have no effect.
             let free = ["/config/timeouts/electionBackoffMaxMs", "/config/timeouts/fetchMs"];
-            if free.contains(&path.as_str()) || path.starts_with("/request/") {
+            // The log may have flushed more than the core knows.
+            let may_grow = path == "/flushed" && record["flushed"] != record["end"];
+            if free.contains(&path.as_str()) || path.starts_with("/request/") || may_grow {
                 continue;
             }
             let mut changed = record.clone();
@@ -159,7 +161,8 @@ async fn no_change_of_a_trace_goes_unseen() {
         // The last line before a crash may be missing, because the crash may have occurred before
         // it.
         let ends_run = lines.get(index + 1).is_none_or(|next| next.contains(r#""record":"start""#));
-        if !ends_run {
+        // Traces of earlier releases do not show what is stored.
+        if !ends_run && record["record"] != "stored" {
             let mut lines = lines.clone();
             lines.remove(index);
             let verdict = check(&write(directory.path(), &lines));

@@ -3,12 +3,14 @@
 //! A trace is a text file with a JSON object in each line. Each run of the node begins with
 //! `start`. An event is written before its step, and an effect before it runs.
 //! [`super::Event::Flushed`] is written after the system call returned. So every change on disk has
-//! a line in the trace, even after a crash. The last line may be incomplete.
+//! a line in the trace, even after a crash. The last line may be incomplete. [`Stored`] shows
+//! that the effects were executed before a message relies on them.
 
 use serde::{Deserialize, Serialize};
 
 use super::event::{Answer, Batch, Effect, Event, FetchAnswer, NewBatch, Payload, Response};
 use super::state::{Config, Restored};
+use crate::types::{Epoch, NodeId, Offset};
 
 /// A line of a trace. `D` is a digest of a batch's content. The server uses its CRC-32C, which
 /// covers neither offset nor epoch.
@@ -26,6 +28,24 @@ pub enum TraceRecord<D> {
     Event(Event<D>),
     /// An effect is about to run.
     Effect(Effect<D>),
+    /// A message is about to leave the node, and effects on the disk were due since the last one.
+    Stored(Stored),
+}
+
+/// What a node has stored, according to its files and its log instead of its state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Stored {
+    /// The epoch in the file `quorum-state`.
+    pub epoch: Epoch,
+    /// The leader in that file.
+    pub leader: Option<NodeId>,
+    /// The vote in that file.
+    pub voted: Option<NodeId>,
+    /// The log end offset.
+    pub end: Offset,
+    /// The end of the flushed records.
+    pub flushed: Offset,
 }
 
 impl<P> Event<P> {

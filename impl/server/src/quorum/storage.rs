@@ -7,6 +7,7 @@ use bytes::{Bytes, BytesMut};
 use kraftig_log::quorum_state::{QuorumState, Version};
 use kraftig_log::snapshot::SnapshotFile;
 use kraftig_log::{Known, Log, LogConfig, disk, snapshot};
+use kraftig_spec::quorum::trace::Stored;
 use kraftig_spec::quorum::{
     Batch, Diverging, ElectionState, EpochStart, LogSummary, Payload, ReadFrom, Restored, VoterSet,
     begins_after,
@@ -294,6 +295,15 @@ impl Storage {
     pub(super) fn flush(&mut self, now: i64) -> Result<Offset, QuorumError> {
         self.log.flush(now)?;
         Ok(Offset(self.log.flushed_offset()))
+    }
+
+    /// Reads what is stored, for the trace.
+    pub(super) fn stored(&self) -> Result<Stored, QuorumError> {
+        let file = QuorumState::read(&self.directory)?;
+        let (epoch, leader, voted) =
+            file.map_or((Epoch(0), None, None), |file| (file.epoch, file.leader, file.voted));
+        let (end, flushed) = (Offset(self.log.end_offset()), Offset(self.log.flushed_offset()));
+        Ok(Stored { epoch, leader, voted, end, flushed })
     }
 
     pub(super) fn close(self, now: i64) -> Result<(), QuorumError> {

@@ -11,6 +11,7 @@ use kraftig_spec::quorum::{Config, Effect, Event, Restored};
 use kraftig_wire::batch::BatchHeader;
 
 use super::QuorumError;
+use super::storage::Storage;
 
 /// The beginning of every trace.
 const START: &str = r#"{"record":"start","#;
@@ -25,6 +26,8 @@ pub struct Tracer {
     /// Whether the trace is a file, which ends after a failed write. For other sinks, a failed
     /// write is an error.
     is_file: bool,
+    /// Whether the disk should have changed since the last line that shows it.
+    has_changes: bool,
 }
 
 impl Tracer {
@@ -54,7 +57,7 @@ impl Tracer {
 
     /// Writes to `sink`, which must be empty or end with a complete line. `name` appears in errors.
     pub fn new(name: PathBuf, sink: Box<dyn Write + Send>) -> Self {
-        Self { name, sink, lines: Vec::new(), is_file: false }
+        Self { name, sink, lines: Vec::new(), is_file: false, has_changes: false }
     }
 
     pub(super) fn start(&mut self, config: &Config, restored: &Restored) {
@@ -63,11 +66,28 @@ impl Tracer {
     }
 
     pub(super) fn event(&mut self, event: &Event<Bytes>) {
+        self.has_changes |= matches!(event, Event::Flushed { .. });
         self.line(&TraceRecord::Event(event.map(digest)));
     }
 
     pub(super) fn effect(&mut self, effect: &Effect<Bytes>) {
+        self.has_changes |= matches!(
+            effect,
+            Effect::WriteElectionState { .. }
+                | Effect::Append { .. }
+                | Effect::Truncate { .. }
+                | Effect::ReplaceLog { .. }
+        );
         self.line(&TraceRecord::Effect(effect.map(digest)));
+    }
+
+    /// Completes the trace before a message leaves the node: with the events that have caused it,
+    /// and with what is stored.
+    pub(super) fn before_message(&mut self, storage: &Storage) -> Result<(), QuorumError> {
+        if std::mem::take(&mut self.has_changes) {
+            self.line(&TraceRecord::Stored(storage.stored()?));
+        }
+        self.write()
     }
 
     fn line(&mut self, record: &TraceRecord<u32>) {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_log::LogConfig;
+use kraftig_mutable::mutable;
 use kraftig_spec::quorum::{
     self, Answer, Batch, Config, Effect, Error, Event, Fetch, FetchAnswer, NewBatch, ReadFrom,
     Request, Response, Role, State, Timer, VoterChangeError,
@@ -129,6 +130,7 @@ struct Outcome {
     voters_refused: Option<VoterChangeError>,
 }
 
+#[mutable]
 impl<E: Environment> Driver<E> {
     /// Recovers the metadata log. The node sends nothing before [`begin`](Self::begin).
     pub fn recover(options: DriverOptions, env: E) -> Result<Self, QuorumError> {
@@ -277,12 +279,8 @@ impl<E: Environment> Driver<E> {
         }
         let now = self.env.now();
         let requests = self.peers.send(now, quorum::requests(&self.state));
-        if !requests.is_empty()
-            && let Some(tracer) = &mut self.tracer
-        {
-            // An event without effects may cause a request. Write it to the trace before the
-            // request is sent.
-            tracer.write()?;
+        if !requests.is_empty() {
+            self.trace_before_message()?;
         }
         for (to, correlation, request) in requests {
             self.env.send(to, correlation, request);
@@ -337,6 +335,22 @@ impl<E: Environment> Driver<E> {
             tracer.write()?;
         }
         self.storage.close(self.env.unix_ms())
+    }
+
+    /// Sends a response to another node.
+    fn respond(
+        &mut self,
+        reply: E::Reply,
+        response: Response<Bytes>,
+        chunk: Bytes,
+    ) -> Result<(), QuorumError> {
+        self.trace_before_message()?;
+        self.env.answer(reply, response, chunk);
+        Ok(())
+    }
+
+    fn trace_before_message(&mut self) -> Result<(), QuorumError> {
+        self.tracer.as_mut().map_or(Ok(()), |tracer| tracer.before_message(&self.storage))
     }
 
     /// Splits the records of a response into batches. Returns `None` if they are invalid, or if the

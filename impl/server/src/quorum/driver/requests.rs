@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_mutable::mutable;
 use kraftig_spec::quorum::{
     self, Answer, Error, Event, Fetch, FetchAnswer, ReadFrom, Request, Response,
 };
@@ -22,6 +23,7 @@ pub(super) struct Parked<R> {
     pub(super) reply: R,
 }
 
+#[mutable]
 impl<E: Environment> Driver<E> {
     /// Handles a request of another node. The response to a fetch can be delayed by up to half a
     /// second.
@@ -57,7 +59,7 @@ impl<E: Environment> Driver<E> {
         match (outcome.response, request) {
             (Some(response), _) => {
                 let response = self.with_records(&response)?;
-                self.env.answer(reply, response, Bytes::new());
+                self.respond(reply, response, Bytes::new())?;
             }
             (None, Request::Fetch(fetch)) if outcome.parked => {
                 let until = self.env.now() + wait;

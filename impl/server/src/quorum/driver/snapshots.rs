@@ -27,7 +27,7 @@ impl<E: Environment> Driver<E> {
         let outcome = self.step_alone(Event::Requested { request })?;
         if let Some(mut response) = outcome.response {
             let chunk = self.with_chunk(&mut response, max_bytes)?;
-            self.env.answer(reply, response.map(|_| Bytes::new()), chunk);
+            self.respond(reply, response.map(|_| Bytes::new()), chunk)?;
         }
         if outcome.wake { self.wake() } else { Ok(()) }
     }
