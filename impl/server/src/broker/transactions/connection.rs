@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use kraftig_spec::controller::Image;
+use kraftig_spec::transaction::trace::Line;
 use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTransaction,
@@ -17,9 +18,11 @@ use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
 
+use super::observed;
 use crate::broker::dynamic_config::DynamicConfig;
 use crate::broker::endpoint;
 use crate::net::client::{ClientError, ClientOptions, Connection};
+use crate::trace::BrokerTrace;
 
 /// The first version with several transactions per request.
 const BATCHED_VERSION: i16 = 4;
@@ -54,9 +57,10 @@ impl CoordinatorConnection {
         to: NodeId,
         config: Arc<DynamicConfig>,
         metadata: Arc<ArcSwap<Image>>,
+        trace: BrokerTrace,
     ) -> Self {
         let (sender, queue) = mpsc::channel(MAX_SIZE);
-        tokio::spawn(Peer { to, config, metadata, connection: None }.serve(queue));
+        tokio::spawn(Peer { to, config, metadata, trace, connection: None }.serve(queue));
         Self { sender }
     }
 
@@ -77,6 +81,7 @@ struct Peer {
     to: NodeId,
     config: Arc<DynamicConfig>,
     metadata: Arc<ArcSwap<Image>>,
+    trace: BrokerTrace,
     connection: Option<Connection>,
 }
 
@@ -157,13 +162,15 @@ impl Peer {
             let options = ClientOptions::of(&config, self.config.security.brokers());
             Connection::open(&at.host, at.port, &options).await?
         };
-        let version = connection.version::<AddPartitionsToTxnRequest>()?;
-        if version < BATCHED_VERSION {
+        let version = connection.version::<AddPartitionsToTxnRequest>().ok();
+        let Some(version) = version.filter(|version| *version >= BATCHED_VERSION) else {
+            observed::write(&self.trace, || Line::VerificationUnsupported);
             return Err(ClientError::NotServed(
                 "AddPartitionsToTxnRequest of several transactions",
             ));
-        }
+        };
         let answer = connection.send_version(version, request).await?;
+        observed::partitions_confirmed(&self.trace, request, &answer);
         self.connection = Some(connection);
         Ok(answer)
     }

@@ -8,6 +8,7 @@
 
 mod connection;
 mod errors;
+pub(crate) mod observed;
 
 use std::collections::{BTreeMap, HashMap};
 use std::future::Future;
@@ -16,8 +17,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
+use kraftig_mutable::mutable;
 use kraftig_spec::controller::Image;
 use kraftig_spec::producer::{Guard, Marker};
+use kraftig_spec::transaction::Producer;
+use kraftig_spec::transaction::trace::Line;
 pub(crate) use kraftig_spec::transaction::verification::Support;
 use kraftig_spec::transaction::verification::{self, Outcome, Request};
 use kraftig_spec::types::NodeId;
@@ -31,6 +35,7 @@ use tokio::time::{sleep_until, timeout};
 use super::dynamic_config::DynamicConfig;
 use super::{TRANSACTIONS_TOPIC, partition_of};
 use crate::storage::{Partition, now_ms};
+use crate::trace::BrokerTrace;
 use connection::{CoordinatorConnection, Failure};
 use errors::Errors;
 pub(super) use errors::unverified;
@@ -70,12 +75,14 @@ pub(crate) struct Transaction {
 pub struct Transactions {
     config: Arc<DynamicConfig>,
     metadata: Arc<ArcSwap<Image>>,
+    trace: BrokerTrace,
     connections: Mutex<HashMap<NodeId, CoordinatorConnection>>,
     coordinator: OnceLock<Arc<dyn TransactionCoordinator>>,
     /// Weak, because it holds the broker.
     offsets: OnceLock<Weak<dyn GroupOffsets>>,
 }
 
+#[mutable]
 impl Transactions {
     /// Creates the state of a node without a local coordinator.
     pub fn new(config: Arc<DynamicConfig>, metadata: Arc<ArcSwap<Image>>) -> Self {
@@ -83,10 +90,16 @@ impl Transactions {
         Self {
             config,
             metadata,
+            trace: BrokerTrace::default(),
             connections,
             coordinator: OnceLock::new(),
             offsets: OnceLock::new(),
         }
+    }
+
+    /// Sets the trace of the verifications.
+    pub(super) fn with_trace(self, trace: BrokerTrace) -> Self {
+        Self { trace, ..self }
     }
 
     /// Sets the local coordinator. Later calls have no effect.
@@ -115,6 +128,11 @@ impl Transactions {
         batches: &[(Arc<Partition>, i32)],
     ) -> Vec<Result<Option<Guard>, ErrorCode>> {
         let config = self.config.current();
+        observed::write(&self.trace, || Line::BatchesReceived {
+            producer: Producer { id: transaction.producer_id, epoch: transaction.epoch },
+            support: transaction.support,
+            is_verification_enabled: config.broker.verifies_transactions,
+        });
         let is_enabled = config.broker.verifies_transactions;
         let Some(request) = verification::request_for(transaction.support, is_enabled) else {
             return vec![Ok(Some(Guard::UNVERIFIED)); batches.len()];
@@ -238,7 +256,7 @@ impl Transactions {
 
     fn connection(&self, to: NodeId) -> CoordinatorConnection {
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let open = || CoordinatorConnection::open(to, self.config.clone(), self.metadata.clone());
+        let open = || { let Self { config, metadata, trace, .. } = self; CoordinatorConnection::open(to, config.clone(), metadata.clone(), trace.clone()) };
         connections.entry(to).or_insert_with(open).clone()
     }
 }

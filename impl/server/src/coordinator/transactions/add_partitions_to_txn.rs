@@ -3,9 +3,12 @@
 
 use std::pin::Pin;
 use std::sync::Weak;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use kraftig_mutable::mutable;
 use kraftig_spec::group::Text;
+use kraftig_spec::transaction::trace::Call;
 use kraftig_spec::transaction::{AddPartitions, Answer, Event, Producer, TopicPartition};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::add_partitions_to_txn_request::{
@@ -19,7 +22,7 @@ use kraftig_wire::messages::add_partitions_to_txn_response::{
 use super::errors::Known;
 use super::{CALLER, Coordinator, MAX_HOLD};
 use crate::broker::is_internal;
-use crate::broker::transactions::TransactionCoordinator;
+use crate::broker::transactions::{TransactionCoordinator, observed};
 use crate::coordinator::concurrently::concurrently;
 
 /// The first version that supports `PRODUCER_FENCED`.
@@ -96,6 +99,7 @@ async fn add(
 }
 
 /// Returns the result for each partition, in the order of the request.
+#[mutable]
 async fn errors(
     coordinator: &Coordinator,
     version: i16,
@@ -152,7 +156,11 @@ async fn errors(
 }
 
 /// Gives partitions of this node access to the coordinator without a connection.
-pub(super) struct Local(pub(super) Weak<Coordinator>);
+pub(super) struct Local {
+    pub(super) coordinator: Weak<Coordinator>,
+    /// The number of traced calls.
+    pub(super) calls: AtomicU64,
+}
 
 impl TransactionCoordinator for Local {
     fn add_partitions(
@@ -160,11 +168,22 @@ impl TransactionCoordinator for Local {
         request: AddPartitionsToTxnRequest,
     ) -> Pin<Box<dyn Future<Output = AddPartitionsToTxnResponse> + Send + '_>> {
         Box::pin(async move {
-            let Some(coordinator) = self.0.upgrade() else {
+            let Some(coordinator) = self.coordinator.upgrade() else {
                 let error_code = ErrorCode::COORDINATOR_NOT_AVAILABLE.0;
                 return AddPartitionsToTxnResponse { error_code, ..Default::default() };
             };
-            add_all(&coordinator, ABORTABLE_SINCE, MAX_HOLD, request).await
+            let trace = &coordinator.shared.broker.trace;
+            let traced = trace.is_enabled().then(|| {
+                let call = Call::Local(self.calls.fetch_add(1, Ordering::Relaxed));
+                observed::partitions_received(trace, call, ABORTABLE_SINCE, &request.transactions);
+                (call, request.clone())
+            });
+            let response = add_all(&coordinator, ABORTABLE_SINCE, MAX_HOLD, request).await;
+            if let Some((call, request)) = traced {
+                observed::partitions_responded(trace, call, &request, &response);
+                observed::partitions_confirmed(trace, &request, &response);
+            }
+            response
         })
     }
 }

@@ -5,18 +5,20 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use kraftig_mutable::mutable;
 use kraftig_spec::group::Text;
 use kraftig_spec::transaction::{MarkerResult, Markers, Round, TopicPartition};
 use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
-use kraftig_wire::messages::write_txn_markers_response::WritableTxnMarkerResult;
+use kraftig_wire::messages::write_txn_markers_response::{WritableTxnMarkerResult, WriteTxnMarkersResponse};
 use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};
 
 use super::state::Transactions;
+use crate::broker::transactions::observed;
 use crate::broker::{Broker, endpoint, write_txn_markers};
 use crate::coordinator::concurrently::concurrently;
 use crate::coordinator::runtime::Step;
@@ -49,6 +51,7 @@ struct QueuedMarker {
     reply: oneshot::Sender<WritableTxnMarkerResult>,
 }
 
+#[mutable]
 impl Senders {
     pub(super) fn new(broker: Arc<Broker>) -> Self {
         Self { broker, queues: Mutex::default() }
@@ -95,6 +98,7 @@ impl Senders {
         markers: &Markers,
     ) -> (Vec<TopicPartition>, BTreeMap<NodeId, Vec<TopicPartition>>) {
         let image = self.broker.metadata.load();
+        observed::deleted_partitions(&self.broker.trace, &image, markers);
         let (mut deleted, mut by_leader) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for at in &markers.partitions {
             let topic = image.topic(&at.topic);
@@ -121,11 +125,7 @@ impl Senders {
         let replaced = self.replaced(leader, partitions.clone());
         let marker = marker(markers, partitions);
         let result = if leader == self.broker.id() {
-            let Broker { replicas, transactions, .. } = &*self.broker;
-            let request = WriteTxnMarkersRequest { markers: vec![marker] };
-            let patience = self.broker.request_timeout();
-            let written = write_txn_markers::handle(replicas, transactions, patience, request);
-            written.await.markers.pop()
+            self.write_locally(WriteTxnMarkersRequest { markers: vec![marker] }).await.markers.pop()
         } else {
             let (reply, result) = oneshot::channel();
             let queue = self.queue(leader);
@@ -150,6 +150,20 @@ impl Senders {
             })
         });
         partitions.collect()
+    }
+
+    /// Writes markers to partitions that this broker leads.
+    async fn write_locally(&self, request: WriteTxnMarkersRequest) -> WriteTxnMarkersResponse {
+        let Broker { replicas, transactions, trace, .. } = &*self.broker;
+        let traced = trace.is_enabled().then(|| request.clone());
+        observed::markers_sent(trace, self.broker.id(), &request);
+        observed::markers_received(trace, &request);
+        let patience = self.broker.request_timeout();
+        let response = write_txn_markers::handle(replicas, transactions, patience, request).await;
+        if let Some(request) = traced {
+            observed::markers_acknowledged(trace, self.broker.id(), &request, &response);
+        }
+        response
     }
 
     /// Waits until a broker leads none of these partitions.
@@ -180,6 +194,7 @@ impl Senders {
 }
 
 /// Returns the marker of a transaction for partitions of one leader.
+#[mutable]
 fn marker(markers: &Markers, partitions: Vec<TopicPartition>) -> WritableTxnMarker {
     let mut topics = BTreeMap::<Text, Vec<i32>>::new();
     for at in partitions {
@@ -199,6 +214,7 @@ fn marker(markers: &Markers, partitions: Vec<TopicPartition>) -> WritableTxnMark
     }
 }
 
+#[mutable]
 fn marker_result(error: ErrorCode) -> MarkerResult {
     match error {
         ErrorCode::NONE => MarkerResult::Written,
@@ -280,7 +296,9 @@ impl Leader {
             Some(connection) => connection,
             None => self.connect().await?,
         };
+        observed::markers_sent(&self.broker.trace, self.to, request);
         let answer = connection.send(request).await?;
+        observed::markers_acknowledged(&self.broker.trace, self.to, request, &answer);
         self.connection = Some(connection);
         Ok(answer.markers)
     }

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kraftig_spec::group::Text;
+use kraftig_spec::transaction::trace::Line;
 use kraftig_spec::transaction::{Answer, Caller, Error, Event};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::Compression;
@@ -27,7 +28,7 @@ use tokio::time::Instant;
 
 use super::runtime::{Partitions, RETRY, Settings, Shard, with_deadline};
 use crate::broker::Broker;
-use crate::broker::transactions::TransactionCoordinator;
+use crate::broker::transactions::{TransactionCoordinator, observed};
 use markers::Senders;
 use state::{Ids, Request, Transactions};
 
@@ -62,6 +63,7 @@ impl Coordinator {
             commit_timeout: RETRY,
             sweep_interval: broker.config.transactions.expiration_check_interval,
         };
+        observed::write(&broker.trace, || Line::Config(broker.config.transactions.transactions.clone()));
         let senders = Arc::new(Senders::new(broker.clone()));
         let shared = Arc::new(Shared { broker: broker.clone(), senders });
         let partitions = Partitions::new(broker, shared.clone(), settings);
@@ -70,7 +72,8 @@ impl Coordinator {
 
     /// Returns the interface for partitions of this node.
     pub(crate) fn for_own_partitions(self: &Arc<Self>) -> Arc<dyn TransactionCoordinator> {
-        Arc::new(add_partitions_to_txn::Local(Arc::downgrade(self)))
+        let coordinator = Arc::downgrade(self);
+        Arc::new(add_partitions_to_txn::Local { coordinator, calls: 0.into() })
     }
 
     /// Follows the metadata: loads the ids of each partition that this broker leads, and unloads
