@@ -12,5 +12,6 @@ mod common;
 mod admin;
 mod known_bugs;
 mod nodes;
+mod producer;
 mod run;
 mod scenarios;

@@ -20,8 +20,10 @@ use crate::broker::{Broker, partition_of};
 pub(super) fn received(broker: &Broker, request: &Observed) {
     let (trace, call, version) = (&broker.trace, Call::Remote(request.number), request.version);
     let write = |id: &str, request| {
-        observed::write(trace, || {
-            Line::Received { call, version, requests: vec![(id.into(), request)] }
+        observed::write(trace, || Line::Received {
+            call,
+            version,
+            requests: vec![(id.into(), request)],
         });
     };
     if let Some(request) = request.decode::<InitProducerIdRequest>() {

@@ -256,7 +256,10 @@ impl Transactions {
 
     fn connection(&self, to: NodeId) -> CoordinatorConnection {
         let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
-        let open = || { let Self { config, metadata, trace, .. } = self; CoordinatorConnection::open(to, config.clone(), metadata.clone(), trace.clone()) };
+        let open = || {
+            let Self { config, metadata, trace, .. } = self;
+            CoordinatorConnection::open(to, config.clone(), metadata.clone(), trace.clone())
+        };
         connections.entry(to).or_insert_with(open).clone()
     }
 }

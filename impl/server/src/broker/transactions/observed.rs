@@ -43,7 +43,8 @@ pub(crate) fn partitions_received(
             partitions: partitions_of(transaction).collect(),
             client_version: if version >= 4 { 2 } else { 0 },
         };
-        let request = if transaction.verify_only { Request::Verify } else { Request::AddPartitions };
+        let request =
+            if transaction.verify_only { Request::Verify } else { Request::AddPartitions };
         (Text::from(&*transaction.transactional_id), request(add))
     };
     write(trace, || {
@@ -135,7 +136,10 @@ fn in_topic(name: &str, indexes: &[i32]) -> impl Iterator<Item = TopicPartition>
 
 /// Traces a `WriteTxnMarkers` request that a coordinator sends.
 pub(crate) fn markers_sent(trace: &BrokerTrace, to: NodeId, request: &WriteTxnMarkersRequest) {
-    write(trace, || Line::MarkersSent { to, markers: request.markers.iter().map(markers).collect() });
+    write(trace, || Line::MarkersSent {
+        to,
+        markers: request.markers.iter().map(markers).collect(),
+    });
 }
 
 /// Traces a `WriteTxnMarkers` request that a leader receives.
@@ -160,7 +164,8 @@ pub(crate) fn markers_acknowledged(
         for marker in &response.markers {
             for topic in &marker.topics {
                 for result in &topic.partitions {
-                    let key = (marker.producer_id, Text::from(&*topic.name), result.partition_index);
+                    let key =
+                        (marker.producer_id, Text::from(&*topic.name), result.partition_index);
                     errors.insert(key, ErrorCode(result.error_code));
                 }
             }

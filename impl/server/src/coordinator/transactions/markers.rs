@@ -12,7 +12,9 @@ use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
-use kraftig_wire::messages::write_txn_markers_response::{WritableTxnMarkerResult, WriteTxnMarkersResponse};
+use kraftig_wire::messages::write_txn_markers_response::{
+    WritableTxnMarkerResult, WriteTxnMarkersResponse,
+};
 use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout};

@@ -63,7 +63,9 @@ impl Coordinator {
             commit_timeout: RETRY,
             sweep_interval: broker.config.transactions.expiration_check_interval,
         };
-        observed::write(&broker.trace, || Line::Config(broker.config.transactions.transactions.clone()));
+        observed::write(&broker.trace, || {
+            Line::Config(broker.config.transactions.transactions.clone())
+        });
         let senders = Arc::new(Senders::new(broker.clone()));
         let shared = Arc::new(Shared { broker: broker.clone(), senders });
         let partitions = Partitions::new(broker, shared.clone(), settings);
