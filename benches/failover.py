@@ -30,7 +30,7 @@ MAX_LAG = 50  # of a controller that has caught up, in records
 
 
 def start_cluster(args: Namespace) -> Cluster:
-    cluster = Cluster(temp_dir(), controllers=args.controllers, brokers=args.broker, **dict(pair.split("=", 1) for pair in args.set))
+    cluster = Cluster(temp_dir(), controllers=args.controllers, brokers=args.broker, traced=args.replay, **dict(pair.split("=", 1) for pair in args.set))
     if args.start:
         commands = {"storage": args.format, "server": args.start}
         for node in cluster.nodes.values():
@@ -75,6 +75,9 @@ def measure(args: Namespace) -> Result:
         print(json.dumps({"round": i, "ended": leader.node_id, "leader_now": quorum.leader, "epoch": quorum.epoch, "seconds": rounds[-1]}), flush=True)
     load.stop()
     cluster.await_topics(load.acknowledged)
+    if args.replay:
+        cluster.kill()
+        cluster.replay()
     times = {"p50_s": percentile(rounds, 50), "p90_s": percentile(rounds, 90), "max_s": max(rounds), "floor_p50_s": percentile(floor, 50), "floor_max_s": max(floor)}
     return {"mode": args.mode, "rounds": len(rounds), **times, "sent": len(load.sent), "acked": len(load.acknowledged), "failures": load.errors()}
 
@@ -90,6 +93,7 @@ def main() -> None:
     parser.add_argument("--format", help="the command that formats a node of another implementation")
     parser.add_argument("--start", help="the command that starts it")
     parser.add_argument("--set", action="append", default=[], metavar="KEY=VALUE", help="configuration of every node")
+    parser.add_argument("--replay", action="store_true", help="write traces, which slows the nodes down, and replay them with the model")
     args = parser.parse_args()
     if bool(args.format) != bool(args.start):
         parser.error("--format and --start need each other")

@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from tests.harness import cleanup
+from tests.harness import cleanup, traces
 from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG
 from tests.harness.steps import as_subtests
@@ -53,6 +53,13 @@ def cleanup_after_module():
 def cleanup_after_test(tmp_path):
     """Depends on `tmp_path`, so that processes end before their directory is removed."""
     with cleanup.scope():
+        yield
+
+
+@pytest.fixture
+def replayed(cleanup_after_test):
+    """The nodes of the test write traces, which must refine the model."""
+    with traces.replayed():
         yield
 
 

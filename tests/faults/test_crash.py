@@ -36,15 +36,14 @@ class CrashingNode:
 
     def __init__(self, kind, base):
         self.node = Node(kind, base / "node", log_flush_interval_messages=1, broker_heartbeat_interval_ms=500, broker_session_timeout_ms=3000)
-        self.trace = base / "trace.jsonl"  # each start appends to it
-        self.flags = ["--trace", self.trace] if kind == "kraftig" else []
+        self.node.traced = True
         self.sent, self.topics = set(), set()
         self.acknowledged = {}  # (partition, offset) -> value
         self.numbers = itertools.count()
 
     def first_start(self):
         self.node.format()
-        client = admin(self.node.start(*self.flags))
+        client = admin(self.node.start())
         client.create_topics([NewTopic(TOPIC, PARTITIONS, 1)])[TOPIC].result(LIMIT_S)
         partitions = lambda: client.list_topics(TOPIC, timeout=LIMIT_S).topics[TOPIC].partitions.values()
         until("all partitions have a leader", lambda: [p.leader for p in partitions()] == [1] * PARTITIONS)
@@ -91,10 +90,10 @@ class CrashingNode:
         for client in clients:
             client.result()
         for _ in range(random.choice((0, 0, 1, 2))):
-            self.node.spawn(*self.flags)
+            self.node.spawn()
             time.sleep(random.uniform(0, 3 if self.node.kind == "kafka" else 0.2))
             self.node.kill()
-        self.node.start(*self.flags)
+        self.node.start()
         self.has_acknowledged_data()
 
     def has_acknowledged_data(self):
@@ -170,13 +169,13 @@ DIRECTORY_CHANGES = {
 @pytest.mark.parametrize("kills", [2, pytest.param(6, marks=pytest.mark.slow)])
 def test_a_crashing_node_keeps_its_data_and_refines_the_model(server, tmp_path, step, kills):
     crashing = CrashingNode(server, tmp_path)
-    trace, directory = crashing.trace, crashing.node.metadata_log.parent
     assert step("first start", crashing.first_start)
     for i in range(kills):
         assert step(f"kill {i + 1}", crashing.crash_and_restart)
     assert step("clean stop", crashing.node.stop)
     if server == "kraftig":
-        step("the trace refines the model", replay, trace, "--dir", directory)
+        (trace,), directory = crashing.node.traces(), crashing.node.metadata_log.parent
+        step("the traces refine the model", replay, trace.parent, "--dir", directory)
         step("a torn last line is legal", replay_text, trace.read_text().rstrip("\n")[:-5])
         for name, change in TRACE_CHANGES.items():
             step(f"refused: {name}", changed_trace_is_refused, trace, *change)

@@ -76,7 +76,7 @@ def next_leader_after(cluster, node, limit_s=LIMIT_S):
 
 
 @pytest.fixture
-def cluster(tmp_path):
+def cluster(replayed, tmp_path):
     return start_cluster(tmp_path, "kkk", "metadata")
 
 
@@ -171,6 +171,7 @@ def test_all_disks_are_full(cluster):
     cluster.stop()
 
 
+@pytest.mark.usefixtures("replayed")
 def test_a_single_node_with_its_partitions_on_the_full_disk(tmp_path):
     """A single node with all data on one disk, which is filled with produced records."""
     cluster = start_cluster(tmp_path, "k")

@@ -101,6 +101,7 @@ def all_records_are_read(group):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol", ["classic", "consumer"])
+@pytest.mark.usefixtures("replayed")
 def test_committed_offsets_survive_crashes(server, tmp_path, step, protocol):
     node = Node(server, tmp_path, **SHORT_SESSIONS)
     node.format()

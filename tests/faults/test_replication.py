@@ -318,7 +318,7 @@ def commit_more(row):
 
 
 def appends_fetched_records(row):
-    return row["record"] == "step" and "append" in row.get("effects", [])
+    return row.get("record") == "step" and "append" in row.get("effects", [])
 
 
 def fetch_more(row):

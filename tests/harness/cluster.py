@@ -16,13 +16,14 @@ from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import Any
 
+from tests.harness import traces
 from tests.harness.assertions import eq, one_line
 from tests.harness.clocks import Clock
 from tests.harness.disks import Disk
 from tests.harness.node import STOPPED_WHILE_READING, Node
 from tests.harness.node_client import Partition, Quorum
 from tests.harness.ports import free_ports
-from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, kafka_tool, run
+from tests.harness.programs import KRAFTIG, kafka_tool, run
 from tests.harness.records import parse_batches
 from tests.harness.voters import change_voters
 from tests.harness.waiting import LIMIT_S, until
@@ -53,7 +54,6 @@ class Member(Node):
     """A node of a cluster."""
 
     paused = False
-    disks = 1  # number of disks so far
     disk: Disk | None = None  # a disk that can be filled
     clock: Clock | None = None  # a clock that can be set
     prefix: tuple[str, ...] = ()  # command that runs the node
@@ -79,10 +79,6 @@ class Member(Node):
     @property
     def directory(self) -> str:
         return self.meta_properties()["directory.id"]
-
-    def traces(self, of: str = "quorum") -> list[Path]:
-        """The trace files, one for each disk that the node ran on; `of` the quorum or of the partitions."""
-        return [file for i in range(self.disks) if (file := self.base / f"trace-{i + 1}" / f"{of}.jsonl").exists()]
 
     def formatted(self) -> bool:
         return (self.dirs[0] / "meta.properties").exists()
@@ -176,7 +172,7 @@ class Cluster:
                  voters: Collection[int] | None = None, dynamic: bool | None = None, traced: bool = False, links: type | None = None, **properties: object):
         kinds = combined + controllers + brokers
         roles = ["broker,controller"] * len(combined) + ["controller"] * len(controllers) + ["broker"] * len(brokers)
-        self.base, self.id, self.traced, self.dynamic = base, new_id(), traced, voters is not None if dynamic is None else dynamic
+        self.base, self.id, self.dynamic = base, new_id(), voters is not None if dynamic is None else dynamic
         roles_of = dict(zip(ids or itertools.count(1), roles))
         self.links = links(roles_of, [(i, j) for i in roles_of for j, role in roles_of.items() if i != j and "controller" in role]) if links else None
         self.nodes = {i: self._member(i, KINDS[kind], role) for kind, (i, role) in zip(kinds, roles_of.items())}
@@ -185,6 +181,7 @@ class Cluster:
         self.voters = {i: self.nodes[i] for i in (self.controllers if voters is None else voters)}
         self._first_directories = {i: new_id() for i in self.voters}  # directory ids of the first voters
         for node in self.nodes.values():
+            node.traced = traced
             node.configure(**self.quorum_properties(node), **properties)
 
     def _member(self, i: int, kind: str, role: str) -> Member:
@@ -240,8 +237,7 @@ class Cluster:
                 continue
             if not node.formatted():
                 self.format(node)
-            trace = ["--trace-dir", node.base / f"trace-{node.disks}"]
-            node.spawn(*(trace if self.traced and node.kind == "kraftig" else []))
+            node.spawn()
 
     def start(self, *ids: int) -> None:
         """Starts nodes and waits until they are ready, and until the metadata of each broker has all running brokers."""
@@ -361,10 +357,9 @@ class Cluster:
             if node.alive() and not node.paused:
                 until(f"broker {i} reports that all replicas of {topics} are in sync", in_sync)
 
-    def replay(self, limit_s: float = 900) -> str:
-        """Replays the traces of all nodes together with the model. With Kafka nodes in the cluster, only the traces of partitions."""
-        kinds = ("partitions",) if any(node.kind == "kafka" for node in self.nodes.values()) else ("quorum", "controller", "partitions")
-        return run(KRAFTIG_CHECK, "replay", *(file for of in kinds for node in self.nodes.values() for file in node.traces(of)), limit=limit_s).stdout
+    def replay(self) -> str:
+        """Replays the traces of all nodes together with the model."""
+        return traces.replay(self.nodes.values())
 
     def same_logs(self, end: int) -> dict[int, bytes]:
         """Checks that all voters and brokers have the same batches below an offset, from the highest log start offset on. Returns them."""

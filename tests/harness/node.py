@@ -7,6 +7,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from tests.harness import traces
 from tests.harness.assertions import eq, one_line
 from tests.harness.cleanup import defer, kill
 from tests.harness.node_client import Client
@@ -22,6 +23,9 @@ STOPPED_WHILE_READING = r"Unhandled fault in MetadataLoader#handleCommit.*\s*jav
 
 class Node:
     """A node, by default both broker and controller. `kind` is "kraftig" or "kafka"; both get the same server.properties."""
+
+    traced = False  # whether it writes traces, also outside of `traces.replayed`
+    disks = 1  # number of disks so far
 
     def __init__(self, kind, base, node_id=1, dirs=("data",), ports=None, roles="broker,controller", host="127.0.0.1", **properties):
         self.kind = kind
@@ -86,6 +90,8 @@ class Node:
         env = os.environ | self.env
         if self.kind == "kafka":
             env.setdefault("KAFKA_HEAP_OPTS", "-Xmx512M")
+        if (traces.record(self) or self.traced) and self.kind == "kraftig":
+            args = (*args, "--trace-dir", self.base / f"trace-{self.disks}")
         with open(self.log, "ab") as log:
             self.process = subprocess.Popen(self.command("server", "start", self.file, *args), stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=env)
         return self
@@ -152,6 +158,10 @@ class Node:
 
     def alive(self):
         return self.process is not None and self.process.poll() is None
+
+    def traces(self, of: str = "quorum") -> list[Path]:
+        """The trace files, one for each disk that the node ran on; `of` the quorum, the controller or the partitions."""
+        return [file for i in range(self.disks) if (file := self.base / f"trace-{i + 1}" / f"{of}.jsonl").exists()]
 
     def output(self):
         return self.log.read_text(errors="replace") if self.log.exists() else ""

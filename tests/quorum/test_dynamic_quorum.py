@@ -184,6 +184,7 @@ class Dynamic(MixedQuorum):
             eq(voter_sets(output), in_logs[max(offset for offset in in_logs if offset < latest[file])], f"the voters in {file}")
 
 
+@pytest.mark.usefixtures("replayed")
 def test_dynamic_quorum(tmp_path, step):
     quorum = Dynamic(tmp_path, controllers="aaka", broker="k")
     if not step("start", quorum.begin):
@@ -221,6 +222,7 @@ def votes_have_directories(quorum):
         has((node.metadata_log.parent / "quorum-state").read_text(), '"data_version":1')
 
 
+@pytest.mark.usefixtures("replayed")
 def test_upgrade_of_static_voters(tmp_path, step):
     quorum = MixedQuorum(tmp_path, controllers="aak", broker="k")
     if not step("start", quorum.begin):

@@ -13,6 +13,7 @@ from tests.harness.waiting import LIMIT_S, unless_changed
 
 @pytest.mark.parametrize("rounds", [2, pytest.param(10, marks=pytest.mark.slow)])
 @pytest.mark.parametrize(("voters", "how", "count"), [("kkk", "killed", 1), ("kkk", "stopped", 1), ("kkkkk", "killed", 2)])
+@pytest.mark.usefixtures("replayed")
 def test_new_leader_is_elected(tmp_path, voters, how, count, rounds):
     """Ends `count` voters at once, including the leader. The time until the others report a new leader is printed (`-rP`), not checked."""
     cluster = Cluster(tmp_path, controllers=voters)

@@ -203,6 +203,7 @@ def test_voter_of_another_cluster(quorum):
     prints(quorum, re.escape(f"No leader: 2 of 3 voters cannot take part (1 refuses connections, 3 is of another cluster, {other}), so there is no majority."))
 
 
+@pytest.mark.usefixtures("replayed")
 def test_full_disks(quorum):
     """File systems of 64 MiB; a node needs 16 MiB of free space. Needs the permission to mount."""
     for node in quorum.nodes.values():

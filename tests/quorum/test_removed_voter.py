@@ -55,6 +55,7 @@ def other_leads_alone(found):
 
 
 @pytest.mark.parametrize("kinds", ["kk", pytest.param("ka", marks=pytest.mark.kafka)])
+@pytest.mark.usefixtures("replayed")
 def test_removed_voter_commits_its_removal(tmp_path, kinds):
     cluster = Cluster(tmp_path, controllers=kinds, voters=[OTHER])
     epoch = lose_the_removal(cluster)

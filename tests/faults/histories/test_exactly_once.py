@@ -201,17 +201,20 @@ def scenario(base, step, seed, kills, programs):
 
 
 @pytest.mark.seeds(1)
+@pytest.mark.usefixtures("replayed")
 def test_three_kills(tmp_path, step, seed):
     scenario(tmp_path, step, seed, 3, [CONFLUENT] * PARTITIONS)
 
 
 @pytest.mark.seeds(2)
+@pytest.mark.usefixtures("replayed")
 def test_twenty_kills(tmp_path, step, seed):
     scenario(tmp_path, step, seed, 20, [CONFLUENT] * PARTITIONS)
 
 
 @pytest.mark.kafka
 @pytest.mark.seeds(1)
+@pytest.mark.usefixtures("replayed")
 def test_kafka_python_java_and_franz(tmp_path, step, seed):
     run(KAFKA, "install", limit=3 * LIMIT_S)
     run("go", "-C", PROGRAMS / "franz", "build", "-o", tmp_path / "transform", "./transform", limit=3 * LIMIT_S)

@@ -140,6 +140,7 @@ def changes_are_found(numbers, totals, store):
 
 @pytest.mark.slow
 @pytest.mark.kafka
+@pytest.mark.usefixtures("replayed")
 def test_streams_adds_each_number_exactly_once(server, tmp_path, step):
     run(KAFKA, "install", "applications", limit=3 * LIMIT_S)
     cluster = Cluster(tmp_path, "kkk" if server == "kraftig" else "aaa", **THREE_REPLICAS, auto_leader_rebalance_enable="false")

@@ -94,6 +94,7 @@ class Scenario:
         eq(self.read(KAFKA), (self.committed, COUNT), "records")
 
 
+@pytest.mark.usefixtures("replayed")
 def test_kafka_coordinates_transactions(step, tmp_path):
     with Cluster(tmp_path, controllers="k", brokers="ak", transaction_state_log_num_partitions=1, replica_lag_time_max_ms=3000) as cluster:
         scenario = Scenario(cluster)

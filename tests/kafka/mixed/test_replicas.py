@@ -76,6 +76,7 @@ class Scenario:
 
 
 @pytest.mark.parametrize("brokers", ["aa", "ka"])
+@pytest.mark.usefixtures("replayed")
 def test_brokers_replicate(step, tmp_path, brokers):
     with Cluster(tmp_path, controllers="k", brokers=brokers, broker_session_timeout_ms=SESSION_MS, leader_imbalance_check_interval_seconds=1,
                  replica_lag_time_max_ms=3000) as cluster:
