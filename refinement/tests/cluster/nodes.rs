@@ -19,12 +19,13 @@ pub(crate) const NODES: [i32; 3] = [1, 2, 3];
 /// The interval at which a condition is checked again.
 pub(crate) const RETRY: Duration = Duration::from_millis(20);
 
-/// With these settings, only a scenario changes leaders and ISRs: a paused or slow broker is not
-/// fenced, and stays in sync. A killed one is fenced at once, because its address refuses.
+/// With these settings, only a scenario changes leaders and ISRs: a broker that is paused for a few
+/// seconds is not fenced, and stays in sync. A killed one is fenced at once if the active controller
+/// has seen its address accept before, and otherwise when its session expires.
 const SETTINGS: &str = "
 process.roles=broker,controller
 controller.listener.names=CONTROLLER
-broker.session.timeout.ms=600000
+broker.session.timeout.ms=30000
 broker.heartbeat.interval.ms=200
 replica.lag.time.max.ms=600000
 auto.leader.rebalance.enable=false

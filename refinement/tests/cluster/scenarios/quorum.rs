@@ -7,6 +7,7 @@ use crate::common::requests;
 use crate::nodes::{Cluster, NODES, RETRY};
 
 const APPEND: &str = r#""effect":"append""#;
+const COMMIT: &str = r#""effect":"advanceHighWatermark""#;
 const ELECTION: &str = r#""effect":"becameLeader""#;
 const RESIGNATION: &str = r#""effect":"lostLeader""#;
 
@@ -49,9 +50,7 @@ async fn uncommitted_metadata(cluster: &mut Cluster) {
     while elections(cluster) == before {
         sleep(RETRY).await;
     }
-    cluster.start(leader).await;
-    for id in others {
-        cluster.ready(id).await;
-    }
-    cluster.create_topic("later", &NODES, &[]).await;
+    let commits = cluster.count(leader, "quorum.jsonl", COMMIT);
+    cluster.spawn(leader);
+    cluster.written(leader, "quorum.jsonl", COMMIT, commits).await;
 }
