@@ -166,18 +166,26 @@ pub fn write_clean_shutdown(log_dir: &Path, broker_epoch: i64) -> Result<(), Dis
     disk::replace(&log_dir.join(CLEAN_SHUTDOWN), text.as_bytes())
 }
 
-/// Removes the marker of a clean shutdown. Returns its broker epoch (-1 if the file has none), or
-/// `None` after a crash. The removal is durable, so that a later crash is detected.
-pub fn take_clean_shutdown(log_dir: &Path) -> Result<Option<i64>, DiskError> {
-    let path = log_dir.join(CLEAN_SHUTDOWN);
-    let bytes = match disk::read(&path) {
+/// Returns the broker epoch in the marker of a clean shutdown (-1 if the file has none), or `None`
+/// if there is no marker.
+pub fn read_clean_shutdown(log_dir: &Path) -> Result<Option<i64>, DiskError> {
+    let bytes = match disk::read(&log_dir.join(CLEAN_SHUTDOWN)) {
         Err(e) if e.is_not_found() => return Ok(None),
         bytes => bytes?,
     };
-    disk::remove(&path)?;
-    disk::sync_dir(log_dir)?;
     let content = serde_json::from_slice::<CleanShutdown>(&bytes).ok();
     Ok(Some(content.filter(|c| c.version == 0).map_or(-1, |c| c.broker_epoch)))
+}
+
+/// Removes the marker of a clean shutdown, and returns what [`read_clean_shutdown`] has found. The
+/// removal is durable, so that a later crash is detected.
+pub fn take_clean_shutdown(log_dir: &Path) -> Result<Option<i64>, DiskError> {
+    let epoch = read_clean_shutdown(log_dir)?;
+    if epoch.is_some() {
+        disk::remove(&log_dir.join(CLEAN_SHUTDOWN))?;
+        disk::sync_dir(log_dir)?;
+    }
+    Ok(epoch)
 }
 
 #[cfg(test)]

@@ -45,6 +45,11 @@ impl BrokerTrace {
         self.write_all(|| [line()]);
     }
 
+    /// Writes a line of the lifecycle. Without a trace, `line` is not called.
+    pub(crate) fn lifecycle(&self, line: impl FnOnce() -> kraftig_spec::broker::trace::Line) {
+        self.write(|| Line::Lifecycle(line()));
+    }
+
     /// Writes lines without others in between. Without a trace, `lines` is not called.
     pub(crate) fn write_all<L: IntoIterator<Item = Line>>(&self, lines: impl FnOnce() -> L) {
         if let Some(file) = &self.0 {

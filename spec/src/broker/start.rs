@@ -78,8 +78,7 @@ impl State {
         self.maybe_apply_metadata(effects);
     }
 
-    /// The replicas need their logs. Metadata from before the registration may name the previous
-    /// process as a leader, so they do not act on it.
+    /// The replicas need their logs and the broker epoch before they can lead or follow.
     fn maybe_apply_metadata(&mut self, effects: &mut Effects) {
         if self.phase == Phase::CatchingUp && self.is_recovered {
             effects.push(Effect::ApplyMetadata(self.epoch));

@@ -120,7 +120,8 @@ impl Service for Services {
         let is_forwarded = api.is_some_and(|api| api.is_forwarded_on(&context.listener));
         let request = if is_forwarded { frame.clone() } else { Bytes::new() };
         let size = frame.len();
-        let observed = self.observer.as_ref().and_then(|it| it.received(&self.broker, &frame));
+        let observed =
+            self.observer.as_ref().and_then(|it| it.received(&self.broker, context, &frame));
         let mut reader = match key {
             Some(ProduceRequest::KEY) => {
                 let most = MAX_EMPTY + frame.len() / RECORDS_BYTES;

@@ -1,16 +1,14 @@
-//! Reports this broker's log directories and the directory of each replica to the controller
-//! (KIP-858).
+//! Reports the log directory of each replica to the controller (KIP-858).
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use kraftig_spec::controller::{Assignment, MAX_ASSIGNMENTS_PER_REQUEST, needs_directories};
+use kraftig_spec::controller::{Assignment, MAX_ASSIGNMENTS_PER_REQUEST};
 use kraftig_spec::types::{DirectoryId, TopicId};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::assign_replicas_to_dirs_request::{
     AssignReplicasToDirsRequest, DirectoryData, PartitionData, TopicData,
 };
-use kraftig_wire::messages::broker_registration_request::BrokerRegistrationRequest;
 
 use super::Broker;
 
@@ -36,31 +34,6 @@ pub(crate) async fn assign(broker: Arc<Broker>) {
             );
         }
         broker.replicas.put_back_assignments(left);
-        tokio::time::sleep(retry).await;
-        retry = (2 * retry).min(LAST_RETRY);
-    }
-}
-
-/// Repeats the registration of the broker when its registration has no log directories, but the
-/// cluster supports them. Then it was created with a lower `metadata.version`.
-pub(crate) async fn register_again(broker: Arc<Broker>, registration: BrokerRegistrationRequest) {
-    let needed = || needs_directories(&broker.metadata.load(), broker.id());
-    let mut shown = broker.controller.shown();
-    let mut retry = FIRST_RETRY;
-    // An error means that the node is shutting down.
-    while shown.wait_for(|_| needed()).await.is_ok() {
-        let answer =
-            broker.to_controller_alone.send_request(&registration, broker.request_timeout()).await;
-        let refused = match answer {
-            Ok(answer) if answer.error_code == ErrorCode::NONE.0 => {
-                retry = FIRST_RETRY;
-                let _ = shown.wait_for(|_| !needed()).await;
-                continue;
-            }
-            Ok(answer) => ErrorCode(answer.error_code).to_string(),
-            Err(error) => error.to_string(),
-        };
-        tracing::warn!("Cannot register this broker's log directories: {refused}. Retrying");
         tokio::time::sleep(retry).await;
         retry = (2 * retry).min(LAST_RETRY);
     }

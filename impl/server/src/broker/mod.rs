@@ -18,7 +18,6 @@ pub mod fetch;
 pub mod fetch_sessions;
 pub mod init_producer_id;
 pub mod leaders;
-pub(crate) mod lifecycle;
 pub mod list_config_resources;
 pub mod list_offsets;
 pub mod metadata;

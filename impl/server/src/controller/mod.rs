@@ -66,6 +66,7 @@ use processes::Processes;
 use recently_fenced::RecentlyFenced;
 use replayed::Replayed;
 
+pub(crate) use channel::Leadership;
 pub use channel::{ControllerChannel, NoAnswer, Question};
 pub use driver::{ControllerFailure, Unwritable, start};
 pub use processes::Sender;

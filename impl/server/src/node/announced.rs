@@ -12,15 +12,12 @@ use kraftig_wire::messages::broker_registration_request::{
 use super::host_name;
 use crate::config::{Config, Listener, SecurityProtocol};
 use crate::net::Bound;
-use crate::storage::LogDir;
 
-/// Returns the registration of a broker.
+/// Returns the parts of a broker's registration that do not depend on its lifecycle.
 pub(super) fn registration(
     config: &Config,
     bound: &[Bound],
     settings: &Settings,
-    log_dirs: &[LogDir],
-    previous_epoch: i64,
 ) -> Result<BrokerRegistrationRequest, DiskError> {
     let listener = |endpoint: Endpoint| broker_registration::Listener {
         name: endpoint.name.into(),
@@ -35,15 +32,13 @@ pub(super) fn registration(
     };
     let listeners = endpoints(&config.listeners.advertised_broker, bound);
     Ok(BrokerRegistrationRequest {
-        broker_id: config.node_id.0,
         cluster_id: Str::from(&settings.cluster_id),
         incarnation_id: random_uuid()?,
         listeners: listeners.into_iter().map(listener).collect(),
         features: features().into_iter().map(feature).collect(),
         rack: config.rack.as_ref().map(Str::from),
         is_migrating_zk_broker: false,
-        log_dirs: log_dirs.iter().filter_map(|dir| Some(dir.id?.0)).collect(),
-        previous_broker_epoch: previous_epoch,
+        ..BrokerRegistrationRequest::default()
     })
 }
 

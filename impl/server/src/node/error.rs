@@ -10,7 +10,7 @@ use kraftig_log::lock::LockError;
 use kraftig_log::meta_properties::{EnsembleError, METADATA_DIR_NAME};
 use kraftig_log::quorum_state::QuorumStateError;
 
-use crate::broker::lifecycle::RegistrationError;
+use super::lifecycle::RegistrationError;
 use crate::config::ConfigError;
 use crate::controller::ControllerFailure;
 use crate::net::BindError;

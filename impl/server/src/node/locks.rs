@@ -2,14 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use kraftig_log::checkpoint::{self, RECOVERY_POINT};
 use kraftig_log::disk::DiskError;
 use kraftig_log::lock::{DirLock, LockError};
 use kraftig_log::meta_properties::{
     DirState, Ensemble, EnsembleError, FILE_NAME, METADATA_DIR_NAME, MetaProperties,
     MetaPropertiesError, Version,
 };
-use kraftig_log::partition_dir::replica_name;
 
 use super::NodeError;
 use crate::config::{Config, ConfigError};
@@ -137,55 +135,14 @@ pub(super) fn directories(config: &Config) -> impl Iterator<Item = &Path> {
     config.log_dirs.iter().chain(metadata).map(PathBuf::as_path)
 }
 
-/// Opens the log directories. Also returns the broker epoch of the last clean shutdown if all
-/// readable directories agree and no replica was removed since, or else -1. From now on, the next
-/// start treats the end of this process as a crash, unless it is a clean shutdown.
-pub(super) fn take_log_dirs(config: &Config, ensemble: &Ensemble) -> (Vec<LogDir>, i64) {
-    let mut log_dirs = Vec::new();
-    let mut epochs = Vec::new();
-    for (path, state) in &ensemble.dirs {
-        if !config.log_dirs.contains(path) {
-            continue;
-        }
-        let mut log_dir = LogDir { path: path.clone(), id: None, clean: false };
-        if let DirState::Formatted(properties) = state {
-            match checkpoint::take_clean_shutdown(path) {
-                Ok(epoch) => {
-                    log_dir.id = properties.directory_id;
-                    log_dir.clean = epoch.is_some();
-                    epochs.push(epoch.unwrap_or(-1));
-                }
-                Err(error) => {
-                    tracing::error!("Log directory {} is offline: {error}", path.display());
-                }
-            }
-        }
-        log_dirs.push(log_dir);
-    }
-    epochs.dedup();
-    match epochs[..] {
-        [epoch] if epoch >= 0 && !are_replicas_removed(&log_dirs) => (log_dirs, epoch),
-        _ => (log_dirs, -1),
-    }
-}
-
-/// Whether the directory of a replica with records is missing. The replica starts again without
-/// records, and must not do so in the leader epoch in which clients have read them.
-fn are_replicas_removed(log_dirs: &[LogDir]) -> bool {
-    let readable = log_dirs.iter().filter(|dir| dir.clean);
-    readable.clone().any(|dir| {
-        // An unreadable checkpoint is reported when the logs are opened.
-        let listed = checkpoint::read_offsets(&dir.path.join(RECOVERY_POINT)).unwrap_or_default();
-        let had_records = listed.into_iter().filter(|(_, offset)| *offset > 0);
-        let mut names = had_records.map(|((topic, index), _)| replica_name(&topic, index));
-        // The partition may have been moved to another log directory.
-        let removed = names.find(|name| !readable.clone().any(|dir| dir.path.join(name).exists()));
-        if let Some(name) = &removed {
-            tracing::warn!(
-                "{name} had records in {}, but was removed. All replicas are recovered as after a crash",
-                dir.path.display()
-            );
-        }
-        removed.is_some()
-    })
+/// Returns the directories of `log.dirs`. Those that are not readable have no id.
+pub(super) fn log_dirs(config: &Config, ensemble: &Ensemble) -> Vec<LogDir> {
+    let log_dir = |(path, state): &(PathBuf, DirState)| {
+        let id = match state {
+            DirState::Formatted(properties) => properties.directory_id,
+            _ => None,
+        };
+        LogDir { path: path.clone(), id, clean: false }
+    };
+    ensemble.dirs.iter().filter(|(path, _)| config.log_dirs.contains(path)).map(log_dir).collect()
 }

@@ -14,6 +14,7 @@ mod partition;
 mod placement;
 mod recovery;
 mod roles;
+mod shutdown_files;
 mod throttle;
 mod topic_config;
 mod tracer;
@@ -29,6 +30,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
 use kraftig_log::disk::{self, DiskError};
+use kraftig_spec::broker::trace::Moment;
 use kraftig_spec::controller::{Image, Settings, Topic};
 use kraftig_spec::types::{DirectoryId, NodeId, TopicId, Uuid};
 use kraftig_wire::ErrorCode;
@@ -57,6 +59,7 @@ pub(crate) use partition::{
     ReplicaFetch, Source, Wanted,
 };
 pub use recovery::OpenError;
+pub(crate) use shutdown_files::trace_shutdown_files;
 use tracer::Tracer;
 pub(crate) use traffic::{COUNTS, Count, Extent, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
@@ -210,6 +213,9 @@ impl ReplicaManager {
     /// which makes the partitions available. Blocks until all are open or the manager is closed.
     pub fn open(&self) -> Result<(), OpenError> {
         let _making = lock(&self.making);
+        if !self.closed.load(Ordering::Acquire) {
+            self.trace_shutdown_files(Moment::Opening);
+        }
         let opening = Opening::new(&self.closed);
         let list = |directory: &Arc<LogDirectory>| Contents::of(directory, &opening);
         let mut contents: Vec<_> = self.directories.iter().map(list).collect();
@@ -235,6 +241,7 @@ impl ReplicaManager {
             return Err(OpenError::OutOfDescriptors { partitions, limit });
         }
         *lock(&self.found) = Some(all);
+        self.trace_logs_opened();
         Ok(())
     }
 
@@ -344,6 +351,7 @@ impl ReplicaManager {
         self.closed.store(true, Ordering::Release);
         self.cleaner.stop();
         let _making = lock(&self.making);
+        self.trace_shutdown_files(Moment::Closing);
         // Wakes the housekeeping, so that it ends.
         self.more_deleted.notify_one();
         let mut serving = lock(&self.serving);
@@ -381,11 +389,9 @@ impl ReplicaManager {
                 && !directory.take_failed()
                 && !unrecovered.contains(&*directory.path)
         };
-        self.directories
-            .iter()
-            .filter(closed)
-            .map(|directory| directory.path.to_path_buf())
-            .collect()
+        let closed: Vec<_> = self.directories.iter().filter(closed).collect();
+        self.trace_logs_closed(closed.iter().map(|directory| directory.id));
+        closed.iter().map(|directory| directory.path.to_path_buf()).collect()
     }
 
     /// Writes the log start offsets of these partitions to the checkpoint, so that deleted records

@@ -9,6 +9,7 @@ mod groups;
 mod lifecycle;
 mod transactions;
 
+use std::sync::Once;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
@@ -16,20 +17,33 @@ use kraftig_wire::messages::response_header::ResponseHeader;
 use kraftig_wire::{Message, Reader, Request, decode_request_header, header_version_response};
 
 use crate::broker::Broker;
-use crate::net::Answer;
+use crate::net::{Answer, RequestContext};
 
 /// The size of the length at the start of a frame.
 const LENGTH_BYTES: usize = 4;
 
 /// Observes the requests of all listeners.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct Observer {
     requests: AtomicU64,
+    first_client_request: Once,
+}
+
+impl Default for Observer {
+    fn default() -> Self {
+        Self { requests: AtomicU64::new(0), first_client_request: Once::new() }
+    }
 }
 
 impl Observer {
     /// Traces a request before its handler runs. Returns `None` if its header is invalid.
-    pub(super) fn received(&self, broker: &Broker, frame: &Bytes) -> Option<Box<Observed>> {
+    pub(super) fn received(
+        &self,
+        broker: &Broker,
+        context: &RequestContext,
+        frame: &Bytes,
+    ) -> Option<Box<Observed>> {
+        lifecycle::received(broker, context, &self.first_client_request);
         // A copy, so that the handler can append records from its frame as it does without a trace.
         let frame = Bytes::copy_from_slice(frame);
         let header = decode_request_header(&mut Reader::new(frame.clone())).ok()?;
@@ -61,7 +75,6 @@ impl Observed {
     /// Traces the response before it is sent.
     pub(super) fn responded(&self, broker: &Broker, answer: &Answer) {
         let response = Responded { request: self, answer };
-        lifecycle::responded(broker, &response);
         clients::responded(broker, &response);
         groups::responded(broker, &response);
         transactions::responded(broker, &response);

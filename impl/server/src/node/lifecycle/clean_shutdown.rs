@@ -1,0 +1,68 @@
+//! The file of a clean shutdown in each log directory (KIP-966).
+
+use std::path::Path;
+
+use kraftig_log::checkpoint::{self, RECOVERY_POINT};
+use kraftig_log::partition_dir::replica_name;
+use kraftig_mutable::mutable;
+use kraftig_spec::broker::trace::Line;
+use kraftig_spec::broker::{Directory, Event};
+use kraftig_spec::types::DirectoryId;
+
+use crate::broker::Broker;
+use crate::storage::LogDir;
+
+/// Reads and removes the files. A directory in which that fails is offline.
+#[mutable]
+pub(super) fn take(log_dirs: &mut [LogDir]) -> Event {
+    let mut directories = Vec::new();
+    for log_dir in &mut *log_dirs {
+        let Some(id) = log_dir.id else { continue };
+        match checkpoint::take_clean_shutdown(&log_dir.path) {
+            Ok(clean_shutdown) => {
+                log_dir.clean = clean_shutdown.is_some();
+                directories.push(Directory { id, clean_shutdown });
+            }
+            Err(error) => {
+                tracing::error!("Log directory {} is offline: {error}", log_dir.path.display());
+                log_dir.id = None;
+            }
+        }
+    }
+    // After a crash, any record may be lost anyway.
+    let are_all_clean = directories.iter().all(|directory| directory.clean_shutdown.is_some());
+    let has_lost_replicas = are_all_clean && are_replicas_removed(log_dirs);
+    Event::CleanShutdownTaken { directories, has_lost_replicas }
+}
+
+/// Whether the directory of a replica with records is missing. The replica starts again without
+/// records, and must not do so in the leader epoch in which clients have read them.
+fn are_replicas_removed(log_dirs: &[LogDir]) -> bool {
+    let readable = log_dirs.iter().filter(|dir| dir.clean);
+    readable.clone().any(|dir| {
+        // An unreadable checkpoint is reported when the logs are opened.
+        let listed = checkpoint::read_offsets(&dir.path.join(RECOVERY_POINT)).unwrap_or_default();
+        let had_records = listed.into_iter().filter(|(_, offset)| *offset > 0);
+        let mut names = had_records.map(|((topic, index), _)| replica_name(&topic, index));
+        // The partition may have been moved to another log directory.
+        let removed = names.find(|name| !readable.clone().any(|dir| dir.path.join(name).exists()));
+        if let Some(name) = &removed {
+            tracing::warn!(
+                "{name} had records in {}, but was removed. All replicas are recovered as after a crash",
+                dir.path.display()
+            );
+        }
+        removed.is_some()
+    })
+}
+
+#[mutable]
+pub(super) fn write(broker: &Broker, epoch: i64, directories: &[DirectoryId]) {
+    let is_named = |(id, _): &(DirectoryId, &Path)| directories.contains(id);
+    for (id, path) in broker.replicas.online_directories().filter(is_named) {
+        if let Err(error) = checkpoint::write_clean_shutdown(path, epoch) {
+            tracing::warn!("{error}. The next start recovers as after a crash");
+            broker.trace.lifecycle(|| Line::FileRefused(id));
+        }
+    }
+}

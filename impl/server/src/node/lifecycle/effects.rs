@@ -1,0 +1,130 @@
+//! Executes the effects of the lifecycle.
+
+use std::future::ready;
+use std::mem::take;
+
+use kraftig_mutable::mutable;
+use kraftig_spec::broker::{Effect, Phase, Reason, Registration, Timer};
+use kraftig_spec::controller::Heartbeat;
+use kraftig_spec::types::Offset;
+use tokio::task::{block_in_place, spawn_blocking};
+
+use super::{Lifecycle, clean_shutdown, requests};
+use crate::broker::directories;
+use crate::net::Bound;
+use crate::node::NodeError;
+use crate::node::running::abort;
+use crate::replication;
+
+#[mutable]
+impl Lifecycle {
+    pub(super) async fn execute(&mut self, effect: Effect) -> Result<(), NodeError> {
+        let phase = self.phase();
+        match effect {
+            // The first is executed in `start`, the second by the caller of `exit`.
+            Effect::TakeCleanShutdown | Effect::Exit => {}
+            Effect::RecoverLogs => self.recover_logs(),
+            Effect::SendRegistration(registration) => self.send_registration(&registration),
+            Effect::CloseListeners => self.listeners.iter_mut().for_each(Bound::close),
+            Effect::ReopenListeners => self.reopen_listeners()?,
+            Effect::SetEpoch(epoch) => self.broker.set_epoch(epoch),
+            Effect::ApplyMetadata(epoch) => {
+                self.broker.controller.broker_is_registered(Offset(epoch));
+            }
+            Effect::SendHeartbeat(heartbeat) => self.send_heartbeat(heartbeat),
+            Effect::SetTimer(timer) => self.timers.set(timer, phase),
+            Effect::Serve => self.serve()?,
+            Effect::StopFetching => self.broker.begin_leaving(),
+            Effect::StopServing(reason) => self.end_tasks(reason).await,
+            Effect::FlushLogs => self.flush_logs(),
+            Effect::WriteCleanShutdown { epoch, directories } => {
+                clean_shutdown::write(&self.broker, epoch, &directories);
+            }
+        }
+        Ok(())
+    }
+
+    /// The recovery has a thread of its own, so that it blocks neither the quorum nor the
+    /// controller.
+    fn recover_logs(&mut self) {
+        let replicas = self.broker.replicas.clone();
+        let opened = spawn_blocking(move || replicas.open());
+        self.recovery = Some(Box::pin(async {
+            opened.await.map_err(|panic| NodeError::Io(panic.into()))?.map_err(NodeError::from)
+        }));
+    }
+
+    fn send_registration(&mut self, registration: &Registration) {
+        let request = requests::registration_request(&self.announced, registration);
+        let (broker, is_start) = (self.broker.clone(), self.phase() == Phase::Registering);
+        if is_start {
+            self.reports.registration_sent(self.timers.remaining(Timer::Registration));
+        }
+        self.registration = Some(Box::pin(async move {
+            if is_start {
+                requests::register_at_start(&broker, &request).await
+            } else {
+                requests::register(&broker, &request, broker.request_timeout()).await
+            }
+        }));
+    }
+
+    fn reopen_listeners(&mut self) -> Result<(), NodeError> {
+        for listener in &mut self.listeners {
+            listener.reopen(&self.broker.config.sockets)?;
+        }
+        Ok(())
+    }
+
+    fn send_heartbeat(&mut self, heartbeat: Heartbeat) {
+        let broker = self.broker.clone();
+        let result = async move { requests::heartbeat(&broker, heartbeat).await };
+        self.heartbeat = Some(Box::pin(result));
+    }
+
+    fn serve(&mut self) -> Result<(), NodeError> {
+        self.reports.serves();
+        self.broker.replicas.start_housekeeping();
+        self.tasks.extend([
+            tokio::spawn(directories::assign(self.broker.clone())),
+            tokio::spawn(replication::run(self.broker.clone())),
+            tokio::spawn(self.services.coordinator.clone().run()),
+            tokio::spawn(self.services.transactions.clone().run()),
+        ]);
+        self.serve_clients()
+    }
+
+    fn serve_clients(&mut self) -> Result<(), NodeError> {
+        let limits = self.broker.dynamic.limits(false);
+        for listener in take(&mut self.listeners) {
+            let security = self.broker.dynamic.security.listener(listener.name());
+            // The broker has joined the cluster, so it has the ACLs.
+            let start = ready(());
+            let services = self.services.clone();
+            self.tasks.push(listener.serve(start, security, services, limits.clone())?);
+        }
+        Ok(())
+    }
+
+    async fn end_tasks(&mut self, reason: Reason) {
+        if let Some(error) = self.reports.stops(reason, &self.broker.config) {
+            self.error.get_or_insert(error.into());
+        }
+        (self.recovery, self.registration, self.heartbeat) = (None, None, None);
+        self.listeners.clear();
+        abort(take(&mut self.tasks)).await;
+        self.services.coordinator.close();
+        self.services.transactions.close();
+    }
+
+    /// This also ends a recovery that still runs.
+    fn flush_logs(&mut self) {
+        let replicas = self.broker.replicas.clone();
+        self.flush = Some(Box::pin(async move {
+            let flushed = block_in_place(|| replicas.close());
+            let online = replicas.online_directories();
+            let flushed = online.filter(|(_, path)| flushed.iter().any(|it| it == path));
+            flushed.map(|(id, _)| id).collect()
+        }));
+    }
+}

@@ -1,0 +1,111 @@
+//! The log messages and errors of the lifecycle.
+
+use std::time::Duration;
+
+use kraftig_spec::broker::{Phase, Reason, RegistrationResult};
+
+use super::requests::{Failure, registration_result};
+use super::timers::MAX_SHUTDOWN;
+use crate::config::Config;
+use crate::controller::NoAnswer;
+
+/// The registration of the broker has failed.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "Shutting down because we were unable to register with the controller quorum within {timeout_ms} ms \
+     (initial.broker.registration.timeout.ms): {last}"
+)]
+pub struct RegistrationError {
+    timeout_ms: u64,
+    last: Failure,
+}
+
+/// Logs a recurring error once, and its end.
+#[derive(Default)]
+pub(super) struct Reports {
+    /// The last warning, until its cause has ended.
+    warning: Option<String>,
+    /// Why the last request has failed.
+    failure: Option<Failure>,
+}
+
+impl Reports {
+    /// Until its response arrives, the first registration counts as failed for lack of one.
+    pub(super) fn registration_sent(&mut self, remaining: Duration) {
+        self.failure = Some(match self.failure {
+            Some(Failure::SameId(id)) => Failure::SameIdThenNoAnswer(id, NoAnswer(remaining)),
+            _ => NoAnswer(remaining).into(),
+        });
+    }
+
+    pub(super) fn registration_ended(&mut self, phase: Phase, result: Result<i64, Failure>) {
+        use RegistrationResult::{DuplicateId, NotReady};
+
+        match (phase, result) {
+            (Phase::Registering, Ok(_)) => self.resolved("this broker is registered"),
+            (Phase::Registering, Err(failure)) => {
+                self.failure = Some(failure);
+                if matches!(registration_result(result), DuplicateId | NotReady) {
+                    self.warn(format!("this broker is not registered yet: {failure}"));
+                }
+            }
+            (Phase::Serving, Err(failure)) => {
+                tracing::warn!(
+                    "Cannot register this broker's log directories: {failure}. Retrying"
+                );
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn heartbeat_ended(&mut self, phase: Phase, failure: Option<Failure>) {
+        self.failure = failure;
+        match (phase, failure) {
+            (Phase::Fenced | Phase::Unfenced, Some(failure)) => {
+                self.warn(format!("this broker does not serve yet: {failure}"));
+            }
+            (Phase::Serving, Some(failure)) => {
+                self.warn(format!("this broker's heartbeat is not taken: {failure}"));
+            }
+            (Phase::Serving, None) => self.resolved("this broker's heartbeats are taken again"),
+            _ => {}
+        }
+    }
+
+    pub(super) fn serves(&mut self) {
+        self.resolved("this broker serves");
+    }
+
+    /// Returns the error of the start, if the reason is one.
+    pub(super) fn stops(&self, reason: Reason, config: &Config) -> Option<RegistrationError> {
+        match (reason, self.failure) {
+            (Reason::NotRegistered, Some(last)) => {
+                let timeout_ms = config.broker.initial_registration_timeout_ms;
+                let timeout_ms = u64::try_from(timeout_ms).unwrap_or_default();
+                return Some(RegistrationError { timeout_ms, last });
+            }
+            (Reason::ControlledShutdownFailed, Some(failure)) => {
+                tracing::warn!("The controlled shutdown failed: {failure}");
+            }
+            (Reason::ControlledShutdownTimeout, _) => tracing::warn!(
+                "The controlled shutdown has not finished within {} s. Stopping anyway",
+                MAX_SHUTDOWN.as_secs()
+            ),
+            _ => {}
+        }
+        None
+    }
+
+    fn warn(&mut self, text: String) {
+        if self.warning.as_ref() != Some(&text) {
+            tracing::warn!("{text}");
+            self.warning = Some(text);
+        }
+    }
+
+    fn resolved(&mut self, text: &str) {
+        if self.warning.take().is_some() {
+            tracing::info!("{text}");
+        }
+    }
+}

@@ -1,0 +1,181 @@
+//! The registration and the heartbeats of a broker as messages of the protocol.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use kraftig_mutable::mutable;
+use kraftig_spec::broker::{HeartbeatResult, Registration, RegistrationResult};
+use kraftig_spec::controller::{Heartbeat, HeartbeatReply};
+use kraftig_spec::types::NodeId;
+use kraftig_wire::ErrorCode;
+use kraftig_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use kraftig_wire::messages::broker_registration_request::BrokerRegistrationRequest;
+
+use super::timers::millis;
+use super::tracer;
+use crate::broker::Broker;
+use crate::controller::NoAnswer;
+use crate::quorum::{Contact, Peer};
+
+/// Time without a response from a controller until the first warning, and the interval of further
+/// warnings.
+const SILENCE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(10));
+
+/// The reason why a request to the controller has failed.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(super) enum Failure {
+    #[error("the controller responded with {0}")]
+    Refused(ErrorCode),
+    #[error(
+        "the controller responded with DUPLICATE_BROKER_REGISTRATION: the cluster already has a broker with node.id={0}. After a \
+         crash, its session expires soon. Otherwise stop the other broker, or give this node another node.id in its \
+         configuration and in its formatted directories"
+    )]
+    SameId(NodeId),
+    #[error("{same}; then {1}", same = Failure::SameId(*.0))]
+    SameIdThenNoAnswer(NodeId, NoAnswer),
+    #[error(transparent)]
+    NoAnswer(#[from] NoAnswer),
+}
+
+/// Completes the parts of a registration that come from the configuration.
+#[mutable]
+pub(super) fn registration_request(
+    announced: &BrokerRegistrationRequest,
+    registration: &Registration,
+) -> BrokerRegistrationRequest {
+    BrokerRegistrationRequest {
+        broker_id: registration.broker_id.0,
+        log_dirs: registration.directories.iter().map(|directory| directory.0).collect(),
+        previous_broker_epoch: registration.previous_epoch,
+        ..announced.clone()
+    }
+}
+
+/// Sends a registration to the active controller, and returns the broker epoch.
+pub(super) async fn register(
+    broker: &Broker,
+    request: &BrokerRegistrationRequest,
+    within: Duration,
+) -> Result<i64, Failure> {
+    let response = tracer::send_registration(broker, request, within).await?;
+    match ErrorCode(response.error_code) {
+        ErrorCode::NONE => Ok(response.broker_epoch),
+        ErrorCode::DUPLICATE_BROKER_REGISTRATION => Err(Failure::SameId(broker.id())),
+        error => Err(Failure::Refused(error)),
+    }
+}
+
+/// Like [`register`], but without a timeout, because the core has its own for the start. Without a
+/// response, logs the controllers and the reason why each has not responded.
+pub(super) async fn register_at_start(
+    broker: &Broker,
+    request: &BrokerRegistrationRequest,
+) -> Result<i64, Failure> {
+    let mut registered = pin!(register(broker, request, Duration::MAX));
+    let (mut silence, between) = SILENCE;
+    loop {
+        if let Ok(result) = tokio::time::timeout(silence, registered.as_mut()).await {
+            return result;
+        }
+        silence = between;
+        let contacts = broker.quorum.contacts();
+        if !contacts.is_empty() {
+            let leader = broker.quorum.status().leader;
+            tracing::warn!("Waiting for the active controller: {}", described(&contacts, leader));
+        }
+    }
+}
+
+fn described(contacts: &[(Peer, Contact)], leader: Option<NodeId>) -> String {
+    let described = contacts.iter().map(|(peer, contact)| {
+        let what = match contact {
+            Contact::Failed(why) => why.as_str(),
+            _ if leader == Some(peer.id) => "it leads, and has not registered this broker yet",
+            Contact::Answered if leader.is_none() => "it knows no leader",
+            Contact::Answered => "it responds, but does not lead",
+            Contact::NotContacted => "not asked yet",
+        };
+        format!("{peer}: {what}")
+    });
+    described.collect::<Vec<_>>().join("; ")
+}
+
+#[mutable]
+pub(super) fn registration_result(result: Result<i64, Failure>) -> RegistrationResult {
+    match result {
+        Ok(epoch) => RegistrationResult::Registered(epoch),
+        Err(Failure::SameId(_)) => RegistrationResult::DuplicateId,
+        // Until its ACLs are loaded, a controller responds with this error to all but super users.
+        Err(Failure::Refused(ErrorCode::UNKNOWN_SERVER_ERROR)) => RegistrationResult::NotReady,
+        Err(Failure::Refused(_)) => RegistrationResult::Refused,
+        Err(Failure::NoAnswer(_) | Failure::SameIdThenNoAnswer(..)) => {
+            RegistrationResult::NoResponse
+        }
+    }
+}
+
+/// Sends a heartbeat to the active controller.
+#[mutable]
+pub(super) async fn heartbeat(
+    broker: &Broker,
+    heartbeat: Heartbeat,
+) -> Result<HeartbeatReply, Failure> {
+    let request = BrokerHeartbeatRequest {
+        broker_id: heartbeat.broker_id.0,
+        broker_epoch: heartbeat.broker_epoch,
+        current_metadata_offset: heartbeat.current_metadata_offset.0,
+        want_fence: heartbeat.want_fence,
+        want_shut_down: heartbeat.want_shut_down,
+        offline_log_dirs: heartbeat.offline_log_dirs.iter().map(|directory| directory.0).collect(),
+    };
+    let within = millis(broker.config.broker.session_timeout_ms);
+    let response = tracer::send_heartbeat(broker, &request, within).await?;
+    tracing::debug!("Sent {request:?} and received {response:?}");
+    match ErrorCode(response.error_code) {
+        ErrorCode::NONE => Ok(HeartbeatReply {
+            is_caught_up: response.is_caught_up,
+            is_fenced: response.is_fenced,
+            should_shut_down: response.should_shut_down,
+        }),
+        error => Err(Failure::Refused(error)),
+    }
+}
+
+pub(super) fn heartbeat_result(
+    broker: &Broker,
+    result: Result<HeartbeatReply, Failure>,
+) -> HeartbeatResult {
+    let is_active_here = || {
+        broker.to_controller_alone.leadership().1 == Some(broker.id())
+            && !broker.controller.has_ended()
+    };
+    match result {
+        Ok(reply) => HeartbeatResult::Accepted(reply),
+        Err(Failure::NoAnswer(_)) if is_active_here() => HeartbeatResult::OwnControllerIsSlow,
+        Err(Failure::NoAnswer(_)) => HeartbeatResult::NoResponse,
+        Err(_) => HeartbeatResult::Refused,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_unavailable_controller_has_a_reason() {
+        let peer = |id, port| Peer { id: NodeId(id), host: "host".to_owned(), port };
+        let contacts = [
+            (peer(-2, 9090), Contact::NotContacted),
+            (peer(1, 9091), Contact::Failed("connection refused".to_owned())),
+            (peer(2, 9092), Contact::Answered),
+        ];
+        assert_eq!(
+            described(&contacts, None),
+            "the controller at host:9090: not asked yet; node 1 at host:9091: connection refused; \
+             node 2 at host:9092: it knows no leader"
+        );
+        let leads = "node 2 at host:9092: it leads, and has not registered this broker yet";
+        assert!(described(&contacts, Some(NodeId(2))).ends_with(leads));
+    }
+}
