@@ -1,5 +1,6 @@
 use super::*;
 use crate::controller::HeartbeatReply;
+use crate::types::{DirectoryId, NodeId, Offset, Uuid};
 
 fn heard(is_caught_up: bool, is_fenced: bool, should_shut_down: bool) -> Answer {
     Answer::Heartbeat(HeartbeatReply { is_caught_up, is_fenced, should_shut_down })
@@ -39,4 +40,135 @@ fn last_registration_is_stored_at_clean_shutdown() {
     {
         assert_eq!(epoch_at_stop(found, registered), epoch);
     }
+}
+
+const ID: NodeId = NodeId(1);
+const EPOCH: i64 = 9;
+const A: DirectoryId = DirectoryId(Uuid([1; 16]));
+const B: DirectoryId = DirectoryId(Uuid([2; 16]));
+
+fn response(is_fenced: bool, should_shut_down: bool) -> Event {
+    let reply = HeartbeatReply { is_caught_up: true, is_fenced, should_shut_down };
+    Event::Heartbeat(HeartbeatResult::Accepted(reply))
+}
+
+fn metadata(end: i64, is_fenced: bool) -> Metadata {
+    let registered = Some(Registered { epoch: EPOCH, is_fenced, needs_directories: false });
+    Metadata { end: Offset(end), registered, is_waited_for: false }
+}
+
+fn heartbeats(effects: &[Effect]) -> usize {
+    effects.iter().filter(|effect| matches!(effect, Effect::SendHeartbeat(_))).count()
+}
+
+/// Returns a process that has found these files in two directories, and has sent its registration.
+fn registering(files: [Option<i64>; 2], has_lost_replicas: bool) -> State {
+    let mut state = State::new(ID, true);
+    assert_eq!(step(&mut state, Event::Start), [Effect::TakeCleanShutdown]);
+    let directory = |(id, clean_shutdown)| Directory { id, clean_shutdown };
+    let directories = [A, B].into_iter().zip(files).map(directory).collect();
+    step(&mut state, Event::CleanShutdownTaken { directories, has_lost_replicas });
+    step(&mut state, Event::Join);
+    state
+}
+
+/// Returns a process that serves, and waits for the time of its next heartbeat.
+fn serving() -> State {
+    let mut state = registering([Some(5); 2], false);
+    for event in [
+        Event::LogsRecovered,
+        Event::Registration(RegistrationResult::Registered(EPOCH)),
+        Event::Metadata(metadata(11, false)),
+        response(false, false),
+        response(false, false),
+        Event::Timeout(Timer::HeartbeatPause),
+    ] {
+        step(&mut state, event);
+    }
+    assert_eq!((state.status(), state.heartbeat), (Status::Online, Exchange::Idle));
+    state
+}
+
+#[test]
+fn a_clean_shutdown_is_claimed_only_for_all_records() {
+    for (files, has_lost_replicas, claimed) in [
+        ([Some(5), Some(5)], false, 5),
+        ([Some(5), Some(5)], true, -1),
+        ([Some(5), Some(4)], false, -1),
+        ([Some(5), None], false, -1),
+        ([None, Some(5)], false, -1),
+    ] {
+        let request = registering(files, has_lost_replicas).registration_request();
+        assert_eq!(request.previous_epoch, claimed, "{files:?}");
+    }
+}
+
+#[test]
+fn a_duplicate_closes_its_listeners_and_retries_until_the_timeout() {
+    let mut state = registering([None; 2], false);
+    let retry = Timer::RegistrationRetry;
+    let effects = step(&mut state, Event::Registration(RegistrationResult::DuplicateId));
+    assert_eq!(effects, [Effect::CloseListeners, Effect::SetTimer(retry)]);
+    let effects = step(&mut state, Event::Timeout(retry));
+    assert_eq!(effects, [Effect::SendRegistration(state.registration_request())]);
+    let effects = step(&mut state, Event::Timeout(Timer::Registration));
+    assert_eq!(effects, [Effect::StopServing(Reason::NotRegistered), Effect::FlushLogs]);
+    assert_eq!(step(&mut state, Event::LogsFlushed { directories: vec![A] }), [Effect::Exit]);
+}
+
+#[test]
+fn a_broker_serves_when_its_own_metadata_shows_it_unfenced() {
+    let mut state = registering([None; 2], false);
+    let effects = step(&mut state, Event::Registration(RegistrationResult::Registered(EPOCH)));
+    assert_eq!(effects, [Effect::SetEpoch(EPOCH), Effect::ReopenListeners]);
+    assert_eq!(step(&mut state, Event::LogsRecovered), [Effect::ApplyMetadata(EPOCH)]);
+    assert_eq!(step(&mut state, Event::Metadata(metadata(EPOCH, true))), []);
+    assert_eq!(heartbeats(&step(&mut state, Event::Metadata(metadata(10, true)))), 1);
+    assert!(!step(&mut state, response(false, false)).contains(&Effect::Serve));
+    assert_eq!(state.status(), Status::Fenced);
+    assert!(step(&mut state, Event::Metadata(metadata(11, false))).contains(&Effect::Serve));
+}
+
+#[test]
+fn heartbeats_are_sent_early_but_one_at_a_time() {
+    for event in [
+        Event::ControllerChanged,
+        Event::DirectoryFailed(B),
+        Event::Metadata(metadata(12, true)),
+        Event::Metadata(Metadata { is_waited_for: true, ..metadata(12, false) }),
+    ] {
+        let mut state = serving();
+        assert_eq!(heartbeats(&step(&mut state, event.clone())), 1, "{event:?}");
+        assert_eq!(step(&mut state, Event::DirectoryFailed(A)), []);
+        assert_eq!(heartbeats(&step(&mut state, response(false, false))), 1);
+    }
+    assert_eq!(step(&mut serving(), Event::Metadata(metadata(12, false))), []);
+}
+
+#[test]
+fn directories_are_registered_once_when_the_cluster_supports_them() {
+    let mut state = serving();
+    let registered = Some(Registered { epoch: EPOCH, is_fenced: false, needs_directories: true });
+    let upgraded = |end| Event::Metadata(Metadata { registered, ..metadata(end, false) });
+    let send = [Effect::SendRegistration(state.registration_request())];
+    assert_eq!(step(&mut state, upgraded(12)), send);
+    step(&mut state, Event::Registration(RegistrationResult::NoResponse));
+    assert_eq!(step(&mut state, Event::Timeout(Timer::RegistrationRetry)), send);
+    step(&mut state, Event::Registration(RegistrationResult::Registered(EPOCH)));
+    assert_eq!(step(&mut state, upgraded(13)), []);
+}
+
+#[test]
+fn only_flushed_directories_get_the_file_of_a_clean_shutdown() {
+    let mut state = serving();
+    assert_eq!(heartbeats(&step(&mut state, Event::Stop)), 1);
+    assert_eq!(heartbeats(&step(&mut state, response(false, false))), 1);
+    assert_eq!(step(&mut state, response(false, false)), [Effect::SetTimer(Timer::HeartbeatPause)]);
+    step(&mut state, Event::Timeout(Timer::HeartbeatPause));
+    let stop = Effect::StopServing(Reason::ControlledShutdownComplete);
+    assert_eq!(step(&mut state, response(true, true)), [stop, Effect::FlushLogs]);
+    step(&mut state, Event::DirectoryFailed(B));
+    let write = Effect::WriteCleanShutdown { epoch: EPOCH, directories: vec![A] };
+    let effects = step(&mut state, Event::LogsFlushed { directories: vec![A, B] });
+    assert_eq!(effects, [write, Effect::Exit]);
 }

@@ -34,7 +34,7 @@ use crate::controller::Leadership;
 use crate::net::Bound;
 use crate::storage::{LogDir, trace_shutdown_files};
 use crate::trace::BrokerTrace;
-pub use reports::RegistrationError;
+pub(super) use reports::RegistrationError;
 use reports::Reports;
 use requests::Failure;
 use timers::Timers;
