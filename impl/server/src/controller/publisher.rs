@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_mutable::mutable;
 use kraftig_spec::controller::{Image, MetadataVersion, obstacles};
 use kraftig_spec::types::Offset;
 use tokio::sync::{Notify, watch};
@@ -106,6 +107,7 @@ struct Publishing {
     recently_fenced: Arc<RecentlyFenced>,
 }
 
+#[mutable]
 impl Publishing {
     async fn run(mut self, received_updates: Arc<ReceivedUpdates>) {
         loop {

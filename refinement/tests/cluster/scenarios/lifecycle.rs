@@ -92,7 +92,8 @@ async fn failures(cluster: &mut Cluster) {
     until_listed(&mut client, first, true).await;
 
     // The controller refuses the heartbeats of the first broker. The last has no controller.
-    while cluster.count(first, "server.log", "heartbeat is not taken: the controller responded") == 0
+    while cluster.count(first, "server.log", "heartbeat is not taken: the controller responded")
+        == 0
     {
         client.call(0, &UnregisterBrokerRequest { broker_id: first }).await;
         sleep(RETRY).await;

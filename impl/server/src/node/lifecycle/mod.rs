@@ -182,8 +182,8 @@ impl Lifecycle {
         self.core.state().phase
     }
 
-    /// Runs until the core has reached a phase, or returns the result of `interrupt`. The effects of
-    /// a step are never interrupted.
+    /// Runs until the core has reached a phase, or returns the result of `interrupt`. The effects
+    /// of a step are never interrupted.
     async fn run_until<T>(
         &mut self,
         phase: Phase,
