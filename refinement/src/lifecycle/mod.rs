@@ -24,7 +24,7 @@ deviations! {
     LifecycleStep,
     /// Each event of the lifecycle equals what the node has received, read or seen.
     LifecycleEventHasCause,
-    /// Responses, new metadata and failed log directories become events without delay.
+    /// Responses, new metadata, elections and failed log directories become events without delay.
     LifecycleEventsArrive,
     /// The requests of the lifecycle are sent, and its other effects change the node.
     LifecycleEffectsRun,

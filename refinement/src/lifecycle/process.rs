@@ -16,9 +16,9 @@ use super::files::Files;
 use super::timers::{Timers, millis};
 use crate::Deviation;
 
-/// Maximum number of wakeups between the effect for a request and its sending, besides those for
-/// failed log directories.
-const MAX_WAKEUPS_BEFORE_SENDING: usize = 4;
+/// Maximum number of wakeups for other events before the driver sends a request or notices a new
+/// controller, besides those for failed log directories.
+const MAX_OTHER_EVENTS: usize = 4;
 
 #[allow(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(super) struct Process {
@@ -32,6 +32,8 @@ pub(super) struct Process {
     incarnation: Option<Uuid>,
     previous_incarnation: Option<Uuid>,
     last_wakeup: Option<Wakeup>,
+    /// The number of wakeups since an election that the core does not know yet.
+    unreported_election: Option<usize>,
     /// The metadata for the next event.
     published: Option<Metadata>,
     /// The phase in which the node was requested to stop.
@@ -56,6 +58,7 @@ impl Process {
             incarnation: None,
             previous_incarnation: previous.and_then(|previous| previous.incarnation),
             last_wakeup: None,
+            unreported_election: None,
             published: None,
             stop_requested: None,
             are_logs_open: false,
@@ -155,9 +158,11 @@ impl Process {
                 let online = self.last_wakeup.as_ref().map_or(&[][..], |it| &it.directories);
                 self.files.logs_flushed(directories, online)
             }
-            Event::Start | Event::Join | Event::ControllerChanged | Event::DirectoryFailed(_) => {
+            Event::ControllerChanged => {
+                self.unreported_election = None;
                 Ok(())
             }
+            Event::Start | Event::Join | Event::DirectoryFailed(_) => Ok(()),
         }
     }
 
@@ -257,6 +262,9 @@ impl Process {
                 })?;
         }
         if let Some(last) = self.last_wakeup.replace(now.clone()) {
+            if last.quorum_epoch < now.quorum_epoch {
+                self.unreported_election.get_or_insert(0);
+            }
             Rule::LifecycleEventsArrive.require(last.metadata_end <= metadata.end, || {
                 format!("the core does not get the metadata up to {}", last.metadata_end)
             })?;
@@ -267,7 +275,13 @@ impl Process {
                     })?;
             }
         }
-        let max_other_events = MAX_WAKEUPS_BEFORE_SENDING + directories.len();
+        let max_other_events = MAX_OTHER_EVENTS + directories.len();
+        if let Some(wakeups) = &mut self.unreported_election {
+            *wakeups += 1;
+            Rule::LifecycleEventsArrive.require(*wakeups <= max_other_events, || {
+                format!("the core does not learn of the quorum's epoch {}", now.quorum_epoch.0)
+            })?;
+        }
         self.registration.wake_up(max_other_events)?;
         self.heartbeat.wake_up(max_other_events)?;
         self.timers.wake_up(now.ms)

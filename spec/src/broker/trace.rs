@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Directory, Effect, Event, Metadata, Registration};
 use crate::controller::{Heartbeat, HeartbeatReply};
-use crate::types::{DirectoryId, Offset, Uuid};
+use crate::types::{DirectoryId, Epoch, Offset, Uuid};
 
 /// A line of a trace.
 #[derive(Debug, Serialize, Deserialize)]
@@ -96,6 +96,8 @@ pub struct Wakeup {
     pub ms: u64,
     /// The end offset of the metadata that is applied and published.
     pub metadata_end: Offset,
+    /// The epoch of the metadata quorum.
+    pub quorum_epoch: Epoch,
     /// The log directories that are online.
     pub directories: Vec<DirectoryId>,
     /// The broker epoch that the node uses in its requests.

@@ -22,9 +22,15 @@ async fn restarts(cluster: &mut Cluster) {
     let periodic = r#""event":{"timeout":"heartbeatInterval"}"#;
     cluster.written(1, TRACE, periodic, 0).await;
 
-    // The controller does not let a leader stop in its first response.
-    cluster.stop(1).await;
-    assert_eq!(cluster.count(1, TRACE, "controlledShutdownComplete"), 1);
+    // A leader serves until all brokers know its successor. The paused one does not.
+    let paused = if cluster.active_controller().await == 2 { 3 } else { 2 };
+    cluster.pause(paused);
+    cluster.terminate(1);
+    cluster.written(1, TRACE, "stopFetching", 0).await;
+    cluster.hold().await;
+    let has_served = Client::try_connect(cluster.address(1)).await.is_some();
+    cluster.resume(paused);
+    cluster.ended(1).await;
 
     // The request waits at the listener, from before the registration on.
     cluster.pause(2);
@@ -54,6 +60,9 @@ async fn restarts(cluster: &mut Cluster) {
     cluster.set("initial.broker.registration.timeout.ms", "100");
     cluster.spawn(1);
     assert!(!cluster.ended(1).await.success());
+
+    assert!(has_served, "the listener was closed during the controlled shutdown");
+    assert_eq!(cluster.count(1, TRACE, "controlledShutdownComplete"), 1);
     assert_eq!(cluster.count(1, TRACE, "writeCleanShutdown"), 4);
 }
 

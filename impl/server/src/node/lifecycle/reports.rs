@@ -50,6 +50,10 @@ impl Reports {
                 }
             }
             (Phase::Serving, Err(failure)) => {
+                let failure = match failure {
+                    Failure::Refused(error) => error.to_string(),
+                    _ => failure.to_string(),
+                };
                 tracing::warn!(
                     "Cannot register this broker's log directories: {failure}. Retrying"
                 );

@@ -60,6 +60,7 @@ impl Core {
             Line::Wakeup(Wakeup {
                 ms: self.now_ms(),
                 metadata_end,
+                quorum_epoch: broker.quorum.status().epoch,
                 directories: broker.replicas.online_directories().map(|(id, _)| id).collect(),
                 epoch: broker.epoch(),
                 may_fetch: !broker.is_leaving(),
