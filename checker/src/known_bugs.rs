@@ -24,6 +24,16 @@ impl Bug {
         let bug = |it: &M| Self { name: it.name(), description: it.bug(), expected: it.expected() };
         M::ALL.iter().map(bug).collect()
     }
+
+    /// Returns the bugs that have an expected result in `model`, if other models search for the
+    /// rest.
+    pub(crate) fn searched_in<M: KnownBug>(model: &str) -> Vec<Self> {
+        let is_of_model = |line: &&'static str| {
+            Sentence::parse(line)
+                .is_some_and(|(_, command)| command.split(' ').nth(1) == Some(model))
+        };
+        Self::all::<M>().into_iter().filter(|bug| bug.expected.iter().any(is_of_model)).collect()
+    }
 }
 
 /// The expected results for a model, in the order of the tables.

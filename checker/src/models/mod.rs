@@ -7,6 +7,7 @@
 
 mod authorizer;
 mod broker;
+mod client;
 mod cluster;
 mod group;
 mod kraft_tla;
@@ -34,6 +35,7 @@ pub(crate) static ALL: &[Model] = &[
     broker::MODEL,
     cluster::MODEL,
     transaction::MODEL,
+    client::MODEL,
     authorizer::MODEL,
     sasl::MODEL,
     quota::MODEL,

@@ -5,12 +5,14 @@ use std::fmt::Write as _;
 use kraftig_spec::model::partition::{
     Bounds, Faults, LivenessProperty, Replicas, Switch, Switches,
 };
+use kraftig_spec::partition::mutant::Mutant;
 use kraftig_spec::partition::properties::Property;
 use serde_json::json;
 
 use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, names};
 use crate::arguments::variant;
 use crate::commands::crosscheck::Forms;
+use crate::known_bugs::Bug;
 use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
@@ -20,6 +22,7 @@ pub(super) const MODEL: Model = Model {
     guide: GUIDE,
     switches: || names(&Switch::ALL),
     early_properties: || names(&EARLY_PROPERTIES),
+    known_bugs: || Bug::searched_in::<Mutant>("partition"),
     live: Some(Live::of::<LivenessProperty, PartitionFlags>()),
     crosscheck: Some(|changes, args| FORMS.compare(changes, args.threads)),
     ..Model::of::<Replicas, PartitionFlags>()

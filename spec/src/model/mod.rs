@@ -22,6 +22,7 @@ mod walk;
 
 pub mod authorizer;
 pub mod broker;
+pub mod client;
 pub mod cluster;
 pub mod group;
 pub mod kraft_tla;

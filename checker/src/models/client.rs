@@ -1,0 +1,105 @@
+//! The model of what the producers and consumers of a partition observe.
+
+use kraftig_spec::model::client::{Bounds, Clients, Property, Switch, Switches};
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Model, names};
+use crate::arguments::variant;
+
+pub(super) const MODEL: Model = Model {
+    name: "client",
+    about: "What the clients of a partition observe: acknowledgements, duplicates, and reads of both isolation levels (KIP-98, KIP-392)",
+    title: "client (acknowledgements and reads: KIP-98, KIP-392)",
+    guide: GUIDE,
+    switches: || names(&Switch::ALL),
+    ..Model::of::<Clients, ClientFlags>()
+};
+
+#[derive(clap::Args)]
+struct ClientFlags {
+    /// Number of brokers. Each has a replica.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    brokers: u8,
+    /// `min.insync.replicas`.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    min_insync: u8,
+    /// Number of records of the idempotent producer.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    records: u8,
+    /// Number of transactions, each of which is committed or aborted.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    transactions: u8,
+    /// Number of elections, including those after the crash of a leader.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    elections: u8,
+    /// Number of crashes.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    crashes: u8,
+    /// Variations; `kraftig-check list` shows all.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+    with: Vec<Switch>,
+}
+
+impl ClientFlags {
+    fn bounds(&self) -> Bounds {
+        let Self { brokers, min_insync, records, transactions, elections, crashes, .. } = *self;
+        let with = Switches::of(&self.with);
+        Bounds { brokers, min_isr: min_insync, records, transactions, elections, crashes, with }
+    }
+}
+
+impl Flags for ClientFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let bounds = self.bounds();
+        let Bounds { brokers, min_isr, records, transactions, elections, crashes, with } = bounds;
+        let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
+        let mut subject = MODEL.subject(
+            "direct; a write may arrive at any leader, any number of times",
+            format!(
+                "{brokers} brokers, min.insync.replicas {min_isr}, {records} records, \
+                 {transactions} transactions, {elections} elections, {crashes} crashes{more}"
+            ),
+            json!({
+                "brokers": brokers, "min_insync": min_isr, "records": records,
+                "transactions": transactions, "elections": elections, "crashes": crashes,
+                "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
+            }),
+        );
+        if with.has(Switch::Snapshots) {
+            subject.left_out.push(Property::PassedTransactionHasEnded.name());
+        }
+        changes.instance::<Clients>(bounds, subject)
+    }
+
+    fn to_line(&self) -> String {
+        let Bounds { brokers, min_isr, records, transactions, elections, crashes, with } =
+            self.bounds();
+        let more = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
+        format!(
+            "--brokers {brokers} --min-insync {min_isr} --records {records} \
+             --transactions {transactions} --elections {elections} --crashes {crashes}{more}"
+        )
+    }
+}
+
+const GUIDE: Guide = Guide {
+    about: "Producers write to a replicated partition, and retry at any time. After each step, \
+            consumers of both isolation levels read from every broker. The brokers run the \
+            server's own functions; the clients and the controller are modelled. A step is one \
+            request, an election or a crash.",
+    notation: &[
+        ("a, b", "records of the idempotent producer"),
+        ("x1, commit-x", "the first record of the transaction x, and its marker"),
+        ("Leader e2 isr 1+2", "role, leader epoch, and the ISR that a leader knows"),
+        ("Follower e2 of 1", "it follows broker 1"),
+        ("log [0:a 1:x1]", "records and markers, each after its leader epoch"),
+        ("pending a@0", "the response to a, with offset 0, waits for the high watermark"),
+        ("hw 2", "high watermark: read_uncommitted consumers read up to offset 2"),
+        ("lso 1", "last stable offset: read_committed consumers stop earlier, at offset 1"),
+        ("returns a skips x1", "what read_committed consumers of this broker return and skip"),
+        ("elr 2", "eligible leaders outside the ISR (KIP-966)"),
+        ("acked a@0", "a broker has acknowledged a at offset 0"),
+        ("decided abort-x", "the transaction coordinator has decided to abort x"),
+        ("read a x1", "the longest part of a log that any consumer has read"),
+    ],
+};

@@ -1,0 +1,100 @@
+//! Bounds of the explored state space, and variants of the model.
+
+use crate::model::set::BROKERS;
+use crate::model::switches::switches;
+
+/// Maximum number of records of the idempotent producer.
+const MAX_RECORDS: u8 = 3;
+/// Maximum number of transactions.
+pub(super) const MAX_TRANSACTIONS: usize = 3;
+/// Maximum number of elections, and of crashes.
+const MAX_FAULTS: u8 = 16;
+
+/// Bounds of the explored state space. Retries, lost responses and changes of the ISR are
+/// unbounded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bounds {
+    /// The number of brokers, each with a replica.
+    pub brokers: u8,
+    /// `min.insync.replicas`.
+    pub min_isr: u8,
+    /// The number of records of the idempotent producer.
+    pub records: u8,
+    /// The number of transactions.
+    pub transactions: u8,
+    /// Maximum number of elections, including those after the crash of a leader.
+    pub elections: u8,
+    /// Maximum number of crashes.
+    pub crashes: u8,
+    /// Variants of the model.
+    pub with: Switches,
+}
+
+/// Bounds that the model does not support.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum BoundsError {
+    /// The number of brokers is out of range.
+    #[error("{0} brokers: there are 2 to {BROKERS}")]
+    Brokers(u8),
+    /// `min.insync.replicas` is out of range.
+    #[error("min.insync.replicas of {0}: it is at least 1 and at most the number of brokers")]
+    MinIsr(u8),
+    /// The number of records is out of range.
+    #[error("{0} records: there are at most {MAX_RECORDS}")]
+    Records(u8),
+    /// The number of transactions is out of range.
+    #[error("{0} transactions: there are at most {MAX_TRANSACTIONS}")]
+    Transactions(u8),
+    /// No producer writes anything.
+    #[error("0 records and 0 transactions: there is at least one of either")]
+    NoWrites,
+    /// The number of elections or crashes is out of range.
+    #[error("{0} elections or crashes: there are at most {MAX_FAULTS}")]
+    Faults(u8),
+}
+
+impl Bounds {
+    pub(super) fn check(self) -> Result<(), BoundsError> {
+        let Self { brokers, min_isr, records, transactions, elections, crashes, .. } = self;
+        if !(2..=BROKERS as u8).contains(&brokers) {
+            return Err(BoundsError::Brokers(brokers));
+        }
+        if !(1..=brokers).contains(&min_isr) {
+            return Err(BoundsError::MinIsr(min_isr));
+        }
+        if records > MAX_RECORDS {
+            return Err(BoundsError::Records(records));
+        }
+        if usize::from(transactions) > MAX_TRANSACTIONS {
+            return Err(BoundsError::Transactions(transactions));
+        }
+        if records == 0 && transactions == 0 {
+            return Err(BoundsError::NoWrites);
+        }
+        match elections.max(crashes) {
+            0..=MAX_FAULTS => Ok(()),
+            count => Err(BoundsError::Faults(count)),
+        }
+    }
+
+    pub(super) fn has(self, switch: Switch) -> bool {
+        self.with.has(switch)
+    }
+
+    pub(super) fn records_per_transaction(self) -> u8 {
+        if self.has(Switch::LongTransactions) { 2 } else { 1 }
+    }
+}
+
+switches! { u8;
+    /// Each transaction has its own producer, so transactions overlap. Otherwise one producer
+    /// writes them in order.
+    Concurrent = "concurrent",
+    /// A transaction has two records instead of one.
+    LongTransactions = "long-transactions",
+    /// A crash may remove the end of the log, unless no other replica can be elected.
+    PowerLoss = "power-loss",
+    /// After a truncation or a crash, the producer state is rebuilt from a snapshot at any offset.
+    /// Otherwise it is rebuilt from the whole log.
+    Snapshots = "snapshots",
+}

@@ -1,0 +1,16 @@
+use super::*;
+use crate::model::checked::count;
+
+#[test]
+fn counts() {
+    let bounds = Bounds {
+        brokers: 2,
+        min_isr: 1,
+        records: 0,
+        transactions: 1,
+        elections: 1,
+        crashes: 1,
+        with: Switches::of(&[Switch::PowerLoss, Switch::Snapshots]),
+    };
+    assert_eq!(count::<Clients>(bounds), 6348);
+}
