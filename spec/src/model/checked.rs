@@ -203,7 +203,8 @@ impl<S: System> Walk for Checked<S> {
     fn describe_step(&self, event: Option<&S::Action>, state: &S::World) -> PathStep {
         let action =
             event.map_or_else(|| "start".to_owned(), |event| self.system.describe_action(*event));
-        PathStep { action, message: None, lanes: self.system.describe_state(state) }
+        let message = event.and_then(|event| self.system.message_lanes(*event));
+        PathStep { action, message, lanes: self.system.describe_state(state) }
     }
 
     fn named(&self, state: &S::World, _: &S::World) -> S::World {

@@ -3,6 +3,9 @@
 use crate::types::NodeId;
 
 /// Maximum number of brokers.
+pub(super) const MAX_BROKERS: usize = 5;
+
+/// Maximum number of brokers in the models that store replicas with their logs.
 pub(super) const BROKERS: usize = 3;
 
 /// A set of brokers, a bit for each.
@@ -11,7 +14,7 @@ pub(super) struct Set(pub(super) u8);
 
 impl Set {
     pub(super) const NONE: Self = Self(0);
-    pub(super) const ALL: Self = Self((1 << BROKERS) - 1);
+    pub(super) const ALL: Self = Self((1 << MAX_BROKERS) - 1);
 
     pub(super) fn first(brokers: u8) -> Self {
         Self((1 << brokers) - 1)
@@ -46,7 +49,7 @@ impl Set {
     }
 
     pub(super) fn iter(self) -> impl Iterator<Item = u8> {
-        (0..BROKERS as u8).filter(move |id| self.contains(*id))
+        (0..MAX_BROKERS as u8).filter(move |id| self.contains(*id))
     }
 
     /// The members that satisfy `predicate`.
@@ -89,7 +92,7 @@ pub(super) fn number(id: NodeId) -> u8 {
 }
 
 /// A permutation of the brokers: the new name of each.
-pub(super) type Names = [u8; BROKERS];
+pub(super) type Names = [u8; MAX_BROKERS];
 
 /// A value that contains names of brokers.
 pub(super) trait Renamed: Copy {
@@ -109,10 +112,10 @@ impl Renamed for Option<u8> {
 }
 
 /// Moves each broker's value to its new index.
-pub(super) fn moved<T: Copy>(each: [T; BROKERS], names: Names) -> [T; BROKERS] {
+pub(super) fn moved<T: Copy, const N: usize>(each: [T; N], names: Names) -> [T; N] {
     let mut moved = each;
-    for (id, name) in names.iter().enumerate() {
-        moved[usize::from(*name)] = each[id];
+    for (value, name) in each.into_iter().zip(names) {
+        moved[usize::from(name)] = value;
     }
     moved
 }

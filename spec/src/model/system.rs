@@ -63,6 +63,10 @@ pub trait System: Clone + fmt::Debug + Send + Sync + Sized + 'static {
     fn describe_state(&self, state: &Self::World) -> Vec<Fields>;
     /// Describes an action.
     fn describe_action(&self, action: Self::Action) -> String;
+    /// The lanes of the sender and the receiver, if an action concerns a message.
+    fn message_lanes(&self, _action: Self::Action) -> Option<(usize, usize)> {
+        None
+    }
     /// Names the nodes or records that violate a property in a step, and describes the violation.
     fn describe_violation(
         &self,

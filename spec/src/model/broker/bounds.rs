@@ -1,6 +1,6 @@
 //! Bounds of the explored state space, and optional kinds of actions.
 
-use crate::model::set::BROKERS;
+use crate::model::set::MAX_BROKERS;
 use crate::model::switches::switches;
 
 /// Bounds of the explored state space. Starts, crashes and stops of brokers are unbounded.
@@ -16,13 +16,13 @@ pub struct Bounds {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BoundsError {
     /// The number of brokers is out of range.
-    #[error("{0} brokers: there are 1 to {BROKERS}")]
+    #[error("{0} brokers: there are 1 to {MAX_BROKERS}")]
     Brokers(u8),
 }
 
 impl Bounds {
     pub(super) fn check(self) -> Result<(), BoundsError> {
-        if (1..=BROKERS as u8).contains(&self.brokers) {
+        if (1..=MAX_BROKERS as u8).contains(&self.brokers) {
             Ok(())
         } else {
             Err(BoundsError::Brokers(self.brokers))

@@ -5,10 +5,10 @@ use super::bounds::Bounds;
 use super::invariants::Violations;
 use crate::broker::Stage;
 use crate::model::metadata::Leadership;
-use crate::model::set::{BROKERS, Set, waits_for_leader};
+use crate::model::set::{MAX_BROKERS, Set, waits_for_leader};
 
 /// Maximum number of machines: one for each broker, and a rival.
-pub(super) const MACHINES: usize = BROKERS + 1;
+pub(super) const MACHINES: usize = MAX_BROKERS + 1;
 
 /// A state of the model. Brokers and machines are numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -25,7 +25,7 @@ pub struct State {
 /// The metadata, and the sessions of the active controller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Known {
-    pub(super) brokers: [Option<Registered>; BROKERS],
+    pub(super) brokers: [Option<Registered>; MAX_BROKERS],
     pub(super) partition: Leadership,
 }
 

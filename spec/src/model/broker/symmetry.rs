@@ -7,7 +7,7 @@ use super::state::{
 };
 use crate::broker::Stage;
 use crate::model::metadata::Leadership;
-use crate::model::set::{BROKERS, Names, Renamed, Set, moved};
+use crate::model::set::{MAX_BROKERS, Names, Renamed, Set, moved};
 use crate::model::symmetry::{Signature, smallest};
 
 /// Returns the canonical form of a state.
@@ -73,7 +73,7 @@ pub(in crate::model) fn signature(state: &State, id: u8) -> u64 {
 struct Machines([u8; MACHINES]);
 
 impl Machines {
-    const NAMED: [u8; MACHINES] = [0, 1, 2, 3];
+    const NAMED: [u8; MACHINES] = [0, 1, 2, 3, 4, 5];
 
     fn process(self, Process { machine, run }: Process) -> Process {
         Process { machine: self.0[usize::from(machine)], run }
@@ -100,7 +100,7 @@ impl State {
 impl Renamed for State {
     fn renamed(self, names: Names) -> Self {
         let mut machines = Machines::NAMED;
-        machines[..BROKERS].copy_from_slice(&names);
+        machines[..MAX_BROKERS].copy_from_slice(&names);
         let mut state = self.on(Machines(machines));
         state.known.brokers = moved(state.known.brokers, names);
         for session in state.known.brokers.iter_mut().flatten().filter_map(|it| it.session.as_mut())
