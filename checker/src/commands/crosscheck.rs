@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use hashbrown::HashSet;
-use kraftig_checker::engine::{Limits, search_each};
+use kraftig_checker::engine::{Limits, Violation, search_each};
 use kraftig_spec::model::{Explorable, System};
 use serde_json::{Value, json};
 
@@ -22,7 +22,7 @@ use crate::report::{grouped, title};
 pub(crate) struct CrosscheckArgs {
     #[arg(value_parser = model_name(|model| model.crosscheck.is_some()))]
     model: &'static Model,
-    /// The rows to run. Those of partitions and brokers are all quick.
+    /// The rows to run. Those of `partition` and `broker` are all quick.
     #[arg(long, value_enum, default_value = "all")]
     pub(crate) rows: Rows,
     /// Inject this bug into the nodes. If it invalidates an assumption of the model, a difference
@@ -93,20 +93,51 @@ pub(crate) fn reach<M: Explorable<State: Hash>>(
     threads: usize,
     strip: impl Fn(&M::State) -> Option<M::State> + Sync,
 ) -> Result<Reached<M::State>, String> {
+    let (reached, violations) = search(model, threads, strip)?;
+    match violations.first() {
+        Some(violation) => Err(format!("no verdict: {}; `check` shows how", title(violation))),
+        None => Ok(reached),
+    }
+}
+
+/// The same as [`reach`], but also returns every property that is violated in some state.
+pub(crate) fn reach_with_verdict<S: System, N: Eq + Hash + Send>(
+    changes: &Changes,
+    bounds: S::Bounds,
+    threads: usize,
+    strip: impl Fn(&S::World) -> Option<N> + Sync,
+) -> Result<(Reached<N>, Vec<&'static str>), String> {
+    let mut violated = Vec::new();
+    // A search ends at the first violation, so it is repeated without the violated properties.
+    loop {
+        let without = [&changes.without[..], &violated[..]].concat();
+        let model = Changes { mutants: changes.mutants.clone(), without }.apply::<S>(bounds)?;
+        let (reached, violations) = search(&model, threads, &strip)?;
+        if violations.is_empty() {
+            return Ok((reached, violated));
+        }
+        violated.extend(violations.iter().map(|violation| violation.property));
+    }
+}
+
+/// Searches until all states are visited or a property is violated.
+fn search<M: Explorable, N: Eq + Hash + Send>(
+    model: &M,
+    threads: usize,
+    strip: impl Fn(&M::State) -> Option<N> + Sync,
+) -> Result<(Reached<N>, Vec<Violation>), String> {
     let (nodes, started) = (Mutex::new(HashSet::new()), Instant::now());
     let found = search_each(model, &Limits::of(threads), &mut |_| {}, &|state| {
         let stripped = strip(state);
         nodes.lock().unwrap_or_else(PoisonError::into_inner).extend(stripped);
     });
     let found = found.map_err(|error| error.to_string())?;
-    if !found.complete() {
-        return Err(match found.violations.first() {
-            Some(violation) => format!("no verdict: {}; `check` shows how", title(violation)),
-            None => "no verdict: the search needs more memory than is free".to_owned(),
-        });
+    if !found.complete() && found.violations.is_empty() {
+        return Err("no verdict: the search needs more memory than is free".to_owned());
     }
     let nodes = nodes.into_inner().unwrap_or_else(PoisonError::into_inner);
-    Ok(Reached { states: found.unique, nodes, seconds: started.elapsed().as_secs_f64() })
+    let seconds = started.elapsed().as_secs_f64();
+    Ok((Reached { states: found.unique, nodes, seconds }, found.violations))
 }
 
 /// The forms of a [`System`] that differ only in their bounds.

@@ -1,4 +1,4 @@
-//! The model of the lifecycle of brokers.
+//! The reduced form of the model of the lifecycle of brokers.
 
 use kraftig_spec::model::broker::{Bounds, BrokerLifecycle, LivenessProperty, Switch, Switches};
 use serde_json::json;
@@ -10,7 +10,7 @@ use crate::report::Subject;
 
 pub(super) const MODEL: Model = Model {
     name: "broker",
-    about: "Brokers: registration and fencing (KIP-631), controlled shutdown (KIP-841), clean restarts (KIP-966)",
+    about: "The reduced form of `lifecycle`, for any number of faults: registration and fencing (KIP-631), controlled shutdown (KIP-841), clean restarts (KIP-966)",
     title: "broker (registration, fencing and controlled shutdown: KIP-631, KIP-841, KIP-966)",
     guide: GUIDE,
     switches: || names(&Switch::ALL),
@@ -21,7 +21,7 @@ pub(super) const MODEL: Model = Model {
 
 #[derive(clap::Args)]
 struct BrokerFlags {
-    /// Number of brokers. Each has a replica of one partition.
+    /// Number of brokers, at most 5. Each has a replica of one partition.
     #[arg(long, value_name = "N", default_value_t = 2)]
     brokers: u8,
     /// Additional events; `kraftig-check list` shows all.

@@ -11,6 +11,7 @@ mod client;
 mod cluster;
 mod group;
 mod kraft_tla;
+mod lifecycle;
 mod partition;
 mod quorum;
 mod quota;
@@ -32,6 +33,7 @@ pub(crate) static ALL: &[Model] = &[
     quorum::MODEL,
     group::MODEL,
     partition::MODEL,
+    lifecycle::MODEL,
     broker::MODEL,
     cluster::MODEL,
     transaction::MODEL,

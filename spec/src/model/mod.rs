@@ -26,6 +26,7 @@ pub mod client;
 pub mod cluster;
 pub mod group;
 pub mod kraft_tla;
+pub mod lifecycle;
 pub mod partition;
 pub mod quorum;
 pub mod quota;

@@ -4,7 +4,7 @@ use kraftig_mutable::mutable;
 
 use super::bounds::{Bounds, Switch};
 use super::controller::{Change, Controller, Input, Outcome, Silence};
-use super::invariants::{Check, Decision, Property, Violations};
+use super::invariants::{Property, Violations, check_brokers, check_decision};
 use super::model::BrokerLifecycle;
 use super::state::{Epoch, Late, Machine, Process, Replayed, State, broker_on};
 use super::symmetry::settled;
@@ -204,8 +204,7 @@ impl<'a> Successors<'a> {
 
     fn decide(&self, state: &mut State, input: Input, outcome: &Outcome) {
         let brokers = self.bounds.brokers;
-        let decision = Decision { bounds: self.bounds, before: state, input, outcome };
-        state.violations |= Check::decision(&decision);
+        state.violations |= check_decision(state, self.bounds, input, outcome);
         let before = state.known.partition;
         state.known = outcome.next;
         if let Some(id) = outcome.is_replaced {
@@ -217,11 +216,7 @@ impl<'a> Successors<'a> {
         if let Some(id) = outcome.waits {
             state.has_moved(id, brokers);
         }
-        if let Some(leader) = state.known.partition.leader
-            && !before.isr.with(before.elr).contains(leader)
-            && before.leader != Some(leader)
-        {
-            // The records of the last known leader are the partition's content from now on.
+        if let Some(leader) = state.known.last_known_elected(before) {
             self.is_in_sync(state, leader);
         }
     }
@@ -462,11 +457,6 @@ fn stops(machine: &mut Machine) {
 fn crashes(machine: &mut Machine) {
     machine.lacks |= machine.epoch != Epoch::None;
     (machine.stage, machine.found) = (None, Epoch::None);
-}
-
-/// The properties that the brokers of a state violate.
-fn check_brokers(state: &State, bounds: Bounds) -> Violations {
-    (0..bounds.brokers).fold(0, |all, id| all | Check::broker(state, bounds, id))
 }
 
 /// The cluster model checks this property on the logs of its replicas instead.

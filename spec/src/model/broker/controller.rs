@@ -22,7 +22,7 @@ use crate::types::{Epoch as LeaderEpoch, NodeId, Offset, Uuid};
 
 /// An event that the controller decides on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Input {
+pub(in crate::model) enum Input {
     /// A process registers. `silence`: the time since the last contact with the process that it
     /// replaces.
     Register { process: Process, found: Epoch, silence: Silence },
@@ -44,7 +44,7 @@ pub(super) enum Input {
 
 /// The time since the last contact with a process whose connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Silence {
+pub(in crate::model) enum Silence {
     /// The process may still reconnect.
     Short,
     /// A live process would have reconnected.
@@ -54,16 +54,16 @@ pub(super) enum Silence {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Outcome {
-    pub(super) next: Known,
-    pub(super) change: Change,
-    pub(super) answer: Answer,
+pub(in crate::model) struct Outcome {
+    pub(in crate::model) next: Known,
+    pub(in crate::model) change: Change,
+    pub(in crate::model) answer: Answer,
     /// The broker whose registration was replaced or removed.
-    pub(super) is_replaced: Option<u8>,
+    pub(in crate::model) is_replaced: Option<u8>,
     /// The broker with a new registration record to replay.
-    pub(super) is_registered: Option<u8>,
+    pub(in crate::model) is_registered: Option<u8>,
     /// The broker that may stop only after all others have replayed a new change of leaderships.
-    pub(super) waits: Option<u8>,
+    pub(in crate::model) waits: Option<u8>,
 }
 
 /// The changes of a partition's metadata besides its leadership.
@@ -79,7 +79,7 @@ pub(in crate::model) struct Change {
 type Outcomes = Arc<[Outcome]>;
 
 #[derive(Debug)]
-pub(super) struct Controller {
+pub(in crate::model) struct Controller {
     bounds: Bounds,
     settings: Settings,
     known: Memo<(Known, Input), Outcomes>,
@@ -100,13 +100,13 @@ const TIMEOUT_MS: i64 = 50;
 pub(super) const NOW_MS: i64 = 100;
 
 impl Controller {
-    pub(super) fn new(bounds: Bounds) -> Self {
+    pub(in crate::model) fn new(bounds: Bounds) -> Self {
         Self { bounds, settings: metadata::settings(), known: Memo::default() }
     }
 
     /// Returns all possible outcomes. They differ in the order of replicas, as the controller
     /// elects the first eligible one.
-    pub(super) fn outcomes(&self, state: Known, input: Input) -> Outcomes {
+    pub(in crate::model) fn outcomes(&self, state: Known, input: Input) -> Outcomes {
         self.known.get_or_insert((state, input), || self.decide_all(state, input).into())
     }
 

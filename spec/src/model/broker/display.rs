@@ -70,13 +70,18 @@ fn process_fields(machine: Machine, at: u8, brokers: u8) -> Fields {
     ]
 }
 
-fn registration_fields(broker: Option<Registered>, brokers: u8) -> Fields {
-    let state = match broker {
+/// The state of a broker in the controller.
+pub(in crate::model) fn registration_text(broker: Option<Registered>) -> &'static str {
+    match broker {
         None => "unregistered",
         Some(Registered { is_fenced: true, .. }) => "fenced",
         Some(Registered { stops: true, .. }) => "stopping",
         Some(_) => "online",
-    };
+    }
+}
+
+fn registration_fields(broker: Option<Registered>, brokers: u8) -> Fields {
+    let state = registration_text(broker);
     let by = broker.map_or_else(String::new, |broker| {
         let by = machine(broker.process.machine, brokers);
         if broker.process.run == 1 { by } else { format!("{by}, ended") }
@@ -158,14 +163,24 @@ impl BrokerLifecycle {
         action: Option<Action>,
         after: &State,
     ) -> String {
-        let (bounds, check) = (self.bounds, &Check::ALL[property as usize]);
-        let mut found = Set::first(bounds.brokers).filter(|id| !(check.broker)(after, bounds, id));
-        if found.is_empty() {
-            let actor = action.and_then(|action| actor(bounds, before, action));
-            found = actor.map_or(Set::NONE, Set::of);
-        }
-        name_brokers(found, check.violation)
+        let actor = action.and_then(|action| actor(self.bounds, before, action));
+        describe_violation(property, after, self.bounds, actor)
     }
+}
+
+/// Names the brokers that violate a property in a state, or else the broker of the last step.
+pub(in crate::model) fn describe_violation(
+    property: Property,
+    state: &State,
+    bounds: Bounds,
+    actor: Option<u8>,
+) -> String {
+    let check = &Check::ALL[property as usize];
+    let mut found = Set::first(bounds.brokers).filter(|id| !(check.broker)(state, bounds, id));
+    if found.is_empty() {
+        found = actor.map_or(Set::NONE, Set::of);
+    }
+    name_brokers(found, check.violation)
 }
 
 /// The broker that an action concerns.

@@ -110,13 +110,30 @@ properties! {
     }
 }
 
+/// The properties that the brokers of a state violate.
+#[cfg(feature = "model")]
+pub(in crate::model) fn check_brokers(state: &State, bounds: Bounds) -> Violations {
+    (0..bounds.brokers).fold(0, |all, id| all | Check::broker(state, bounds, id))
+}
+
+/// The properties that a decision of the controller violates.
+#[cfg(feature = "model")]
+pub(in crate::model) fn check_decision(
+    before: &State,
+    bounds: Bounds,
+    input: Input,
+    outcome: &Outcome,
+) -> Violations {
+    Check::decision(&Decision { bounds, before, input, outcome })
+}
+
 /// A decision of the controller.
 #[cfg(feature = "model")]
 pub(super) struct Decision<'a> {
-    pub(super) bounds: Bounds,
-    pub(super) before: &'a State,
-    pub(super) input: Input,
-    pub(super) outcome: &'a Outcome,
+    bounds: Bounds,
+    before: &'a State,
+    input: Input,
+    outcome: &'a Outcome,
 }
 
 #[cfg(feature = "model")]

@@ -1,11 +1,11 @@
-//! A model of the lifecycle of brokers: processes that start, crash, pause and stop, an operator
-//! who unregisters brokers, requests that are lost, delayed or duplicated, and controllers that
-//! fail.
+//! The reduced form of the [`lifecycle`](super::lifecycle) model, for any number of restarts and
+//! faults. Read that model first. Here a request and its response are one step, and there are no
+//! disks and timers.
 //!
 //! * **The controller** decides with the functions of [`crate::controller`], and keeps sessions as
 //!   the active controller does.
-//! * **Processes** are at a [`Stage`](crate::broker::Stage), and exchange the same messages as the
-//!   server's broker.
+//! * **Processes** are reduced to a [`Stage`](crate::broker::Stage). The core's
+//!   [`step`](crate::broker::step) computes the stage after each response.
 //! * **One partition** has a replica on each broker, as the lifecycle affects leadership and ISR.
 //!
 //! No restarts, epochs or offsets are counted. The state contains only whether a process is the
@@ -33,7 +33,9 @@ mod state;
 mod symmetry;
 mod witnesses;
 
-pub(super) use controller::Change;
+pub(super) use controller::{Change, Controller, Input, Outcome, Silence};
+pub(super) use display::{describe_violation, registration_text};
+pub(super) use state::{Epoch, Known, Machine, Process, Registered, Replayed};
 pub(super) use symmetry::signature;
 
 pub use actions::{Action, Finding, Request, Transition};

@@ -7,11 +7,10 @@ use super::bounds::{Bounds, BoundsError};
 use super::controller::Controller;
 use super::display;
 use super::invariants::{Property, Violations};
-use super::state::{Epoch, Machine, Process, Registered, Replayed, Session, State};
+use super::state::{Known, State};
 use super::symmetry::{canonical, settled};
 use super::witnesses::Witness;
-use crate::broker::{Stage, mutant};
-use crate::model::set::Set;
+use crate::broker::mutant;
 use crate::model::system::Fields;
 use crate::model::{Checked, System};
 
@@ -47,23 +46,7 @@ impl System for BrokerLifecycle {
     /// All brokers are online, and the first one leads.
     fn initial(&self) -> State {
         let Bounds { brokers, .. } = self.bounds;
-        let all = Set::first(brokers);
-        let mut state = State::default();
-        state.known.partition.isr = all;
-        state.known.partition.leader = Some(0);
-        for id in all.iter() {
-            let session = Some(Session { replayed: Replayed::NONE, waits: false });
-            let process = Process { machine: id, run: 1 };
-            let broker = Registered { process, session, ..Registered::default() };
-            state.known.brokers[usize::from(id)] = Some(broker);
-            *state.machine_mut(id) = Machine {
-                stage: Some(Stage::Serving),
-                run: 1,
-                epoch: Epoch::Present,
-                replayed: Set::of(id),
-                ..Machine::default()
-            };
-        }
+        let mut state = State::serving(Known::initial(brokers));
         for rival in brokers..self.bounds.machines() {
             state.machine_mut(rival).lacks = true;
         }

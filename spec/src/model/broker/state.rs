@@ -13,8 +13,8 @@ pub(super) const MACHINES: usize = MAX_BROKERS + 1;
 /// A state of the model. Brokers and machines are numbers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
-    pub(super) known: Known,
-    pub(super) machines: [Machine; MACHINES],
+    pub(in crate::model) known: Known,
+    pub(in crate::model) machines: [Machine; MACHINES],
     /// A delayed request, which may arrive any number of times.
     pub(super) late: Option<Late>,
     /// Whether no more faults occur.
@@ -24,12 +24,64 @@ pub struct State {
 
 /// The metadata, and the sessions of the active controller.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Known {
-    pub(super) brokers: [Option<Registered>; MAX_BROKERS],
-    pub(super) partition: Leadership,
+pub(in crate::model) struct Known {
+    pub(in crate::model) brokers: [Option<Registered>; MAX_BROKERS],
+    pub(in crate::model) partition: Leadership,
 }
 
 impl Known {
+    /// All brokers are online and in sync, and the first one leads.
+    pub(in crate::model) fn initial(brokers: u8) -> Self {
+        let mut known = Self::default();
+        known.partition.isr = Set::first(brokers);
+        known.partition.leader = Some(0);
+        for id in 0..brokers {
+            let (process, session) = (Process { machine: id, run: 1 }, Some(Session::default()));
+            let broker = Registered { process, session, ..Registered::default() };
+            known.brokers[usize::from(id)] = Some(broker);
+        }
+        known
+    }
+
+    pub(in crate::model) fn registered(&self, broker: u8) -> Option<Registered> {
+        self.brokers[usize::from(broker)]
+    }
+
+    /// The brokers that may stop only after others have replayed a change of leaderships.
+    pub(in crate::model) fn waits(&self) -> Set {
+        let session = |id| self.registered(id)?.session;
+        Set::ALL.filter(|id| session(id).is_some_and(|session| session.waits))
+    }
+
+    /// A broker's leaderships have moved, which no other broker has reported yet.
+    pub(in crate::model) fn has_moved(&mut self, broker: u8) {
+        for (id, other) in (0..).zip(&mut self.brokers) {
+            if let Some(Registered { session: Some(session), .. }) = other
+                && id != broker
+            {
+                session.replayed = session.replayed.without(Set::of(broker));
+            }
+        }
+    }
+
+    /// Removes the reported offsets for which no broker waits.
+    pub(in crate::model) fn forget_unused_offsets(&mut self) {
+        let waits = self.waits();
+        for (id, broker) in (0..).zip(&mut self.brokers) {
+            if let Some(Registered { is_fenced, session: Some(session), .. }) = broker {
+                let relevant = if *is_fenced || session.waits { Set::NONE } else { waits };
+                session.replayed = session.replayed.and(relevant.without(Set::of(id)));
+            }
+        }
+    }
+
+    /// Returns the leader if it was no candidate in `before`, but only the last known leader. Its
+    /// records are the partition's content from now on.
+    pub(in crate::model) fn last_known_elected(&self, before: Leadership) -> Option<u8> {
+        let is_candidate = |id| before.isr.with(before.elr).contains(id);
+        self.partition.leader.filter(|id| before.leader != Some(*id) && !is_candidate(*id))
+    }
+
     /// Whether a broker is online if it leads or is in the ISR.
     pub(super) fn is_online_if_in_sync(&self, id: u8) -> bool {
         let is_in_sync = self.partition.isr.contains(id) || self.partition.leader == Some(id);
@@ -39,46 +91,46 @@ impl Known {
 
 /// A broker's registration.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Registered {
+pub(in crate::model) struct Registered {
     /// The registered process.
-    pub(super) process: Process,
-    pub(super) is_fenced: bool,
+    pub(in crate::model) process: Process,
+    pub(in crate::model) is_fenced: bool,
     /// Whether the broker is in controlled shutdown.
-    pub(super) stops: bool,
+    pub(in crate::model) stops: bool,
     /// Whether the controller has permitted the broker to stop.
-    pub(super) was_stopped: bool,
-    pub(super) session: Option<Session>,
+    pub(in crate::model) was_stopped: bool,
+    pub(in crate::model) session: Option<Session>,
 }
 
 impl Registered {
-    pub(super) fn is_online(self) -> bool {
+    pub(in crate::model) fn is_online(self) -> bool {
         !self.is_fenced && !self.stops
     }
 }
 
 /// A run of a broker on a machine. Only equality matters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Process {
-    pub(super) machine: u8,
-    pub(super) run: u8,
+pub(in crate::model) struct Process {
+    pub(in crate::model) machine: u8,
+    pub(in crate::model) run: u8,
 }
 
 /// The active controller's session of a broker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Session {
+pub(in crate::model) struct Session {
     /// The metadata that the broker had replayed at its last heartbeat.
-    pub(super) replayed: Replayed,
+    pub(in crate::model) replayed: Replayed,
     /// Whether the broker may stop only after the others have replayed that it leads no partitions.
-    pub(super) waits: bool,
+    pub(in crate::model) waits: bool,
 }
 
 /// The metadata that a broker has replayed. Its own bit: its registration. The bit of another
 /// broker: that this one, which wants to stop, leads no partitions.
-pub(super) type Replayed = Set;
+pub(in crate::model) type Replayed = Set;
 
 /// A broker epoch that a process or a request contains.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Epoch {
+pub(in crate::model) enum Epoch {
     #[default]
     None,
     /// The epoch of a registration that was replaced or removed.
@@ -89,19 +141,19 @@ pub(super) enum Epoch {
 
 /// A machine with a log directory, and the process that runs there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Machine {
+pub(in crate::model) struct Machine {
     /// The stage of the process; `None` if none runs.
-    pub(super) stage: Option<Stage>,
+    pub(in crate::model) stage: Option<Stage>,
     /// The number of the run.
-    pub(super) run: u8,
+    pub(in crate::model) run: u8,
     /// The broker epoch that the process knows.
-    pub(super) epoch: Epoch,
+    pub(in crate::model) epoch: Epoch,
     /// The epoch stored by the last process that stopped cleanly. The next process reads it. A
     /// process that stops before it is registered leaves it unchanged.
-    pub(super) found: Epoch,
-    pub(super) replayed: Replayed,
+    pub(in crate::model) found: Epoch,
+    pub(in crate::model) replayed: Replayed,
     /// Whether the replica lacks records that the broker had when it was in sync.
-    pub(super) lacks: bool,
+    pub(in crate::model) lacks: bool,
 }
 
 /// A delayed request.
@@ -121,6 +173,27 @@ pub(super) enum Late {
 }
 
 impl State {
+    /// Returns a state in which no process runs.
+    pub(in crate::model) fn without_processes(known: Known) -> Self {
+        Self { known, ..Self::default() }
+    }
+
+    /// Returns a state in which the process of each registration serves.
+    pub(in crate::model) fn serving(known: Known) -> Self {
+        let mut state = Self::without_processes(known);
+        for (id, broker) in (0..).zip(known.brokers) {
+            let Some(Registered { process, .. }) = broker else { continue };
+            *state.machine_mut(process.machine) = Machine {
+                stage: Some(Stage::Serving),
+                run: process.run,
+                epoch: Epoch::Present,
+                replayed: Set::of(id),
+                ..Machine::default()
+            };
+        }
+        state
+    }
+
     pub(super) fn machine_mut(&mut self, machine: u8) -> &mut Machine {
         &mut self.machines[usize::from(machine)]
     }
@@ -130,7 +203,7 @@ impl State {
     }
 
     pub(super) fn registered(&self, broker: u8) -> Option<Registered> {
-        self.known.brokers[usize::from(broker)]
+        self.known.registered(broker)
     }
 
     /// The machine on which a broker's registered process runs; `None` if the process has ended.
@@ -142,8 +215,7 @@ impl State {
 
     /// The brokers that may stop only after others have replayed a change of leaderships.
     pub(in crate::model) fn waits(&self) -> Set {
-        let session = |id| self.registered(id)?.session;
-        Set::ALL.filter(|id| session(id).is_some_and(|session| session.waits))
+        self.known.waits()
     }
 
     pub(in crate::model) fn leadership(&self) -> Leadership {
@@ -196,13 +268,7 @@ impl State {
                 machine.replayed = machine.replayed.without(moved);
             }
         }
-        for (id, other) in (0..).zip(&mut self.known.brokers) {
-            if let Some(Registered { session: Some(session), .. }) = other
-                && id != broker
-            {
-                session.replayed = session.replayed.without(moved);
-            }
-        }
+        self.known.has_moved(broker);
         if let Some(Late::Heartbeat { broker: by, replayed, .. }) = &mut self.late
             && *by != broker
         {

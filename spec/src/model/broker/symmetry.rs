@@ -3,7 +3,7 @@
 
 use super::bounds::{Bounds, Switch, Switches};
 use super::state::{
-    Epoch, Late, MACHINES, Machine, Process, Registered, Replayed, State, broker_on,
+    Epoch, Known, Late, MACHINES, Machine, Process, Registered, Replayed, State, broker_on,
 };
 use crate::broker::Stage;
 use crate::model::metadata::Leadership;
@@ -97,20 +97,28 @@ impl State {
     }
 }
 
+impl Renamed for Known {
+    fn renamed(self, names: Names) -> Self {
+        let mut brokers = moved(self.brokers, names);
+        for Registered { process, session, .. } in brokers.iter_mut().flatten() {
+            // The rival keeps its machine.
+            process.machine = *names.get(usize::from(process.machine)).unwrap_or(&process.machine);
+            if let Some(session) = session {
+                session.replayed = session.replayed.renamed(names);
+            }
+        }
+        Self { brokers, partition: self.partition.renamed(names) }
+    }
+}
+
 impl Renamed for State {
     fn renamed(self, names: Names) -> Self {
         let mut machines = Machines::NAMED;
         machines[..MAX_BROKERS].copy_from_slice(&names);
-        let mut state = self.on(Machines(machines));
-        state.known.brokers = moved(state.known.brokers, names);
-        for session in state.known.brokers.iter_mut().flatten().filter_map(|it| it.session.as_mut())
-        {
-            session.replayed = session.replayed.renamed(names);
-        }
+        let mut state = Self { known: self.known.renamed(names), ..self.on(Machines(machines)) };
         for machine in &mut state.machines {
             machine.replayed = machine.replayed.renamed(names);
         }
-        state.known.partition = state.known.partition.renamed(names);
         if let Some(Late::Heartbeat { broker, replayed, .. }) = &mut state.late {
             *broker = names[usize::from(*broker)];
             *replayed = replayed.renamed(names);
@@ -150,12 +158,8 @@ pub(super) fn settled(mut state: State, bounds: Bounds) -> State {
     for (id, broker) in (0..).zip(&mut state.known.brokers) {
         let Some(broker) = broker else { continue };
         broker.was_stopped &= may_be_unfenced == Some(id);
-        let is_counted = !broker.is_fenced;
-        if let Some(session) = &mut broker.session {
-            let relevant = if is_counted && !session.waits { waits } else { Set::NONE };
-            session.replayed = session.replayed.and(relevant.without(Set::of(id)));
-        }
     }
+    state.known.forget_unused_offsets();
     if let Some(Late::Heartbeat { broker, replayed, .. }) = &mut state.late {
         *replayed = replayed.and(waits.with(Set::of(*broker)));
     }

@@ -1,0 +1,159 @@
+//! The model of the lifecycle of brokers, and its comparison with the reduced form.
+
+use kraftig_spec::model::broker::BrokerLifecycle;
+use kraftig_spec::model::lifecycle::{
+    Bounds, Lifecycle, LivenessProperty, ProcessProperty, Switch, Switches,
+};
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Live, LiveFlags, LiveInstance, Model, broker, names};
+use crate::arguments::variant;
+use crate::commands::crosscheck::{Comparison, CrosscheckArgs, Rows, reach_with_verdict};
+use crate::commands::print;
+use crate::report::{Subject, grouped};
+
+pub(super) const MODEL: Model = Model {
+    name: "lifecycle",
+    about: "Brokers with their processes, disks and messages: registration, fencing, controlled shutdown, power loss, failover",
+    title: "lifecycle (broker processes and their controller: KIP-631, KIP-841, KIP-966)",
+    guide: GUIDE,
+    switches: || names(&Switch::ALL),
+    // The reduced form shows that each of its properties is necessary.
+    early_properties: broker::MODEL.properties,
+    live: Some(Live::of::<LivenessProperty, LifecycleFlags>()),
+    crosscheck: Some(crosscheck),
+    ..Model::of::<Lifecycle, LifecycleFlags>()
+};
+
+#[derive(clap::Args)]
+struct LifecycleFlags {
+    /// Number of brokers, at most 5. Each has a replica of one partition.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    brokers: u8,
+    /// Maximum number of signals to stop.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    stops: u8,
+    /// Maximum number of processes that start after another one has ended.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    starts: u8,
+    /// Maximum number of faults: crashes, power losses, failovers, timeouts, and lost or late
+    /// messages.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    faults: u8,
+    /// Additional events; `kraftig-check list` shows all.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+    with: Vec<Switch>,
+}
+
+impl LifecycleFlags {
+    fn bounds(&self) -> Bounds {
+        let Self { brokers, stops, starts, faults, .. } = *self;
+        Bounds { brokers, stops, starts, faults, with: Switches::of(&self.with) }
+    }
+
+    fn subject(&self) -> Subject {
+        let Bounds { brokers, stops, starts, faults, with } = self.bounds();
+        let with: Vec<_> = with.iter().map(Switch::name).collect();
+        let more =
+            if with.is_empty() { String::new() } else { format!(", with {}", with.join(", ")) };
+        MODEL.subject(
+            "slots",
+            format!("{brokers} brokers, {stops} stops, {starts} starts, {faults} faults{more}"),
+            json!({ "brokers": brokers, "stops": stops, "starts": starts, "faults": faults, "with": with }),
+        )
+    }
+}
+
+impl Flags for LifecycleFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        changes.instance::<Lifecycle>(self.bounds(), self.subject())
+    }
+
+    fn to_line(&self) -> String {
+        line(self.bounds())
+    }
+}
+
+impl LiveFlags for LifecycleFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<LiveInstance, String> {
+        changes.live_instance::<Lifecycle>(self.bounds(), self.subject())
+    }
+
+    fn to_line(&self) -> String {
+        line(self.bounds())
+    }
+}
+
+/// Returns the bounds as flags of `check` and `live`.
+fn line(Bounds { brokers, stops, starts, faults, with }: Bounds) -> String {
+    let with = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
+    format!("--brokers {brokers} --stops {stops} --starts {starts} --faults {faults}{with}")
+}
+
+const fn row(brokers: u8, stops: u8, starts: u8, faults: u8, with: &[Switch]) -> Bounds {
+    Bounds { brokers, stops, starts, faults, with: Switches::of(with) }
+}
+
+/// The rows of `crosscheck`, and the further ones without `--rows quick`.
+const QUICK_ROWS: &[Bounds] =
+    &[row(1, 1, 1, 2, &[Switch::Probes, Switch::Unregister]), row(2, 1, 1, 1, &[])];
+const SLOW_ROWS: &[Bounds] = &[row(2, 2, 2, 0, &[]), row(3, 1, 1, 0, &[])];
+
+/// Checks that the reduced form reaches each state of the controller that this model reaches, and
+/// violates each of their common properties that this model violates.
+fn crosscheck(changes: &Changes, args: &CrosscheckArgs) -> Result<Comparison, String> {
+    let without = |without| Changes { mutants: changes.mutants.clone(), without };
+    let (of_full, of_reduced) = (without(names(&ProcessProperty::ALL)), without(Vec::new()));
+    let slow_rows = if args.rows == Rows::All { SLOW_ROWS } else { &[] };
+    let mut comparison = Comparison::default();
+    print(&format!("{:<70} {:>10} {:>12} {:>8}\n", "form", "states", "node states", "reduced"))?;
+    for bounds in QUICK_ROWS.iter().chain(slow_rows).copied() {
+        let (full, violated) =
+            reach_with_verdict::<Lifecycle, _>(&of_full, bounds, args.threads, |state| {
+                state.node_state(bounds)
+            })?;
+        let short = bounds.reduced();
+        let (reduced, detected) =
+            reach_with_verdict::<BrokerLifecycle, _>(&of_reduced, short, args.threads, |state| {
+                state.node_state(short)
+            })?;
+        let more = full.nodes.difference(&reduced.nodes).count();
+        let missed: Vec<_> = violated.iter().filter(|it| !detected.contains(it)).copied().collect();
+        let outcome = match (more, &missed[..]) {
+            (0, []) => "covered".to_owned(),
+            (_, []) => format!("DIFFERS: {more} that the reduced form lacks"),
+            _ => format!("DIFFERS: only this form violates {}", missed.join(", ")),
+        };
+        let (form, nodes, covering) = (line(bounds), full.nodes.len(), reduced.nodes.len());
+        let states = grouped(full.states);
+        print(&format!("{form:<70} {states:>10} {nodes:>12} {covering:>8}  {outcome}\n"))?;
+        comparison.differences += usize::from(more + missed.len() > 0);
+        comparison.rows.push(json!({
+            "form": form, "states": full.states, "node_states": nodes, "short": covering,
+            "only_here": more, "violated_only_here": missed,
+        }));
+    }
+    Ok(comparison)
+}
+
+const GUIDE: Guide = Guide {
+    about: "Brokers start, register with the controller, serve, and stop. Each process and the controller run the server's own functions; the \
+            network, disks, timers and crashes are modelled. A step is the arrival of one message, or one event of a broker or the controller.",
+    notation: &[
+        ("offline, fenced, online, stopping", "the state of a broker, as its own process sees it"),
+        ("e2", "the broker epoch: the offset of the registration in the metadata log"),
+        (
+            "offset 1",
+            "the last offset of the metadata log, or the last one that a broker has replayed",
+        ),
+        ("file e2", "the log directory has the file of a clean shutdown, with this broker epoch"),
+        (
+            "records unflushed",
+            "the process has stopped serving, and a power loss would lose records",
+        ),
+        ("records lost", "a power loss has lost records since the replica was last in sync"),
+        ("1 online, 2 fenced", "the states of the brokers in the controller"),
+        ("of 1 isr 1+2 elr 3", "the leader, the ISR and the eligible leader replicas"),
+        ("Heartbeat of 1, response to 2", "the messages that are sent, and have not arrived"),
+    ],
+};

@@ -1,0 +1,342 @@
+//! The actions of the model, and the successors of a state.
+
+use super::bounds::Switch;
+use super::invariants::check_step;
+use super::model::Lifecycle;
+use super::properties::Property;
+use super::state::{Broker, Message, Process, Recovery, Request, Response, State, Work};
+use super::witnesses::Witness;
+use crate::broker::{Event, Timer};
+use crate::model::broker::invariants::check_brokers;
+use crate::model::broker::{Finding, Input, Silence};
+
+/// An action. The first field is the broker that it concerns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Action {
+    /// A process starts.
+    Start(u8),
+    /// A process receives a signal to stop.
+    Stop(u8),
+    /// A process completes an effect that takes time.
+    Complete(u8, Work),
+    /// A process has recovered its logs.
+    Recover(u8),
+    /// A process replays the metadata log to its end.
+    Replay(u8),
+    /// A timer of a process expires.
+    Timeout(u8, Timer),
+
+    /// A request arrives at the controller, which decides and responds.
+    Request(u8, Request, Delivery),
+    /// A response arrives at the process.
+    Response(u8, Response),
+    /// A request or its response is lost, and the process stops waiting for it.
+    Lose(u8, Message),
+    /// A copy of a request remains in flight, as after a retry on another connection.
+    Duplicate(u8, Request),
+
+    /// A part of the node fails, so that the process stops without a controlled shutdown.
+    Fail(u8),
+    /// The logs cannot be flushed.
+    FailFlush(u8),
+    /// A process is killed.
+    Kill(u8),
+    /// The machine of a broker loses power, and with it the records that are not flushed.
+    PowerLoss(u8),
+
+    /// The session of a process that has ended expires.
+    Expire(u8),
+    /// A running process is cut off from the controller until its session expires.
+    Isolate(u8),
+    /// The controller finds that the address of a running process refuses connections, or does not
+    /// respond.
+    Probe(u8, Finding),
+    /// A replica has caught up, and the leader adds it to the ISR.
+    JoinIsr(u8),
+    /// An operator unregisters a broker.
+    Unregister(u8),
+    /// The active controller fails. The next one has the metadata, but no sessions.
+    Failover,
+}
+
+/// How a request arrives at the controller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Delivery {
+    /// The response is sent to the process.
+    Normal,
+    /// The connection breaks before the response, so the request is sent again.
+    Repeated,
+    /// The request is a late copy, and no process waits for the response.
+    Late,
+    /// Like `Late`, and the registered process has been cut off for a whole session.
+    LateAfterSession,
+}
+
+impl Action {
+    /// Whether the action counts against [`Bounds::faults`](super::Bounds::faults).
+    pub fn is_fault(self) -> bool {
+        matches!(
+            self,
+            Self::Timeout(_, Timer::Registration | Timer::ControlledShutdown)
+                | Self::Request(_, _, Delivery::Repeated | Delivery::LateAfterSession)
+                | Self::Lose(..)
+                | Self::Duplicate(..)
+                | Self::Fail(_)
+                | Self::FailFlush(_)
+                | Self::Kill(_)
+                | Self::PowerLoss(_)
+                | Self::Isolate(_)
+                | Self::Probe(_, Finding::Refused)
+                | Self::Failover
+        )
+    }
+
+    /// The broker that the action concerns.
+    pub(super) fn broker(self) -> Option<u8> {
+        match self {
+            Self::Start(id)
+            | Self::Stop(id)
+            | Self::Complete(id, _)
+            | Self::Recover(id)
+            | Self::Replay(id)
+            | Self::Timeout(id, _)
+            | Self::Request(id, ..)
+            | Self::Response(id, _)
+            | Self::Lose(id, _)
+            | Self::Duplicate(id, _)
+            | Self::Fail(id)
+            | Self::FailFlush(id)
+            | Self::Kill(id)
+            | Self::PowerLoss(id)
+            | Self::Expire(id)
+            | Self::Isolate(id)
+            | Self::Probe(id, _)
+            | Self::JoinIsr(id)
+            | Self::Unregister(id) => Some(id),
+            Self::Failover => None,
+        }
+    }
+}
+
+/// An action and the resulting state.
+pub type Transition = crate::model::system::Transition<Action, State>;
+
+/// Returns the successors that differ from `state`. Only the properties in `enabled` are checked.
+pub(super) fn successors(model: &Lifecycle, state: &State, enabled: u64) -> Vec<Transition> {
+    let mut successors = Successors { model, state, enabled, found: Vec::new() };
+    for id in state.ids() {
+        successors.machine(id);
+        successors.network(id);
+        successors.controller(id);
+    }
+    successors.failover();
+    successors.found
+}
+
+struct Successors<'a> {
+    model: &'a Lifecycle,
+    state: &'a State,
+    enabled: u64,
+    found: Vec<Transition>,
+}
+
+impl Successors<'_> {
+    /// The actions on the machine of a broker.
+    fn machine(&mut self, id: u8) {
+        let broker = self.state.broker(id);
+        match &broker.process {
+            None => self.change(Action::Start(id), Broker::start),
+            // The driver passes no event to the core until its effects have run.
+            Some(process) => match process.work.first() {
+                Some(work) => self.work(id, *work),
+                None => self.events(id, process),
+            },
+        }
+        self.change(Action::PowerLoss(id), Broker::lose_power);
+        // Otherwise a kill has the same result as a power loss.
+        if broker.disk.has_unflushed_records {
+            self.change(Action::Kill(id), Broker::end);
+        }
+    }
+
+    fn work(&mut self, id: u8, work: Work) {
+        self.change(Action::Complete(id, work), Broker::complete_work);
+        if work == Work::FlushLogs {
+            self.change(Action::FailFlush(id), Broker::fail_flush);
+        }
+    }
+
+    /// The events that a process can receive.
+    fn events(&mut self, id: u8, process: &Process) {
+        if let Some(message) = self.state.broker(id).message {
+            if let Message::Response(response) = message {
+                self.change(Action::Response(id, response), |broker| broker.receive(response));
+            }
+            self.change(Action::Lose(id, message), |broker| broker.lose(message));
+        }
+        if process.recovery == Recovery::Running {
+            self.change(Action::Recover(id), Broker::complete_recovery);
+        }
+        let metadata = self.state.metadata(id);
+        if process.applies_metadata && process.applied != metadata {
+            self.change(Action::Replay(id), |broker| broker.apply(metadata));
+        }
+        // Safety does not depend on clocks, so a timer may expire even if it is not set.
+        let stores_timers = self.model.bounds.has(Switch::Timers);
+        for timer in [Timer::HeartbeatInterval, Timer::HeartbeatPause, Timer::RegistrationRetry] {
+            if !stores_timers || process.is_set(timer) {
+                self.change(Action::Timeout(id, timer), |broker| broker.expire(timer));
+            }
+        }
+        for timer in [Timer::Registration, Timer::ControlledShutdown] {
+            self.change(Action::Timeout(id, timer), |broker| broker.expire(timer));
+        }
+        self.change(Action::Stop(id), Broker::signal);
+        self.change(Action::Fail(id), |broker| broker.step(Event::Fail));
+    }
+
+    /// The requests of a broker that are in flight.
+    fn network(&mut self, id: u8) {
+        let broker = self.state.broker(id);
+        if let Some(Message::Request(request)) = broker.message {
+            self.deliver(id, request, Delivery::Normal);
+            self.deliver(id, request, Delivery::Repeated);
+            if broker.late.is_none() {
+                self.change(Action::Duplicate(id, request), |broker| broker.late = Some(request));
+            }
+        }
+        if let Some(request) = broker.late {
+            self.deliver(id, request, Delivery::Late);
+            if matches!(request, Request::Registration { .. }) {
+                self.deliver(id, request, Delivery::LateAfterSession);
+            }
+        }
+    }
+
+    fn deliver(&mut self, id: u8, request: Request, delivery: Delivery) {
+        let action = Action::Request(id, request, delivery);
+        if !self.is_within_bounds(action) {
+            return;
+        }
+        for silence in silences(self.state, id, request, delivery) {
+            let input = self.state.input(id, request, *silence);
+            for (mut next, answer) in self.model.decide(self.state, input) {
+                let response = Message::Response(next.response(id, answer));
+                match delivery {
+                    Delivery::Normal => next.broker_mut(id).message = Some(response),
+                    Delivery::Repeated => {}
+                    Delivery::Late | Delivery::LateAfterSession => next.broker_mut(id).late = None,
+                }
+                self.push(action, next);
+            }
+        }
+    }
+
+    /// The decisions on a broker that need no request of it.
+    fn controller(&mut self, id: u8) {
+        let (state, bounds) = (self.state, self.model.bounds);
+        let Some(registered) = state.controller.registered(id) else { return };
+        let is_running = state.registered_process(id).is_some();
+        if !registered.is_fenced {
+            let action = if is_running { Action::Isolate(id) } else { Action::Expire(id) };
+            self.decide(action, Input::Expire(id), |_| {});
+        }
+        if !registered.is_fenced && is_running && bounds.has(Switch::Probes) {
+            for finding in Finding::ALL {
+                let input = Input::Probe { broker: id, finding };
+                self.decide(Action::Probe(id, finding), input, |_| {});
+            }
+        }
+        let partition = state.controller.partition;
+        let serves = |id| state.registered_process(id).is_some_and(|process| process.is_serving);
+        if !partition.isr.contains(id) && serves(id) && partition.leader.is_some_and(serves) {
+            self.decide(Action::JoinIsr(id), Input::Join(id), |next| {
+                if next.controller.partition.isr.contains(id) {
+                    next.broker_mut(id).disk.has_lost_records = false;
+                }
+            });
+        }
+        if bounds.has(Switch::Unregister) {
+            self.decide(Action::Unregister(id), Input::Unregister(id), |_| {});
+        }
+    }
+
+    /// Pending requests are sent to the new controller. Late copies were on connections to the old
+    /// one.
+    fn failover(&mut self) {
+        self.decide(Action::Failover, Input::Failover, |next| {
+            for broker in &mut next.brokers {
+                broker.late = None;
+                if broker.process.as_ref().is_some_and(|process| process.work.is_empty()) {
+                    broker.step(Event::ControllerChanged);
+                }
+            }
+        });
+    }
+
+    /// Adds the successor in which only the broker of the action changes.
+    fn change(&mut self, action: Action, change: impl FnOnce(&mut Broker)) {
+        let Some(id) = action.broker().filter(|_| self.is_within_bounds(action)) else { return };
+        let mut broker = self.state.broker(id).clone();
+        change(&mut broker);
+        if broker != *self.state.broker(id) {
+            let mut next = self.state.clone();
+            *next.broker_mut(id) = broker;
+            self.push(action, next);
+        }
+    }
+
+    /// Adds a successor for each possible decision of the controller.
+    fn decide(&mut self, action: Action, input: Input, then: impl Fn(&mut State)) {
+        if self.is_within_bounds(action) {
+            for (mut next, _) in self.model.decide(self.state, input) {
+                then(&mut next);
+                self.push(action, next);
+            }
+        }
+    }
+
+    fn is_within_bounds(&self, action: Action) -> bool {
+        let remaining = self.state.remaining;
+        match action {
+            Action::Start(_) => remaining.starts > 0,
+            Action::Stop(_) => remaining.stops > 0,
+            _ => remaining.faults > 0 || !action.is_fault(),
+        }
+    }
+
+    /// Checks the properties of a step, and adds it unless it changes nothing.
+    fn push(&mut self, action: Action, mut next: State) {
+        let (before, bounds) = (self.state, self.model.bounds);
+        if !bounds.has(Switch::Timers) {
+            next.forget_timers();
+        }
+        let of_controller = check_brokers(&next.for_properties(), bounds.for_properties());
+        next.violations |= Property::of_controller(of_controller);
+        next.violations |= Property::of_process(check_step(before, action, &next));
+        next.violations &= self.enabled;
+        if next == *before {
+            return;
+        }
+        let is_fault = action.is_fault();
+        next.remaining.starts -= u8::from(matches!(action, Action::Start(_)));
+        next.remaining.stops -= u8::from(matches!(action, Action::Stop(_)));
+        next.remaining.faults -= u8::from(is_fault);
+        let seen = Witness::of(before, action, &next);
+        self.found.push(Transition { action, next, seen, is_fault });
+    }
+}
+
+/// Returns for how long the registered process may have been silent when a request arrives. This
+/// decides whether a registration replaces it.
+fn silences(state: &State, id: u8, request: Request, delivery: Delivery) -> &'static [Silence] {
+    let has_ended = state.registered_process(id).is_none();
+    // Once the successor has closed its listeners, the controller detects the end.
+    let is_detected = state.process(id).is_some_and(|process| process.has_closed_listeners);
+    match request {
+        _ if delivery == Delivery::LateAfterSession => &[Silence::Over],
+        Request::Registration { .. } if has_ended && is_detected => &[Silence::Long],
+        Request::Registration { .. } if has_ended => &[Silence::Short, Silence::Long],
+        Request::Registration { .. } | Request::Heartbeat { .. } => &[Silence::Short],
+    }
+}

@@ -1,0 +1,65 @@
+//! Bounds of the explored state space, and optional kinds of actions.
+
+use crate::model::set::MAX_BROKERS;
+use crate::model::switches::switches;
+
+/// Maximum number of stops, of starts and of faults. With more, an offset would not fit into a
+/// byte.
+const MAX_EVENTS: u8 = 30;
+
+/// Bounds of the explored state space. Heartbeats and replays are unbounded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Bounds {
+    /// The number of brokers, each with a replica of the partition.
+    pub brokers: u8,
+    /// Maximum number of signals to stop.
+    pub stops: u8,
+    /// Maximum number of processes that start. Those of the initial state do not count.
+    pub starts: u8,
+    /// Maximum number of faults; see [`Action::is_fault`](super::Action::is_fault).
+    pub faults: u8,
+    /// Optional kinds of actions and variants of the model.
+    pub with: Switches,
+}
+
+switches! { u8;
+    /// The controller probes the listeners of brokers.
+    Probes = "probes",
+    /// An operator unregisters brokers.
+    Unregister = "unregister",
+    /// The short timers expire only if they are set, and brokers keep their names. For liveness
+    /// properties.
+    Timers = "timers",
+}
+
+/// Bounds that the model does not support.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum BoundsError {
+    /// The number of brokers is out of range.
+    #[error("{0} brokers: there are 1 to {MAX_BROKERS}")]
+    Brokers(u8),
+    /// There are too many events of the named kind.
+    #[error("{0} {1}: there are at most {MAX_EVENTS}")]
+    Events(u8, &'static str),
+}
+
+impl Bounds {
+    pub(super) fn check(self) -> Result<(), BoundsError> {
+        if !(1..=MAX_BROKERS as u8).contains(&self.brokers) {
+            return Err(BoundsError::Brokers(self.brokers));
+        }
+        let events = [(self.stops, "stops"), (self.starts, "starts"), (self.faults, "faults")];
+        let too_many = events.into_iter().find(|(count, _)| *count > MAX_EVENTS);
+        too_many.map_or(Ok(()), |(count, name)| Err(BoundsError::Events(count, name)))
+    }
+
+    pub(super) fn has(self, switch: Switch) -> bool {
+        self.with.has(switch)
+    }
+
+    /// The highest end offset of the metadata log. Each stop, start and fault leads to at most one
+    /// record with an offset, so only a bug can exceed it.
+    pub(super) fn max_log_end(self) -> i8 {
+        (1 + self.stops + self.starts + self.faults) as i8
+    }
+}

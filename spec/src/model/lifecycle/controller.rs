@@ -1,0 +1,120 @@
+//! The active controller and its metadata log.
+//!
+//! [`Controller`](broker::Controller) runs the decisions of [`crate::controller`] for both forms of
+//! the model. It needs only the results of comparisons of epochs and offsets, which this file
+//! provides.
+
+use super::model::Lifecycle;
+use super::properties::Property;
+use super::state::{Request, Response, State};
+use crate::broker::{Answer, Metadata, Registered};
+use crate::controller::HeartbeatReply;
+use crate::model::broker::invariants::check_decision;
+use crate::model::broker::{self, Epoch, Input, Outcome, Replayed, Silence};
+use crate::model::set::Set;
+use crate::types::Offset;
+
+impl Lifecycle {
+    /// Returns the state after each possible decision on an input, with its result. Decisions
+    /// differ in the replica that they elect.
+    pub(super) fn decide(&self, state: &State, input: Input) -> Vec<(State, Answer)> {
+        let (before, bounds) = (state.for_properties(), self.bounds.for_properties());
+        let decided = |outcome: &Outcome| {
+            let mut next = state.clone();
+            next.violations |=
+                Property::of_controller(check_decision(&before, bounds, input, outcome));
+            next.commit(outcome);
+            (next.log_end <= self.bounds.max_log_end()).then_some((next, outcome.answer))
+        };
+        self.controller.outcomes(state.controller, input).iter().filter_map(decided).collect()
+    }
+}
+
+impl State {
+    /// Returns a request as the controller's input. `silence` is the time since the last contact
+    /// with the registered process.
+    pub(super) fn input(&self, id: u8, request: Request, silence: Silence) -> Input {
+        match request {
+            Request::Registration { incarnation, previous_epoch } => {
+                let found = match previous_epoch {
+                    None => Epoch::None,
+                    Some(epoch) if self.is_current(id, epoch) => Epoch::Present,
+                    Some(_) => Epoch::Former,
+                };
+                let process = broker::Process { machine: id, run: incarnation };
+                Input::Register { process, found, silence }
+            }
+            Request::Heartbeat { epoch, offset, want_shut_down } => Input::Heartbeat {
+                broker: id,
+                is_present: self.is_current(id, epoch),
+                replayed: self.replayed(id, offset),
+                stops: want_shut_down,
+            },
+        }
+    }
+
+    /// Returns the records that a broker has replayed at an offset: its own registration, and the
+    /// handovers of other brokers.
+    pub(super) fn replayed(&self, id: u8, offset: i8) -> Replayed {
+        self.controller.waits().with(Set::of(id)).filter(|other| {
+            let offsets = self.broker(other).offsets;
+            offset >= if other == id { offsets.registration } else { offsets.handover }
+        })
+    }
+
+    /// Returns the response to a broker after a decision.
+    pub(super) fn response(&self, id: u8, answer: Answer) -> Response {
+        match answer {
+            Answer::Registered => Response::Registered(self.broker(id).offsets.epoch),
+            Answer::SameId => Response::DuplicateId,
+            Answer::Heartbeat(HeartbeatReply { is_caught_up, is_fenced, should_shut_down }) => {
+                Response::Heartbeat { is_caught_up, is_fenced, should_shut_down }
+            }
+            Answer::Refused => Response::StaleEpoch,
+            Answer::Silence => unreachable!("the controller responds to every request"),
+        }
+    }
+
+    /// Returns what a broker finds at the end of the metadata log.
+    pub(super) fn metadata(&self, id: u8) -> Metadata {
+        let registered = self.controller.registered(id).map(|registered| Registered {
+            epoch: self.broker(id).offsets.epoch.into(),
+            is_fenced: registered.is_fenced,
+            needs_directories: false,
+        });
+        let is_stopping =
+            |other| self.controller.registered(other).is_some_and(|it| it.stops && !it.is_fenced);
+        let is_waited_for = self.ids().any(|other| other != id && is_stopping(other));
+        Metadata { end: Offset(self.log_end.into()), registered, is_waited_for }
+    }
+
+    fn commit(&mut self, outcome: &Outcome) {
+        let before = std::mem::replace(&mut self.controller, outcome.next);
+        if let Some(id) = outcome.is_registered {
+            let offset = self.append();
+            let offsets = &mut self.broker_mut(id).offsets;
+            offsets.registration = offset;
+            if outcome.is_replaced == Some(id) || before.registered(id).is_none() {
+                offsets.epoch = offset;
+            }
+        }
+        if let Some(id) = outcome.waits {
+            self.broker_mut(id).offsets.handover = self.append();
+            self.controller.has_moved(id);
+        }
+        if let Some(id) = self.controller.last_known_elected(before.partition) {
+            self.broker_mut(id).disk.has_lost_records = false;
+        }
+        self.controller.forget_unused_offsets();
+        let waits = self.controller.waits();
+        for id in self.ids().filter(|id| !waits.contains(*id)) {
+            self.broker_mut(id).offsets.handover = 0;
+        }
+    }
+
+    /// Appends a record to the metadata log, and returns its offset.
+    fn append(&mut self) -> i8 {
+        self.log_end += 1;
+        self.log_end - 1
+    }
+}

@@ -1,0 +1,214 @@
+//! States, actions and violations as text.
+
+use super::actions::{Action, Delivery};
+use super::bounds::Bounds;
+use super::invariants::Check;
+use super::properties::Property;
+use super::state::{Broker, Message, Request, Response, State, Work};
+use crate::broker::{Phase, Status, Timer};
+use crate::model::broker::{describe_violation, registration_text};
+use crate::model::set::Set;
+use crate::model::system::Fields;
+use crate::model::text::{id_text, name_brokers};
+
+display_as_debug!(State);
+
+/// The names of the lanes.
+pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
+    let brokers = (1..=bounds.brokers).map(|id| format!("broker {id}"));
+    brokers.chain(["controller", "partition", "in flight"].map(str::to_owned)).collect()
+}
+
+/// The lanes of the sender and the receiver of a message.
+pub(super) fn message_lanes(action: Action, bounds: Bounds) -> Option<(usize, usize)> {
+    let controller = usize::from(bounds.brokers);
+    match action {
+        Action::Request(id, ..) | Action::Lose(id, Message::Request(_)) => {
+            Some((id.into(), controller))
+        }
+        Action::Response(id, _) | Action::Lose(id, Message::Response(_)) => {
+            Some((controller, id.into()))
+        }
+        _ => None,
+    }
+}
+
+/// The fields of each lane.
+pub(super) fn state_fields(state: &State) -> Vec<Fields> {
+    let registration =
+        |id: u8| format!("{} {}", id + 1, registration_text(state.controller.registered(id)));
+    let registrations: Vec<_> = state.ids().map(registration).collect();
+    let partition = state.controller.partition;
+    let mut lanes: Vec<_> = state.brokers.iter().map(broker_fields).collect();
+    lanes.push(vec![("", registrations.join(", ")), ("offset", (state.log_end - 1).to_string())]);
+    lanes.push(vec![
+        ("leader", id_text(partition.leader)),
+        ("isr", partition.isr.text()),
+        ("elr", partition.elr.text()),
+    ]);
+    lanes.push(vec![("", in_flight(state))]);
+    lanes
+}
+
+fn broker_fields(broker: &Broker) -> Fields {
+    let process = broker.process.as_ref();
+    let status = match process.map_or(Status::Offline, |process| process.core.status()) {
+        Status::Offline => "offline",
+        Status::Fenced => "fenced",
+        Status::Online => "online",
+        Status::Stopping => "stopping",
+    };
+    let phase = match process.map(|process| process.core.phase) {
+        Some(Phase::New | Phase::Starting) => " (starting)",
+        Some(Phase::Registering) => " (registering)",
+        Some(Phase::CatchingUp) => " (catching up)",
+        Some(Phase::Unfenced) => " (awaits metadata)",
+        Some(Phase::Flushing) => " (flushing)",
+        Some(Phase::Exited) => " (exiting)",
+        Some(Phase::Fenced | Phase::Serving | Phase::ControlledShutdown) | None => "",
+    };
+    let offset = process.map(|process| process.applied.end.0 - 1).filter(|offset| *offset >= 0);
+    let is_stopped = process.is_none_or(|process| !process.is_serving);
+    let records = match (broker.disk.has_lost_records, broker.disk.has_unflushed_records) {
+        (true, _) => "lost",
+        (false, true) if is_stopped => "unflushed",
+        (false, _) => "",
+    };
+    vec![
+        ("role", format!("{status}{phase}")),
+        ("epoch", number(process.and_then(|process| process.epoch))),
+        ("offset", number(offset)),
+        ("file", number(broker.disk.clean_shutdown.map(|epoch| format!("e{epoch}")))),
+        ("records", records.to_owned()),
+    ]
+}
+
+fn number(value: Option<impl ToString>) -> String {
+    value.map_or_else(String::new, |value| value.to_string())
+}
+
+fn in_flight(state: &State) -> String {
+    let mut messages = Vec::new();
+    for (id, broker) in (1..).zip(&state.brokers) {
+        messages.extend(broker.message.map(|message| match message {
+            Message::Request(_) => format!("{} of {id}", name(message)),
+            Message::Response(_) => format!("response to {id}"),
+        }));
+        messages.extend(broker.late.map(|_| format!("late copy of {id}")));
+    }
+    messages.join(", ")
+}
+
+/// Describes an action.
+pub(super) fn action_text(action: Action) -> String {
+    let id = id_text(action.broker());
+    match action {
+        Action::Start(_) => format!("{id} starts"),
+        Action::Stop(_) => format!("{id} receives a signal to stop"),
+        Action::Complete(_, work) => format!("{id} {}", work_text(work)),
+        Action::Recover(_) => format!("{id} has recovered its logs"),
+        Action::Replay(_) => format!("{id} replays the metadata"),
+        Action::Timeout(_, timer) => format!("{id} {}", timeout_text(timer)),
+        Action::Request(_, request, delivery) => {
+            let how = match delivery {
+                Delivery::Normal => "",
+                Delivery::Repeated => "; the connection breaks, and the broker retries",
+                Delivery::Late => "; a late copy",
+                Delivery::LateAfterSession => "; a late copy, after a session without contact",
+            };
+            let route = route(&id, Message::Request(request));
+            format!("{route}, {}{how}", request_text(request))
+        }
+        Action::Response(_, response) => {
+            format!("{}, {}", route(&id, Message::Response(response)), response_text(response))
+        }
+        Action::Lose(_, message) => format!("{} is lost, {id} times out", route(&id, message)),
+        Action::Duplicate(_, request) => {
+            format!("a copy of the {} of {id} is delayed", name(Message::Request(request)))
+        }
+        Action::Fail(_) => format!("{id} has a fatal error"),
+        Action::FailFlush(_) => format!("{id} cannot flush its logs"),
+        Action::Kill(_) => format!("{id} crashes"),
+        Action::PowerLoss(_) => format!("{id} crashes by a power loss"),
+        Action::Expire(_) => format!("the session of {id} expires"),
+        Action::Isolate(_) => format!("{id} is cut off until its session expires"),
+        Action::Probe(_, finding) => format!("{id} {}", finding.name()),
+        Action::JoinIsr(_) => format!("{id} joins the ISR"),
+        Action::Unregister(_) => format!("an operator unregisters {id}"),
+        Action::Failover => "another controller becomes active".to_owned(),
+    }
+}
+
+fn work_text(work: Work) -> &'static str {
+    match work {
+        Work::TakeCleanShutdown => "takes the file of a clean shutdown",
+        Work::StopServing => "stops serving",
+        Work::FlushLogs => "flushes its logs",
+        Work::WriteCleanShutdown(_) => "writes the file of a clean shutdown",
+        Work::Exit => "exits",
+    }
+}
+
+fn timeout_text(timer: Timer) -> &'static str {
+    match timer {
+        Timer::Registration => "gives up its registration",
+        Timer::RegistrationRetry => "retries its registration",
+        Timer::HeartbeatInterval => "ends its heartbeat interval",
+        Timer::HeartbeatPause => "ends its pause between heartbeats",
+        Timer::ControlledShutdown => "gives up its controlled shutdown",
+    }
+}
+
+fn name(message: Message) -> &'static str {
+    if message.is_registration() { "Registration" } else { "Heartbeat" }
+}
+
+/// Names a message with its sender and its receiver.
+fn route(id: &str, message: Message) -> String {
+    match message {
+        Message::Request(_) => format!("{} {id} -> controller", name(message)),
+        Message::Response(_) => format!("{}Response controller -> {id}", name(message)),
+    }
+}
+
+fn request_text(request: Request) -> String {
+    match request {
+        Request::Registration { previous_epoch: None, .. } => "no clean shutdown".to_owned(),
+        Request::Registration { previous_epoch: Some(epoch), .. } => {
+            format!("clean shutdown of e{epoch}")
+        }
+        Request::Heartbeat { epoch, offset, want_shut_down } => {
+            let wish = if want_shut_down { ", wants to shut down" } else { "" };
+            format!("e{epoch} offset {offset}{wish}")
+        }
+    }
+}
+
+fn response_text(response: Response) -> String {
+    match response {
+        Response::Registered(epoch) => format!("e{epoch}"),
+        Response::DuplicateId => "DUPLICATE_BROKER_REGISTRATION".to_owned(),
+        Response::StaleEpoch => "STALE_BROKER_EPOCH".to_owned(),
+        Response::Heartbeat { should_shut_down: true, .. } => "may shut down".to_owned(),
+        Response::Heartbeat { is_fenced: true, .. } => "fenced".to_owned(),
+        Response::Heartbeat { is_fenced: false, .. } => "not fenced".to_owned(),
+    }
+}
+
+/// Names the broker that violates a property in a step, and describes the violation.
+pub(super) fn violation(
+    property: Property,
+    action: Action,
+    after: &State,
+    bounds: Bounds,
+) -> String {
+    let actor = action.broker();
+    match property {
+        Property::Process(property) => {
+            name_brokers(actor.map_or(Set::NONE, Set::of), Check::ALL[property as usize].violation)
+        }
+        Property::Controller(property) => {
+            describe_violation(property, &after.for_properties(), bounds.for_properties(), actor)
+        }
+    }
+}

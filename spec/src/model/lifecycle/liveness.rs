@@ -1,0 +1,70 @@
+//! Liveness properties of brokers. Faults are bounded, so every behaviour has a last one.
+
+use super::actions::{Action, Delivery};
+use super::bounds::{Bounds, Switch, Switches};
+use super::model::Lifecycle;
+use super::state::State;
+use crate::model::broker::Registered;
+use crate::model::set::MAX_BROKERS;
+use crate::model::{Liveness, LivenessModel};
+
+/// The model for checking liveness properties of the broker lifecycle.
+pub type LiveLifecycle = LivenessModel<Lifecycle>;
+
+liveness_properties! {
+    for LiveLifecycle;
+    /// Every process eventually serves clients and is online, unless it receives a signal to stop,
+    /// or its registration was replaced or removed.
+    BrokersServe: EventuallyAlways(|_, state| state.ids().all(|id| serves(state, id))),
+    /// Every process that has received a signal eventually exits, and needs no timeout for that.
+    StopsEnd: EventuallyAlways(|_, state| {
+        state.ids().all(|id| state.process(id).is_none_or(|process| !process.is_signalled))
+    }),
+    /// Every broker whose process has ended is eventually fenced.
+    EndedAreFenced: EventuallyAlways(|_, state| {
+        let is_fenced = |id| state.controller.registered(id).is_none_or(|it| it.is_fenced);
+        state.ids().all(|id| state.registered_process(id).is_some() || is_fenced(id))
+    }),
+}
+
+/// Whether `BrokersServe` holds for a broker.
+fn serves(state: &State, id: u8) -> bool {
+    let Some(process) = state.process(id) else { return true };
+    let is_replaced = process.epoch.is_some_and(|epoch| !state.is_current(id, epoch));
+    let is_online = state.controller.registered(id).is_some_and(Registered::is_online);
+    process.is_signalled || is_replaced || process.is_serving && is_online
+}
+
+impl Liveness for Lifecycle {
+    type LivenessProperty = LivenessProperty;
+    aliases_of!(impl Liveness);
+
+    // Heartbeats never end, so each broker needs a group of its own for them. The other actions
+    // cannot repeat forever.
+    const FAIR: &'static [&'static str] = &[
+        "messages and timers of broker 1",
+        "messages and timers of broker 2",
+        "messages and timers of broker 3",
+        "messages and timers of broker 4",
+        "messages and timers of broker 5",
+        "disks complete their work",
+        "brokers replay",
+        "sessions end",
+    ];
+
+    fn with_end_of_faults(bounds: Bounds) -> Bounds {
+        Bounds { with: bounds.with.and(Switches::of(&[Switch::Timers])), ..bounds }
+    }
+
+    fn fairness_of(action: Action) -> u64 {
+        match action {
+            Action::Request(id, _, Delivery::Normal)
+            | Action::Response(id, _)
+            | Action::Timeout(id, _) => 1 << id,
+            Action::Complete(..) | Action::Recover(_) => 1 << MAX_BROKERS,
+            Action::Replay(_) => 2 << MAX_BROKERS,
+            Action::Expire(_) => 4 << MAX_BROKERS,
+            _ => 0,
+        }
+    }
+}

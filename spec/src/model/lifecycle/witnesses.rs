@@ -1,0 +1,72 @@
+//! Witnesses: situations that a search must reach for its result to be meaningful.
+
+use super::actions::{Action, Delivery};
+use super::bounds::Bounds;
+use super::state::{Request, Response, State, Work};
+
+witnesses! {
+    |bounds: Bounds|
+    fn of(before: &State, action: Action, after: &State);
+
+    /// A process that has started during the search begins to serve.
+    Serves = "new process serves" if bounds.starts > 0 && bounds.stops + bounds.faults > 0
+        => action.broker().is_some_and(|id| !serves(before, id) && serves(after, id)),
+    /// The leadership of a broker that wants to stop moves to another one.
+    HandsOver = "leadership handed over before a stop" if bounds.brokers > 1 && bounds.stops > 0
+        => after.controller.partition.leader.is_some_and(|leader| {
+            let waits = after.controller.waits().without(before.controller.waits());
+            !waits.is_empty() && !waits.contains(leader)
+        }),
+    /// A process receives permission to stop.
+    MayStop = "controlled shutdown complete" if bounds.stops > 0
+        => matches!(action, Action::Response(_, Response::Heartbeat { should_shut_down: true, .. })),
+    /// A broker that stopped cleanly registers again, and remains an eligible leader.
+    StaysEligible = "eligible leader after a clean restart"
+        if bounds.brokers == 2 && bounds.stops > 0 && bounds.starts > 0
+        => matches!(
+            action,
+            Action::Response(id, Response::Registered(_)) if after.controller.partition.elr.contains(id)
+        ),
+    /// A registration is rejected, because the end of the predecessor is not detected yet.
+    Duplicate = "registration rejected after a crash" if bounds.starts > 0 && bounds.faults > 0
+        => matches!(action, Action::Response(_, Response::DuplicateId)),
+    /// A broker that was fenced although it serves is unfenced again.
+    Returns = "serving broker unfenced again" if bounds.faults > 0
+        => matches!(
+            action,
+            Action::Request(id, ..) if serves(before, id) && is_fenced(before, id) && !is_fenced(after, id)
+        ),
+    /// The power fails while a process flushes its logs.
+    LossBeforeFlush = "power loss before the flush" if bounds.stops > 0 && bounds.faults > 0
+        => matches!(action, Action::PowerLoss(id) if next_work(before, id) == Some(Work::FlushLogs)),
+    /// The power fails after the flush, but before the file of a clean shutdown is written.
+    LossBeforeFile = "power loss between the flush and the file"
+        if bounds.stops > 0 && bounds.faults > 0
+        => matches!(
+            action,
+            Action::PowerLoss(id) if matches!(next_work(before, id), Some(Work::WriteCleanShutdown(_)))
+        ),
+    /// The controller fails while a broker waits for permission to stop.
+    FailoverDuringStop = "failover during a controlled shutdown"
+        if bounds.stops > 0 && bounds.faults > 0
+        => action == Action::Failover && !before.controller.waits().is_empty(),
+    /// A heartbeat arrives after its process has been replaced.
+    StaleHeartbeat = "heartbeat of a replaced process"
+        if bounds.stops > 0 && bounds.starts > 0 && bounds.faults > 0
+        => matches!(
+            action,
+            Action::Request(id, Request::Heartbeat { epoch, .. }, Delivery::Late) if !before.is_current(id, epoch)
+        ),
+}
+
+fn serves(state: &State, id: u8) -> bool {
+    state.process(id).is_some_and(|process| process.is_serving)
+}
+
+fn is_fenced(state: &State, id: u8) -> bool {
+    state.controller.registered(id).is_none_or(|registered| registered.is_fenced)
+}
+
+fn next_work(state: &State, id: u8) -> Option<Work> {
+    state.process(id)?.work.first().copied()
+}
