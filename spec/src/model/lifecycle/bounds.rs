@@ -58,7 +58,7 @@ impl Bounds {
     }
 
     /// The highest end offset of the metadata log. Each stop, start and fault leads to at most one
-    /// record with an offset, so only a bug can exceed it.
+    /// record with an offset, so this only ends the search of a bug that writes records forever.
     pub(super) fn max_log_end(self) -> i8 {
         (1 + self.stops + self.starts + self.faults) as i8
     }

@@ -88,14 +88,25 @@ properties! {
         violation: "which stops without a cause",
     }
 
-    /// A process that stops serving leads no partition that has other replicas, unless a failure or
-    /// a timeout ends its controlled shutdown.
+    /// A process stops serving only after the controller has fenced it and moved its leaderships,
+    /// unless a failure or a timeout ends its controlled shutdown.
     HandsOverBeforeStop {
         step: |it| {
             let is_orderly = it.begins_to_stop() && it.process.is_serving && !it.action.is_fault();
-            !is_orderly || !it.leads_replicated_partition()
+            !is_orderly || it.has_handed_over()
         },
-        violation: "which stops and still leads",
+        violation: "which stops without permission",
+    }
+
+    /// While a broker waits for permission to stop, the offset that the others must replay does not
+    /// change.
+    HandoverOffsetStays {
+        step: |it| {
+            let waits = |state: &State| state.controller.waits().contains(it.id);
+            let offset = |state: &State| state.broker(it.id).offsets.handover;
+            !(waits(it.before) && waits(it.after)) || offset(it.before) == offset(it.after)
+        },
+        violation: "which waits for a later offset now",
     }
 }
 
@@ -104,6 +115,7 @@ pub(super) struct Step<'a> {
     id: u8,
     /// The process before the step.
     process: &'a Process,
+    before: &'a State,
     action: Action,
     after: &'a State,
 }
@@ -114,12 +126,13 @@ impl Step<'_> {
         !stops(self.process) && self.after.process(self.id).is_some_and(stops)
     }
 
-    fn leads_replicated_partition(&self) -> bool {
-        let leader = self.after.controller.partition.leader;
-        let replicas = Set::first(self.after.ids().end);
-        leader == Some(self.id)
-            && self.after.registered_process(self.id).is_some()
-            && !waits_for_leader(leader, replicas)
+    /// A partition without other replicas keeps its leader. A process whose registration was
+    /// replaced has nothing to hand over.
+    fn has_handed_over(&self) -> bool {
+        let Self { id, after, .. } = *self;
+        let leader = after.controller.partition.leader;
+        let leads = leader == Some(id) && !waits_for_leader(leader, Set::first(after.ids().end));
+        after.registered_process(id).is_none() || after.is_fenced(id) && !leads
     }
 }
 
@@ -134,7 +147,7 @@ pub(super) fn check_step(before: &State, action: Action, after: &State) -> Viola
     for id in after.ids().filter(|id| action.broker().is_none_or(|actor| actor == *id)) {
         violations |= Check::broker(after.broker(id));
         if let Some(process) = before.process(id) {
-            violations |= Check::step(&Step { id, process, action, after });
+            violations |= Check::step(&Step { id, process, before, action, after });
         }
     }
     violations

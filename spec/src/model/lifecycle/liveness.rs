@@ -22,8 +22,7 @@ liveness_properties! {
     }),
     /// Every broker whose process has ended is eventually fenced.
     EndedAreFenced: EventuallyAlways(|_, state| {
-        let is_fenced = |id| state.controller.registered(id).is_none_or(|it| it.is_fenced);
-        state.ids().all(|id| state.registered_process(id).is_some() || is_fenced(id))
+        state.ids().all(|id| state.registered_process(id).is_some() || state.is_fenced(id))
     }),
 }
 

@@ -193,6 +193,11 @@ impl State {
         self.process(id).filter(|_| registered.process.run == self.broker(id).incarnation)
     }
 
+    /// Whether the controller has fenced a broker, or has no registration of it.
+    pub(super) fn is_fenced(&self, id: u8) -> bool {
+        self.controller.registered(id).is_none_or(|registered| registered.is_fenced)
+    }
+
     /// Whether a broker epoch is that of the current registration.
     pub(super) fn is_current(&self, id: u8, epoch: i8) -> bool {
         self.controller.registered(id).is_some() && self.broker(id).offsets.epoch == epoch

@@ -7,6 +7,7 @@ fn count(brokers: u8, stops: u8, starts: u8, faults: u8) -> usize {
 
 #[test]
 fn counts() {
-    assert_eq!(count(1, 1, 1, 1), 0);
-    assert_eq!(count(2, 1, 1, 0), 0);
+    assert_eq!(count(1, 1, 1, 1), 1_249);
+    assert_eq!(count(2, 1, 1, 0), 1_060);
+    assert_eq!(count(3, 1, 0, 0), 3_490);
 }

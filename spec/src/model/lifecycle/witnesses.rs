@@ -34,7 +34,7 @@ witnesses! {
     Returns = "serving broker unfenced again" if bounds.faults > 0
         => matches!(
             action,
-            Action::Request(id, ..) if serves(before, id) && is_fenced(before, id) && !is_fenced(after, id)
+            Action::Request(id, ..) if serves(before, id) && before.is_fenced(id) && !after.is_fenced(id)
         ),
     /// The power fails while a process flushes its logs.
     LossBeforeFlush = "power loss before the flush" if bounds.stops > 0 && bounds.faults > 0
@@ -61,10 +61,6 @@ witnesses! {
 
 fn serves(state: &State, id: u8) -> bool {
     state.process(id).is_some_and(|process| process.is_serving)
-}
-
-fn is_fenced(state: &State, id: u8) -> bool {
-    state.controller.registered(id).is_none_or(|registered| registered.is_fenced)
 }
 
 fn next_work(state: &State, id: u8) -> Option<Work> {
