@@ -20,8 +20,9 @@ CORES = {
     "quorum": ["quorum"],
     "group": ["group"],
     "partition": ["partition", "controller/alter_partition.rs", "controller/election.rs", "controller/reassignments.rs"],
-    "broker": ["broker", "controller/election.rs", "controller/heartbeat.rs", "controller/registration.rs", "controller/unregister_broker.rs"],
-    "cluster": ["broker", "partition", "controller/election.rs", "controller/heartbeat.rs", "controller/registration.rs"],
+    "lifecycle": ["broker/mod.rs", "broker/state.rs", "broker/start.rs", "broker/heartbeat.rs", "broker/shutdown.rs"],
+    "broker": ["controller/election.rs", "controller/heartbeat.rs", "controller/registration.rs", "controller/unregister_broker.rs"],
+    "cluster": ["partition", "controller/election.rs", "controller/heartbeat.rs", "controller/registration.rs"],
     "transaction": ["transaction", "producer"],
 }
 # Code without decisions: bugs to inject, trace output, and unit tests.

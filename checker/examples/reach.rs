@@ -9,6 +9,7 @@ use kraftig_spec::model::Explorable;
 use kraftig_spec::model::broker::{self, BrokerModel};
 use kraftig_spec::model::cluster::{self, ClusterModel};
 use kraftig_spec::model::group::{self, GroupModel};
+use kraftig_spec::model::lifecycle::{self, LifecycleModel};
 use kraftig_spec::model::partition::{self, Faults, PartitionModel};
 use kraftig_spec::model::quorum::{self, Changes, QuorumModel, Snapshots};
 use kraftig_spec::model::transaction::{self, Protocol, TransactionModel};
@@ -107,6 +108,14 @@ fn partition() {
     }
 }
 
+fn lifecycle() {
+    for (brokers, stops, faults) in [(1, 2, 2), (2, 1, 1)] {
+        let with = lifecycle::Switches::NONE;
+        let bounds = lifecycle::Bounds { brokers, stops, starts: stops, faults, with };
+        report(&format!("{bounds:?}"), LifecycleModel::new(bounds));
+    }
+}
+
 fn broker() {
     use broker::Switch::{Late, Restarts, Rival, Unregister};
     for (brokers, with) in [(2, &[Late, Restarts][..]), (1, &[Rival, Late, Unregister, Restarts])] {
@@ -142,6 +151,7 @@ fn main() {
             "quorum" => quorum(),
             "group" => group(),
             "partition" => partition(),
+            "lifecycle" => lifecycle(),
             "broker" => broker(),
             "cluster" => cluster(),
             "transaction" => transaction(),

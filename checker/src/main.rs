@@ -44,6 +44,7 @@ const EXAMPLES: &str = "Examples:
   kraftig-check mutants quorum
   kraftig-check check group --protocol consumer --generations 3
   kraftig-check check partition
+  kraftig-check check lifecycle
   kraftig-check check broker --brokers 3
   kraftig-check check cluster
   kraftig-check live quorum --mutant never-checks-quorum
