@@ -17,8 +17,8 @@ properties! {
     }
     violation: &'static str = "which violates the property";
 
-    /// A file or a registration claims a clean shutdown only if the logs are flushed, and no process
-    /// with a later broker epoch has changed them.
+    /// A file or a registration claims a clean shutdown only if the logs are flushed, and no
+    /// process with a later broker epoch has changed them.
     CleanShutdownIsTrue {
         broker: |broker| {
             let claimed = match broker.message {

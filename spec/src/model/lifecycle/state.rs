@@ -42,7 +42,6 @@ pub(super) struct Broker {
 
 /// A process: the core, and what its effects have done. The properties read only the latter.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-#[allow(clippy::struct_excessive_bools, reason = "different effects set them")]
 pub(super) struct Process {
     pub(super) core: broker::State,
     /// The effects that take time and have not run yet, in their order.
