@@ -48,14 +48,16 @@ impl Traces {
     /// Replays the traces of all nodes of a cluster. Returns the first error of each kind of trace:
     /// one fault may cause several.
     pub fn replay(&self) -> Result<Checked, Vec<ReplayError>> {
-        match (
-            self.of_quorum(),
-            decisions::replay(&self.controllers),
-            brokers::replay(&self.brokers),
-        ) {
+        // In this order, the traces of running nodes have all commits that the controllers have.
+        let (controllers, quorum) = (decisions::replay(&self.controllers), self.of_quorum());
+        let controllers = controllers.and_then(|controllers| {
+            quorum.iter().try_for_each(|it| controllers.confirm_commits(it.committed))?;
+            Ok(controllers)
+        });
+        match (quorum, controllers, brokers::replay(&self.brokers)) {
             (Ok(quorum), Ok(controllers), Ok(brokers)) => Ok(Checked {
                 quorum: quorum.events(),
-                controller: controllers.decisions,
+                controller: controllers.checked(),
                 ..brokers.checked
             }),
             (quorum, controllers, brokers) => Err([quorum.err(), controllers.err(), brokers.err()]

@@ -103,18 +103,30 @@ fn all_controllers(files: &[PathBuf], checked: &mut Checked) -> Result<Outcome, 
         Err(error) => return Ok(Err((&error).into())),
         Ok(replayed) => replayed,
     };
-    let decisions::Replayed { terms, handovers, decisions, believed, records } = replayed;
-    checked.controller = decisions;
+    checked.controller = replayed.checked();
+    let decisions::Replayed {
+        terms,
+        handovers,
+        decisions,
+        believed,
+        records,
+        responses,
+        images,
+        ..
+    } = replayed;
     let text = format!(
         "verdict      accepted: every decision whose request is in the trace is the model's
 controllers  {terms} times active, {handovers} times with the metadata that the one before had committed
 decisions    {decisions}, {believed} more whose requests are not in the trace, {records} records
+responses    {responses} agree with their decisions, and {images} images with the committed log
 "
     );
     let of_controllers = json!({
         "active": terms,
         "handovers": handovers,
         "decisions": decisions,
+        "responses": responses,
+        "images": images,
         "believed": believed,
         "records": records,
     });

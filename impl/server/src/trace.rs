@@ -121,7 +121,8 @@ impl Sink {
         let mut file = options.read(true).write(true).create(true).truncate(false).open(path)?;
         let mut found = Vec::new();
         (&file).take(whole.len() as u64).read_to_end(&mut found)?;
-        if let Some(former) = former {
+        let formats = || std::iter::successors(former, |format| format.former);
+        for former in formats() {
             for (before, now) in [(former.whole, whole), (former.not_whole, not_whole)] {
                 if found == before.as_bytes() {
                     file.write_all_at(now.as_bytes(), 0)?;
@@ -130,7 +131,7 @@ impl Sink {
             }
         }
         let is_torn = |line: &str| found.len() < line.len() && line.as_bytes().starts_with(&found);
-        if is_torn(whole) || former.is_some_and(|former| is_torn(former.whole)) {
+        if is_torn(whole) || formats().any(|former| is_torn(former.whole)) {
             file.set_len(0)?;
             file.write_all_at(whole.as_bytes(), 0)?;
             found = whole.into();

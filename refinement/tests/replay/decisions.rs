@@ -177,7 +177,8 @@ fn refused(traces: &[String; 2], why: &str) {
 #[test]
 fn traces_are_the_models() {
     let replayed = check(&traces()).unwrap();
-    let expected = Replayed { terms: 2, handovers: 1, decisions: 5, believed: 1, ..replayed };
+    let expected =
+        Replayed { terms: 2, handovers: 1, decisions: 5, believed: 1, ..replayed.clone() };
     assert_eq!(replayed, expected);
 }
 
@@ -226,7 +227,8 @@ fn golden() -> PathBuf {
 #[test]
 fn a_trace_of_format_1_is_replayed_as_before() {
     let replayed = replay(&[golden()]).unwrap();
-    let expected = Replayed { terms: 1, handovers: 0, decisions: 7, believed: 4, records: 19 };
+    let expected =
+        Replayed { terms: 1, decisions: 7, believed: 4, records: 19, ..Replayed::default() };
     assert_eq!(replayed, expected);
 }
 

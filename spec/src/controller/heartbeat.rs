@@ -77,6 +77,12 @@ impl Sessions {
             .min()
     }
 
+    /// Returns each broker with the epoch of its registration and the time of its last contact.
+    /// That is `i64::MIN` if a probe has ended the session.
+    pub fn contacts(&self) -> impl Iterator<Item = (NodeId, i64, i64)> {
+        self.brokers.iter().map(|(id, session)| (*id, session.epoch, session.last_contact_ms))
+    }
+
     /// Extends a session when a heartbeat arrives, which may be processed later. A slow controller
     /// must not fence running brokers.
     pub fn contact(&mut self, broker_id: NodeId, broker_epoch: i64, now_ms: i64) {
@@ -160,7 +166,8 @@ impl Sessions {
 }
 
 /// An attempt of the active controller to connect to a broker.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Probe {
     /// The broker.
     pub broker_id: NodeId,
@@ -175,7 +182,8 @@ pub struct Probe {
 }
 
 /// The outcome of a [`Probe`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum ProbeOutcome {
     /// The listener accepts connections.
     Accepted,

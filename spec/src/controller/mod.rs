@@ -38,6 +38,7 @@ mod heartbeat;
 mod image;
 mod list_config_resources;
 mod metadata;
+mod outcomes;
 mod partition_cache;
 mod placement;
 mod probed_addresses;

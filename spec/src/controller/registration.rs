@@ -185,7 +185,8 @@ fn shares_directory(predecessor: &Broker, request: &BrokerRegistration) -> bool 
 }
 
 /// The connection state of a registered process, as known since this controller became active.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum LastHeard {
     /// No request was received.
     Never,

@@ -1,21 +1,28 @@
-//! Traces of an active controller's decisions. A replay repeats each decision and compares the
-//! records.
+//! The trace of a controller: what it receives from the quorum, what it decides, and what it
+//! responds and publishes.
 //!
 //! A trace is a text file with one JSON object per line. A controller that becomes active writes
 //! its initial metadata, and then each decision before it appends the records. Heartbeats depend on
 //! [`Sessions`], which are in no record, so each decision contains the sessions that it used.
+//!
+//! The decisions of a process are numbered from 1, in the order of their lines
+//! ([`TraceRecord::Decision`] and [`TraceRecord::Unwritable`]). Responses are traced by their
+//! receivers, which do not have that number. They state how many decisions preceded the request.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use twox_hash::XxHash3_64;
 
 pub use super::Event as Request;
-use super::{ApiError, Context, Metadata, Now, Record, Sessions, Settings, step};
-use crate::types::{Epoch, NodeId, Offset};
+pub use super::outcomes::Outcome;
+use super::{ApiError, Context, Metadata, Now, Probe, Record, Sessions, Settings, step};
+use crate::coordinator;
+use crate::types::{Epoch, NodeId, Offset, SnapshotId};
 
-/// The current format. Format 1 lacked open transactions, and all client requests except those for
-/// topics.
-pub const FORMAT: u32 = 2;
+/// The current format. Format 2 had only activations and decisions. Format 1 also lacked open
+/// transactions, and all client requests except those for topics.
+pub const FORMAT: u32 = 3;
 
 /// A line of a trace.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -34,6 +41,109 @@ pub enum TraceRecord {
     Active(Box<Active>),
     /// A decision of the controller.
     Decision(Box<Taken>),
+    /// A process starts. It writes the following kinds of lines, too.
+    Start {
+        /// The controller.
+        node: NodeId,
+        /// `broker.session.timeout.ms`.
+        session_timeout_ms: i64,
+    },
+    /// The controller has received a notification from the quorum.
+    Quorum(Notification),
+    /// A step of [`coordinator`]. An output is the number of its decision.
+    Step(coordinator::Event<u64>),
+    /// A decision whose records cannot be appended, for example because they are too large.
+    Unwritable {
+        /// The event.
+        asked: Box<Question>,
+        /// Kafka's error code of the response.
+        error: i16,
+    },
+    /// A probe is passed to [`Sessions::probed`].
+    Probed(Probe),
+    /// The end of a broker's process is passed to [`Sessions::ended`].
+    Ended {
+        /// The broker.
+        broker: NodeId,
+        /// The epoch of its registration.
+        epoch: i64,
+    },
+    /// The trace's own clock in milliseconds. It precedes an election and the expiry of a session.
+    Clock(i64),
+    /// The handler of a request has received a response other than `NOT_CONTROLLER`.
+    Replied {
+        /// The number of decisions before the request.
+        after: u64,
+        /// The content of the response.
+        outcomes: Vec<Outcome>,
+        /// The quorum's epoch and high watermark at that time.
+        high_watermark: Option<(Epoch, Offset)>,
+    },
+    /// A response leaves the controller, on a socket or to the broker of the same node.
+    Sent {
+        /// The number of decisions before the request.
+        after: u64,
+        /// The trace's own clock when the request arrived.
+        received_ms: i64,
+        /// The header and the body of the request.
+        request: Stored,
+        /// The header and the body of the response.
+        response: Stored,
+    },
+    /// The node has published an image.
+    Published {
+        /// The offset after its last record.
+        end: Offset,
+        /// The [`digest`] of its snapshot. Large images have one only from time to time.
+        digest: Option<u64>,
+    },
+}
+
+/// What the quorum reports to the controller.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum Notification {
+    /// This node is the leader.
+    BecameLeader {
+        /// The epoch.
+        epoch: Epoch,
+        /// The log end offset before the epoch.
+        epoch_start: Offset,
+    },
+    /// This node is no longer the leader.
+    LostLeader,
+    /// A snapshot replaces all earlier records.
+    Snapshot {
+        /// The snapshot.
+        id: SnapshotId,
+        /// Its records.
+        records: Vec<Stored>,
+    },
+    /// Further batches are committed.
+    Committed {
+        /// The batches.
+        batches: Vec<Batch>,
+        /// The quorum's epoch and high watermark when they arrived.
+        high_watermark: Option<(Epoch, Offset)>,
+    },
+}
+
+/// A committed batch.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Batch {
+    /// The offset of its first record.
+    pub base: Offset,
+    /// The offset after its last record.
+    pub end: Offset,
+    /// The epoch of the leader that appended it.
+    pub epoch: Epoch,
+    /// Its records. A control batch has none.
+    pub records: Vec<Stored>,
+}
+
+/// Returns a hash of records that is the same in all releases.
+pub fn digest(records: &[Stored]) -> u64 {
+    records.iter().fold(0, |seed, record| XxHash3_64::oneshot_with_seed(seed, &record.0))
 }
 
 /// The initial state of an active controller.
@@ -107,7 +217,7 @@ impl Question {
     }
 }
 
-/// A record in the binary format of the metadata log.
+/// A record in the binary format of the metadata log, or a message in that of the protocol.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Stored(pub Vec<u8>);
 

@@ -65,8 +65,14 @@ impl Question for Forward<'_, '_> {
     /// The frame of the response, or an error of the envelope.
     type Answer = Result<BytesMut, ErrorCode>;
 
-    async fn here(&self, _controller: &ControllerHandle) -> Option<Self::Answer> {
-        frame((self.handle)().await).transpose()
+    async fn here(&self, controller: &ControllerHandle) -> Option<Self::Answer> {
+        let arrival = controller.observer.arrival();
+        let response = frame((self.handle)().await).transpose();
+        if let (Some(arrival), Some(Ok(frame))) = (arrival, &response) {
+            // Without the size field.
+            controller.observer.sent(arrival, &self.envelope.request_data, &frame[4..]);
+        }
+        response
     }
 
     async fn there(&self, connection: &Connection) -> Result<Option<Self::Answer>, ClientError> {

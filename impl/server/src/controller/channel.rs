@@ -60,7 +60,7 @@ where
     type Answer = R::Response;
 
     async fn here(&self, controller: &ControllerHandle) -> Option<R::Response> {
-        Some(self.clone().serve(controller).await)
+        Some(controller.observer.call(self, self.clone().serve(controller)).await)
             .filter(|response| R::error(response) != ErrorCode::NOT_CONTROLLER)
     }
 

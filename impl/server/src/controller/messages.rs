@@ -2,6 +2,7 @@
 //! of brokers, blocks of producer ids, log directories of replicas (KIP-631, KIP-730, KIP-858), and
 //! registration of controllers (KIP-919).
 
+use kraftig_mutable::mutable;
 use kraftig_spec::controller::record::{Endpoint, RegisterController, SupportedFeature};
 use kraftig_spec::controller::{
     self, AssignReplicas, Assignment, BrokerRegistration, Heartbeat, PRODUCER_ID_BLOCK,
@@ -84,6 +85,7 @@ pub async fn register_broker(
 }
 
 /// Handles `BrokerHeartbeat`.
+#[mutable]
 pub async fn heartbeat(
     controller: &ControllerHandle,
     request: BrokerHeartbeatRequest,
@@ -112,6 +114,7 @@ pub async fn heartbeat(
 }
 
 /// Handles `AllocateProducerIds`.
+#[mutable]
 pub async fn allocate_producer_ids(
     controller: &ControllerHandle,
     request: AllocateProducerIdsRequest,

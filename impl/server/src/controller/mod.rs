@@ -3,7 +3,8 @@
 //! The task replays committed records, and a second task publishes the resulting [`Image`] to the
 //! rest of the node. While the node leads the quorum, the controller also processes requests from a
 //! bounded queue. [`kraftig_spec::controller::step`] decides on each, with the metadata that
-//! includes all appended records. The response is sent when the records are committed and applied.
+//! includes all appended records. [`kraftig_spec::coordinator::step`] decides when the controller
+//! becomes active, when a response is sent, and what a resignation discards.
 
 pub mod alter_client_quotas;
 pub mod alter_configs;
@@ -26,6 +27,7 @@ mod invalid_acls;
 pub mod list_partition_reassignments;
 mod loader;
 pub mod messages;
+mod observer;
 pub(crate) mod probes;
 mod processes;
 mod publisher;
@@ -69,6 +71,7 @@ use replayed::Replayed;
 pub(crate) use channel::Leadership;
 pub use channel::{ControllerChannel, NoAnswer, Question};
 pub use driver::{ControllerFailure, Unwritable, start};
+pub(crate) use observer::{Arrival, Observer};
 pub use processes::Sender;
 pub use snapshots::SnapshotOptions;
 pub use tracer::{Tracer, stored};
@@ -233,6 +236,7 @@ pub struct ControllerHandle {
     replayed: Arc<Replayed>,
     recently_fenced: Arc<RecentlyFenced>,
     stop: Arc<Notify>,
+    pub(crate) observer: Observer,
 }
 
 impl fmt::Debug for ControllerHandle {
@@ -323,8 +327,13 @@ impl ControllerHandle {
         request: impl FnOnce(Reply) -> Request,
     ) -> Result<Response, ControllerError> {
         let (reply, response) = oneshot::channel();
+        let arrival = self.observer.arrival();
         self.requests.send(request(reply)).await.map_err(|_| ControllerError::not_controller())?;
-        response.await.unwrap_or_else(|_| Err(ControllerError::not_controller()))
+        let response = response.await.unwrap_or_else(|_| Err(ControllerError::not_controller()));
+        if let Some(arrival) = arrival {
+            self.observer.replied(arrival, &response);
+        }
+        response
     }
 }
 

@@ -4,7 +4,7 @@
 //! appends in progress, which must not delay decisions for other nodes.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use kraftig_mutable::mutable;
@@ -16,7 +16,7 @@ use tokio::time::sleep;
 
 use super::driver::Respond;
 use super::recently_fenced::RecentlyFenced;
-use super::{Apply, invalid_acls};
+use super::{Apply, Observer, invalid_acls};
 
 /// Maximum time that a response waits for the disks of this node. Clients of other brokers do not
 /// depend on them.
@@ -48,9 +48,18 @@ pub(super) fn start(
     apply: Apply,
     shown: watch::Sender<Offset>,
     recently_fenced: Arc<RecentlyFenced>,
+    observer: Observer,
 ) -> (Publisher, JoinHandle<()>) {
     let received_updates = Arc::new(ReceivedUpdates::default());
-    let publishing = Publishing { published, apply, applied: None, shown, recently_fenced };
+    let publishing = Publishing {
+        published,
+        apply,
+        applied: None,
+        shown,
+        recently_fenced,
+        observer,
+        digests_paused_until: None,
+    };
     let task = tokio::spawn(publishing.run(received_updates.clone()));
     (Publisher(received_updates), task)
 }
@@ -105,6 +114,8 @@ struct Publishing {
     applied: Option<Image>,
     shown: watch::Sender<Offset>,
     recently_fenced: Arc<RecentlyFenced>,
+    observer: Observer,
+    digests_paused_until: Option<Instant>,
 }
 
 #[mutable]
@@ -115,6 +126,7 @@ impl Publishing {
             let Next { image, responses, is_last } = std::mem::take(&mut *received_updates.lock());
             if let Some((image, is_open)) = image {
                 self.publish(image, is_open);
+                self.observer.published(&self.published.load(), &mut self.digests_paused_until);
             }
             for respond in responses {
                 respond(Ok(()));

@@ -1,10 +1,16 @@
-//! Writes the trace of an active controller's decisions (see [`kraftig_spec::controller::trace`]).
+//! Writes the lines of a controller's task to its trace (see [`kraftig_spec::controller::trace`]).
 
 use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Instant;
 
 use bytes::Bytes;
 use kraftig_log::disk::DiskError;
-use kraftig_spec::controller::trace::{Active, Question, Stored, Taken, TraceRecord};
+use kraftig_log::snapshot::SnapshotFile;
+use kraftig_spec::controller::trace::{
+    Active, Batch, Notification, Question, Stored, Taken, TraceRecord,
+};
 use kraftig_spec::controller::{
     ErrorCode, Event, Image, Metadata, MetadataVersion, Sessions, Settings, snapshot_records,
 };
@@ -12,26 +18,56 @@ use kraftig_spec::types::{Epoch, Offset};
 
 use super::records;
 use crate::config::definitions;
+use crate::quorum::{CommittedBatch, QuorumEvent, QuorumHandle};
 use crate::trace::{FirstLine, TraceFile};
 
+/// Each format includes the lines of the former ones.
 const FIRST: FirstLine = FirstLine {
-    whole: "{\"controller\":{\"format\":2,\"whole\":true }}\n",
-    not_whole: "{\"controller\":{\"format\":2,\"whole\":false}}\n",
-    former: Some(&FORMER),
-};
-/// The first line of format 1, which is a subset of format 2.
-const FORMER: FirstLine = FirstLine {
-    whole: "{\"controller\":{\"format\":1,\"whole\":true }}\n",
-    not_whole: "{\"controller\":{\"format\":1,\"whole\":false}}\n",
-    former: None,
+    whole: "{\"controller\":{\"format\":3,\"whole\":true }}\n",
+    not_whole: "{\"controller\":{\"format\":3,\"whole\":false}}\n",
+    former: Some(&FirstLine {
+        whole: "{\"controller\":{\"format\":2,\"whole\":true }}\n",
+        not_whole: "{\"controller\":{\"format\":2,\"whole\":false}}\n",
+        former: Some(&FirstLine {
+            whole: "{\"controller\":{\"format\":1,\"whole\":true }}\n",
+            not_whole: "{\"controller\":{\"format\":1,\"whole\":false}}\n",
+            former: None,
+        }),
+    }),
 };
 
 /// The trace of a controller, if enabled.
 #[derive(Debug, Default)]
 pub struct Tracer {
-    file: Option<TraceFile>,
+    pub(super) trace: Option<Arc<Trace>>,
     /// The event of the next decision.
     event: Option<Question>,
+}
+
+/// The part of a trace that all tasks share.
+#[derive(Debug)]
+pub(super) struct Trace {
+    pub(super) file: TraceFile,
+    opened: Instant,
+    decisions: AtomicU64,
+}
+
+impl Trace {
+    /// Returns the milliseconds of a clock that does not depend on the controller's.
+    pub(super) fn now_ms(&self) -> i64 {
+        i64::try_from(self.opened.elapsed().as_millis()).unwrap_or(i64::MAX)
+    }
+
+    /// Returns the number of decisions in this process.
+    pub(super) fn decisions(&self) -> u64 {
+        self.decisions.load(Ordering::SeqCst)
+    }
+
+    fn write_decision(&self, is_expiry: bool, decision: TraceRecord) {
+        let clock = is_expiry.then(|| TraceRecord::Clock(self.now_ms()));
+        self.file.write(clock.into_iter().chain([decision]));
+        self.decisions.fetch_add(1, Ordering::SeqCst);
+    }
 }
 
 impl Tracer {
@@ -39,7 +75,47 @@ impl Tracer {
     pub fn open(path: &Path) -> Result<Self, DiskError> {
         let (file, is_whole) = TraceFile::open(path, FIRST)?;
         file.write((!is_whole).then_some(TraceRecord::Gap));
-        Ok(Self { file: Some(file), event: None })
+        let trace = Trace { file, opened: Instant::now(), decisions: AtomicU64::new(0) };
+        Ok(Self { trace: Some(Arc::new(trace)), event: None })
+    }
+
+    /// Writes a line. Without a trace, `line` is not called.
+    pub(super) fn line(&self, line: impl FnOnce() -> TraceRecord) {
+        if let Some(trace) = &self.trace {
+            trace.file.write([line()]);
+        }
+    }
+
+    /// Returns the number of the last decision, or 0 without a trace.
+    pub(super) fn last_decision(&self) -> u64 {
+        self.trace.as_ref().map_or(0, |trace| trace.decisions())
+    }
+
+    /// Records an event of the quorum before the controller handles it.
+    pub(super) fn received(&self, event: &QuorumEvent, quorum: &QuorumHandle) {
+        let Some(trace) = &self.trace else { return };
+        let notification = match *event {
+            QuorumEvent::BecameLeader { epoch, epoch_start } => {
+                trace.file.write([TraceRecord::Clock(trace.now_ms())]);
+                Notification::BecameLeader { epoch, epoch_start }
+            }
+            QuorumEvent::LostLeader { .. } => Notification::LostLeader,
+            QuorumEvent::Snapshot { id, ref file, .. } => {
+                // If the file cannot be read, the node stops.
+                let Some(records) = snapshot(file) else { return };
+                Notification::Snapshot { id, records }
+            }
+            QuorumEvent::Committed(ref batches) => {
+                let status = quorum.status();
+                let high_watermark = status.high_watermark.map(|end| (status.epoch, end));
+                Notification::Committed {
+                    batches: batches.iter().map(batch).collect(),
+                    high_watermark,
+                }
+            }
+            QuorumEvent::Stopped(_) => return,
+        };
+        trace.file.write([TraceRecord::Quorum(notification)]);
     }
 
     /// Records that the controller became active at `offset`, in an epoch that begins at
@@ -53,14 +129,14 @@ impl Tracer {
         settings: &Settings,
     ) {
         self.event = None;
-        let Some(file) = &self.file else { return };
+        let Some(trace) = &self.trace else { return };
         let mut settings = settings.clone();
         let is_secret =
             |key: &str| definitions::resolve(key).is_none_or(definitions::Definition::is_sensitive);
         settings.static_config.retain(|key, _| !is_secret(key));
         let image = metadata.image();
         let registrations = image.brokers.values();
-        file.write([TraceRecord::Active(Box::new(Active {
+        trace.file.write([TraceRecord::Active(Box::new(Active {
             node: settings.node_id,
             epoch,
             epoch_start,
@@ -80,7 +156,7 @@ impl Tracer {
         sessions: &Sessions,
         now_ms: i64,
     ) {
-        if self.file.is_some() {
+        if self.trace.is_some() {
             let (request, sessions) = (event(), sessions.clone());
             self.event = Some(Question { request, sessions, now_ms });
         }
@@ -88,7 +164,7 @@ impl Tracer {
 
     /// Records a decision. Must be called before its records are appended.
     pub(super) fn decided<'a>(&mut self, offset: Offset, records: impl Iterator<Item = &'a Bytes>) {
-        if self.file.is_some() {
+        if self.trace.is_some() {
             self.write(offset, records.map(|record| Stored(record.to_vec())).collect(), None);
         }
     }
@@ -98,13 +174,50 @@ impl Tracer {
         self.write(offset, Vec::new(), Some(error.code()));
     }
 
-    fn write(&mut self, offset: Offset, records: Vec<Stored>, refused: Option<i16>) {
-        let (Some(file), asked) = (&self.file, self.event.take()) else { return };
-        if asked.is_some() || !records.is_empty() {
-            let taken = Taken { offset, asked, records, refused };
-            file.write([TraceRecord::Decision(Box::new(taken))]);
+    /// Records that the records of a decision cannot be appended.
+    pub(super) fn unwritable(&mut self, error: i16) {
+        if let (Some(trace), Some(asked)) = (&self.trace, self.event.take()) {
+            let is_expiry = matches!(asked.request, Event::ExpireSession);
+            trace.write_decision(is_expiry, TraceRecord::Unwritable { asked: asked.into(), error });
         }
     }
+
+    /// Records a timer without records if it has changed the sessions. Others have no effect.
+    pub(super) fn timer_ended(&mut self, offset: Offset, sessions: &Sessions) {
+        if self.event.as_ref().is_some_and(|asked| asked.sessions != *sessions) {
+            self.write(offset, Vec::new(), None);
+        }
+    }
+
+    fn write(&mut self, offset: Offset, records: Vec<Stored>, refused: Option<i16>) {
+        let (Some(trace), asked) = (&self.trace, self.event.take()) else { return };
+        if asked.is_some() || !records.is_empty() {
+            let is_expiry =
+                asked.as_ref().is_some_and(|asked| matches!(asked.request, Event::ExpireSession));
+            let taken = Taken { offset, asked, records, refused };
+            trace.write_decision(is_expiry, TraceRecord::Decision(Box::new(taken)));
+        }
+    }
+}
+
+fn batch(batch: &CommittedBatch) -> Batch {
+    Batch {
+        base: batch.base_offset,
+        end: batch.last_offset.plus(1),
+        epoch: batch.epoch,
+        records: batch.records.iter().flatten().map(|record| Stored(record.to_vec())).collect(),
+    }
+}
+
+/// Reads the records of a snapshot.
+fn snapshot(file: &SnapshotFile) -> Option<Vec<Stored>> {
+    let mut records = Vec::new();
+    for batch in file.contents().ok()?.1 {
+        for record in &batch.ok()? {
+            records.push(Stored(record.ok()?.value.unwrap_or_default().to_vec()));
+        }
+    }
+    Some(records)
 }
 
 /// Returns the serialized records of a snapshot of `image`.

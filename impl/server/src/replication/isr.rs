@@ -43,7 +43,8 @@ impl Question for CountedRequest {
     async fn here(&self, controller: &ControllerHandle) -> Option<AlterPartitionResponse> {
         self.sent.fetch_add(1, Ordering::Relaxed);
         let version = AlterPartitionRequest::MAX_VERSION;
-        is_active(alter_partition::handle(controller, version, self.request.clone()).await)
+        let handler = alter_partition::handle(controller, version, self.request.clone());
+        is_active(controller.observer.call(&self.request, handler).await)
     }
 
     async fn there(

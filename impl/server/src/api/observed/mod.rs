@@ -17,6 +17,7 @@ use kraftig_wire::messages::response_header::ResponseHeader;
 use kraftig_wire::{Message, Reader, Request, decode_request_header, header_version_response};
 
 use crate::broker::Broker;
+use crate::controller::Arrival;
 use crate::net::{Answer, RequestContext};
 
 /// The size of the length at the start of a frame.
@@ -52,11 +53,15 @@ impl Observer {
             key: header.request_api_key,
             version: header.request_api_version,
             frame,
+            at_controller: broker
+                .controller
+                .observer
+                .arrival()
+                .filter(|_| context.listener.is_controller),
         };
         clients::received(broker, &request);
         groups::received(broker, &request);
         transactions::received(broker, &request);
-        controller::received(broker, &request);
         Some(Box::new(request))
     }
 }
@@ -69,6 +74,8 @@ pub(super) struct Observed {
     key: i16,
     version: i16,
     frame: Bytes,
+    /// `None` on the listener of a broker, which may forward the request to another node.
+    at_controller: Option<Arrival>,
 }
 
 impl Observed {

@@ -1,17 +1,20 @@
 //! The records and changes of the voters that an active controller appends, in order.
 
 use bytes::Bytes;
+use kraftig_mutable::mutable;
 use kraftig_spec::controller::{
     ApiError, Decision, MAX_RECORDS_PER_BATCH, MetadataVersion, Record, ReplayError, Response,
 };
+use kraftig_spec::coordinator::{Event, Kind};
 use kraftig_spec::types::Offset;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::HEADER_SIZE;
-use tokio::sync::oneshot;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::super::records::{self, RecordError};
 use super::super::{ControllerError, Reply};
-use super::{Active, Controller, When};
+use super::leadership::When;
+use super::{Active, Controller};
 use crate::quorum::{Acknowledge, ChangeError, ChangeVoters, NotLeader};
 
 /// Maximum size of a record in its batch without its value: three lengths of up to five, five and
@@ -70,6 +73,7 @@ impl From<Unwritable> for ControllerError {
     }
 }
 
+#[mutable]
 impl Controller {
     /// Queues the records of a decision, and sends the response when they are committed.
     pub(super) fn append(
@@ -82,18 +86,16 @@ impl Controller {
             self.tracer.rejected(active.next_offset, error.code);
             tracing::debug!("Rejected a request: {error:?}");
         }
-        let gathered = decision.map_err(ControllerError::from).and_then(|decision| {
-            self.gather(&decision.records, decision.atomic)?;
+        let result = decision.map_err(ControllerError::from).and_then(|decision| {
+            self.gather_decision(&decision)?;
             Ok(decision.response)
         });
+        let (kind, when) = match result {
+            Ok(_) => (Kind::Response, when),
+            Err(_) => (Kind::Rejection, When::Immediately),
+        };
         // The caller may have disconnected. The decision remains valid.
-        match gathered {
-            Err(error) => drop(reply.send(Err(error))),
-            // Without records the response still depends on earlier decisions.
-            Ok(response) => self.respond(when, |outcome| {
-                drop(reply.send(outcome.map(|()| response)));
-            }),
-        }
+        self.output(kind, when, |released| drop(reply.send(released.and(result))));
     }
 
     /// Adds the records of a decision to the metadata and to the queue for the next append. On an
@@ -131,7 +133,20 @@ impl Controller {
         active.metadata = metadata;
         active.next_offset = offset;
         active.gathered.extend(batches);
+        if !decided.is_empty() {
+            self.advance(Event::Wrote);
+        }
         Ok(())
+    }
+
+    /// Like [`gather`](Self::gather), with the error for a response.
+    pub(super) fn gather_decision(
+        &mut self,
+        decision: &Decision<Response>,
+    ) -> Result<(), ControllerError> {
+        let gathered =
+            self.gather(&decision.records, decision.atomic).map_err(ControllerError::from);
+        gathered.inspect_err(|error| self.tracer.unwritable(error.code.0))
     }
 
     pub(super) fn append_gathered(&mut self) {
@@ -152,15 +167,33 @@ impl Controller {
         }
     }
 
+    /// Handles the result of an append of records, if it has arrived.
+    pub(super) fn poll_append(&mut self) {
+        let in_flight = self.active.as_mut().and_then(|active| active.in_flight.as_mut());
+        let Some(InFlight::Records(expected, result)) = in_flight else { return };
+        let base = match result.try_recv() {
+            Ok(base) => base,
+            Err(TryRecvError::Empty) => return,
+            Err(TryRecvError::Closed) => Err(NotLeader),
+        };
+        let appended = Appended::Records { expected: *expected, base };
+        self.appended(&appended);
+    }
+
     pub(super) fn appended(&mut self, appended: &Appended) {
         let Some(active) = &mut self.active else { return };
         active.in_flight = None;
         match *appended {
             Appended::Voters { end: Some(end) } => {
                 (active.next_offset, active.gathered_base) = (end, end);
+                self.advance(Event::Appended { end });
             }
             Appended::Voters { end: None } => {}
-            Appended::Records { expected, base: Ok(base) } if base == expected => {}
+            Appended::Records { expected, base: Ok(base) } if base == expected => {
+                // No decision is made during an append.
+                let end = active.next_offset;
+                self.advance(Event::Appended { end });
+            }
             Appended::Records { expected, base: Ok(base) } => {
                 // Some records contain offsets (for example broker epochs), so they are invalid at
                 // any other position.
@@ -168,10 +201,10 @@ impl Controller {
                     "Records for offset {expected} were appended at offset {base}. Resigning"
                 );
                 self.quorum.resign();
-                self.deactivate();
+                self.advance(Event::AppendFailed);
             }
             // The quorum is about to report the loss of leadership.
-            Appended::Records { base: Err(NotLeader), .. } => self.deactivate(),
+            Appended::Records { base: Err(NotLeader), .. } => self.advance(Event::AppendFailed),
         }
     }
 }

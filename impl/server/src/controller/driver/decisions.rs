@@ -2,11 +2,15 @@
 
 use std::collections::HashSet;
 
+use kraftig_mutable::mutable;
+use kraftig_spec::controller::trace::TraceRecord;
 use kraftig_spec::controller::{self, ApiError, Context, Decision, Event, Now, Response};
 
 use super::super::{ControllerError, Reply, Request};
-use super::{Controller, When};
+use super::Controller;
+use super::leadership::When;
 
+#[mutable]
 impl Controller {
     /// Decides on an event with the metadata of all earlier decisions. Returns `None` if this
     /// controller is not active.
@@ -42,10 +46,13 @@ impl Controller {
         let appended = decision.map_err(ControllerError::from).and_then(|decision| {
             // The trace needs no timers without an effect.
             if !decision.records.is_empty() {
-                self.gather(&decision.records, decision.atomic)?;
+                self.gather_decision(&decision)?;
             }
             Ok(decision.response)
         });
+        if let Some(active) = &self.active {
+            self.tracer.timer_ended(active.next_offset, &active.sessions);
+        }
         appended.inspect_err(|error| tracing::error!("Cannot process {event:?}: {error}")).ok()
     }
 
@@ -64,6 +71,7 @@ impl Controller {
                 if let Some(epoch) = registered.map(|broker| broker.epoch)
                     && self.processes.has_ended(id, epoch, &sender)
                 {
+                    self.tracer.line(|| TraceRecord::Ended { broker: id, epoch });
                     active.sessions.ended(id, epoch);
                 }
                 // The upgrade to `kraft.version` 1 may have happened since the node started.

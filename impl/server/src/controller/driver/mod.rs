@@ -2,6 +2,7 @@
 
 mod appends;
 mod decisions;
+mod leadership;
 mod periodic;
 
 use std::collections::VecDeque;
@@ -11,9 +12,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use kraftig_log::bootstrap;
 use kraftig_log::snapshot::SnapshotError;
-use kraftig_spec::controller::{
-    self, ActivationError, Context, Decision, Event, Metadata, Now, Response, Sessions,
-};
+use kraftig_mutable::mutable;
+use kraftig_spec::controller::trace::TraceRecord;
+use kraftig_spec::controller::{ActivationError, Metadata, Sessions};
+use kraftig_spec::coordinator::{self, Access};
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::DecodeError;
 use tokio::sync::{Notify, mpsc, watch};
@@ -27,12 +29,12 @@ use super::recently_fenced::{self, RecentlyFenced};
 use super::replayed::Replayed;
 use super::snapshots::Snapshots;
 use super::tracer::Tracer;
-use super::{
-    ControllerError, ControllerHandle, ControllerOptions, DecisionOptions, QUEUE, Request,
-};
-use crate::quorum::{CommittedBatch, QuorumError, QuorumEvent, QuorumHandle};
+use super::{ControllerHandle, ControllerOptions, DecisionOptions, Observer, QUEUE, Request};
+use crate::quorum::{QuorumError, QuorumEvent, QuorumHandle};
 pub use appends::Unwritable;
 use appends::{InFlight, VotersChange, appended};
+use leadership::Pending;
+pub(super) use leadership::Respond;
 use periodic::Schedule;
 
 /// How long a stopping controller waits for the commit of its decisions, and then for their
@@ -95,16 +97,20 @@ pub fn start(
     let snapshots = Snapshots::new(snapshots, publish, Instant::now(), replayed.clone());
     let begins = if is_broker { Begins::At(registration) } else { Begins::Known };
     let recently_fenced = Arc::new(RecentlyFenced::new(recently_fenced::LISTING_TIME));
+    let (node, session_timeout_ms) = (decisions.settings.node_id, decisions.session_timeout_ms);
+    tracer.line(|| TraceRecord::Start { node, session_timeout_ms });
+    let observer = Observer::new(&tracer, quorum.watch());
     let (publisher, publishing) =
-        publisher::start(published, apply, shown_sender, recently_fenced.clone());
+        publisher::start(published, apply, shown_sender, recently_fenced.clone(), observer.clone());
     let controller = Controller {
         options: decisions,
         quorum,
         started: Instant::now(),
         loader: Loader::new(begins, publisher, snapshots, replayed.clone()),
         publishing,
-        claim: None,
+        core: coordinator::State::default(),
         active: None,
+        failure: None,
         is_active: Arc::new(active_sender),
         contacts: contacts.clone(),
         processes: processes.clone(),
@@ -122,6 +128,7 @@ pub fn start(
         replayed,
         recently_fenced,
         stop,
+        observer,
     };
     (handle, task)
 }
@@ -133,9 +140,11 @@ pub(super) struct Controller {
     loader: Loader,
     /// The task that publishes the metadata. It ends after the loader.
     publishing: JoinHandle<()>,
-    /// The epoch that this node leads and its start offset, until the log is replayed up to there.
-    claim: Option<(Epoch, Offset)>,
+    /// The leadership, with the responses that wait for a commit.
+    core: coordinator::State<Pending>,
     active: Option<Active>,
+    /// Set if an activation fails in a way that stops the node.
+    failure: Option<ControllerFailure>,
     is_active: Arc<watch::Sender<bool>>,
     contacts: Arc<Contacts>,
     processes: Arc<Processes>,
@@ -160,48 +169,10 @@ struct Active {
     changes: VecDeque<VotersChange>,
     /// The append in progress. Further requests wait for it.
     in_flight: Option<InFlight>,
-    /// Pending responses in order, each with the last record that it depends on and the condition
-    /// for sending it.
-    pending: VecDeque<(Offset, When, Respond)>,
     schedule: Schedule,
 }
 
-/// Sends a response, or an error if its records are not committed.
-pub(super) type Respond = Box<dyn FnOnce(Result<(), ControllerError>) + Send>;
-
-/// When a response is sent.
-#[derive(Clone, Copy)]
-pub(super) enum When {
-    /// When all earlier decisions are committed.
-    Committed,
-    /// When all earlier decisions are committed, applied on this node and published.
-    Shown,
-}
-
-impl When {
-    /// Returns when the response to an event is sent. Clients can use the result of a request
-    /// immediately. Requests of other nodes must not wait for the disks of this one.
-    fn of(event: &Event) -> Self {
-        match event {
-            Event::RegisterBroker { .. }
-            | Event::Heartbeat(_)
-            | Event::AllocateProducerIds { .. }
-            | Event::AssignReplicas(_)
-            | Event::AlterPartition(_)
-            | Event::RegisterController(_) => Self::Committed,
-            _ => Self::Shown,
-        }
-    }
-
-    /// Sends a response whose records are committed.
-    fn respond(self, loader: &Loader, respond: Respond) {
-        match self {
-            Self::Committed => respond(Ok(())),
-            Self::Shown => loader.publisher.respond(respond),
-        }
-    }
-}
-
+#[mutable]
 impl Controller {
     async fn run(
         mut self,
@@ -227,21 +198,28 @@ impl Controller {
     ) -> Result<(), ControllerFailure> {
         let mut stop_by = None;
         loop {
+            if let Some(failure) = self.failure.take() {
+                return Err(failure);
+            }
             let in_flight = self.active.as_ref().is_some_and(|active| active.in_flight.is_some());
             let is_stopping = stop_by.is_some();
-            if is_stopping && self.active.as_ref().is_none_or(|active| active.pending.is_empty()) {
+            if is_stopping && self.core.held().len() == 0 {
                 return Ok(());
             }
             // During activation, requests stay in the queue and are decided afterwards, so that
             // clients need not retry.
-            let accepts_requests = !in_flight && !is_stopping && self.claim.is_none();
+            let accepts_requests =
+                !in_flight && !is_stopping && self.core.access() != Access::Loading;
             let deadline = self.next_deadline();
             tokio::select! {
                 biased;
                 // With many partitions, the blocks below may take long. `block_in_place` lets the
                 // other tasks of this thread continue, including heartbeats.
                 event = events.recv() => match event {
-                    Some(event) => block_in_place(|| self.event(event))?,
+                    Some(event) => block_in_place(|| {
+                        self.tracer.received(&event, &self.quorum);
+                        self.event(event)
+                    })?,
                     None => return Err(ControllerFailure::Gone),
                 },
                 () = stop.notified() => stop_by = Some(Instant::now() + STOP_TIMEOUT),
@@ -283,11 +261,12 @@ impl Controller {
     fn event(&mut self, event: QuorumEvent) -> Result<(), ControllerFailure> {
         match event {
             QuorumEvent::BecameLeader { epoch, epoch_start } => {
-                self.claim = Some((epoch, epoch_start));
+                // Earlier records count as committed only with the record that opens the epoch.
+                self.advance(coordinator::Event::Elected { epoch, end: epoch_start.plus(1) });
             }
             QuorumEvent::LostLeader { epoch } => {
                 tracing::info!("Controller is no longer active; epoch: {epoch}");
-                self.deactivate();
+                self.advance(coordinator::Event::Resigned);
             }
             QuorumEvent::Snapshot { id, file, at_start } => {
                 self.loader.load(id, &file)?;
@@ -297,143 +276,24 @@ impl Controller {
                     self.publish();
                 }
             }
-            QuorumEvent::Committed(batches) => self.replay(batches)?,
+            QuorumEvent::Committed(batches) => {
+                self.loader.replay(batches, self.active.is_some())?;
+                self.publish();
+            }
             QuorumEvent::Stopped(error) => return Err(ControllerFailure::Quorum(error)),
         }
-        match self.claim {
-            Some((epoch, epoch_start)) if self.loader.end > epoch_start => {
-                self.claim = None;
-                self.activate(epoch, epoch_start)
-            }
-            _ => Ok(()),
+        if self.core.epoch().is_some() {
+            self.advance(coordinator::Event::Committed { end: self.loader.end });
+            // Events have priority, and the next one may end the leadership. The responses to
+            // committed decisions are sent before.
+            self.poll_append();
         }
+        Ok(())
     }
 
     /// Publishes the metadata if it is recent enough.
     fn publish(&mut self) {
         self.loader.maybe_publish(&self.quorum.status());
-    }
-
-    fn deactivate(&mut self) {
-        self.claim = None;
-        let pending = self.active.take().map(|active| active.pending);
-        // This follows the removal of `active`, so that `activate` cannot report the former
-        // leadership.
-        self.is_active.send_replace(false);
-        for (.., respond) in pending.into_iter().flatten() {
-            respond(Err(ControllerError::not_controller()));
-        }
-    }
-
-    fn replay(&mut self, batches: Vec<CommittedBatch>) -> Result<(), ControllerFailure> {
-        self.loader.replay(batches, self.active.is_some())?;
-        self.publish();
-        let end = self.loader.end;
-        if let Some(active) = &mut self.active {
-            while let Some((_, when, respond)) =
-                active.pending.pop_front_if(|(last, ..)| *last < end)
-            {
-                when.respond(&self.loader, respond);
-            }
-            if active.next_offset == end {
-                // All decisions are committed. Share the memory of the committed image.
-                active.metadata = self.loader.committed.clone();
-            }
-        }
-        Ok(())
-    }
-
-    fn activate(&mut self, epoch: Epoch, epoch_start: Offset) -> Result<(), ControllerFailure> {
-        self.loader.complete();
-        self.processes.reset();
-        let committed = self.loader.committed.clone();
-        let image = committed.image();
-        let now_ms = self.now_ms();
-        let mut sessions = Sessions::new(image, self.options.session_timeout_ms, now_ms);
-        // The log ends with the records that open the epoch.
-        let next_offset = self.loader.end;
-        let context = Context {
-            metadata: &committed,
-            settings: &self.options.settings,
-            bootstrap: &self.options.bootstrap,
-            now: Now { ms: now_ms, next_offset },
-            is_regex: &|_| true,
-        };
-        let Ok(Decision { records, atomic, response: Response::Activate(outcome) }) =
-            controller::step(&mut sessions, context, &Event::Activate)
-        else {
-            unreachable!("an activation is no request that can be rejected");
-        };
-        match outcome {
-            Ok(()) => {}
-            // Another voter may be able to lead. A single voter would be elected again and again.
-            Err(error) if self.quorum.voters().voters.len() > 1 => {
-                tracing::error!("This controller cannot lead the cluster and resigns: {error}");
-                self.quorum.resign();
-                return Ok(());
-            }
-            Err(error) => return Err(error.into()),
-        }
-        let (brokers, topics) = (image.brokers.len(), image.topics.len());
-        tracing::info!(
-            "Controller is active in epoch {epoch}; brokers: {brokers}, topics: {topics}"
-        );
-        self.tracer.activated(epoch, epoch_start, next_offset, &committed, &self.options.settings);
-        // A trace contains the first records of a cluster without their event, because the event
-        // does not contain them.
-        if image.metadata_version().is_some() {
-            self.tracer.deciding(|| Event::Activate, &sessions, now_ms);
-        }
-        let leadership = Arc::new(());
-        let leads = Arc::downgrade(&leadership);
-        self.active = Some(Active {
-            _leadership: leadership,
-            epoch,
-            sessions,
-            metadata: committed,
-            next_offset,
-            gathered: Vec::new(),
-            gathered_base: next_offset,
-            changes: VecDeque::new(),
-            in_flight: None,
-            pending: VecDeque::new(),
-            schedule: Schedule::new(&self.options, Instant::now()),
-        });
-        self.gather(&records, atomic).map_err(ControllerFailure::Bootstrap)?;
-        let registration = &self.options.registration;
-        if let Some(active) = &self.active
-            && controller::needs_registration(active.metadata.image(), registration)
-        {
-            self.decide_own(&Event::RegisterController(registration.clone()));
-        }
-        // The controller becomes active when its initial metadata is published, so that this node
-        // can serve it. It may have lost the leadership by then.
-        let is_active = self.is_active.clone();
-        self.respond(When::Shown, move |_| {
-            is_active.send_if_modified(|active| {
-                let leads = leads.strong_count() > 0;
-                *active |= leads;
-                leads
-            });
-        });
-        Ok(())
-    }
-
-    /// Sends a response when its condition holds, or when the leadership is lost.
-    fn respond(
-        &mut self,
-        when: When,
-        respond: impl FnOnce(Result<(), ControllerError>) + Send + 'static,
-    ) {
-        let Some(active) = &mut self.active else {
-            return;
-        };
-        let last = active.next_offset.plus(-1);
-        if last < self.loader.end {
-            when.respond(&self.loader, Box::new(respond));
-        } else {
-            active.pending.push_back((last, when, Box::new(respond)));
-        }
     }
 }
 

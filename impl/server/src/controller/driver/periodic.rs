@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use kraftig_spec::controller::trace::TraceRecord;
 use kraftig_spec::controller::{Event, Probe, Response};
 
 use super::super::DecisionOptions;
@@ -142,6 +143,7 @@ impl Controller {
             began_ms: ms_since(started, began),
             outcome,
         };
+        self.tracer.line(|| TraceRecord::Probed(probe));
         if active.sessions.probed(&probe) {
             tracing::warn!(
                 "Fencing broker {broker_id}: it has no connection to this controller, and its listener refuses new ones"
