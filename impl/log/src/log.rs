@@ -228,6 +228,11 @@ impl Log {
         self.flushed
     }
 
+    /// Returns how often the log was truncated or replaced since it was opened.
+    pub fn truncations(&self) -> u64 {
+        self.truncations
+    }
+
     /// Returns the size of all segments in bytes.
     pub fn size(&self) -> u64 {
         self.segments.iter().map(|segment| u64::from(segment.size)).sum()

@@ -210,6 +210,11 @@ impl Log {
         Ok(self.transactions.aborted(&self.directory, segment.base, &(offset..end))?)
     }
 
+    /// Returns the aborted transactions of all segments, in the order of their markers.
+    pub fn all_aborted_transactions(&self) -> Result<Vec<AbortedTransaction>, LogError> {
+        Ok(self.transactions.aborted(&self.directory, 0, &(0..i64::MAX))?)
+    }
+
     /// Returns all batches from the one that contains `offset` up to the current log end offset,
     /// for a replay.
     pub fn batches_from(&mut self, offset: i64) -> Result<Batches, LogError> {

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use kraftig_mutable::mutable;
 use kraftig_spec::producer::{self, Batch, Entry, ProducedBatch, Producer, Producers};
 use kraftig_wire::batch::BatchHeader;
 
@@ -48,6 +49,7 @@ pub fn producer_entry(header: &BatchHeader, bytes: &[u8]) -> Option<Entry> {
     }))
 }
 
+#[mutable]
 impl Log {
     /// Updates the producer and its transaction for the batch at the start of `bytes`, which is in
     /// the segment at `base`.

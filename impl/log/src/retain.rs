@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use kraftig_mutable::mutable;
 use kraftig_spec::partition::Epochs;
 use kraftig_spec::producer::Producers;
 
@@ -12,6 +13,7 @@ use crate::producers;
 use crate::segment::{Segment, files, log_path, marked};
 use crate::transactions::Transactions;
 
+#[mutable]
 impl Log {
     /// Removes every batch that contains `offset` or a later one, durably, and returns the new log
     /// end offset. This is lower than `offset` if `offset` is inside of a batch, because batches

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use kraftig_log::disk::DiskError;
+use kraftig_spec::partition::client_trace;
 use kraftig_spec::partition::trace::TraceRecord;
 use kraftig_spec::trace::{FORMAT, Line};
 use kraftig_spec::types::NodeId;
@@ -48,6 +49,11 @@ impl BrokerTrace {
     /// Writes a line of the lifecycle. Without a trace, `line` is not called.
     pub(crate) fn lifecycle(&self, line: impl FnOnce() -> kraftig_spec::broker::trace::Line) {
         self.write(|| Line::Lifecycle(line()));
+    }
+
+    /// Writes a line about a message for the replicas. Without a trace, `line` is not called.
+    pub(crate) fn write_client(&self, line: impl FnOnce() -> client_trace::Line) {
+        self.write(|| Line::Client(line()));
     }
 
     /// Writes lines without others in between. Without a trace, `lines` is not called.

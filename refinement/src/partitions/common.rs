@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use kraftig_spec::partition::properties::Property;
-use kraftig_spec::partition::trace::Step;
+use kraftig_spec::partition::trace::{Step, StoredBatch};
 use kraftig_spec::partition::{Answer, Effect, EpochEnd, Event, Fetched, Known, Role};
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 
@@ -23,6 +23,10 @@ pub(crate) struct Common {
     terms: BTreeMap<Epoch, Term>,
     /// The leader, leader epoch and ISR at each partition epoch.
     known: BTreeMap<i32, (Option<NodeId>, Epoch, BTreeSet<NodeId>)>,
+    /// The end and the checksum of each batch that a leader has appended, by epoch and offset.
+    batches: HashMap<(Epoch, Offset), (Offset, u32)>,
+    /// Whether a replica is compacted, so that a follower may receive changed batches.
+    is_compacted: bool,
     /// All records that were ever committed.
     pub(crate) committed: ReplicaLog,
 }
@@ -110,6 +114,7 @@ impl Common {
             self.learn(known)?;
         }
         let Some(log) = &running.log else { return Ok(()) };
+        self.is_compacted |= log.compacted;
         let (epoch, replica) = (running.epoch(), &running.replica);
         let high_watermark = replica.high_watermark();
         if replica.is_leader() {
@@ -148,6 +153,25 @@ impl Common {
             Some(Change::Append(_)) => {}
         }
         self.fetch_positions.entry(node).or_default().extend(running.fetch_position());
+        Ok(())
+    }
+
+    /// Stores the batches that a leader has appended, or compares those of a follower with them.
+    pub(super) fn compare_batches(
+        &mut self,
+        running: &Running,
+        batches: &[StoredBatch],
+    ) -> Result<(), String> {
+        for batch in batches {
+            let (place, content) = ((batch.leader_epoch, batch.offset), (batch.end, batch.crc));
+            if running.replica.is_leader() {
+                self.batches.insert(place, content);
+            } else if let Some(original) = self.batches.get(&place).filter(|_| !self.is_compacted)
+                && *original != content
+            {
+                return Err(format!("{batch:?} differs from the leader's batch, {original:?}"));
+            }
+        }
         Ok(())
     }
 

@@ -10,7 +10,7 @@ pub(crate) struct ReplicaLog {
     pub(crate) end: Offset,
     /// All lower offsets are flushed.
     pub(crate) flushed: Offset,
-    safe_end: Offset,
+    pub(crate) safe_end: Offset,
     /// Whether compaction may have removed all records of an epoch.
     pub(crate) compacted: bool,
     /// Each leader epoch and its first offset.
@@ -35,6 +35,10 @@ impl ReplicaLog {
             None => before.map_or(Vec::new(), |before| before.epochs.clone()),
         };
         Ok(Self { start, end, flushed, safe_end, compacted, epochs })
+    }
+
+    pub(super) fn epochs(&self) -> &[(i32, i64)] {
+        &self.epochs
     }
 
     pub(crate) fn is_empty(&self) -> bool {

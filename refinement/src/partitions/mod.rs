@@ -4,7 +4,9 @@
 //! these effects, and the state at a start must be a possible result of the previous run.
 
 mod common;
+mod history;
 mod log;
+mod rebuild;
 mod replica;
 
 use std::collections::{BTreeSet, HashMap};
@@ -15,6 +17,7 @@ use kraftig_spec::types::{NodeId, TopicId};
 use crate::Deviation;
 use crate::brokers::{self, NodeReplayed};
 use common::Common;
+pub(crate) use history::{History, StableOffset};
 use replica::Disk;
 pub(crate) use replica::Running;
 
@@ -29,6 +32,14 @@ deviations! {
     ReplicasAgree,
     /// Each fetch and each response that a replica receives was sent.
     FetchWasSent,
+    /// A leader appends no batch or marker that the producer state refuses, and no duplicate.
+    BatchIsInTurn,
+    /// After a start or a truncation, the producer state follows from the batches in the log.
+    ProducersEqualRebuild,
+    /// After a start or a truncation, the aborted transactions are those in the log.
+    AbortedEqualRebuild,
+    /// After a start or a truncation, the leader epochs are those of the batches in the log.
+    EpochsEqualRebuild,
 }
 
 /// A partition: the topic id and the partition index.
@@ -99,7 +110,7 @@ impl Replicas {
             TraceRecord::Start { .. } => {
                 self.done.starts += 1;
                 for (key, replica) in self.log_owners.drain() {
-                    let left = self.replicas.get(&replica).and_then(|(_, one)| one.leaves());
+                    let left = self.replicas.remove(&replica).and_then(|(_, one)| one.leaves());
                     self.disks.extend(left.map(|left| (key, left)));
                 }
                 self.replicas.clear();
@@ -131,6 +142,21 @@ impl Replicas {
                 self.running(step.replica)?.named(Rule::ReplicaStep, |it| it.step(step))?;
                 (step.replica, Some(step))
             }
+            TraceRecord::Appended { replica, ref batches } => {
+                let (key, running) = self.replicas.get_mut(&replica).ok_or_else(unknown)?;
+                running.append(batches).map_err(|it| it.of(&running.name))?;
+                let agreed = partitions.entry(*key).or_default().compare_batches(running, batches);
+                return agreed.map_err(|why| Rule::ReplicasAgree.broken(why).of(&running.name));
+            }
+            TraceRecord::Loaded(ref loaded) => {
+                let running = self.running(loaded.replica)?;
+                running.load(loaded).map_err(|it| it.of(&running.name))?;
+                (loaded.replica, None)
+            }
+            TraceRecord::ProducersExpired { replica, before } => {
+                self.running(replica)?.batches.expire(before);
+                return Ok(());
+            }
             TraceRecord::Closed { replica } => {
                 self.running(replica)?.close();
                 return Ok(());
@@ -144,6 +170,7 @@ impl Replicas {
             }
             _ => return Ok(()),
         };
+        self.running(number)?.update_last_stable_offset();
         self.check(number, step, partitions)
     }
 
@@ -160,7 +187,7 @@ impl Replicas {
         // Two replicas may be created at the same time. The second one is then closed before it has
         // any records.
         let is_first = !self.log_owners.contains_key(&key);
-        let left = self.disks.get(&key).filter(|_| is_first);
+        let left = self.disks.get_mut(&key).filter(|_| is_first);
         self.done.found += u64::from(left.is_some());
         let name = format!("{}-{}", opened.topic, opened.partition);
         let running = Running::open(self.id, opened, left)

@@ -1,10 +1,13 @@
 //! A replica: compares its trace with the model, and tracks the expected state of its log.
 
-use kraftig_spec::partition::trace::{LogSummary, Opened, Step};
-use kraftig_spec::partition::{Effect, Event, Fetched, Replica, Role, step};
+use kraftig_spec::partition::trace::{Loaded, LogSummary, Opened, Step, StoredBatch};
+use kraftig_spec::partition::{Effect, Event, Fetched, Replica, Request, Role, requests, step};
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset};
 
+use super::Rule;
+use super::history::History;
 use super::log::{ReplicaLog, View};
+use crate::Deviation;
 
 pub(crate) struct Running {
     /// The topic name and partition index.
@@ -12,12 +15,15 @@ pub(crate) struct Running {
     directory: DirectoryId,
     pub(crate) replica: Replica,
     pub(crate) log: Option<ReplicaLog>,
+    pub(crate) batches: History,
     /// The last log, if the replica has none now.
     last: Option<ReplicaLog>,
     /// The change of the log that the last step requested, until a line shows it.
     pub(crate) pending: Option<Change>,
     /// Whether an append was incomplete: the next line must report the failure.
     cut_short: bool,
+    /// Whether the log was truncated, and has not loaded its producers yet.
+    is_truncated: bool,
     is_closed: bool,
 }
 
@@ -33,10 +39,11 @@ pub(crate) enum Change {
 }
 
 /// The state of a replica when its node stops.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(crate) struct Disk {
     directory: DirectoryId,
     log: ReplicaLog,
+    batches: History,
     pending: Option<Change>,
     /// The epoch in which the replica is the leader, so that it may have appended more records.
     leads: Option<Epoch>,
@@ -46,7 +53,11 @@ pub(crate) struct Disk {
 
 impl Running {
     /// Starts a replica, with the state `left` of the previous run if there is one.
-    pub(crate) fn open(node: NodeId, opened: Opened, left: Option<&Disk>) -> Result<Self, String> {
+    pub(crate) fn open(
+        node: NodeId,
+        opened: Opened,
+        left: Option<&mut Disk>,
+    ) -> Result<Self, String> {
         let Opened { topic, partition, directory, high_watermark, log, .. } = opened;
         let log = log.map(|log| ReplicaLog::new(log, None)).transpose()?;
         let (start, end) = log.as_ref().map_or_else(Default::default, |log| (log.start, log.end));
@@ -55,6 +66,7 @@ impl Running {
                 "the high watermark is {high_watermark}, in a log from {start} to {end}"
             ));
         }
+        let mut batches = History::default();
         if let (Some(left), Some(log)) = (left.filter(|left| left.directory == directory), &log) {
             left.may_be(log)?;
             // A high watermark below the log start offset is raised to it.
@@ -64,21 +76,66 @@ impl Running {
                     left.high_watermark
                 ));
             }
+            if !matches!(left.pending, Some(Change::Restart(_))) {
+                batches = std::mem::take(&mut left.batches);
+                batches.unload();
+            }
+        }
+        if let Some(log) = &log {
+            batches.resize(log);
         }
         Ok(Self {
             name: format!("{topic}-{partition}"),
             directory,
             replica: Replica::new(node, high_watermark),
             log,
+            batches,
             last: None,
             pending: None,
             cut_short: false,
+            is_truncated: false,
             is_closed: false,
         })
     }
 
     pub(crate) fn epoch(&self) -> Epoch {
         self.replica.known().leader_epoch
+    }
+
+    /// Returns the name of the topic.
+    pub(crate) fn topic(&self) -> &str {
+        self.name.rsplit_once('-').map_or("", |(topic, _)| topic)
+    }
+
+    /// Returns the request of the core.
+    pub(crate) fn request(&self) -> Option<Request> {
+        requests(&self.replica, &View { log: self.log.as_ref(), epoch: self.epoch() })
+    }
+
+    /// Adds batches. The next line shows the new end of the log.
+    pub(super) fn append(&mut self, batches: &[StoredBatch]) -> Result<(), Deviation> {
+        let is_leader = self.replica.is_leader();
+        batches.iter().try_for_each(|batch| self.batches.append(batch, is_leader))
+    }
+
+    /// Checks the state that the log has restored after a start or a truncation.
+    pub(super) fn load(&mut self, loaded: &Loaded) -> Result<(), Deviation> {
+        let Some(log) = &self.log else { return Ok(()) };
+        // After a start, the last epoch may be one whose first batch was not written.
+        let is_truncated = std::mem::take(&mut self.is_truncated);
+        let is_beyond = |start: i64| start > log.end.0 || start == log.end.0 && is_truncated;
+        let beyond = log.epochs().last().filter(|(_, start)| is_beyond(*start));
+        if let Some((epoch, start)) = beyond.filter(|_| !loaded.has_failed) {
+            let why = format!("epoch {epoch} begins at {start}, and the log ends at {}", log.end);
+            return Err(Rule::EpochsEqualRebuild.broken(why));
+        }
+        self.batches.load(loaded, log)
+    }
+
+    pub(super) fn update_last_stable_offset(&mut self) {
+        if let Some(log) = self.log.as_ref().filter(|_| self.pending.is_none()) {
+            self.batches.update_last_stable_offset(log, self.replica.high_watermark());
+        }
     }
 
     /// Updates the log from a line.
@@ -90,6 +147,13 @@ impl Running {
             let leads = self.replica.is_leader().then(|| self.epoch());
             follows(before, now, pending, leads)?;
         }
+        self.is_truncated = matches!(pending, Some(Change::Truncate(_)));
+        if let Some(log) = &log {
+            self.batches.resize(log);
+            if matches!(pending, Some(Change::Restart(_))) {
+                self.batches.forget(log.end);
+            }
+        }
         self.last = self.log.take().filter(|_| log.is_none()).or(self.last.take());
         self.log = log;
         Ok(())
@@ -100,11 +164,11 @@ impl Running {
     pub(crate) fn check_ready(&self, event: &Event) -> Result<(), String> {
         match self.pending {
             _ if *event == Event::NotAppended => Ok(()),
-            Some(Change::Append(end)) => Err(format!("the log was to end at {end} before this")),
-            _ if self.cut_short => Err("the log ends before what was to be appended".to_owned()),
-            // An empty truncation leaves the log unchanged, and so does a restart at its current
-            // offset.
-            _ => Ok(()),
+            Some(Change::Append(end) | Change::Truncate(end) | Change::Restart(end)) => {
+                Err(format!("the log was to end at {end} before this"))
+            }
+            None if self.cut_short => Err("the log ends before what was to be appended".to_owned()),
+            None => Ok(()),
         }
     }
 
@@ -137,12 +201,14 @@ impl Running {
     }
 
     /// Returns the state if the node stops now, or `None` if the replica never had a log.
-    pub(crate) fn leaves(&self) -> Option<Disk> {
+    pub(crate) fn leaves(self) -> Option<Disk> {
+        let leads = self.replica.is_leader().then(|| self.epoch());
         Some(Disk {
             directory: self.directory,
-            log: self.log.clone().or_else(|| self.last.clone())?,
+            log: self.log.or(self.last)?,
+            batches: self.batches,
             pending: self.pending,
-            leads: self.replica.is_leader().then(|| self.epoch()),
+            leads,
             is_closed: self.is_closed,
             high_watermark: self.replica.high_watermark(),
         })

@@ -13,5 +13,6 @@ mod admin;
 mod known_bugs;
 mod nodes;
 mod producer;
+mod records;
 mod run;
 mod scenarios;

@@ -148,7 +148,8 @@ pub enum Request {
 pub struct IsrMember {
     /// The replica.
     pub id: NodeId,
-    /// The broker epoch of its process, or -1 if unknown. The caller sets that of the leader.
+    /// The broker epoch of its process, or -1 if unknown. That of the leader is known only to
+    /// [`Replica::isr_request`](super::Replica::isr_request).
     pub broker_epoch: i64,
 }
 

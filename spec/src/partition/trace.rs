@@ -11,7 +11,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::event::{Effect, Event};
-use crate::producer::Entry;
+use crate::producer::{AbortedTransaction, Entry, Producer};
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, TopicId};
 
 /// The format of these lines. That of the whole trace is [`crate::trace::FORMAT`].
@@ -52,6 +52,15 @@ pub enum TraceRecord {
         /// The batches, read back from the log.
         batches: Vec<StoredBatch>,
     },
+    /// The log of a replica was opened or truncated. The line follows the one that shows its end.
+    Loaded(Loaded),
+    /// A replica has removed the producers without a batch since a time.
+    ProducersExpired {
+        /// The replica.
+        replica: u64,
+        /// The time, in ms since 1970.
+        before: i64,
+    },
     /// A step of a replica.
     Step(Step),
     /// The log of a replica is flushed and closed.
@@ -64,6 +73,23 @@ pub enum TraceRecord {
         /// The replica.
         replica: u64,
     },
+}
+
+impl TraceRecord {
+    /// Returns the number of the replica that the line is about.
+    pub fn replica(&self) -> Option<u64> {
+        match self {
+            Self::Partitions { .. } | Self::Gap | Self::Start { .. } => None,
+            Self::Opened(Opened { replica, .. })
+            | Self::Log { replica, .. }
+            | Self::Appended { replica, .. }
+            | Self::Loaded(Loaded { replica, .. })
+            | Self::ProducersExpired { replica, .. }
+            | Self::Step(Step { replica, .. })
+            | Self::Closed { replica }
+            | Self::Deleted { replica } => Some(*replica),
+        }
+    }
 }
 
 /// The state of a replica when it is opened.
@@ -84,6 +110,23 @@ pub struct Opened {
     pub high_watermark: Offset,
     /// The log, if it exists.
     pub log: Option<LogSummary>,
+}
+
+/// What a log has restored about its producers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Loaded {
+    /// The replica.
+    pub replica: u64,
+    /// The producers with their ids.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub producers: Vec<(i64, Producer)>,
+    /// The aborted transactions, in the order of their markers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aborted: Vec<AbortedTransaction>,
+    /// Whether a disk error has ended the truncation, so that these may not match the log.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed: bool,
 }
 
 /// An event and its effects.
@@ -136,6 +179,8 @@ pub struct StoredBatch {
     pub crc: u32,
     /// The largest timestamp, in ms.
     pub timestamp: i64,
+    /// On the leader, a hash of the keys and values. It is 0 if they are very large.
+    pub records: u32,
     /// The producer with its sequence number, or the marker.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entry: Option<Entry>,

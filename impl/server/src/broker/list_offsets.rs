@@ -10,13 +10,7 @@ use kraftig_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
 
-use crate::storage::{Isolation, Reader, ReplicaManager, TopicRef, Wanted};
-
-/// The replica id of a consumer.
-const CONSUMER: i32 = -1;
-
-/// The replica id of a debugging tool, which can also read from a follower.
-const DEBUGGER: i32 = -2;
+use crate::storage::{Reader, ReplicaManager, TopicRef, Wanted};
 
 /// The first version whose clients know `OFFSET_NOT_AVAILABLE`.
 const NOT_AVAILABLE_VERSION: i16 = 5;
@@ -41,11 +35,7 @@ pub fn handle(
     version: i16,
     request: ListOffsetsRequest,
 ) -> ListOffsetsResponse {
-    let isolation = match request.replica_id {
-        CONSUMER => Isolation::of_consumer(request.isolation_level),
-        _ => Isolation::None,
-    };
-    let reader = Reader { isolation, may_follow: request.replica_id == DEBUGGER };
+    let reader = Reader::of_list_offsets(request.replica_id, request.isolation_level);
     let topics = request.topics.into_iter().map(|topic| {
         let ListOffsetsTopic { name, partitions } = topic;
         // The number of requests per partition, or 0 after the response has an entry for it.

@@ -21,6 +21,7 @@ pub mod leaders;
 pub mod list_config_resources;
 pub mod list_offsets;
 pub mod metadata;
+pub(crate) mod observed;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 pub mod sasl;

@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use kraftig_mutable::mutable;
 use kraftig_spec::producer::Guard;
 use kraftig_wire::batch::BatchHeader;
 use kraftig_wire::messages::produce_request::{
@@ -366,6 +367,7 @@ async fn append(
 }
 
 /// Waits until all in-sync replicas have the records of a request with `acks=all`.
+#[mutable]
 async fn wait_for_replication(commit: Commit, deadline: Instant) -> Result<(), ErrorCode> {
     match timeout_at(deadline, commit).await {
         Ok(Ok(result)) => result,
@@ -374,6 +376,7 @@ async fn wait_for_replication(commit: Commit, deadline: Instant) -> Result<(), E
     }
 }
 
+#[mutable]
 fn accepted(index: i32, appended: &Appended) -> PartitionProduceResponse {
     PartitionProduceResponse {
         index,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use kraftig_mutable::mutable;
 use kraftig_spec::controller::GROUPS_TOPIC;
 use kraftig_spec::producer::Marker;
 use kraftig_wire::batch::{BatchHeader, TimestampType, marker_batch, set_max_timestamp};
@@ -17,6 +18,7 @@ use kraftig_wire::{ErrorCode, Str};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::{Instant, timeout_at};
 
+use super::observed;
 use super::transactions::Transactions;
 use crate::storage::{
     Commit, Partition, Prepared, ReplicaManager, Source, TopicRef, flush, now_ms,
@@ -43,6 +45,24 @@ struct Appended {
 /// Appends the markers to their partitions. Returns when all in-sync replicas have them, or after
 /// `patience`. The coordinator on this node calls this function directly.
 pub async fn handle(
+    replicas: &ReplicaManager,
+    transactions: &Transactions,
+    patience: Duration,
+    request: WriteTxnMarkersRequest,
+) -> WriteTxnMarkersResponse {
+    let trace = replicas.trace_of_markers();
+    if let Some((trace, number)) = trace {
+        trace.write_client(|| observed::markers_request(number, &request));
+    }
+    let response = write_markers(replicas, transactions, patience, request).await;
+    if let Some((trace, number)) = trace {
+        trace.write_client(|| observed::markers_response(number, &response));
+    }
+    response
+}
+
+#[mutable]
+async fn write_markers(
     replicas: &ReplicaManager,
     transactions: &Transactions,
     patience: Duration,
@@ -120,6 +140,7 @@ pub async fn handle(
     WriteTxnMarkersResponse { markers: markers.collect() }
 }
 
+#[mutable]
 fn append(
     partition: &Arc<Partition>,
     marker: Marker,

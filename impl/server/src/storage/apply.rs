@@ -131,6 +131,7 @@ impl ReplicaManager {
         for (here, partition) in to_update {
             here.update_metadata(partition::known(partition, here.config().min_insync_replicas));
         }
+        self.trace_metadata(old, new);
         self.cluster.notify_leaderships();
         roles.log();
     }

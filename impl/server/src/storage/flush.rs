@@ -15,6 +15,10 @@ pub(crate) async fn flush(partition: Arc<Partition>, end: i64) -> Result<(), Err
     if directory.access(async { partition.is_flushed(end) }).await {
         return Ok(());
     }
-    let flushed = tokio::task::spawn_blocking(move || partition.flush(now_ms())).await;
-    flushed.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
+    let flush = move || {
+        partition.flush(now_ms())?;
+        // A log that is being closed or deleted was not flushed here.
+        partition.offsets().map(drop).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)
+    };
+    tokio::task::spawn_blocking(flush).await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
 }

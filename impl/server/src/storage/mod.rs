@@ -52,15 +52,16 @@ use topic_config::TopicConfig;
 
 pub(crate) use cluster::Key;
 pub(crate) use flush::flush;
+pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 #[cfg(test)]
 pub(crate) use partition::Taken;
 pub(crate) use partition::{
-    Appended, Commit, FetchPosition, Isolation, IsrRequest, Next, Partition, Readable, Reader,
-    ReplicaFetch, Source, Wanted,
+    Appended, Commit, FetchPosition, Next, Partition, Readable, ReplicaFetch, Source, Wanted,
 };
 pub use recovery::OpenError;
 pub(crate) use shutdown_files::trace_shutdown_files;
 use tracer::Tracer;
+pub(crate) use tracer::describe_batches;
 pub(crate) use traffic::{COUNTS, Count, Extent, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
 
@@ -254,6 +255,17 @@ impl ReplicaManager {
     /// Returns the trace of this broker.
     pub(crate) fn trace(&self) -> BrokerTrace {
         self.cluster.tracer.get().map(|tracer| tracer.trace.clone()).unwrap_or_default()
+    }
+
+    /// Returns the trace and a new number for a `WriteTxnMarkers` request, if there is a trace.
+    pub(crate) fn trace_of_markers(&self) -> Option<(&BrokerTrace, u64)> {
+        let tracer = self.cluster.tracer.get()?;
+        Some((&tracer.trace, tracer.marker_requests.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// Returns the time of a monotonic clock in milliseconds.
+    pub(crate) fn clock(&self) -> i64 {
+        self.cluster.clock()
     }
 
     /// Returns a partition, or the error if this node does not serve it.

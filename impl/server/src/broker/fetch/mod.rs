@@ -89,6 +89,7 @@ pub async fn handle(
     }
     let mut waiter: Option<Waiter> = None;
     let mut is_woken = false;
+    let mut skipped = Vec::new();
     // Created once for the whole fetch: a notification may arrive together with another change that
     // is handled first.
     let mut leads_more = pin!(replicas.leads_more());
@@ -97,7 +98,7 @@ pub async fn handle(
         // Created before the check, so that no change is missed.
         let offline = replicas.directory_offline();
         let began = Instant::now();
-        let mut read = fetch.read(waiter.is_none());
+        let mut read = fetch.read(waiter.is_none(), &mut skipped);
         let changed = waiter.as_ref().is_some_and(|waiter| !waiter.waits_for(&read.partitions));
         if read.enough || changed || Instant::now() >= deadline {
             return fetch.response(read.found);

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kraftig_log::ReadSlice;
+use kraftig_mutable::mutable;
 use kraftig_spec::types::{NodeId, Uuid};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest};
 
 use super::Fetch;
 use crate::broker::fetch_sessions::{CachedPartition, Offsets, Session, Topic};
-use crate::storage::{Isolation, Partition, Readable, Reader, ReplicaFetch, TopicRef};
+use crate::storage::{Partition, Readable, Reader, ReplicaFetch, TopicRef};
 
 /// The first version with the rack of the consumer, which can then read from any replica (KIP-392).
 const RACK_VERSION: i16 = 11;
@@ -29,6 +30,7 @@ pub(super) struct Replica<'a> {
     changed: HashMap<(Uuid, &'a str, i32), &'a FetchPartition>,
 }
 
+#[mutable]
 impl<'a> Replica<'a> {
     pub(super) fn of(version: i16, request: &'a FetchRequest) -> Option<Self> {
         let (id, epoch) = if version >= REPLICA_STATE_VERSION {
@@ -123,6 +125,7 @@ struct Budget {
     withheld: Option<Duration>,
 }
 
+#[mutable]
 impl Fetch<'_> {
     fn limit(&self) -> usize {
         let max_bytes = usize::try_from(self.request.max_bytes).unwrap_or_default();
@@ -145,20 +148,25 @@ impl Fetch<'_> {
         budget.failed || budget.continues || budget.counted >= min_bytes.min(self.limit())
     }
 
-    /// Finds the partitions and their available records, without reading them yet. Only the first
-    /// check processes the positions of a follower.
-    pub(super) fn read(&self, is_first: bool) -> Read {
+    /// Finds the partitions and their available records, without reading them yet.
+    ///
+    /// A follower receives no records before its position was compared with the log. That happens
+    /// in the first check, or else in the first one that can access the partition. `skipped` has
+    /// the places of the partitions for which it is still to be done, ascending.
+    pub(super) fn read(&self, is_first: bool, skipped: &mut Vec<u32>) -> Read {
+        let skipped_before = std::mem::take(skipped);
         let session = self.context.lock();
         let mut budget = self.budget();
         let mut found = Vec::new();
         let mut partitions = Vec::new();
         let mut has_news = false;
         for (place, (topic, cached)) in (0..).zip(session.partitions()) {
+            let is_due = is_first || skipped_before.binary_search(&place).is_ok();
+            let replica = self.replica.as_ref().filter(|_| is_due);
             let one = match self.find(&session, topic, cached.partition) {
                 Ok(partition) => {
-                    let replica_fetch = self.replica.as_ref().filter(|_| is_first);
                     let replica_fetch =
-                        replica_fetch.map(|one| one.fetch(session.topic_ref(topic), cached));
+                        replica.map(|one| one.fetch(session.topic_ref(topic), cached));
                     let read =
                         || self.read_partition(&partition, cached, replica_fetch, &mut budget);
                     let outcome = partition.directory.try_access(read).unwrap_or_else(|error| {
@@ -180,6 +188,9 @@ impl Fetch<'_> {
                     PartitionRead { place, partition: None, outcome: Err(error) }
                 }
             };
+            if replica.is_some() && one.outcome.is_err() {
+                skipped.push(place);
+            }
             let must_respond = one.outcome.as_ref().map_or(true, |readable| {
                 let high_watermark = readable.high_watermark;
                 let log_start = readable.log_start;
@@ -234,13 +245,8 @@ impl Fetch<'_> {
     ) -> Result<Readable, ErrorCode> {
         let partition_max = usize::try_from(cached.max_bytes).unwrap_or_default();
         let max = partition_max.min(budget.left);
-        let reader = match self.replica {
-            Some(_) => Reader { isolation: Isolation::None, may_follow: false },
-            None => Reader {
-                isolation: Isolation::of_consumer(self.request.isolation_level),
-                may_follow: self.version >= RACK_VERSION,
-            },
-        };
+        let (is_follower, has_rack) = (self.replica.is_some(), self.version >= RACK_VERSION);
+        let reader = Reader::of_fetch(is_follower, self.request.isolation_level, has_rack);
         if reader.may_follow
             && let nearer @ Some(_) = partition.nearer(cached.offset, &self.request.rack_id)
         {

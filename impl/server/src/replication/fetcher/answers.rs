@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use kraftig_log::{before_later_epochs, end_of_batches};
+use kraftig_mutable::mutable;
+use kraftig_spec::partition::client_trace::Line;
 use kraftig_spec::partition::{EpochEnd, FetchAnswer, Fetched};
 use kraftig_spec::types::{Epoch, Offset, TopicId};
 use kraftig_wire::messages::fetch_response::{FetchResponse, PartitionData};
@@ -14,12 +16,14 @@ use tokio::time::{Instant, sleep};
 
 use super::super::starts::Start;
 use super::{FIRST_BACKOFF, Fetcher, Followed};
+use crate::broker::observed;
 use crate::storage::{FetchPosition, Key, Next, Partition, flush};
 
 /// The timestamps in `ListOffsets` that mean the log end offset and the log start offset.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 
+#[mutable]
 impl Fetcher {
     pub(super) async fn take(&mut self, response: FetchResponse) {
         let error = ErrorCode(response.error_code);
@@ -165,6 +169,10 @@ impl Fetcher {
         let version = version.map_err(|_| ErrorCode::UNSUPPORTED_VERSION)?;
         let answer = self.send_request(version, &request).await;
         let answer = answer.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?;
+        self.broker.trace.write_client(|| Line::OffsetsReceived {
+            leader: self.leader,
+            offsets: observed::listed_offsets(&request, &answer),
+        });
         let found = answer.topics.first().and_then(|topic| topic.partitions.first());
         let found = found.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
         match ErrorCode(found.error_code) {

@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use kraftig_mutable::mutable;
+use kraftig_spec::partition::client_trace::Line;
 use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::fetch_request::{
     FetchPartition, FetchRequest, FetchTopic, ForgottenTopic, ReplicaState,
@@ -18,7 +20,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::session::Session;
 use super::starts::Starts;
-use crate::broker::{Broker, endpoint};
+use crate::broker::{Broker, endpoint, observed};
 use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::storage::{FetchPosition, Key, Next, Partition, flush};
 
@@ -100,6 +102,7 @@ enum FetchFailure {
     Replaced,
 }
 
+#[mutable]
 impl Fetcher {
     pub(super) fn new(broker: Arc<Broker>, leader: NodeId, inbox: Arc<Inbox>) -> Self {
         let backoff = broker.config.replication.fetch_backoff;
@@ -268,7 +271,17 @@ impl Fetcher {
         let version = self.connect().await?.version::<FetchRequest>()?;
         let request = self.request(version);
         self.connect().await?;
-        self.send_request(version, &request).await
+        let (leader, trace) = (self.leader, &self.broker.trace);
+        trace.write_client(|| Line::FetchSent {
+            leader,
+            request: observed::fetch_request(version, &request),
+        });
+        let response = self.send_request(version, &request).await?;
+        trace.write_client(|| Line::FetchReceived {
+            leader,
+            response: observed::fetch_response(&response),
+        });
+        Ok(response)
     }
 
     /// Sends a request and waits for the response while the metadata has this leader process. A

@@ -1,18 +1,17 @@
 //! Appends to the log of a leader.
 
 use kraftig_log::{LogError, produced};
-use kraftig_spec::partition::Event;
+use kraftig_mutable::mutable;
+use kraftig_spec::partition::{Acks, Event, NotWritable};
 use kraftig_spec::producer::{self, Guard, Marker, Origin, Turn};
+use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::ErrorCode;
-use kraftig_wire::batch::set_base_offset_and_epoch;
+use kraftig_wire::batch::{BatchHeader, set_base_offset_and_epoch};
 
 use super::delayed_produce::Commit;
 use super::{Partition, State};
 use crate::storage::now_ms;
 use crate::storage::validate::{Prepared, Refusal};
-
-/// The value of `acks=all`.
-const ALL: i16 = -1;
 
 /// The result of an append.
 #[derive(Debug)]
@@ -45,8 +44,38 @@ pub(crate) enum Source {
     TransactionMarker(Marker, i8),
 }
 
+#[mutable]
+impl Source {
+    /// Returns the leader epoch in which a coordinator was elected.
+    fn elected_in(self) -> Option<Epoch> {
+        match self {
+            Self::Owner(epoch, _) => Some(Epoch(epoch)),
+            Self::Writer(_) | Self::TransactionMarker(..) => None,
+        }
+    }
+
+    /// Checks a batch from this source against the state of its producer.
+    fn check(
+        self,
+        producers: &mut producer::State,
+        header: &BatchHeader,
+    ) -> Result<Turn, producer::Refusal> {
+        match self {
+            _ if header.producer_id < 0 => Ok(Turn::Next),
+            Self::Writer(guard) => producers.check(&produced(header), Origin::Producer, guard),
+            Self::Owner(_, guard) => {
+                producers.check(&produced(header), Origin::GroupCoordinator, guard)
+            }
+            Self::TransactionMarker(marker, version) => {
+                producers.take_marker(&marker, version).map(|()| Turn::Next)
+            }
+        }
+    }
+}
+
+#[mutable]
 impl Partition {
-    /// Appends a batch as the leader. Notifies waiting fetches, unless a flush has to come first.
+    /// Appends a batch as the leader, unless it is a duplicate, and notifies waiting fetches.
     pub(crate) fn append_from(
         &self,
         source: Source,
@@ -54,81 +83,54 @@ impl Partition {
         acks: i16,
         now: i64,
     ) -> Result<Appended, Refusal> {
+        let acks = Acks::of(acks);
         let mut guard = self.lock();
         let state = &mut *guard;
-        let epoch = state.epoch();
-        let lacks_in_sync_replicas = state.replica.writable(acks == ALL).is_err();
-        let last_write_failed = state.last_write_failed;
-        let log = self.leader_log(state)?;
-        if matches!(source, Source::Owner(known, _) if known != epoch) {
-            return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER.into());
-        }
-        if lacks_in_sync_replicas {
-            return Err(ErrorCode::NOT_ENOUGH_REPLICAS.into());
-        }
-        let with_start = |refusal| match refusal {
-            // The previous batch failed for lack of disk space and will be retried, so this one has
-            // to be retried too. After an out-of-order error the client would start a new epoch,
-            // and might duplicate records that are in the log.
-            producer::Refusal::OutOfOrder if last_write_failed => {
-                ErrorCode::KAFKA_STORAGE_ERROR.into()
-            }
-            refusal => Refusal { with_start: true, ..Refusal::from(code(refusal)) },
-        };
+        let log = self.log(&mut state.log)?;
+        state.replica.admit(acks, source.elected_in()).map_err(not_writable)?;
         let log_start = log.start_offset();
-        let producers = log.producer_state();
-        let turn = match source {
-            _ if batch.header.producer_id < 0 => Ok(Turn::Next),
-            Source::Writer(guard) => {
-                producers.check(&produced(&batch.header), Origin::Producer, guard)
+        let turn = source.check(log.producer_state(), &batch.header);
+        let turn = turn.map_err(|refusal| refused(refusal, state.last_write_failed))?;
+        let (base_offset, end_offset, log_append_time, rolled) = match turn {
+            Turn::Duplicate(first) => {
+                (first.first_offset(), first.last_offset + 1, first.timestamp, false)
             }
-            Source::Owner(_, guard) => {
-                producers.check(&produced(&batch.header), Origin::GroupCoordinator, guard)
-            }
-            Source::TransactionMarker(marker, version) => {
-                producers.take_marker(&marker, version).map(|()| Turn::Next)
+            Turn::Next => {
+                let new = self.append_next(state, batch, now)?;
+                (new.first_offset, new.end_offset, batch.log_append_time, new.rolled)
             }
         };
-        if let Turn::Duplicate(first) = turn.map_err(with_start)? {
-            // A duplicate is acknowledged under the same conditions as the original.
-            let (base_offset, log_append_time) = (first.first_offset(), first.timestamp);
-            let end_offset = first.last_offset + 1;
-            let unflushed = log.end_offset() - log.flushed_offset();
-            let must_flush =
-                log.flushed_offset() < end_offset && unflushed >= log.config().flush_messages;
-            return Ok(Appended {
-                base_offset,
-                end_offset,
-                log_append_time,
-                log_start,
-                must_flush: must_flush && state.high_watermark() < end_offset,
-                commit: state.wait_for_commit(end_offset, acks),
-                rolled: false,
-            });
-        }
-        let base_offset = log.end_offset();
+        let delay = state.replica.delay(acks, Offset(end_offset), &state.view());
+        Ok(Appended {
+            base_offset,
+            end_offset,
+            log_append_time,
+            log_start,
+            must_flush: delay.flush,
+            commit: delay.commit.then(|| state.delayed.watch(Offset(end_offset))),
+            rolled,
+        })
+    }
+
+    /// Appends a batch that has passed all checks.
+    fn append_next(
+        &self,
+        state: &mut State,
+        batch: &mut Prepared,
+        now: i64,
+    ) -> Result<kraftig_log::Appended, ErrorCode> {
+        let epoch = state.epoch();
+        let log = self.log(&mut state.log)?;
         batch.set_log_append_time(now_ms()).map_err(|_| ErrorCode::CORRUPT_MESSAGE)?;
-        set_base_offset_and_epoch(&mut batch.bytes, base_offset, epoch)
+        set_base_offset_and_epoch(&mut batch.bytes, log.end_offset(), epoch)
             .map_err(|_| ErrorCode::CORRUPT_MESSAGE)?;
         let appended = log.append(&batch.bytes, now);
         state.last_write_failed = matches!(appended, Err(LogError::Disk(_)));
         let appended = appended.map_err(|e| self.failed(e))?;
-        let log = self.leader_log(state)?;
-        self.traffic.wrote(appended.end_offset - base_offset, batch.bytes.len());
-        let must_flush = log.end_offset() - log.flushed_offset() >= log.config().flush_messages;
-        if !must_flush {
-            state.take(&self.cluster, Event::Grown);
-        }
+        self.traffic.wrote(appended.end_offset - appended.first_offset, batch.bytes.len());
+        state.take(&self.cluster, Event::Grown);
         state.waiters.notify(true);
-        Ok(Appended {
-            base_offset,
-            end_offset: appended.end_offset,
-            log_append_time: batch.log_append_time,
-            log_start,
-            must_flush,
-            commit: state.wait_for_commit(appended.end_offset, acks),
-            rolled: appended.rolled,
-        })
+        Ok(appended)
     }
 
     /// Starts to verify a transaction before its first batch is appended; see
@@ -150,16 +152,26 @@ impl Partition {
     /// already are.
     pub(crate) fn commit_of_all(&self) -> Result<Option<Commit>, ErrorCode> {
         let mut state = self.lock();
-        let end = self.leader_log(&mut state)?.end_offset();
-        Ok(state.wait_for_commit(end, ALL))
+        let end = Offset(self.leader_log(&mut state)?.end_offset());
+        let delay = state.replica.delay(Acks::All, end, &state.view());
+        Ok(delay.commit.then(|| state.delayed.watch(end)))
     }
 }
 
-impl State {
-    /// Returns a receiver that completes when the records below `end` are committed, if `acks`
-    /// requires that.
-    fn wait_for_commit(&mut self, end: i64, acks: i16) -> Option<Commit> {
-        (acks == ALL && self.high_watermark() < end).then(|| self.delayed.watch(end))
+fn not_writable(reason: NotWritable) -> ErrorCode {
+    match reason {
+        NotWritable::NotLeader => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+        NotWritable::NotEnoughReplicas { .. } => ErrorCode::NOT_ENOUGH_REPLICAS,
+    }
+}
+
+fn refused(refusal: producer::Refusal, last_write_failed: bool) -> Refusal {
+    match refusal {
+        // The previous batch failed for lack of disk space and will be retried, so this one has to
+        // be retried too. After an out-of-order error the client would start a new epoch, and might
+        // duplicate records that are in the log.
+        producer::Refusal::OutOfOrder if last_write_failed => ErrorCode::KAFKA_STORAGE_ERROR.into(),
+        refusal => Refusal { with_start: true, ..Refusal::from(code(refusal)) },
     }
 }
 

@@ -1,19 +1,21 @@
-//! Callers that wait until records are committed: producers with `acks=all`, and group
-//! coordinators.
+//! Callers that wait until records are committed: producers with `acks=all`, transaction markers,
+//! and coordinators.
 
-use std::collections::VecDeque;
-
+use kraftig_mutable::mutable;
+use kraftig_spec::partition::{Effect, PendingWrites, Replica, WriteFailure};
+use kraftig_spec::types::Offset;
 use kraftig_wire::ErrorCode;
 use tokio::sync::oneshot;
 
 /// Completes when the records are committed, or with an error when they may never be.
 pub(crate) type Commit = oneshot::Receiver<Result<(), ErrorCode>>;
+type Caller = oneshot::Sender<Result<(), ErrorCode>>;
 
-/// Pending callers, by the high watermark that they wait for.
+/// The pending writes of a partition, and their callers.
 #[derive(Debug, Default)]
 pub(super) struct DelayedProduces {
-    waiting: VecDeque<(i64, oneshot::Sender<Result<(), ErrorCode>>)>,
-    /// Size of `waiting` at which closed callers are removed.
+    pending: PendingWrites<Caller>,
+    /// The number of writes at which those of closed callers are removed.
     prune_at: usize,
 }
 
@@ -21,63 +23,71 @@ pub(super) struct DelayedProduces {
 const MIN_PRUNE_AT: usize = 64;
 
 impl DelayedProduces {
-    pub(super) fn watch(&mut self, end: i64) -> Commit {
-        let (sender, commit) = oneshot::channel();
-        // Most callers wait for the newest record.
-        let behind = self.waiting.iter().rev().take_while(|(other, _)| *other > end).count();
-        self.waiting.insert(self.waiting.len() - behind, (end, sender));
-        if self.waiting.len() > self.prune_at {
-            self.waiting.retain(|(_, sender)| !sender.is_closed());
-            self.prune_at = (2 * self.waiting.len()).max(MIN_PRUNE_AT);
+    /// Adds a write that ends at `end`.
+    pub(super) fn watch(&mut self, end: Offset) -> Commit {
+        let (caller, commit) = oneshot::channel();
+        self.pending.add(end, caller);
+        if self.pending.iter().len() > self.prune_at {
+            self.pending.retain(|caller| !caller.is_closed());
+            self.prune_at = (2 * self.pending.iter().len()).max(MIN_PRUNE_AT);
         }
         commit
     }
 
-    /// Completes callers up to the high watermark. `has_min_isr`: the ISR has at least
-    /// `min.insync.replicas` members.
-    pub(super) fn complete_up_to(&mut self, high_watermark: i64, has_min_isr: bool) {
-        let outcome =
-            if has_min_isr { Ok(()) } else { Err(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND) };
-        while let Some((_, sender)) = self.waiting.pop_front_if(|(end, _)| *end <= high_watermark) {
-            // The caller may have disconnected, here and below.
-            let _ = sender.send(outcome);
-        }
+    /// Responds to the callers whose writes an effect of `replica` completes.
+    pub(super) fn complete(&mut self, replica: &Replica, effect: Effect) {
+        self.pending.apply(replica, effect, respond);
     }
 
-    pub(super) fn fail(&mut self, error: ErrorCode) {
-        for (_, sender) in self.waiting.drain(..) {
-            let _ = sender.send(Err(error));
-        }
+    /// Fails all writes, because the log is closed.
+    pub(super) fn fail(&mut self) {
+        self.pending.fail(respond);
+    }
+}
+
+#[mutable]
+fn respond(caller: Caller, result: Result<(), WriteFailure>) {
+    // The caller may have disconnected.
+    let _ = caller.send(result.map_err(code));
+}
+
+fn code(failure: WriteFailure) -> ErrorCode {
+    match failure {
+        WriteFailure::NotLeader => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+        WriteFailure::NotEnoughReplicasAfterAppend => ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use kraftig_spec::types::NodeId;
+
     use super::*;
 
+    fn complete(delayed: &mut DelayedProduces, effect: Effect) {
+        delayed.complete(&Replica::new(NodeId(1), Offset::ZERO), effect);
+    }
+
     #[test]
-    fn callers_are_completed_by_offset() {
+    fn callers_receive_the_results_of_their_writes() {
         let mut delayed = DelayedProduces::default();
-        let mut waiting = [5, 3, 7].map(|end| delayed.watch(end));
-        delayed.complete_up_to(4, true);
+        let mut waiting = [5, 3].map(|end| delayed.watch(Offset(end)));
+        complete(&mut delayed, Effect::HighWatermark(Offset(4)));
         assert_eq!(waiting[1].try_recv(), Ok(Ok(())));
         assert!(waiting[0].try_recv().is_err());
-        delayed.complete_up_to(5, false);
-        let error = ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND;
-        assert_eq!(waiting[0].try_recv(), Ok(Err(error)));
-        delayed.fail(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-        assert_eq!(waiting[2].try_recv(), Ok(Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)));
+        delayed.fail();
+        assert_eq!(waiting[0].try_recv(), Ok(Err(ErrorCode::NOT_LEADER_OR_FOLLOWER)));
     }
 
     #[test]
     fn closed_callers_are_removed() {
         let mut delayed = DelayedProduces::default();
-        let kept = delayed.watch(0);
+        let kept = delayed.watch(Offset::ZERO);
         for end in 1..1000 {
-            drop(delayed.watch(end));
+            drop(delayed.watch(Offset(end)));
         }
-        assert!(delayed.waiting.len() <= MIN_PRUNE_AT + 1);
-        delayed.complete_up_to(0, true);
+        assert!(delayed.pending.iter().len() <= MIN_PRUNE_AT + 1);
+        complete(&mut delayed, Effect::HighWatermark(Offset::ZERO));
         assert_eq!(kept.blocking_recv(), Ok(Ok(())));
     }
 }

@@ -1,12 +1,13 @@
 //! The follower's part of replication: its fetches, and how it applies the responses.
 
+use kraftig_mutable::mutable;
 use kraftig_spec::partition::{
     Effect, Event, FetchAnswer, Fetched, Log as _, Request, Role, requests, step,
 };
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
 
-use super::{Partition, View};
+use super::Partition;
 use crate::storage::now_ms;
 use crate::threads::without_blocking_others;
 
@@ -33,6 +34,7 @@ pub(crate) enum Next {
     Nothing,
 }
 
+#[mutable]
 impl Partition {
     /// Returns the leader that this replica follows.
     pub(crate) fn follows(&self) -> Option<NodeId> {
@@ -43,15 +45,15 @@ impl Partition {
 
     /// Returns the next action for a follower of `leader`.
     pub(crate) fn next_fetch(&self, leader: NodeId) -> Next {
-        let state = self.lock();
+        let mut state = self.lock();
+        state.trace_log();
         let known = state.replica.known();
         let is_follower = *state.replica.role() == Role::Follower && known.leader == Some(leader);
         let Some(log) = state.log.as_ref().filter(|_| is_follower && !self.directory.is_offline())
         else {
             return Next::Nothing;
         };
-        let view = View { log: Some(log), epoch: known.leader_epoch };
-        match requests(&state.replica, &view) {
+        match requests(&state.replica, &state.view()) {
             Some(Request::Fetch { leader_epoch, offset, last_epoch, .. }) => {
                 Next::Fetch(FetchPosition {
                     leader_epoch: leader_epoch.0,
@@ -67,8 +69,8 @@ impl Partition {
     /// Returns the log end offset after the truncation that `answer` requires, if any.
     fn end_after(&self, answer: FetchAnswer) -> Option<i64> {
         let state = self.lock();
-        let view = View { log: state.log.as_ref(), epoch: state.replica.known().leader_epoch };
-        let effects = step(&mut state.replica.clone(), &view, &|_| false, Event::Fetched(answer));
+        let event = Event::Fetched(answer);
+        let effects = step(&mut state.replica.clone(), &state.view(), &|_| false, event);
         effects.iter().find_map(|effect| match effect {
             Effect::Truncate(end) | Effect::Restart(end) => Some(end.0),
             _ => None,
@@ -114,7 +116,7 @@ impl Partition {
         let effects = state.step(&self.cluster, Event::Fetched(answer));
         let mut taken = Taken::default();
         for effect in &effects {
-            let log = self.log(&mut state.log)?;
+            let Some(log) = &mut state.log else { break };
             let done = match effect {
                 Effect::Append => log.append_as_follower(records, now).map(|appended| {
                     taken.rolled = appended.rolled;
@@ -134,12 +136,11 @@ impl Partition {
                 return Err(self.failed(error));
             }
         }
-        let view = View { log: state.log.as_ref(), epoch: state.replica.known().leader_epoch };
-        if view.end() < state.replica.high_watermark() {
+        state.trace_log();
+        if state.view().end() < state.replica.high_watermark() {
             // Truncation removes whole batches, so the log may be shorter than requested.
             state.step(&self.cluster, Event::NotAppended);
         }
-        state.trace_log();
         state.apply_effects(&self.cluster, &effects);
         Ok(taken)
     }

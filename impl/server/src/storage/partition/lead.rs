@@ -1,15 +1,15 @@
 //! The leader's part of replication: it serves the fetches of followers and requests changes of the
 //! ISR.
 
+use kraftig_mutable::mutable;
 use kraftig_spec::partition::lag::Seen;
 use kraftig_spec::partition::{
-    AlterFailure, Altered, Answer, Effect, EpochEnd, Event, Fetch, FetchError, IsrMember, Replica,
-    Request, requests,
+    AlterFailure, Altered, Answer, Effect, EpochEnd, Event, Fetch, FetchError, IsrRequest, Replica,
 };
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
-use super::{Partition, State, View};
+use super::{Partition, State};
 use crate::storage::cluster::Cluster;
 
 /// Stands for an unknown broker epoch or log start offset.
@@ -66,14 +66,7 @@ pub(crate) struct ReplicaFetch {
     pub(crate) log_start: Option<i64>,
 }
 
-/// An ISR for `AlterPartition`.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct IsrRequest {
-    pub(crate) leader_epoch: i32,
-    pub(crate) partition_epoch: i32,
-    pub(crate) isr: Vec<IsrMember>,
-}
-
+#[mutable]
 impl Partition {
     /// Records the state of a follower before its fetch is [served](Self::read). Returns the offset
     /// to which the follower has to truncate its log, if any.
@@ -148,7 +141,7 @@ impl Partition {
 
     /// Schedules a request to the controller if there is a change to request.
     fn request_isr_change(&self, state: &State) {
-        if state.isr_request().is_some() {
+        if state.has_isr_request() {
             self.cluster.to_alter.add(self.key());
         }
     }
@@ -158,9 +151,9 @@ impl Partition {
         self.lock().replica.known().isr.clone()
     }
 
-    /// Returns the ISR to request from the controller now.
-    pub(crate) fn isr_request(&self) -> Option<IsrRequest> {
-        self.lock().isr_request()
+    /// Returns the ISR to request from the controller now, for a process with this broker epoch.
+    pub(crate) fn isr_request(&self, broker_epoch: i64) -> Option<IsrRequest> {
+        self.lock().replica.isr_request(broker_epoch)
     }
 
     /// Handles the controller's response. Returns whether the ISR has changed, and whether there is
@@ -182,7 +175,7 @@ impl Partition {
                 self.index
             );
         }
-        (has_changed, state.isr_request().is_some())
+        (has_changed, state.has_isr_request())
     }
 
     /// Returns an in-sync replica in this rack that has the record at `offset`, if a consumer there
@@ -222,18 +215,12 @@ impl State {
         &mut self.followers[index]
     }
 
-    fn isr_request(&self) -> Option<IsrRequest> {
-        let view = View { log: self.log.as_ref(), epoch: self.replica.known().leader_epoch };
-        match requests(&self.replica, &view) {
-            Some(Request::AlterPartition { leader_epoch, partition_epoch, isr }) => {
-                Some(IsrRequest { leader_epoch: leader_epoch.0, partition_epoch, isr })
-            }
-            Some(Request::Fetch { .. }) | None => None,
-        }
+    fn has_isr_request(&self) -> bool {
+        self.replica.isr_request(UNKNOWN).is_some()
     }
 }
 
-fn code(error: FetchError) -> ErrorCode {
+pub(super) fn code(error: FetchError) -> ErrorCode {
     match error {
         FetchError::NotLeaderOrFollower => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         FetchError::FencedLeaderEpoch => ErrorCode::FENCED_LEADER_EPOCH,

@@ -8,14 +8,16 @@ mod lead;
 mod read;
 mod start;
 mod throttled;
+mod view;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 use kraftig_log::disk::DiskError;
 use kraftig_log::{FlushHandle, Log, LogError, Producer};
+use kraftig_mutable::mutable;
 use kraftig_spec::controller::{self, Topic};
 use kraftig_spec::partition::trace::Opened;
-use kraftig_spec::partition::{self, Effect, EpochEnd, Event, Known, NotWritable, Replica, Role};
+use kraftig_spec::partition::{self, Effect, Event, Known, NotWritable, Replica, Role};
 use kraftig_spec::types::{Epoch, NodeId, Offset, TopicId};
 use kraftig_wire::ErrorCode;
 use tokio::sync::Notify;
@@ -34,8 +36,9 @@ use delayed_produce::DelayedProduces;
 pub(crate) use follow::Taken;
 pub(crate) use follow::{FetchPosition, Next};
 use lead::Follower;
-pub(crate) use lead::{IsrRequest, ReplicaFetch};
-pub(crate) use read::{Isolation, Readable, Reader, Wanted};
+pub(crate) use lead::ReplicaFetch;
+pub(crate) use read::{Readable, Wanted};
+pub(super) use view::View;
 
 /// Number of attempts to acquire a lock before the thread blocks. An append that does not wait for
 /// the disk finishes in this time.
@@ -103,42 +106,8 @@ pub(crate) struct Offsets {
     pub(crate) flushed: i64,
 }
 
-/// The view of the log for a step of the replica.
-pub(super) struct View<'a> {
-    pub(super) log: Option<&'a Log>,
-    /// The leader epoch of the replica.
-    epoch: Epoch,
-}
-
-impl partition::Log for View<'_> {
-    fn start(&self) -> Offset {
-        Offset(self.log.map_or(0, Log::start_offset))
-    }
-
-    fn end(&self) -> Offset {
-        Offset(self.log.map_or(0, Log::end_offset))
-    }
-
-    fn safe_end(&self) -> Offset {
-        Offset(self.log.map_or(0, |log| {
-            let (end, flushed) = (log.end_offset(), log.flushed_offset());
-            if end - flushed >= log.config().flush_messages { flushed } else { end }
-        }))
-    }
-
-    fn last_epoch(&self) -> Option<Epoch> {
-        // Not the latest known epoch, which may have no record.
-        let log = self.log.filter(|log| log.end_offset() > log.start_offset())?;
-        log.epoch_at(log.end_offset() - 1).map(Epoch)
-    }
-
-    fn end_of_epoch(&self, epoch: Epoch) -> Option<EpochEnd> {
-        let (epoch, end) = self.log?.end_of_epoch(epoch.0, self.epoch.0)?;
-        Some(EpochEnd { epoch: Epoch(epoch), end: Offset(end) })
-    }
-}
-
 /// Converts the metadata of a partition for its replicas.
+#[mutable]
 pub(super) fn known(partition: &controller::Partition, min_isr: usize) -> Known {
     Known {
         leader: partition.leader,
@@ -156,7 +125,7 @@ impl Partition {
         topic: &Topic,
         index: i32,
         directory: Arc<LogDirectory>,
-        log: Option<Log>,
+        mut log: Option<Log>,
         config: Arc<TopicConfig>,
         high_watermark: i64,
         cluster: Arc<Cluster>,
@@ -175,8 +144,7 @@ impl Partition {
                 high_watermark: replica.high_watermark(),
                 log: None,
             };
-            let view = View { log: log.as_ref(), epoch: replica.known().leader_epoch };
-            Box::new(tracer.replica(opened, &view, config.compacted))
+            Box::new(tracer.replica(opened, log.as_mut(), &replica, config.compacted))
         });
         let waiters = Arc::<Waiters>::default();
         let state = State {
@@ -264,35 +232,6 @@ impl Partition {
             .and_then(|log| if leads { Ok(log) } else { Err(ErrorCode::NOT_LEADER_OR_FOLLOWER) })
     }
 
-    /// Returns the log if this node is the leader or, with `may_follow`, a follower.
-    fn log_to_read<'a>(
-        &self,
-        state: &'a mut State,
-        epoch: Option<i32>,
-        may_follow: bool,
-    ) -> Result<&'a mut Log, ErrorCode> {
-        if !may_follow || *state.replica.role() != Role::Follower {
-            return self.leader_log_at(state, epoch);
-        }
-        if let Some(epoch) = epoch.filter(|_| !self.directory.is_offline()) {
-            check_epoch(epoch, state.epoch())?;
-        }
-        self.log(&mut state.log)
-    }
-
-    /// Returns the log for a client that may send a leader epoch. The epoch is checked first: a
-    /// client with a newer epoch than this node has to retry here, not look for another leader.
-    fn leader_log_at<'a>(
-        &self,
-        state: &'a mut State,
-        epoch: Option<i32>,
-    ) -> Result<&'a mut Log, ErrorCode> {
-        if let Some(epoch) = epoch.filter(|_| !self.directory.is_offline()) {
-            check_epoch(epoch, state.epoch())?;
-        }
-        self.leader_log(state)
-    }
-
     pub(crate) fn config(&self) -> Arc<TopicConfig> {
         self.lock().config.clone()
     }
@@ -308,6 +247,7 @@ impl Partition {
             state.take(&self.cluster, Event::Known(known));
         }
         state.config = config;
+        state.trace_log();
     }
 
     pub(crate) fn leadership(&self) -> Leadership {
@@ -483,7 +423,7 @@ impl Partition {
     fn remove_log(&self, trace: impl FnOnce(&mut State)) -> Option<Log> {
         let mut state = self.lock();
         trace(&mut state);
-        state.delayed.fail(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        state.delayed.fail();
         state.wake();
         state.log.take()
     }
@@ -494,6 +434,7 @@ impl Partition {
     }
 }
 
+#[mutable]
 impl State {
     fn high_watermark(&self) -> i64 {
         self.replica.high_watermark().0
@@ -502,6 +443,10 @@ impl State {
     /// The leader epoch.
     fn epoch(&self) -> i32 {
         self.replica.known().leader_epoch.0
+    }
+
+    fn view(&self) -> View<'_> {
+        View::new(self.log.as_ref(), &self.replica)
     }
 
     /// Applies an event to the replica and notifies waiting requests of the result. Returns the
@@ -514,13 +459,15 @@ impl State {
 
     fn step(&mut self, cluster: &Cluster, event: Event) -> Vec<Effect> {
         let Self { log, config, replica, followers, traced, .. } = self;
-        let view = View { log: log.as_ref(), epoch: replica.known().leader_epoch };
+        if let Some(traced) = traced {
+            traced.look_at(log.as_mut(), replica, config.compacted, event == Event::NotAppended);
+        }
+        let view = View::new(log.as_ref(), replica);
         let end = partition::Log::end(&view);
         let joins = |id: NodeId| joins(followers, id, end.0, cluster);
         let Some(traced) = traced else {
             return partition::step(replica, &view, &joins, event);
         };
-        traced.look_at(&view, config.compacted);
         traced.step(&joins, event, |joins, event| partition::step(replica, &view, joins, event))
     }
 
@@ -534,30 +481,23 @@ impl State {
     /// Traces a change of the log without a step, before it becomes visible to others.
     fn trace_log(&mut self) {
         if let Some(traced) = &mut self.traced {
-            let view = View { log: self.log.as_ref(), epoch: self.replica.known().leader_epoch };
-            traced.look_at(&view, self.config.compacted);
+            traced.look_at(self.log.as_mut(), &self.replica, self.config.compacted, false);
             traced.write();
         }
     }
 
     fn apply_effects(&mut self, cluster: &Cluster, effects: &[Effect]) {
         for effect in effects {
+            self.delayed.complete(&self.replica, *effect);
             match effect {
-                Effect::HighWatermark(to) => {
-                    let has_min_isr = !self.replica.known().is_under_min_isr();
-                    self.delayed.complete_up_to(to.0, has_min_isr);
-                    self.wake();
-                }
+                Effect::HighWatermark(_) => self.wake(),
                 Effect::Leads => {
                     self.followers = Follower::in_sync(&self.replica, cluster);
                     if self.replica.known().replicas.len() > 1 {
                         cluster.add_leadership();
                     }
                 }
-                Effect::LeadsNoMore => {
-                    self.followers = Vec::new();
-                    self.delayed.fail(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-                }
+                Effect::LeadsNoMore => self.followers = Vec::new(),
                 Effect::Append
                 | Effect::Truncate(_)
                 | Effect::Restart(_)
@@ -588,12 +528,4 @@ impl Waiters {
 fn joins(followers: &[Follower], id: NodeId, end: i64, cluster: &Cluster) -> bool {
     let follower = followers.iter().find(|one| one.id == id);
     follower.is_some_and(|one| one.keeps_up(Offset(end), cluster) && one.may_join(cluster))
-}
-
-fn check_epoch(epoch: i32, current: i32) -> Result<(), ErrorCode> {
-    match epoch.cmp(&current) {
-        std::cmp::Ordering::Less => Err(ErrorCode::FENCED_LEADER_EPOCH),
-        std::cmp::Ordering::Equal => Ok(()),
-        std::cmp::Ordering::Greater => Err(ErrorCode::UNKNOWN_LEADER_EPOCH),
-    }
 }

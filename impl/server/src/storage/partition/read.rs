@@ -3,40 +3,13 @@
 use kraftig_log::{
     AbortedTransaction, FetchSearch, Log, LogError, ReadSlice, TimeSearch, TimestampedOffset,
 };
-use kraftig_spec::partition::{EpochEnd, Unreadable};
-use kraftig_spec::types::{NodeId, Offset};
+use kraftig_mutable::mutable;
+use kraftig_spec::partition::{Ends, EpochEnd, Isolation, Reader, Unreadable};
+use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
-use super::{Partition, State, View};
-
-/// The isolation level of a reader (KIP-98).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Isolation {
-    /// `read_committed`: up to the last stable offset, with a list of aborted transactions.
-    Committed,
-    /// `read_uncommitted`: up to the high watermark.
-    Uncommitted,
-    /// Up to the log end offset, for replicas and debugging tools.
-    None,
-}
-
-impl Isolation {
-    const READ_COMMITTED: i8 = 1;
-
-    /// Returns the isolation of a consumer.
-    pub(crate) fn of_consumer(isolation_level: i8) -> Self {
-        if isolation_level == Self::READ_COMMITTED { Self::Committed } else { Self::Uncommitted }
-    }
-
-    /// Returns the offset at which the visible records end.
-    fn end(self, log: &mut Log, high_watermark: i64) -> i64 {
-        match self {
-            Self::Committed => log.last_stable_offset(high_watermark),
-            Self::Uncommitted => high_watermark,
-            Self::None => log.end_offset(),
-        }
-    }
-}
+use super::lead::code;
+use super::{Partition, State};
 
 /// The result of a read.
 #[derive(Debug)]
@@ -58,14 +31,6 @@ pub(crate) struct Readable {
     pub(crate) nearer: Option<NodeId>,
 }
 
-/// The reader and its isolation.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Reader {
-    pub(crate) isolation: Isolation,
-    /// Whether it may read from followers.
-    pub(crate) may_follow: bool,
-}
-
 /// The offset that `ListOffsets` requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Wanted {
@@ -81,6 +46,7 @@ pub(crate) enum Wanted {
     Tiered,
 }
 
+#[mutable]
 impl Partition {
     /// Reads from `offset`. `epoch` is the leader epoch of the reader, or -1.
     pub(crate) fn read(
@@ -113,15 +79,10 @@ impl Partition {
         min_one_batch: bool,
         reader: Reader,
     ) -> Result<Option<Readable>, ErrorCode> {
-        let Reader { isolation, may_follow } = reader;
         let mut guard = self.lock();
         let state = &mut *guard;
-        if isolation == Isolation::None {
-            state.trace_log();
-        }
-        let high_watermark = state.high_watermark();
-        let log = self.log_to_read(state, (epoch >= 0).then_some(epoch), may_follow)?;
-        let end = isolation.end(log, high_watermark);
+        let (log, ends) = self.log_to_read(state, reader, (epoch >= 0).then_some(epoch))?;
+        let end = reader.isolation.visible_end(ends).0;
         let fetched = match log.fetch_with(search, offset, max_bytes, min_one_batch, end) {
             Err(LogError::OutOfRange { .. }) => return Err(state.refusal(offset)),
             fetched => fetched.map_err(|e| self.failed(e))?,
@@ -129,23 +90,37 @@ impl Partition {
         let Some(fetched) = fetched else {
             return Ok(None);
         };
-        let aborted = match isolation {
-            Isolation::Committed => {
-                Some(log.aborted_transactions(offset, &fetched).map_err(|e| self.failed(e))?)
-            }
-            Isolation::Uncommitted | Isolation::None => None,
-        };
+        let aborted = || log.aborted_transactions(offset, &fetched).map_err(|e| self.failed(e));
+        let aborted = reader.isolation.lists_aborted().then(aborted).transpose()?;
         Ok(Some(Readable {
             available: fetched.available,
             continues: fetched.continues,
             slice: fetched.slice,
-            high_watermark,
-            last_stable_offset: log.last_stable_offset(high_watermark),
+            high_watermark: ends.high_watermark.0,
+            last_stable_offset: ends.last_stable_offset.0,
             log_start: log.start_offset(),
             aborted,
             diverging: None,
             nearer: None,
         }))
+    }
+
+    /// Returns the log and its ends if the replica serves a reader with this leader epoch.
+    fn log_to_read<'a>(
+        &self,
+        state: &'a mut State,
+        reader: Reader,
+        epoch: Option<i32>,
+    ) -> Result<(&'a mut Log, Ends), ErrorCode> {
+        state.trace_log();
+        if !self.directory.is_offline() {
+            state.replica.serves(reader, epoch.map(Epoch)).map_err(code)?;
+        }
+        let high_watermark = state.replica.high_watermark();
+        let log = self.log(&mut state.log)?;
+        let last_stable_offset = Offset(log.last_stable_offset(high_watermark.0));
+        let ends = Ends { last_stable_offset, high_watermark, log_end: Offset(log.end_offset()) };
+        Ok((log, ends))
     }
 
     /// Returns the offsets of the partition without records.
@@ -171,17 +146,16 @@ impl Partition {
         &self,
         wanted: Wanted,
         epoch: i32,
-        Reader { isolation, may_follow }: Reader,
+        reader: Reader,
     ) -> Result<Option<TimestampedOffset>, ErrorCode> {
         let mut searched: Option<(TimeSearch, Result<Option<TimestampedOffset>, LogError>)> = None;
         loop {
             let mut guard = self.lock();
             let state = &mut *guard;
-            let high_watermark = state.high_watermark();
             let current = state.epoch();
-            let is_known = isolation == Isolation::None || state.replica.latest().is_some();
-            let log = self.log_to_read(state, (epoch != -1).then_some(epoch), may_follow)?;
-            let end = isolation.end(log, high_watermark);
+            let is_known = state.replica.knows_end(reader.isolation);
+            let (log, ends) = self.log_to_read(state, reader, (epoch != -1).then_some(epoch))?;
+            let end = reader.isolation.visible_end(ends).0;
             let at = |offset, leader_epoch| {
                 Some(TimestampedOffset { offset, timestamp: -1, leader_epoch })
             };
@@ -223,7 +197,8 @@ impl Partition {
     ) -> Result<Option<(i32, i64)>, ErrorCode> {
         let mut state = self.lock();
         let current = state.epoch();
-        let log = self.leader_log_at(&mut state, (epoch != -1).then_some(epoch))?;
+        let reader = Reader { isolation: Isolation::None, may_follow: false };
+        let (log, _) = self.log_to_read(&mut state, reader, (epoch != -1).then_some(epoch))?;
         Ok(log.end_of_epoch(wanted, current))
     }
 }
@@ -231,8 +206,7 @@ impl Partition {
 impl State {
     /// Returns the error for an offset that the log does not have.
     fn refusal(&self, offset: i64) -> ErrorCode {
-        let view = View { log: self.log.as_ref(), epoch: self.replica.known().leader_epoch };
-        match self.replica.refuses(Offset(offset), &view) {
+        match self.replica.refuses(Offset(offset), &self.view()) {
             Some(Unreadable::NotAvailable) => ErrorCode::OFFSET_NOT_AVAILABLE,
             Some(Unreadable::OutOfRange) | None => ErrorCode::OFFSET_OUT_OF_RANGE,
         }

@@ -33,7 +33,11 @@ impl Partition {
         let Some(log) = state.log.as_mut().filter(|_| !self.directory.is_offline()) else {
             return;
         };
+        let producers = log.producers().len();
         log.expire_producers(forget_producers_before);
+        if let Some(traced) = state.traced.as_ref().filter(|_| log.producers().len() < producers) {
+            traced.producers_expired(forget_producers_before);
+        }
         // Ended transactions are otherwise removed only by reads, which a follower may not have.
         log.last_stable_offset(high_watermark);
         match log.delete_expired(high_watermark, now) {

@@ -1,50 +1,63 @@
 //! Writes traces of the steps and requests of replicas (see [`kraftig_spec::partition::trace`]).
 
+mod batches;
+mod metadata;
+
 use std::cell::RefCell;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use kraftig_log::Log;
-use kraftig_spec::partition::trace::{LogSummary, Opened, Step, TraceRecord};
-use kraftig_spec::partition::{Effect, Event, Log as _};
+use kraftig_spec::partition::trace::{Loaded, LogSummary, Opened, Step, TraceRecord};
+use kraftig_spec::partition::{Effect, Event, Log as _, Replica};
 use kraftig_spec::trace::Line;
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 
 use super::partition::View;
 use crate::trace::BrokerTrace;
+pub(crate) use batches::describe_batches;
 
 /// The trace of a node's partitions.
 #[derive(Debug)]
 pub(super) struct Tracer {
     pub(super) trace: BrokerTrace,
     replicas: AtomicU64,
+    pub(super) marker_requests: AtomicU64,
 }
 
 impl Tracer {
     pub(super) fn new(trace: BrokerTrace) -> Self {
-        Self { trace, replicas: AtomicU64::new(0) }
+        Self { trace, replicas: AtomicU64::new(0), marker_requests: AtomicU64::new(0) }
     }
 
     fn write(&self, records: impl IntoIterator<Item = TraceRecord>) {
         self.trace.write_all(|| records.into_iter().map(Line::Partition));
     }
 
-    /// Starts the trace of a replica whose log is in the state `view`, and assigns its number.
+    /// Starts the trace of a replica, and assigns its number.
     pub(super) fn replica(
         self: &Arc<Self>,
         opened: Opened,
-        view: &View<'_>,
+        log: Option<&mut Log>,
+        replica: &Replica,
         compacted: bool,
     ) -> Traced {
-        let replica = self.replicas.fetch_add(1, Ordering::Relaxed);
-        let mut traced =
-            Traced { tracer: self.clone(), replica, log: None, epochs: Vec::new(), change: None };
-        traced.look_at(view, compacted);
-        let log = match traced.change.take() {
+        let number = self.replicas.fetch_add(1, Ordering::Relaxed);
+        let mut traced = Traced {
+            tracer: self.clone(),
+            replica: number,
+            log: None,
+            epochs: Vec::new(),
+            change: None,
+            batches: None,
+        };
+        traced.compare(&View::new(log.as_deref(), replica), compacted);
+        let summary = match traced.change.take() {
             Some(TraceRecord::Log { log, .. }) => log,
             _ => None,
         };
-        self.write([TraceRecord::Opened(Opened { replica, log, ..opened })]);
+        self.write([TraceRecord::Opened(Opened { replica: number, log: summary, ..opened })]);
+        traced.look_at(log, replica, compacted, false);
         traced
     }
 }
@@ -54,16 +67,58 @@ impl Tracer {
 pub(super) struct Traced {
     tracer: Arc<Tracer>,
     replica: u64,
-    /// The state of the log at the last call of `look_at`, with its epochs.
+    /// The state of the log at the last call of `compare`, with its epochs.
     log: Option<LogSummary>,
     epochs: Vec<(i32, i64)>,
     /// The change of the log that is not written yet.
     change: Option<TraceRecord>,
+    /// The number of truncations of the log and its end, as far as its batches are traced.
+    batches: Option<(u64, i64)>,
 }
 
 impl Traced {
-    /// Compares the log with its last state, and stores the change for the next `write`.
-    pub(super) fn look_at(&mut self, view: &View<'_>, compacted: bool) {
+    /// Traces how the log has changed since the last call. The last line may be stored for the next
+    /// `write` or `step`. `has_failed` says that the change was ended by a disk error.
+    pub(super) fn look_at(
+        &mut self,
+        mut log: Option<&mut Log>,
+        replica: &Replica,
+        compacted: bool,
+        has_failed: bool,
+    ) {
+        let has_grown = log.as_deref_mut().is_some_and(|log| self.trace_batches(log, replica));
+        self.compare(&View::new(log.as_deref(), replica), compacted);
+        if let Some(log) = log.filter(|_| !has_grown) {
+            self.write();
+            self.trace_producers(log, has_failed);
+        }
+    }
+
+    /// Traces the new batches. Returns `false` if the log is new or was truncated, or if they
+    /// cannot be read.
+    fn trace_batches(&mut self, log: &mut Log, replica: &Replica) -> bool {
+        let truncations = log.truncations();
+        let traced = self.batches.take().filter(|(before, _)| *before == truncations);
+        let read = traced.and_then(|(_, end)| batches::read_back(log, end, replica.is_leader()));
+        let Some(batches) = read else { return false };
+        if !batches.is_empty() {
+            self.tracer.write([TraceRecord::Appended { replica: self.replica, batches }]);
+        }
+        self.batches = Some((truncations, log.end_offset()));
+        true
+    }
+
+    /// Traces the state of the producers, on which the following batches build.
+    fn trace_producers(&mut self, log: &Log, has_failed: bool) {
+        let Ok(aborted) = log.all_aborted_transactions() else { return };
+        let producers = log.producers().clone().into_iter().collect();
+        let loaded = Loaded { replica: self.replica, producers, aborted, has_failed };
+        self.tracer.write([TraceRecord::Loaded(loaded)]);
+        self.batches = Some((log.truncations(), log.end_offset()));
+    }
+
+    /// Compares the offsets and epochs of the log with their last state, and stores the change.
+    fn compare(&mut self, view: &View<'_>, compacted: bool) {
         let boundaries = view.log.map_or(&[][..], Log::epoch_boundaries);
         let log = view.log.map(|log| LogSummary {
             start: view.start(),
@@ -116,6 +171,11 @@ impl Traced {
             self.tracer.write(change.into_iter().chain([TraceRecord::Step(step)]));
         }
         effects
+    }
+
+    /// Traces that producers without a batch since `before` were removed.
+    pub(super) fn producers_expired(&self, before: i64) {
+        self.tracer.write([TraceRecord::ProducersExpired { replica: self.replica, before }]);
     }
 
     /// Traces that the log was flushed and closed.

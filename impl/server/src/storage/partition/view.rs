@@ -1,0 +1,46 @@
+//! What the core sees of a log: its offsets and leader epochs.
+
+use kraftig_log::Log;
+use kraftig_spec::partition::{self, EpochEnd, Replica};
+use kraftig_spec::types::{Epoch, Offset};
+
+/// The view of the log for a step of the replica.
+pub(in crate::storage) struct View<'a> {
+    pub(in crate::storage) log: Option<&'a Log>,
+    /// The leader epoch of the replica.
+    epoch: Epoch,
+}
+
+impl<'a> View<'a> {
+    pub(in crate::storage) fn new(log: Option<&'a Log>, replica: &Replica) -> Self {
+        Self { log, epoch: replica.known().leader_epoch }
+    }
+}
+
+impl partition::Log for View<'_> {
+    fn start(&self) -> Offset {
+        Offset(self.log.map_or(0, Log::start_offset))
+    }
+
+    fn end(&self) -> Offset {
+        Offset(self.log.map_or(0, Log::end_offset))
+    }
+
+    fn safe_end(&self) -> Offset {
+        Offset(self.log.map_or(0, |log| {
+            let (end, flushed) = (log.end_offset(), log.flushed_offset());
+            if end - flushed >= log.config().flush_messages { flushed } else { end }
+        }))
+    }
+
+    fn last_epoch(&self) -> Option<Epoch> {
+        // Not the latest known epoch, which may have no record.
+        let log = self.log.filter(|log| log.end_offset() > log.start_offset())?;
+        log.epoch_at(log.end_offset() - 1).map(Epoch)
+    }
+
+    fn end_of_epoch(&self, epoch: Epoch) -> Option<EpochEnd> {
+        let (epoch, end) = self.log?.end_of_epoch(epoch.0, self.epoch.0)?;
+        Some(EpochEnd { epoch: Epoch(epoch), end: Offset(end) })
+    }
+}

@@ -1,0 +1,64 @@
+//! Traces the metadata that the replicas must have after an image was applied.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use imbl::ordmap::DiffItem;
+use kraftig_spec::controller::Image;
+use kraftig_spec::controller::record::{BROKER_RESOURCE, TOPIC_RESOURCE};
+use kraftig_spec::partition::Known;
+use kraftig_spec::partition::client_trace::{Line, Partition, Topic};
+use kraftig_spec::types::Epoch;
+
+use crate::storage::ReplicaManager;
+use crate::storage::topic_config::TopicConfig;
+
+impl ReplicaManager {
+    /// Traces the partitions in use whose metadata or configuration differs between the images.
+    pub(in crate::storage) fn trace_metadata(&self, old: &Image, new: &Image) {
+        let Some(tracer) = self.cluster.tracer.get() else { return };
+        let changed = self.changed_partitions(old, new);
+        if !changed.is_empty() {
+            tracer.trace.write_client(|| Line::MetadataApplied(changed));
+        }
+    }
+
+    fn changed_partitions(&self, old: &Image, new: &Image) -> Vec<(Partition, Known)> {
+        let (mut configured, mut are_all_configured) = (BTreeSet::new(), false);
+        for change in old.configs.diff(&new.configs) {
+            let (DiffItem::Add(resource, _)
+            | DiffItem::Remove(resource, _)
+            | DiffItem::Update { new: (resource, _), .. }) = change;
+            are_all_configured |= resource.resource_type == BROKER_RESOURCE;
+            if resource.resource_type == TOPIC_RESOURCE {
+                configured.insert(&*resource.name);
+            }
+        }
+        let mut changed = Vec::new();
+        for topic in new.topics.values() {
+            let is_configured = are_all_configured || configured.contains(&*topic.name);
+            let before = old.topics.get(&topic.id).filter(|_| !is_configured);
+            if before.is_some_and(|before| Arc::ptr_eq(before, topic)) {
+                continue;
+            }
+            let config = TopicConfig::of(new, &self.settings, self.node_id, &topic.name);
+            for (index, partition) in &topic.partitions {
+                let is_same = before.and_then(|it| it.partitions.get(index)) == Some(partition);
+                if is_same || self.hosted(topic.id, *index).is_none() {
+                    continue;
+                }
+                // Not the conversion of the driver, whose result this is compared with.
+                let known = Known {
+                    leader: partition.leader,
+                    leader_epoch: Epoch(partition.leader_epoch),
+                    partition_epoch: partition.partition_epoch,
+                    replicas: partition.replicas.clone(),
+                    isr: partition.isr.clone(),
+                    min_isr: config.min_insync_replicas,
+                };
+                changed.push(((Topic::Id(topic.id), *index), known));
+            }
+        }
+        changed
+    }
+}

@@ -1,0 +1,186 @@
+//! The batches in a replica's log according to a trace, and the producer state that follows from
+//! them.
+
+use kraftig_spec::partition::trace::{Loaded, StoredBatch};
+use kraftig_spec::producer::{
+    AbortedTransaction, EPOCH_PER_TRANSACTION, Entry, Guard, Origin, Producers, State, Turn,
+};
+use kraftig_spec::types::Offset;
+
+use super::Rule;
+use super::log::ReplicaLog;
+use super::rebuild::Rebuilt;
+use crate::Deviation;
+
+/// The known batches of a log. Those from before the trace are unknown, and so are those that a
+/// crash has kept out of it.
+#[derive(Debug, Default)]
+pub(crate) struct History {
+    /// All batches from `from` to `end`, including those that retention or compaction has removed.
+    batches: Vec<StoredBatch>,
+    from: Offset,
+    end: Offset,
+    /// The producers before `from`.
+    base: Option<Producers>,
+    /// The producers at `end`. `None` until the replica has loaded them.
+    state: Option<State>,
+    aborted: Vec<AbortedTransaction>,
+    /// The end of the log when the producers were loaded.
+    loaded_at: Offset,
+    stable: Option<StableOffset>,
+    /// Increases whenever batches are removed from the end, or become unknown.
+    generation: u64,
+    /// Whether the log may differ from `batches`, because of compaction or old message formats.
+    is_rewritten: bool,
+    /// Producers without a batch since this time may have expired.
+    expired_before: Option<i64>,
+    /// Whether the last marker is valid only if transactions share their epoch.
+    needs_shared_epochs: bool,
+}
+
+/// The last stable offset of a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StableOffset {
+    pub(crate) at_most: Offset,
+    /// Whether it cannot be lower. A trace does not show which transactions with an uncommitted
+    /// marker a replica has found when it loaded its producers.
+    pub(crate) is_exact: bool,
+}
+
+impl History {
+    /// Returns the offset from which on all batches are known.
+    pub(crate) fn is_known_from(&self) -> Offset {
+        self.from
+    }
+
+    /// Returns the known batches with offsets from `from` to `to`.
+    pub(crate) fn between(&self, from: Offset, to: Offset) -> &[StoredBatch] {
+        let later = &self.batches[self.batches.partition_point(|batch| batch.end <= from)..];
+        &later[..later.partition_point(|batch| batch.offset < to)]
+    }
+
+    /// Returns the state of the producers at the end of the log.
+    pub(crate) fn producers(&self) -> Option<&State> {
+        self.state.as_ref()
+    }
+
+    /// Returns the aborted transactions in the order of their markers.
+    pub(crate) fn aborted(&self) -> &[AbortedTransaction] {
+        &self.aborted
+    }
+
+    pub(crate) fn last_stable_offset(&self) -> Option<StableOffset> {
+        self.stable
+    }
+
+    pub(crate) fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    pub(crate) fn is_rewritten(&self) -> bool {
+        self.is_rewritten
+    }
+
+    pub(crate) fn needs_shared_epochs(&self) -> bool {
+        self.needs_shared_epochs
+    }
+
+    /// Forgets all batches of a log that ends at `end`.
+    pub(super) fn forget(&mut self, end: Offset) {
+        self.batches.clear();
+        (self.from, self.end, self.base) = (end, end, None);
+        self.unload();
+    }
+
+    /// Forgets the state of the producers until the replica loads it.
+    pub(super) fn unload(&mut self) {
+        self.state = None;
+        self.generation += 1;
+    }
+
+    /// Adopts the end of the log.
+    pub(super) fn resize(&mut self, log: &ReplicaLog) {
+        self.is_rewritten |= log.compacted;
+        if !(self.from..=self.end).contains(&log.end) {
+            self.forget(log.end);
+        } else if log.end < self.end {
+            self.batches.truncate(self.batches.partition_point(|batch| batch.end <= log.end));
+            self.end = log.end;
+            self.unload();
+        }
+    }
+
+    /// Adds a batch. That of a leader must be the next one of its producer.
+    pub(super) fn append(&mut self, batch: &StoredBatch, is_leader: bool) -> Result<(), Deviation> {
+        let StoredBatch { offset, end, entry, .. } = *batch;
+        // Compaction leaves gaps in what a follower receives.
+        let is_next = self.end == offset || self.end < offset && !is_leader;
+        let has_length = |delta| i64::from(delta) == end.0 - offset.0 - 1;
+        let is_valid = is_next
+            && offset < end
+            && !matches!(entry, Some(Entry::Batch(it)) if !has_length(it.offset_delta));
+        Rule::LogFollowsSteps.require(is_valid, || {
+            format!("a batch from {offset} to {end} follows one that ends at {}", self.end)
+        })?;
+        self.batches.push(*batch);
+        self.end = end;
+        self.is_rewritten |= batch.leader_epoch.0 < 0;
+        self.needs_shared_epochs = false;
+        let (Some(state), Some(entry)) = (&mut self.state, entry) else { return Ok(()) };
+        // The verification of transactions is replayed with their coordinators.
+        let turn = match &entry {
+            Entry::Batch(batch) => {
+                let has_sequence = batch.first_sequence >= 0;
+                let origin = if has_sequence { Origin::Producer } else { Origin::GroupCoordinator };
+                state.check(batch, origin, Some(Guard::UNVERIFIED))
+            }
+            Entry::Marker(marker) => {
+                self.needs_shared_epochs =
+                    state.take_marker(marker, EPOCH_PER_TRANSACTION).is_err();
+                state.take_marker(marker, 0).map(|()| Turn::Next)
+            }
+        };
+        Rule::BatchIsInTurn.require(!is_leader || turn == Ok(Turn::Next), || {
+            format!("{entry:?} is appended at {offset}, and the core returns {turn:?}")
+        })?;
+        self.aborted.extend(state.apply(&entry, offset.0));
+        Ok(())
+    }
+
+    /// Compares what a replica has loaded with a rebuild from the batches, and continues with it.
+    pub(super) fn load(&mut self, loaded: &Loaded, log: &ReplicaLog) -> Result<(), Deviation> {
+        if loaded.has_failed || self.base.is_none() {
+            self.forget(log.end);
+        }
+        let producers: Producers = loaded.producers.iter().cloned().collect();
+        let is_valid = producers.values().flat_map(|it| &it.batches).all(|it| it.last_offset >= 0);
+        Rule::ProducersEqualRebuild.require(is_valid, || "a batch has no offset".to_owned())?;
+        let base = self.base.get_or_insert_with(|| producers.clone()).clone();
+        if !loaded.has_failed {
+            let rebuilt = Rebuilt::new(self, base, self.expired_before, log);
+            rebuilt.check_producers(&producers)?;
+            rebuilt.check_aborted(&loaded.aborted)?;
+            rebuilt.check_epochs()?;
+        }
+        self.state.get_or_insert_default().restart(producers);
+        self.aborted.clone_from(&loaded.aborted);
+        self.loaded_at = log.end;
+        Ok(())
+    }
+
+    /// Removes the producers without a batch since `before`.
+    pub(super) fn expire(&mut self, before: i64) {
+        self.expired_before = self.expired_before.max(Some(before));
+        if let Some(state) = &mut self.state {
+            state.expire(before);
+        }
+    }
+
+    pub(super) fn update_last_stable_offset(&mut self, log: &ReplicaLog, high_watermark: Offset) {
+        let high_watermark = high_watermark.min(log.end);
+        self.stable = self.state.as_mut().map(|state| StableOffset {
+            at_most: Offset(state.last_stable_offset(log.start.0, high_watermark.0)),
+            is_exact: high_watermark >= self.loaded_at,
+        });
+    }
+}
