@@ -151,6 +151,7 @@ impl Timelines {
                 // The next line has the offsets.
                 return Some(found);
             }
+            TraceRecord::FlushMessages { .. } => return Some(found),
             TraceRecord::Step(step) => timeline.add_step(time, step),
             TraceRecord::Closed { .. } | TraceRecord::Deleted { .. } => {
                 timeline.ended.get_or_insert(time);

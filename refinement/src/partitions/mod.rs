@@ -153,6 +153,10 @@ impl Replicas {
                 running.load(loaded).map_err(|it| it.of(&running.name))?;
                 (loaded.replica, None)
             }
+            TraceRecord::FlushMessages { replica, messages } => {
+                self.running(replica)?.flush_messages = messages;
+                return Ok(());
+            }
             TraceRecord::ProducersExpired { replica, before } => {
                 self.running(replica)?.batches.expire(before);
                 return Ok(());

@@ -1,7 +1,9 @@
 //! A replica: compares its trace with the model, and tracks the expected state of its log.
 
 use kraftig_spec::partition::trace::{Loaded, LogSummary, Opened, Step, StoredBatch};
-use kraftig_spec::partition::{Effect, Event, Fetched, Replica, Request, Role, requests, step};
+use kraftig_spec::partition::{
+    Effect, Event, Fetched, Replica, Request, Role, requests, safe_end, step,
+};
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset};
 
 use super::Rule;
@@ -16,6 +18,8 @@ pub(crate) struct Running {
     pub(crate) replica: Replica,
     pub(crate) log: Option<ReplicaLog>,
     pub(crate) batches: History,
+    /// `flush.messages`.
+    pub(super) flush_messages: i64,
     /// The last log, if the replica has none now.
     last: Option<ReplicaLog>,
     /// The change of the log that the last step requested, until a line shows it.
@@ -90,6 +94,7 @@ impl Running {
             replica: Replica::new(node, high_watermark),
             log,
             batches,
+            flush_messages: i64::MAX,
             last: None,
             pending: None,
             cut_short: false,
@@ -146,6 +151,7 @@ impl Running {
             self.cut_short = matches!(pending, Some(Change::Append(end)) if now.end < end);
             let leads = self.replica.is_leader().then(|| self.epoch());
             follows(before, now, pending, leads)?;
+            self.check_offsets(before, now)?;
         }
         self.is_truncated = matches!(pending, Some(Change::Truncate(_)));
         if let Some(log) = &log {
@@ -156,6 +162,24 @@ impl Running {
         }
         self.last = self.log.take().filter(|_| log.is_none()).or(self.last.take());
         self.log = log;
+        Ok(())
+    }
+
+    /// Checks the offsets that no step requests: the safe end, and the start of a leader's log.
+    fn check_offsets(&self, before: &ReplicaLog, now: &ReplicaLog) -> Result<(), String> {
+        let high_watermark = self.replica.high_watermark();
+        if now.safe_end > safe_end(now.end, now.flushed, self.flush_messages) {
+            return Err(format!(
+                "the records up to {} count, those up to {} are flushed, and flush.messages is {}",
+                now.safe_end, now.flushed, self.flush_messages
+            ));
+        }
+        if self.replica.is_leader() && now.start > before.start.max(high_watermark) {
+            return Err(format!(
+                "the records up to {} are deleted, and those up to {high_watermark} are committed",
+                now.start
+            ));
+        }
         Ok(())
     }
 

@@ -39,7 +39,7 @@ pub use event::{
 };
 pub use read::{Ends, Isolation, Reader};
 pub use state::{Asked, Known, Leader, Log, NotWritable, Peer, Replica, Role, Unreadable};
-pub use write::{Acks, Delay, PendingWrites, WriteFailure};
+pub use write::{Acks, Delay, PendingWrites, WriteFailure, safe_end};
 
 use crate::types::NodeId;
 

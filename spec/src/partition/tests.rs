@@ -218,3 +218,69 @@ fn fetch_with_an_old_broker_or_leader_epoch_is_refused() {
         refused(FetchError::FencedLeaderEpoch)
     );
 }
+
+#[test]
+fn pending_writes_complete_by_offset_and_fail_when_the_leader_resigns() {
+    let replica = leader(&[1, 2], &Records::default());
+    let mut pending = PendingWrites::default();
+    for end in [5, 3, 7] {
+        pending.add(Offset(end), end);
+    }
+    let mut apply = |replica: &Replica, effect| {
+        let mut results = Vec::new();
+        pending.apply(replica, effect, |end, result| results.push((end, result)));
+        results
+    };
+    assert_eq!(apply(&replica, Effect::HighWatermark(Offset(4))), [(3, Ok(()))]);
+    assert_eq!(apply(&replica, Effect::Leads), []);
+    let alone = leader(&[1], &Records::default());
+    let too_few = Err(WriteFailure::NotEnoughReplicasAfterAppend);
+    assert_eq!(apply(&alone, Effect::HighWatermark(Offset(5))), [(5, too_few)]);
+    assert_eq!(apply(&replica, Effect::LeadsNoMore), [(7, Err(WriteFailure::NotLeader))]);
+}
+
+#[test]
+fn writes_need_a_leader_in_the_epoch_of_their_coordinator_and_enough_replicas() {
+    let alone = leader(&[1], &Records::default());
+    assert_eq!(alone.admit(Acks::Leader, Some(Epoch(5))), Ok(()));
+    assert_eq!(alone.admit(Acks::Leader, Some(Epoch(4))), Err(NotWritable::NotLeader));
+    let too_few = NotWritable::NotEnoughReplicas { in_sync: 1, required: 2 };
+    assert_eq!(alone.admit(Acks::All, None), Err(too_few));
+}
+
+#[test]
+fn a_follower_serves_only_readers_that_may_follow_in_its_epoch() {
+    let mut replica = Replica::new(NodeId(2), Offset::ZERO);
+    step(&mut replica, &Records::default(), &no_replica, known(1, 5, 1, &[1, 2]));
+    let serves =
+        |has_rack, epoch| replica.serves(Reader::of_fetch(false, 0, has_rack), Some(Epoch(epoch)));
+    assert_eq!(serves(true, 5), Ok(()));
+    assert_eq!(serves(true, 4), Err(FetchError::FencedLeaderEpoch));
+    assert_eq!(serves(false, 5), Err(FetchError::NotLeaderOrFollower));
+    assert_eq!(serves(false, 6), Err(FetchError::UnknownLeaderEpoch));
+}
+
+fn isr_request(partition_epoch: i32) -> IsrRequest {
+    IsrRequest { leader_epoch: Epoch(5), partition_epoch, isr: Vec::new() }
+}
+
+#[test]
+fn refused_requests_are_repeated_with_backoff_and_others_at_once() {
+    let mut retries = Retries::new(0);
+    let refused = Err(AlterFailure::Ineligible);
+    let pauses = [0; 7].map(|now| retries.handle_result(isr_request(1), 1, &refused, now).after_ms);
+    assert_eq!(pauses, [50, 100, 200, 400, 800, 1000, 1000]);
+    assert!(retries.is_delayed(&isr_request(1), 999));
+    assert!(!retries.is_delayed(&isr_request(1), 1000));
+    assert!(!retries.is_delayed(&isr_request(2), 0));
+}
+
+#[test]
+fn copies_may_arrive_until_their_lifetime_expires() {
+    let mut retries = Retries::new(0);
+    let refused = Err(AlterFailure::Ineligible);
+    assert!(retries.handle_result(isr_request(1), 2, &refused, 100).is_in_doubt);
+    assert!(!retries.handle_result(isr_request(1), 1, &refused, 200).is_in_doubt);
+    assert!(!retries.has_no_copies(1099, 1000));
+    assert!(retries.has_no_copies(1100, 1000));
+}

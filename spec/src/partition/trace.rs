@@ -44,6 +44,13 @@ pub enum TraceRecord {
         /// The log, if it exists.
         log: Option<LogSummary>,
     },
+    /// The log of a replica has another `flush.messages`. At first it has no limit.
+    FlushMessages {
+        /// The replica.
+        replica: u64,
+        /// The value.
+        messages: i64,
+    },
     /// Batches have entered the log of a replica. The line precedes the one that shows the new end
     /// of the log.
     Appended {
@@ -82,6 +89,7 @@ impl TraceRecord {
             Self::Partitions { .. } | Self::Gap | Self::Start { .. } => None,
             Self::Opened(Opened { replica, .. })
             | Self::Log { replica, .. }
+            | Self::FlushMessages { replica, .. }
             | Self::Appended { replica, .. }
             | Self::Loaded(Loaded { replica, .. })
             | Self::ProducersExpired { replica, .. }

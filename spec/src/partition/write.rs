@@ -50,6 +50,13 @@ pub enum WriteFailure {
     NotEnoughReplicasAfterAppend,
 }
 
+/// Returns the [safe end](Log::safe_end) of a log that has to be flushed after `flush_messages`
+/// records.
+#[mutable]
+pub fn safe_end(end: Offset, flushed: Offset, flush_messages: i64) -> Offset {
+    if end.0.saturating_sub(flushed.0) >= flush_messages { flushed } else { end }
+}
+
 #[mutable]
 impl Replica {
     /// Checks whether the replica admits a write. A coordinator passes the leader epoch in which it

@@ -323,3 +323,27 @@ fn marker_without_own_epoch_invalidates_the_verification() {
     let mut run = Run::of(&[Verify(0, 0, true), Abort(0, 0, 0)]);
     assert_eq!(run.take(Transactional(0, 0, 1)), OUTSIDE);
 }
+
+#[test]
+fn a_truncation_reopens_the_transaction_whose_marker_it_removes() {
+    let batch = Batch {
+        producer_id: ID,
+        epoch: 0,
+        first_sequence: 0,
+        offset_delta: 1,
+        timestamp: 0,
+        is_transactional: true,
+    };
+    let marker =
+        Marker { producer_id: ID, epoch: 1, aborts: true, coordinator_epoch: 0, timestamp: 0 };
+    let entries = [(1, Entry::Batch(batch)), (3, Entry::Marker(marker))];
+    let mut state = State::default();
+    let aborted = state.rebuild(Producers::new(), entries, 4);
+    assert_eq!(state.last_stable_offset(0, 4), 4);
+    let listed = [0..1, 0..2, 3..4, 4..5].map(|offsets| aborted_in(&aborted, &offsets).len());
+    assert_eq!(listed, [0, 1, 1, 0]);
+
+    assert_eq!(state.rebuild(Producers::new(), entries, 3), []);
+    assert_eq!(state.last_stable_offset(0, 3), 1);
+    assert_eq!(state.producers()[&ID].epoch, 0);
+}

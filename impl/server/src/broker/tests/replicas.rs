@@ -10,7 +10,16 @@ use crate::storage::{FetchPosition, Isolation, Next, Partition, Reader, Taken, W
 
 /// Sets the leader and the ISR of a partition with two replicas.
 fn change(node: &mut Node, leader: i32, leader_epoch: i32, isr: &[i32]) {
-    let mut topic = topic("r", 9, 1);
+    change_topic(node, topic("r", 9, 1), leader, leader_epoch, isr);
+}
+
+fn change_topic(
+    node: &mut Node,
+    mut topic: controller::Topic,
+    leader: i32,
+    leader_epoch: i32,
+    isr: &[i32],
+) {
     let partition = controller::Partition {
         replicas: vec![NODE, NodeId(2)],
         directories: Vec::new(),
@@ -97,6 +106,31 @@ async fn a_diverging_follower_receives_the_common_end() {
     let data = fetch_as_replica(&node, 4, LEADER_EPOCH - 1).await;
     let agreed = (data.diverging_epoch.epoch, data.diverging_epoch.end_offset);
     assert_eq!((data.error_code, agreed), (0, (LEADER_EPOCH - 1, 0)));
+}
+
+#[tokio::test]
+async fn a_partition_that_appears_during_a_fetch_is_checked_for_divergence() {
+    let mut node = Node::new();
+    change_topic(&mut node, topic("idle", 8, 1), 1, LEADER_EPOCH, &[1]);
+    let mut request = FetchRequest { max_wait_ms: 60_000, ..replica_request(1, LEADER_EPOCH - 1) };
+    let idle = replica_request(0, -1).topics.remove(0);
+    request.topics.push(FetchTopic { topic_id: Uuid([8; 16]), ..idle });
+    let (replicas, metadata) = (node.replicas.clone(), node.metadata.clone());
+    let (sessions, leaders) =
+        (FetchSessions::new(0), Leaders { metadata: &metadata, listener: "PLAINTEXT" });
+    // Otherwise the fetch would wait only briefly.
+    while replicas.has_recent_leaderships() {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    let mut fetch = pin!(fetch::handle(&replicas, &sessions, leaders, 17, request, |_, _| None));
+    assert!(is_pending(&mut fetch).await);
+    change(&mut node, 1, LEADER_EPOCH, &[1]);
+    node.produce("r", batch(3)).await;
+    let data = &soon(fetch).await.response.responses[0].partitions[0];
+    assert_eq!(
+        (data.diverging_epoch.epoch, data.diverging_epoch.end_offset),
+        (LEADER_EPOCH - 1, 0)
+    );
 }
 
 fn next(node: &Node) -> FetchPosition {

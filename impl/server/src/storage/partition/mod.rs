@@ -9,6 +9,7 @@ mod read;
 mod start;
 mod throttled;
 mod view;
+mod waiters;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
@@ -20,7 +21,6 @@ use kraftig_spec::partition::trace::Opened;
 use kraftig_spec::partition::{self, Effect, Event, Known, NotWritable, Replica, Role};
 use kraftig_spec::types::{Epoch, NodeId, Offset, TopicId};
 use kraftig_wire::ErrorCode;
-use tokio::sync::Notify;
 
 use super::cluster::{Cluster, Key};
 use super::directory::LogDirectory;
@@ -39,6 +39,7 @@ use lead::Follower;
 pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Wanted};
 pub(super) use view::View;
+use waiters::Waiters;
 
 /// Number of attempts to acquire a lock before the thread blocks. An append that does not wait for
 /// the disk finishes in this time.
@@ -56,16 +57,6 @@ pub(crate) struct Partition {
     cluster: Arc<Cluster>,
     waiters: Arc<Waiters>,
     state: Mutex<State>,
-}
-
-/// The fetches that wait for a partition. They have their own locks, because a finished fetch
-/// removes itself and must not wait for a disk, as users of the state may.
-#[derive(Debug, Default)]
-struct Waiters {
-    /// Notified when more records are visible to consumers.
-    consumers: Mutex<Vec<Arc<Notify>>>,
-    /// Notified when the log has grown.
-    replicas: Mutex<Vec<Arc<Notify>>>,
 }
 
 #[derive(Debug)]
@@ -338,21 +329,6 @@ impl Partition {
         }
     }
 
-    /// Notifies `waiter` of every change that a fetch may wait for, until it is
-    /// [unsubscribed](Self::unsubscribe). Replicas are notified before records are committed.
-    pub(crate) fn subscribe(&self, waiter: &Arc<Notify>, is_replica: bool) {
-        self.waiters.of(is_replica).push(waiter.clone());
-    }
-
-    pub(crate) fn unsubscribe(&self, waiter: &Arc<Notify>, is_replica: bool) {
-        self.waiters.of(is_replica).retain(|one| !Arc::ptr_eq(one, waiter));
-    }
-
-    #[cfg(test)]
-    pub(crate) fn waiting(&self) -> usize {
-        [false, true].map(|is_replica| self.waiters.of(is_replica).len()).iter().sum()
-    }
-
     pub(crate) fn offsets(&self) -> Option<Offsets> {
         let state = self.lock();
         let log = state.log.as_ref()?;
@@ -510,17 +486,6 @@ impl State {
     fn wake(&self) {
         self.waiters.notify(false);
         self.waiters.notify(true);
-    }
-}
-
-impl Waiters {
-    fn of(&self, is_replica: bool) -> MutexGuard<'_, Vec<Arc<Notify>>> {
-        let waiters = if is_replica { &self.replicas } else { &self.consumers };
-        waiters.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn notify(&self, is_replica: bool) {
-        self.of(is_replica).iter().for_each(|waiter| waiter.notify_one());
     }
 }
 

@@ -1,6 +1,7 @@
 //! What the core sees of a log: its offsets and leader epochs.
 
 use kraftig_log::Log;
+use kraftig_mutable::mutable;
 use kraftig_spec::partition::{self, EpochEnd, Replica};
 use kraftig_spec::types::{Epoch, Offset};
 
@@ -17,6 +18,7 @@ impl<'a> View<'a> {
     }
 }
 
+#[mutable]
 impl partition::Log for View<'_> {
     fn start(&self) -> Offset {
         Offset(self.log.map_or(0, Log::start_offset))
@@ -27,10 +29,10 @@ impl partition::Log for View<'_> {
     }
 
     fn safe_end(&self) -> Offset {
-        Offset(self.log.map_or(0, |log| {
-            let (end, flushed) = (log.end_offset(), log.flushed_offset());
-            if end - flushed >= log.config().flush_messages { flushed } else { end }
-        }))
+        self.log.map_or(Offset::ZERO, |log| {
+            let (end, flushed) = (Offset(log.end_offset()), Offset(log.flushed_offset()));
+            partition::safe_end(end, flushed, log.config().flush_messages)
+        })
     }
 
     fn last_epoch(&self) -> Option<Epoch> {

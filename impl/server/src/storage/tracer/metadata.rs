@@ -35,7 +35,16 @@ impl ReplicaManager {
             }
         }
         let mut changed = Vec::new();
-        for topic in new.topics.values() {
+        let topics: Vec<_> = if are_all_configured || !configured.is_empty() {
+            new.topics.values().collect()
+        } else {
+            let added = old.topics.diff(&new.topics).filter_map(|change| match change {
+                DiffItem::Add(_, topic) | DiffItem::Update { new: (_, topic), .. } => Some(topic),
+                DiffItem::Remove(..) => None,
+            });
+            added.collect()
+        };
+        for topic in topics {
             let is_configured = are_all_configured || configured.contains(&*topic.name);
             let before = old.topics.get(&topic.id).filter(|_| !is_configured);
             if before.is_some_and(|before| Arc::ptr_eq(before, topic)) {

@@ -50,6 +50,7 @@ impl Tracer {
             epochs: Vec::new(),
             change: None,
             batches: None,
+            flush_messages: i64::MAX,
         };
         traced.compare(&View::new(log.as_deref(), replica), compacted);
         let summary = match traced.change.take() {
@@ -74,6 +75,7 @@ pub(super) struct Traced {
     change: Option<TraceRecord>,
     /// The number of truncations of the log and its end, as far as its batches are traced.
     batches: Option<(u64, i64)>,
+    flush_messages: i64,
 }
 
 impl Traced {
@@ -86,6 +88,10 @@ impl Traced {
         compacted: bool,
         has_failed: bool,
     ) {
+        let messages = log.as_ref().map_or(self.flush_messages, |log| log.config().flush_messages);
+        if std::mem::replace(&mut self.flush_messages, messages) != messages {
+            self.tracer.write([TraceRecord::FlushMessages { replica: self.replica, messages }]);
+        }
         let has_grown = log.as_deref_mut().is_some_and(|log| self.trace_batches(log, replica));
         self.compare(&View::new(log.as_deref(), replica), compacted);
         if let Some(log) = log.filter(|_| !has_grown) {
