@@ -203,15 +203,14 @@ async fn repeated_isr_request(cluster: &mut Cluster) {
     cluster.set("replica.lag.time.max.ms", "300");
     cluster.set("replica.fetch.wait.max.ms", "50");
     cluster.set("controller.quorum.fetch.timeout.ms", "3000");
-    let [one, _] = start(cluster).await;
+    let [one, other] = start(cluster).await;
     let controller = cluster.active_controller().await;
-    cluster.create_topic(TOPIC, &[one, controller], &[]).await;
-    let leader = replica(cluster, one, TOPIC);
-    assert_eq!(leader.write(Plain, ALL_REPLICAS).await, OK);
-    cluster.in_sync(TOPIC).await;
-    cluster.pause(controller);
-    assert_eq!(leader.write(Plain, ALL_REPLICAS).await, OK);
-    // The paused controller now receives the first copy.
-    cluster.resume(controller);
-    cluster.in_sync(TOPIC).await;
+    cluster.create_topic(TOPIC, &[one, other, controller], &[]).await;
+    // The first change opens the leader's connection to the controller.
+    for paused in [other, controller] {
+        cluster.pause(paused);
+        assert_eq!(replica(cluster, one, TOPIC).write(Plain, ALL_REPLICAS).await, OK);
+        cluster.resume(paused);
+        cluster.client(one).await.partition(TOPIC, |it| it.isr_nodes.len() == NODES.len()).await;
+    }
 }
