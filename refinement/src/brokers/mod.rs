@@ -91,8 +91,8 @@ impl Parts {
     fn observe(&mut self, at: &At<'_>, line: &Line) -> Result<(), Deviation> {
         self.lifecycles.observe(at, line)?;
         self.clients.observe(at, line)?;
-        self.coordinators.observe(at, line, &self.clients)?;
-        self.groups.observe(at, line, &self.clients, &self.coordinators)?;
+        self.coordinators.observe(at, line)?;
+        self.groups.observe(at, line, &self.coordinators)?;
         self.transactions.observe(at, line, &self.clients, &self.coordinators)
     }
 

@@ -3,13 +3,14 @@
 //! Three nodes run as processes, with real sockets, files and clocks, and write traces. The replay
 //! passes every traced event to the functions that the checker explores. A run refines the model if
 //! these functions return the traced effects, if everything that left a node is one of these
-//! effects, and if the properties hold after each step. [`known_bugs`] shows that the replay detects
-//! a driver that deviates.
+//! effects, and if the properties hold after each step. [`known_bugs`] shows that the replay
+//! detects a driver that deviates.
 
 #[path = "../../../impl/server/tests/common/mod.rs"]
 mod common;
 
 mod admin;
+mod consumer;
 mod known_bugs;
 mod nodes;
 mod producer;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::offsets::TopicPartition;
 use super::record::{Partitions, Record};
@@ -10,11 +11,11 @@ use super::state::{MemberId, Text};
 use crate::types::TopicId;
 
 /// Identifies a pending request. The caller chooses it, and no record contains it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Caller(pub u64);
 
 /// The client that sent a request, for descriptions of the group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Client {
     /// `client.id`.
     pub id: Text,
@@ -23,7 +24,8 @@ pub struct Client {
 }
 
 /// An input of a group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum Event {
     /// A member joins the next generation of a classic group (`JoinGroup`).
     Join(Caller, Join),
@@ -65,16 +67,18 @@ pub enum Event {
 }
 
 /// An assignment strategy that a member supports, with the member's metadata for it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Protocol {
     /// `range`, `cooperative-sticky` etc.
     pub name: Text,
     /// The subscription, which is opaque to the coordinator.
+    #[serde(with = "crate::trace::base64")]
     pub metadata: Bytes,
 }
 
 /// `JoinGroup`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Join {
     /// Empty for a new member.
     pub member: MemberId,
@@ -99,7 +103,8 @@ pub struct Join {
 }
 
 /// `SyncGroup`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Sync {
     /// The member's id.
     pub member: MemberId,
@@ -112,11 +117,12 @@ pub struct Sync {
     /// The protocol, if the client sends it.
     pub protocol: Option<Text>,
     /// The assignment of each member, sent by the leader.
+    #[serde(with = "crate::trace::base64::pairs")]
     pub assignments: Vec<(MemberId, Bytes)>,
 }
 
 /// `Heartbeat`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
     /// The member's id.
     pub member: MemberId,
@@ -127,14 +133,14 @@ pub struct Heartbeat {
 }
 
 /// `LeaveGroup`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leave {
     /// The members that leave. An administrator may remove several.
     pub members: Vec<Leaving>,
 }
 
 /// A member that leaves.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Leaving {
     /// The member's id; may be empty if `instance` is set.
     pub member: MemberId,
@@ -143,7 +149,8 @@ pub struct Leaving {
 }
 
 /// `ConsumerGroupHeartbeat`. Fields that have not changed since the last heartbeat are `None`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct ConsumerHeartbeat {
     /// The member's id. The member generates it, or gets `new_id` (version 0).
     pub member: MemberId,
@@ -171,7 +178,8 @@ pub struct ConsumerHeartbeat {
 }
 
 /// `OffsetCommit`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Commit {
     /// The member's id; empty for a consumer that assigns its partitions itself.
     pub member: MemberId,
@@ -189,7 +197,8 @@ pub struct Commit {
 }
 
 /// The offset to commit for a partition.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Committing {
     /// The partition.
     pub partition: TopicPartition,
@@ -204,7 +213,8 @@ pub struct Committing {
 }
 
 /// The timers of a group. Setting a timer again replaces it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum Timer {
     /// Classic: the timeout for members to join a rebalance.
     Join,

@@ -6,7 +6,8 @@
 //! record (a classic rebalance in progress, pending requests, timers) is lost with the coordinator,
 //! and the members restart the rebalance.
 //!
-//! Reading committed offsets ([`Offsets::fetch`]) changes nothing and never blocks.
+//! A [`Store`] has the groups of one partition. It decides which offsets a client may read, which
+//! changes nothing and never blocks.
 
 mod event;
 mod migration;
@@ -18,6 +19,7 @@ pub mod properties;
 mod record;
 mod state;
 mod step;
+mod store;
 #[cfg(test)]
 mod test_scripts;
 mod without_records;
@@ -46,4 +48,5 @@ pub use state::{
     PartitionsByName, Subscription, Text, Topic, Topics,
 };
 pub use step::{refuse, replay, start, step};
+pub use store::{Decision, Store};
 pub use without_records::step_without_records;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use super::classic::Classic;
 use super::consumer::Consumer;
@@ -97,7 +98,8 @@ pub trait Topics {
 }
 
 /// The properties of a topic that an assignment depends on.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Topic {
     /// The topic's id.
     pub id: TopicId,
@@ -147,7 +149,8 @@ pub struct EmbeddedAssignment {
 
 /// The configuration keys `group.*` and `offsets.*` that groups use. Names and defaults are
 /// Kafka's.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 #[allow(missing_docs, reason = "each is the key of its name")]
 pub struct Config {
     pub group_min_session_timeout_ms: i32,
@@ -168,7 +171,8 @@ pub struct Config {
 
 /// `group.consumer.migration.policy`: whether a group with members may switch to the other
 /// protocol.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub enum MigrationPolicy {
     /// In both directions.
     #[default]

@@ -2,6 +2,7 @@
 //! protocol.
 
 use super::event::{Answer, Caller, Effect, Event, JoinAnswer, Timer};
+use super::offsets::Replaced;
 use super::record::Record;
 use super::state::{Config, Context, Group, Kind};
 
@@ -62,11 +63,13 @@ pub(super) struct Step<'a> {
     /// Whether records can be written. If not, a step that appends one has no effect on the group
     /// and is discarded.
     pub(super) takes_records: bool,
+    /// The previous values of the offsets that its records replace, if the caller needs them.
+    pub(super) replaced: Option<Replaced>,
 }
 
 impl<'a> Step<'a> {
     pub(super) fn new(group: &'a mut Group, context: Context<'a>) -> Self {
-        Self { group, context, effects: Vec::new(), takes_records: true }
+        Self { group, context, effects: Vec::new(), takes_records: true, replaced: None }
     }
 }
 
@@ -98,6 +101,9 @@ impl Step<'_> {
 
     /// Applies a record to the group and appends it. Decisions and replay share one function.
     pub(super) fn append(&mut self, record: Record) {
+        if let (Some(replaced), Record::Offset(at, _)) = (&mut self.replaced, &record) {
+            replaced.push((at.clone(), self.group.offsets.get(&at.topic, at.partition).cloned()));
+        }
         if self.takes_records {
             replay(self.group, &record);
         }

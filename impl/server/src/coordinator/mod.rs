@@ -12,6 +12,6 @@ pub mod transactions;
 
 pub use groups::{
     Coordinator, consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups,
-    heartbeat, join_group, leave_group, list_groups, offset_commit, offset_delete, offset_fetch,
-    sync_group, txn_offset_commit,
+    group_formats, heartbeat, join_group, leave_group, list_groups, offset_commit, offset_delete,
+    offset_fetch, sync_group, txn_offset_commit,
 };

@@ -12,7 +12,7 @@ use kraftig_wire::messages::consumer_protocol_subscription::ConsumerProtocolSubs
 use kraftig_wire::{Message, Reader, Str};
 
 /// Kafka's `ConsumerProtocol`: a version, and a message.
-pub(super) struct ConsumerProtocol;
+pub struct ConsumerProtocol;
 
 /// Reads a message and its version. Additional fields of newer versions are ignored.
 fn read<M: Message>(bytes: &[u8]) -> Option<(i16, M)> {

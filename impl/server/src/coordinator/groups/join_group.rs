@@ -1,6 +1,7 @@
 //! `JoinGroup` (key 11): a member of the classic protocol joins the next generation.
 
 use bytes::Bytes;
+use kraftig_mutable::mutable;
 use kraftig_spec::group::{Answer, Event, Join, JoinAnswer, Protocol, Text};
 use kraftig_wire::messages::join_group_request::JoinGroupRequest;
 use kraftig_wire::messages::join_group_response::{JoinGroupResponse, JoinGroupResponseMember};
@@ -86,6 +87,7 @@ fn join(
     })
 }
 
+#[mutable]
 fn joined(version: i16, answer: JoinAnswer) -> JoinGroupResponse {
     let protocol = answer.protocol.as_deref().map(Str::from);
     JoinGroupResponse {

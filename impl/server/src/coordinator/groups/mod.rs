@@ -19,7 +19,6 @@ pub mod list_groups;
 pub mod offset_commit;
 pub mod offset_delete;
 pub mod offset_fetch;
-mod pending_offsets;
 mod records;
 mod request;
 mod search;
@@ -27,6 +26,7 @@ mod state;
 pub mod sync_group;
 #[cfg(test)]
 mod tests;
+mod transactional;
 pub mod txn_offset_commit;
 
 use std::future::pending;
@@ -34,8 +34,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
+use kraftig_mutable::mutable;
+use kraftig_spec::group::trace::Line;
 use kraftig_spec::group::{self, Answer, Caller, Commit, Event, Group, Text};
 use kraftig_spec::producer::Marker;
+use kraftig_spec::trace;
+use kraftig_spec::types::TopicId;
 use kraftig_wire::ErrorCode;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -46,9 +50,9 @@ use crate::broker::transactions::{GroupOffsets, Transaction};
 use crate::config::GroupsConfig;
 use crate::net::ConnectionContext;
 use image::GroupsImage;
-use pending_offsets::Writer;
 use search::Searcher;
 use state::{GroupMap, Groups};
+use transactional::Writer;
 
 /// All operations on a group as a bit field (KIP-430). With an authorizer, its rules remove those
 /// that the client lacks.
@@ -57,6 +61,13 @@ const GROUP_OPERATIONS: i32 = 0b1101_0100_1000;
 const GROUP_VERSION: &str = "group.version";
 /// Maximum number of concurrent searches for topics that match regular expressions.
 const MAX_SEARCHES: usize = 1;
+
+/// The formats that a replay needs to repeat the steps of groups.
+#[doc(hidden)]
+pub mod group_formats {
+    pub use super::embedded::ConsumerProtocol;
+    pub use super::records::{decode, size_of_all};
+}
 
 /// Coordinates the groups of the `__consumer_offsets` partitions that this broker leads.
 pub struct Coordinator {
@@ -81,6 +92,7 @@ impl Shared {
     }
 }
 
+#[mutable]
 impl Coordinator {
     /// Creates a coordinator. It serves no groups until it [runs](Self::run).
     pub fn new(broker: Arc<Broker>) -> Self {
@@ -183,13 +195,30 @@ impl Coordinator {
 
     /// Reads a group, or `None` if it does not exist.
     fn read<T>(&self, group: &str, read: impl FnOnce(Option<&Group>) -> T) -> Result<T, ErrorCode> {
-        self.partitions.find(group)?.read(|groups| groups.read(group, read))
+        self.partitions.find(group)?.read(|groups| groups.store.read(group, read))
+    }
+
+    /// The same for `OffsetFetch`. `topics` lists the topics that it reads, for the trace.
+    fn read_offsets<T>(
+        &self,
+        group: &str,
+        topics: impl FnOnce(Option<&Group>) -> Vec<(Text, TopicId)>,
+        read: impl FnOnce(Option<&Group>) -> T,
+    ) -> Result<T, ErrorCode> {
+        let shard = self.partitions.find(group)?;
+        shard.read(|groups| {
+            shard.state.trace.write(|coordinator| {
+                let topics = groups.store.read(group, topics);
+                trace::Line::Group(Line::Read { coordinator, group: group.into(), topics })
+            });
+            groups.store.read(group, read)
+        })
     }
 
     /// Reads the groups of each partition that is served.
     fn read_all<T>(&self, mut read: impl FnMut(&GroupMap) -> T) -> Result<Vec<T>, ErrorCode> {
         let shards = self.partitions.all();
-        let results = shards.iter().map(|shard| shard.read(|groups| read(&groups.by_id)));
+        let results = shards.iter().map(|shard| shard.read(|groups| read(groups.store.groups())));
         results.filter(|result| !matches!(result, Err(ErrorCode::NOT_COORDINATOR))).collect()
     }
 
@@ -206,13 +235,14 @@ impl Coordinator {
     }
 }
 
+#[mutable]
 impl GroupOffsets for Coordinator {
     fn transaction_ended(&self, partition: i32, marker: &Marker, offset: i64) {
         // If this broker does not serve the partition yet, the marker is read from the log later.
         if let Some(shard) = self.partitions.get(partition) {
             let (producer_id, is_committed) = (marker.producer_id, !marker.aborts);
             let ended = EndedTransaction { producer_id, is_committed, offset };
-            shard.schedule(move |groups, _| groups.end_transaction(ended));
+            shard.schedule(move |groups, output| groups.end_transaction(ended, output));
         }
     }
 }

@@ -1,5 +1,6 @@
 //! `OffsetCommit` (key 8): commits the offsets of a group.
 
+use kraftig_mutable::mutable;
 use kraftig_spec::group::{Commit, Event};
 use kraftig_spec::types::TopicId;
 use kraftig_wire::ErrorCode;
@@ -20,6 +21,7 @@ const IDS_SINCE: i16 = 10;
 const EPOCHS_SINCE: i16 = 9;
 
 /// Commits the offsets of known partitions. Unknown ones have an error.
+#[mutable]
 pub async fn handle(
     coordinator: &Coordinator,
     connection: &ConnectionContext,

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use kraftig_spec::controller::Image;
-use kraftig_spec::group::{Committed, Event, Group, Offsets, Unstable};
+use kraftig_spec::controller::{Image, Topic};
+use kraftig_spec::group::{Committed, Event, Group, Offsets, Text, Unstable};
 use kraftig_spec::types::TopicId;
 use kraftig_wire::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
@@ -102,7 +102,10 @@ async fn fetch(
             None => all(&group.offsets, &image.metadata, version, stable),
         })
     };
-    let error = match is_written.and_then(|()| coordinator.read(&request.group_id, read)) {
+    let topics = |group: Option<&Group>| existing_topics(group, &image.metadata, version, &request);
+    let fetched =
+        is_written.and_then(|()| coordinator.read_offsets(&request.group_id, topics, read));
+    let error = match fetched {
         Ok(Ok(topics)) => {
             let group_id = request.group_id.clone();
             return OffsetFetchResponseGroup { group_id, topics, error_code: ErrorCode::NONE.0 };
@@ -124,8 +127,37 @@ async fn fetch(
     OffsetFetchResponseGroup { topics: topics.collect(), ..refused }
 }
 
-/// Waits until everything that a read of the group returns is committed. Until then a crash may
-/// undo it.
+/// Returns the names and ids of the topics that a request reads.
+fn existing_topics(
+    group: Option<&Group>,
+    image: &Image,
+    version: i16,
+    request: &OffsetFetchRequestGroup,
+) -> Vec<(Text, TopicId)> {
+    let topics: Vec<_> = match &request.topics {
+        Some(topics) => topics.iter().filter_map(|topic| find(image, version, topic)).collect(),
+        None => {
+            let offsets = group.into_iter().flat_map(|group| group.offsets.iter());
+            offsets.filter_map(|(name, _)| Some(&**image.topic(name)?)).collect()
+        }
+    };
+    topics.into_iter().map(|topic| (topic.name.clone(), topic.id)).collect()
+}
+
+fn find<'a>(
+    image: &'a Image,
+    version: i16,
+    requested: &OffsetFetchRequestTopics,
+) -> Option<&'a Topic> {
+    let topic = if version < IDS_SINCE {
+        image.topic(&requested.name)
+    } else {
+        image.topics.get(&TopicId(requested.topic_id))
+    };
+    topic.map(|topic| &**topic)
+}
+
+/// Waits until the earlier changes of the group are committed, so that a read returns them.
 async fn written(coordinator: &Coordinator, group: &str) -> Result<(), ErrorCode> {
     // Deleting no offsets changes nothing, and the response follows those of all earlier events.
     let nothing = |caller| Event::DeleteOffsets(caller, Vec::new());
@@ -140,12 +172,7 @@ fn some(
     requested: &OffsetFetchRequestTopics,
     stable: bool,
 ) -> OffsetFetchResponseTopics {
-    let topic = if version < IDS_SINCE {
-        image.topic(&requested.name)
-    } else {
-        image.topics.get(&TopicId(requested.topic_id))
-    };
-    let (name, id) = match topic {
+    let (name, id) = match find(image, version, requested) {
         Some(topic) => (&*topic.name, topic.id),
         None if version < IDS_SINCE => (&*requested.name, TopicId::default()),
         None => return all_refused(requested, ErrorCode::UNKNOWN_TOPIC_ID),

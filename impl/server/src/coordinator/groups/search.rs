@@ -83,7 +83,7 @@ impl Groups {
     /// Applies the result of a search. Invalid expressions, which another node has accepted, match
     /// the same topics as before.
     fn apply_search(&mut self, id: &Text, found: Found, version: i64, output: &mut Output<Self>) {
-        let before = self.by_id.get(id).and_then(|group| match &group.kind {
+        let before = self.store.groups().get(id).and_then(|group| match &group.kind {
             Kind::Consumer(consumer) => Some(&consumer.regexes),
             _ => None,
         });

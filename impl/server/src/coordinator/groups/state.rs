@@ -1,21 +1,26 @@
 //! The groups of one partition of `__consumer_offsets`.
 
 use std::collections::HashMap;
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use imbl::ordmap::DiffItem;
+use kraftig_mutable::mutable;
 use kraftig_spec::controller::{GROUPS_TOPIC, Image};
+use kraftig_spec::coordinator::Kind;
+use kraftig_spec::group::trace::{Input, Line, Recorder, Step, digest_of_groups};
 use kraftig_spec::group::{
-    self, Answer, Caller, Effect, Event, Group, Record, Refusal, Text, Timer,
+    Answer, Caller, Config, Context, Decision, Effect, Event, Group, Record, Refusal, Store, Text,
+    Timer,
 };
+use kraftig_spec::trace::{self, digest};
 use kraftig_wire::Str;
 use kraftig_wire::batch::BatchHeader;
 use tracing::Level;
 
 use super::Shared;
 use super::list_groups::listed;
-use super::pending_offsets::PendingOffsets;
 use super::records::{self, Encoder};
 use super::search::{Searcher, search};
 use crate::coordinator::runtime::{
@@ -33,8 +38,7 @@ pub(super) type GroupMap = HashMap<Text, Group>;
 /// The groups of a partition.
 pub(super) struct Groups {
     pub(super) shared: Arc<Shared>,
-    pub(super) by_id: GroupMap,
-    pub(super) pending_offsets: PendingOffsets,
+    pub(super) store: Store,
     /// The client whose request is being processed, if there is an authorizer and the request can
     /// cause a search for topics.
     pub(super) searcher: Option<Searcher>,
@@ -46,6 +50,8 @@ pub(super) struct Groups {
     /// Events to deliver to every group.
     broadcast: Vec<Event>,
     current_broadcast: Broadcast,
+    /// The configuration of the last step in the trace.
+    traced_config: Option<Config>,
 }
 
 /// A broadcast in progress.
@@ -56,6 +62,7 @@ struct Broadcast {
     groups: Vec<Text>,
 }
 
+#[mutable]
 impl StateMachine for Groups {
     const TOPIC: &'static str = GROUPS_TOPIC;
     const NAME: &'static str = "group";
@@ -84,14 +91,14 @@ impl StateMachine for Groups {
     fn new(shared: &Arc<Shared>, _leader_epoch: i32) -> Self {
         Self {
             shared: shared.clone(),
-            by_id: GroupMap::new(),
-            pending_offsets: PendingOffsets::default(),
+            store: Store::default(),
             searcher: None,
             encoder: Encoder::new(),
             pending_replies: HashMap::new(),
             prune_at: MIN_PRUNE_AT,
             broadcast: Vec::new(),
             current_broadcast: Broadcast::default(),
+            traced_config: None,
         }
     }
 
@@ -103,38 +110,35 @@ impl StateMachine for Groups {
     ) -> Result<(), LoadError> {
         let (id, record) = records::decode(key, value)?;
         match transaction {
-            None => group::replay(self.by_id.entry(id).or_default(), &record),
+            None => self.store.replay(id, &record),
             Some(batch) => {
-                self.replay_in_transaction(batch.producer_id, batch.base_offset, &id, &[record]);
+                self.store.replay_pending(batch.producer_id, batch.base_offset, &id, &record);
             }
         }
         Ok(())
     }
 
     fn replay_marker(&mut self, ended: EndedTransaction) {
-        self.end_transaction(ended);
+        self.store.end_transaction(ended.producer_id, ended.offset, ended.is_committed);
     }
 
     fn start(&mut self, output: &mut Output<Self>) {
-        self.by_id.retain(|_, group| !group.is_gone());
+        self.store.remove_deleted();
+        output.trace.write(|coordinator| {
+            let groups = digest_of_groups(&self.store);
+            trace::Line::Group(Line::Starting { coordinator, groups })
+        });
         if output.lacks_replicas() {
             // The deletion of offsets needs records. `resume` calls this function again.
             return;
         }
-        let shared = self.shared.clone();
-        let image = shared.image.load();
-        self.broadcast = image.deleted_topics(&self.by_id);
-        let max_step_bytes = output.journal.max_step_bytes();
-        let mut started = Vec::new();
-        for (id, group) in &mut self.by_id {
-            let fits = |records: &[Record]| records::size_of_all(id, records) <= max_step_bytes;
-            let effects = group::start(group, image.context(id, output.now_ms, &fits));
-            if !effects.is_empty() {
-                started.push((id.clone(), effects));
-            }
-        }
-        for (id, effects) in started {
-            self.carry_out(&id, effects, None, output);
+        self.broadcast = self.shared.image.load().deleted_topics(self.store.groups());
+        let ids: Vec<Text> = self.store.groups().keys().cloned().collect();
+        for id in ids {
+            let input = output.trace.is_enabled().then_some(Input::Start);
+            let effects =
+                self.decide(&id, input, output, |store, context| store.start(&id, context));
+            self.carry_out(&id, Decision { effects, kind: Kind::Response }, None, output);
         }
     }
 
@@ -160,13 +164,13 @@ impl StateMachine for Groups {
                 return false;
             }
             events = std::mem::take(&mut self.broadcast);
-            groups = self.by_id.keys().cloned().collect();
+            groups = self.store.groups().keys().cloned().collect();
         }
         let count = MAX_BROADCAST_STEPS.div_ceil(events.len());
         for group in groups.split_off(groups.len().saturating_sub(count)) {
             for event in &events {
                 // A previous event may have removed the group.
-                if self.by_id.contains_key(&group) {
+                if self.store.groups().contains_key(&group) {
                     self.apply(&group, event.clone(), None, output);
                 }
             }
@@ -183,15 +187,14 @@ impl StateMachine for Groups {
     }
 
     fn committed(&mut self) {
-        self.pending_offsets.committed();
+        self.store.all_committed();
     }
 }
 
+#[mutable]
 impl Groups {
-    /// Applies an event to a group, and removes the group if it is empty afterwards.
-    ///
-    /// While the log lacks replicas, only events that need no record are applied: members continue
-    /// to consume, but cannot join, because a rebalance could not complete. Other requests fail.
+    /// Applies an event to a group. While the log lacks replicas, a request that needs a record
+    /// fails.
     pub(super) fn apply(
         &mut self,
         id: &Text,
@@ -201,47 +204,60 @@ impl Groups {
     ) {
         let is_logged = tracing::enabled!(Level::DEBUG);
         let state = |groups: &GroupMap| Some(listed(id, groups.get(id)?)?.group_state);
-        let state_before = if is_logged { state(&self.by_id) } else { None };
-        let max_step_bytes = output.journal.max_step_bytes();
-        let fits = |records: &[Record]| records::size_of_all(id, records) <= max_step_bytes;
-        let image = self.shared.image.load();
-        let context = image.context(id, output.now_ms, &fits);
-        let mut new = Group::default();
-        let known = self.by_id.get_mut(id);
-        let is_known = known.is_some();
-        let group = known.unwrap_or(&mut new);
-        let effects = if output.lacks_replicas() {
-            match group::step_without_records(group, context, event) {
-                Some(effects) => effects,
-                None => return,
+        let state_before = if is_logged { state(self.store.groups()) } else { None };
+        let input = output.trace.is_enabled().then(|| Input::Event(event.clone()));
+        let is_read_only = output.lacks_replicas();
+        let decision = self.decide(id, input, output, |store, context| {
+            if is_read_only {
+                store.step_read_only(id, context, &event)
+            } else {
+                Some(store.step(id, context, event))
             }
-        } else {
-            self.pending_offsets.retain_replaced(id, group, &event);
-            group::step(group, context, event)
-        };
-        let is_gone = group.is_gone();
-        if is_known && is_gone {
-            self.by_id.remove(id);
-        } else if !is_known && !is_gone {
-            self.by_id.insert(id.clone(), new);
-        }
+        });
+        let Some(decision) = decision else { return };
         if is_logged
-            && let state = state(&self.by_id)
+            && let state = state(self.store.groups())
             && state != state_before
         {
             let name = |state: Option<Str>| state.unwrap_or(Str::from_static("none"));
             tracing::debug!("Group {id}: state {} after {}", name(state), name(state_before));
         }
-        self.carry_out(id, effects, request, output);
+        self.carry_out(id, decision, request, output);
+    }
+
+    /// Runs a step of a group in its context. With `input`, the step is traced.
+    pub(super) fn decide<T: Debug>(
+        &mut self,
+        id: &Text,
+        input: Option<Input>,
+        output: &Output<Self>,
+        step: impl FnOnce(&mut Store, Context<'_>) -> T,
+    ) -> T {
+        let (now, max_bytes) = (output.now_ms, output.journal.max_step_bytes());
+        let fits = |records: &[Record]| records::size_of_all(id, records) <= max_bytes;
+        let image = self.shared.image.load();
+        let context = image.context(id, now, &fits);
+        let Some(input) = input else { return step(&mut self.store, context) };
+        let recorder = Recorder::new(context.topics);
+        let result = step(&mut self.store, Context { topics: &recorder, ..context });
+        let is_new = self.traced_config.as_ref() != Some(context.config);
+        let config = is_new.then(|| self.traced_config.insert(context.config.clone()).clone());
+        output.trace.write(|coordinator| {
+            let (group, topics, result) = (id.clone(), recorder.finish(), digest(&result));
+            let step = Step { coordinator, group, input, now, max_bytes, config, topics, result };
+            trace::Line::Group(Line::Step(Box::new(step)))
+        });
+        result
     }
 
     fn carry_out(
         &mut self,
         id: &Text,
-        effects: Vec<Effect>,
+        decision: Decision,
         mut request: Option<(Caller, Reply<Answer>)>,
         output: &mut Output<Self>,
     ) {
+        let Decision { effects, kind } = decision;
         let mut records = Vec::with_capacity(effects.len());
         for effect in effects {
             match effect {
@@ -250,7 +266,7 @@ impl Groups {
                     let current = request.take_if(|(caller, _)| *caller == to);
                     let reply = current.map(|(_, reply)| reply);
                     if let Some(reply) = reply.or_else(|| self.pending_replies.remove(&to)) {
-                        output.respond(reply, answer);
+                        output.respond_as(kind, reply, answer);
                     }
                 }
                 Effect::SetTimer { timer, ms } => {

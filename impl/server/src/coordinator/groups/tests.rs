@@ -5,12 +5,13 @@ use std::pin::pin;
 use std::time::Duration;
 
 use kraftig_spec::controller::{self, ConfigResource, GROUPS_TOPIC, Image, Settings, Topic};
+use kraftig_spec::coordinator;
 use kraftig_spec::group::{
     ClassicMember, ClassicRecord, Client, Committed, Committing, Error, Heartbeat, Join, Protocol,
-    Record, TopicPartition, Unstable, replay,
+    Record, TopicPartition, Unstable,
 };
 use kraftig_spec::producer::{Guard, Marker};
-use kraftig_spec::types::{DirectoryId, NodeId, TopicId, Uuid};
+use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, Uuid};
 use kraftig_wire::batch::{BatchBuilder, BatchHeader, marker_batch};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, oneshot};
@@ -18,9 +19,11 @@ use tokio::time::timeout;
 
 use super::*;
 use crate::config::Config;
-use crate::coordinator::runtime::{Output, Reply, StateCell, StateMachine as _, Step, Task, load};
+use crate::coordinator::runtime::{
+    CoordinatorTrace, Output, Reply, StateCell, StateMachine as _, Step, Task, load,
+};
 use crate::storage::{
-    Isolation, LogDir, Partition, Prepared, ReplicaFetch, ReplicaManager, Source, TopicRef, now_ms,
+    LogDir, Partition, Prepared, ReplicaFetch, ReplicaManager, Source, TopicRef, now_ms,
 };
 
 const SEGMENT_BYTES: usize = 1 << 20;
@@ -72,8 +75,9 @@ impl Cluster {
     /// Returns the groups that another coordinator would load.
     fn load(&self) -> Result<Groups, ErrorCode> {
         let groups = Groups::new(&self.shared, 0);
-        let mut groups = load(groups, &self.partition, 1000, Isolation::Uncommitted)?;
-        groups.by_id.retain(|_, group| !group.is_gone());
+        let end = self.partition.offsets().unwrap().high_watermark;
+        let mut groups = load(groups, &self.partition, 1000, end, &CoordinatorTrace::default())?;
+        groups.store.remove_deleted();
         Ok(groups)
     }
 
@@ -139,7 +143,7 @@ impl Node {
         let partition = replicas.find(TopicRef::Name(GROUPS_TOPIC), 0).unwrap();
         let settings = settings(&config.groups);
         let shared = Arc::new(Shared::new(config.groups));
-        let state = Arc::new(StateCell::new(Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)));
+        let state = Arc::new(StateCell::new(CoordinatorTrace::default()));
         let loads = Arc::new(Semaphore::new(1));
         let (_, queue) = mpsc::channel(1);
         let served = (partition.clone(), 0);
@@ -148,10 +152,15 @@ impl Node {
         Self { cluster, task }
     }
 
-    fn start(&mut self, groups: GroupMap) {
+    /// Serves a group with these records, although the log is empty.
+    fn start(&mut self, id: &str, records: impl IntoIterator<Item = Record>) {
         let mut state = Groups::new(&self.cluster.shared, 0);
-        state.by_id = groups;
-        self.task.start(state);
+        for record in records {
+            state.store.replay(id.into(), &record);
+        }
+        let elected = coordinator::Event::Elected { epoch: Epoch(0), end: Offset::ZERO };
+        assert_eq!(self.task.state.step([elected]), Some(0));
+        self.task.start(state, 0);
     }
 
     /// Sends a request that arrived when the task started.
@@ -195,13 +204,14 @@ impl Node {
         let source = Source::TransactionMarker(marker, 0);
         let offset = self.cluster.append_from(source, &marker_batch(&marker));
         let ended = EndedTransaction { producer_id, is_committed, offset };
-        let step: Step<Groups> = Box::new(move |groups, _| groups.end_transaction(ended));
+        let step: Step<Groups> =
+            Box::new(move |groups, output| groups.end_transaction(ended, output));
         assert!(self.task.output.steps.send(step).is_ok());
     }
 
     /// Reads the group as request handlers do.
     fn read<T>(&self, read: impl FnOnce(Option<&Group>) -> T) -> T {
-        self.task.state.lock().as_ref().unwrap().read("g", read)
+        self.task.state.with(|groups| groups.store.read("g", read)).unwrap()
     }
 
     /// Returns the committed offset of partition 0 that `OffsetFetch` returns.
@@ -343,24 +353,17 @@ fn with_records(mut batch: BatchBuilder, records: &[Record]) -> BatchBuilder {
 #[tokio::test]
 async fn a_step_that_is_larger_than_a_segment_is_written_in_parts() {
     let mut node = Node::new();
-    let id = Text::from("g".repeat(100));
-    let mut group = Group::default();
-    for partition in 0..18_000 {
-        replay(&mut group, &offset(partition, 1));
-    }
     // The topic was deleted.
-    node.start([(id, group)].into());
+    node.start(&"g".repeat(100), (0..18_000).map(|partition| offset(partition, 1)));
     assert_eq!(node.task.write().await, Ok(()));
     assert_eq!(node.cluster.partition.offsets().unwrap().high_watermark, 18_000);
-    assert!(node.cluster.load().unwrap().by_id.is_empty());
+    assert!(node.cluster.load().unwrap().store.groups().is_empty());
 }
 
 #[tokio::test]
 async fn queued_requests_extend_sessions() {
     let mut node = Node::new();
-    let mut group = Group::default();
-    replay(&mut group, &generation(1));
-    node.start([("g".into(), group)].into());
+    node.start("g", [generation(1)]);
     std::thread::sleep(Duration::from_millis(5));
 
     let response = node.send(heartbeat);
@@ -375,7 +378,7 @@ async fn groups_are_not_served_without_a_record_that_cannot_be_read() {
     // An unknown kind, from a newer release.
     known.push(Some(b"\0\x63whatever"), Some(b"\0\0"));
     node.cluster.append(known);
-    assert_eq!(node.cluster.load().unwrap().by_id.len(), 1);
+    assert_eq!(node.cluster.load().unwrap().store.groups().len(), 1);
     let mut wrong = BatchBuilder::new(0, -1, 0);
     let (key, _) = records::encode("g", &offset(0, 1));
     // An unknown version, from a newer release.
@@ -397,7 +400,7 @@ async fn offsets_of_a_transaction_count_when_it_is_committed() {
         assert_eq!(response.await.unwrap(), Ok(Answer::Commit(vec![None])));
         assert_eq!(node.stable_offset(), Err(Unstable));
         // Another coordinator loads the same state from the log.
-        assert_eq!(stable_offset(&node.cluster.load().unwrap().by_id["g"]), Err(Unstable));
+        assert_eq!(stable_offset(&node.cluster.load().unwrap().store.groups()["g"]), Err(Unstable));
 
         node.end_transaction(9, is_committed);
         node.task.apply_all(&mut Vec::new());
@@ -466,9 +469,7 @@ async fn groups_answer_requests_without_records_while_the_log_lacks_replicas() {
 async fn a_rebalance_has_its_time_when_replicas_are_back() {
     let mut node = Node::new();
     node.cluster.replicate(&[1, 2]);
-    let mut group = Group::default();
-    replay(&mut group, &generation(60_000));
-    node.start([("g".into(), group)].into());
+    node.start("g", [generation(60_000)]);
     let _joins = node.send(join);
     node.cluster.replicate(&[1]);
     let _refused = node.send(commit);

@@ -4,13 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use kraftig_mutable::mutable;
 use kraftig_spec::producer::Guard;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::{Batch, BatchBuilder, BatchHeader, Compression};
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
-use crate::storage::{Commit, MAX_DECOMPRESSED, Partition, Prepared, Source, flush, now_ms};
+use super::trace::CoordinatorTrace;
+use crate::storage::{
+    Commit, Isolation, MAX_DECOMPRESSED, Partition, Prepared, Reader, Source, Wanted, flush, now_ms,
+};
 
 /// `acks=all`.
 const ALL: i16 = -1;
@@ -28,15 +32,20 @@ pub(crate) struct Journal {
     batch: Option<BatchBuilder>,
     /// The offset up to which the log must be flushed.
     flush_to: Option<i64>,
-    /// Completes when all appended records are committed.
+    /// The end of the records that were appended or [included](Self::include_former_records).
+    pub(super) end: i64,
+    /// Completes when the records below `end` are committed.
     uncommitted: Option<Commit>,
+    pub(super) trace: CoordinatorTrace,
 }
 
+#[mutable]
 impl Journal {
     pub(super) fn new(
         partition: Arc<Partition>,
         leader_epoch: i32,
         compression: Compression,
+        trace: CoordinatorTrace,
     ) -> Self {
         Self {
             partition,
@@ -47,7 +56,9 @@ impl Journal {
             full: Vec::new(),
             batch: None,
             flush_to: None,
+            end: 0,
             uncommitted: None,
+            trace,
         }
     }
 
@@ -80,6 +91,11 @@ impl Journal {
         self.batch.get_or_insert_with(|| BatchBuilder::new(0, -1, now_ms()))
     }
 
+    /// Whether steps have written records that are not appended yet.
+    pub(super) fn has_records(&self) -> bool {
+        self.batch.is_some()
+    }
+
     /// Appends the records of all steps.
     pub(super) fn append_steps(&mut self) -> Result<(), ErrorCode> {
         let batch = self.batch.take();
@@ -108,6 +124,8 @@ impl Journal {
         let source = Source::Owner(self.leader_epoch, guard);
         let appended = self.partition.append_from(source, &mut batch, ALL, now_ms());
         let appended = appended.map_err(|refusal| refusal.error)?;
+        self.trace.appended(&batch.bytes);
+        self.end = appended.end_offset;
         if appended.must_flush {
             self.flush_to = Some(appended.end_offset);
         } else if appended.rolled {
@@ -121,7 +139,13 @@ impl Journal {
 
     /// Also waits for the records that a former leader left uncommitted.
     pub(super) fn include_former_records(&mut self) -> Result<(), ErrorCode> {
+        let reader = Reader { isolation: Isolation::None, may_follow: false };
+        self.end = self.partition.find(Wanted::Latest, -1, reader)?.map_or(0, |end| end.offset);
         self.uncommitted = self.partition.commit_of_all()?;
+        // This broker may lead a later epoch by now, whose high watermark is that of another log.
+        if self.partition.leadership().epoch != self.leader_epoch {
+            return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        }
         Ok(())
     }
 

@@ -3,11 +3,13 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use kraftig_mutable::mutable;
 use kraftig_wire::batch::{BatchError, BatchHeader, StoredHeader};
 use kraftig_wire::{DecodeError, DecodeErrorKind, ErrorCode};
 
 use super::StateMachine;
-use crate::storage::{Isolation, MAX_DECOMPRESSED, Partition, Reader, Wanted};
+use super::trace::CoordinatorTrace;
+use crate::storage::{Isolation, MAX_DECOMPRESSED, Partition, Reader};
 
 /// The key of a commit marker: version 0, and type 1.
 const COMMIT_KEY: &[u8] = &[0, 0, 0, 1];
@@ -32,22 +34,18 @@ pub(crate) struct EndedTransaction {
     pub(crate) offset: i64,
 }
 
-/// Applies all batches that are visible at this isolation level, reading `buffer_bytes` at a time.
-/// Blocks.
+/// Applies all batches below `end`, reading `buffer_bytes` at a time. Blocks.
+#[mutable]
 pub(crate) fn load<C: StateMachine>(
     mut state: C,
     partition: &Partition,
     buffer_bytes: usize,
-    isolation: Isolation,
+    end: i64,
+    trace: &CoordinatorTrace,
 ) -> Result<C, ErrorCode> {
     let name = format!("{}-{}", partition.topic, partition.index);
     let offsets = partition.offsets().ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
-    let reader = Reader { isolation, may_follow: false };
-    let end = match isolation {
-        Isolation::None => partition.find(Wanted::Latest, -1, reader)?.map(|end| end.offset),
-        _ => None,
-    };
-    let end = end.unwrap_or(offsets.high_watermark);
+    let reader = Reader { isolation: Isolation::None, may_follow: false };
     let mut next = offsets.start;
     let mut unknown_kinds = BTreeSet::new();
     while next < end {
@@ -58,7 +56,7 @@ pub(crate) fn load<C: StateMachine>(
             partition.directory.fail(&error);
             ErrorCode::KAFKA_STORAGE_ERROR
         })?;
-        loop {
+        while next < end {
             let header = match StoredHeader::parse(&chunk) {
                 Ok(header) if header.size() <= chunk.len() => header,
                 // The next read returns the rest of the batch.
@@ -76,6 +74,7 @@ pub(crate) fn load<C: StateMachine>(
                     tracing::error!("Cannot load {name}: invalid batch at offset {next}: {error}");
                     ErrorCode::CORRUPT_MESSAGE
                 })?;
+                trace.loaded(&batch);
             }
             next = next.max(header.next_offset());
         }
@@ -88,6 +87,7 @@ pub(crate) fn load<C: StateMachine>(
     Ok(state)
 }
 
+#[mutable]
 fn replay<C: StateMachine>(
     state: &mut C,
     header: &StoredHeader,

@@ -3,9 +3,11 @@
 //! The leader of a partition of such a topic coordinates everything that the partition stores.
 //! [`Partitions`] follows the metadata and starts a [task](task) for each partition that this
 //! broker leads. The task loads the [state machine](StateMachine) from the log, applies requests to
-//! it, and appends the records of all queued requests as one batch. When they are committed, it
-//! sends the responses. The cost per request therefore falls as the load grows.
+//! it, and appends the records of all queued requests as one batch. The cost per request therefore
+//! falls as the load grows. [`kraftig_spec::coordinator`] decides when the state is loaded, when a
+//! response is sent, and when the state is discarded; the [cell](cell) executes these effects.
 
+mod cell;
 mod journal;
 mod load;
 mod output;
@@ -13,6 +15,7 @@ mod partitions;
 mod shard;
 mod task;
 mod timers;
+mod trace;
 
 use std::hash::Hash;
 use std::sync::Arc;
@@ -27,7 +30,7 @@ pub(super) use output::{Output, Step};
 pub(super) use partitions::Partitions;
 pub(super) use shard::{Reply, Shard, of_log, with_deadline};
 #[cfg(test)]
-pub(super) use {load::load, shard::StateCell, task::Task};
+pub(super) use {cell::StateCell, load::load, task::Task, trace::CoordinatorTrace};
 
 /// Interval at which an unavailable log is checked again.
 pub(super) const RETRY: Duration = Duration::from_secs(1);
@@ -69,7 +72,8 @@ pub(super) trait StateMachine: Send + Sized + 'static {
     fn replay_marker(&mut self, _ended: EndedTransaction) {}
 
     /// Starts to serve a state that was loaded from the log. The log may [lack
-    /// replicas](Output::lacks_replicas).
+    /// replicas](Output::lacks_replicas). The state of an empty log may be served without this
+    /// call.
     fn start(&mut self, output: &mut Output<Self>);
 
     fn handle_timer(&mut self, timer: Self::Timer, output: &mut Output<Self>);

@@ -1,13 +1,16 @@
 //! What the steps of a state machine produce.
 
+use kraftig_spec::coordinator::{Event, Kind};
 use kraftig_wire::ErrorCode;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::StateMachine;
+use super::cell::StateCell;
 use super::journal::Journal;
-use super::shard::{Reply, StateCell};
+use super::shard::Reply;
 use super::timers::Timers;
+use super::trace::CoordinatorTrace;
 
 /// A function that changes the state of a partition.
 pub(crate) type Step<C> = Box<dyn FnOnce(&mut C, &mut Output<C>) + Send>;
@@ -28,13 +31,49 @@ pub(crate) struct Output<C: StateMachine> {
     /// When the log began to lack replicas, in ms of the monotonic clock.
     pub(super) lacks_replicas_since: Option<i64>,
     pub(super) appends: Vec<Append<C>>,
-    pub(super) responses: Vec<(Reply<C::Response>, C::Response)>,
-    pub(super) effects: Vec<Box<dyn FnOnce() + Send>>,
+    /// Responses and actions that the core has not received yet.
+    pub(super) outputs: Vec<Event<Held<C>>>,
+    /// The number of outputs so far.
+    output_count: u64,
+    pub(crate) trace: CoordinatorTrace,
+}
+
+/// An output of a step, which the core holds until it may be released.
+pub(crate) struct Held<C: StateMachine> {
+    /// Identifies it in the trace.
+    number: u64,
+    content: Content<C::Response>,
+}
+
+enum Content<R> {
+    Response(Reply<R>, R),
+    Action(Box<dyn FnOnce() + Send>),
+}
+
+impl<C: StateMachine> Held<C> {
+    pub(super) fn number(&self) -> u64 {
+        self.number
+    }
+
+    pub(super) fn release(self) {
+        match self.content {
+            // The caller may have disconnected, here and below.
+            Content::Response(reply, response) => _ = reply.send(Ok(response)),
+            Content::Action(action) => action(),
+        }
+    }
+
+    pub(super) fn fail(self, error: ErrorCode) {
+        if let Content::Response(reply, _) = self.content {
+            let _ = reply.send(Err(error));
+        }
+    }
 }
 
 impl<C: StateMachine> Output<C> {
     pub(super) fn new(journal: Journal, steps: mpsc::UnboundedSender<Step<C>>) -> Self {
         Self {
+            trace: journal.trace.clone(),
             journal,
             timers: Timers::default(),
             steps,
@@ -42,13 +81,13 @@ impl<C: StateMachine> Output<C> {
             started: Instant::now(),
             lacks_replicas_since: None,
             appends: Vec::new(),
-            responses: Vec::new(),
-            effects: Vec::new(),
+            outputs: Vec::new(),
+            output_count: 0,
         }
     }
 
-    /// Returns whether fewer replicas are in sync than `min.insync.replicas`. Then the log accepts
-    /// no records, and responses are sent without waiting for earlier records.
+    /// Returns whether fewer replicas are in sync than `min.insync.replicas`. Then steps must
+    /// not write records.
     pub(crate) fn lacks_replicas(&self) -> bool {
         self.lacks_replicas_since.is_some()
     }
@@ -64,13 +103,28 @@ impl<C: StateMachine> Output<C> {
 
     /// Sends a response when all records before it are committed. If that fails, the request fails.
     pub(crate) fn respond(&mut self, reply: Reply<C::Response>, response: C::Response) {
-        self.responses.push((reply, response));
+        self.respond_as(Kind::Response, reply, response);
+    }
+
+    /// Sends a response when the core allows that for its kind.
+    pub(crate) fn respond_as(
+        &mut self,
+        kind: Kind,
+        reply: Reply<C::Response>,
+        response: C::Response,
+    ) {
+        self.push(kind, Content::Response(reply, response));
     }
 
     /// Calls a function when all records before it are committed, even if that takes longer than a
     /// request may wait.
     pub(crate) fn after_commit(&mut self, effect: impl FnOnce() + Send + 'static) {
-        self.effects.push(Box::new(effect));
+        self.push(Kind::Action, Content::Action(Box::new(effect)));
+    }
+
+    fn push(&mut self, kind: Kind, content: Content<C::Response>) {
+        self.output_count += 1;
+        self.outputs.push(Event::Output(kind, Held { number: self.output_count, content }));
     }
 
     /// Sets or resets a timer.
@@ -82,13 +136,5 @@ impl<C: StateMachine> Output<C> {
     /// Converts a time to ms of the monotonic clock.
     pub(super) fn clock(&self, at: Instant) -> i64 {
         at.saturating_duration_since(self.started).as_millis() as i64
-    }
-
-    /// Sends the responses, or the error instead.
-    pub(super) fn send_responses(&mut self, result: Result<(), ErrorCode>) {
-        for (reply, response) in self.responses.drain(..) {
-            // The caller may have disconnected.
-            let _ = reply.send(result.map(|()| response));
-        }
     }
 }

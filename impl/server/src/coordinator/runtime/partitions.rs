@@ -4,12 +4,16 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use kraftig_spec::types::TopicId;
+use kraftig_mutable::mutable;
+use kraftig_spec::coordinator::trace::Line;
+use kraftig_spec::trace;
+use kraftig_spec::types::{Epoch, TopicId};
 use kraftig_wire::ErrorCode;
 use tokio::sync::{Semaphore, mpsc};
 
-use super::shard::StateCell;
+use super::cell::StateCell;
 use super::task::Task;
+use super::trace::CoordinatorTrace;
 use super::{Settings, Shard, StateMachine};
 use crate::broker::{Broker, partition_of};
 use crate::storage::{Partition, TopicRef};
@@ -37,6 +41,7 @@ struct Led<C: StateMachine> {
     shards: BTreeMap<i32, Arc<Shard<C>>>,
 }
 
+#[mutable]
 impl<C: StateMachine> Partitions<C> {
     pub(crate) fn new(broker: Arc<Broker>, shared: Arc<C::Shared>, settings: Settings) -> Self {
         let led = Led { topic: None, partition_count: 0, shards: BTreeMap::new() };
@@ -126,8 +131,8 @@ impl<C: StateMachine> Partitions<C> {
             {
                 // Disk I/O may hold the lock of a partition, so this check runs before `led` is
                 // locked for writing.
-                let is_empty = partition.is_empty();
-                new.push((index, epoch, partition, is_empty));
+                let empty_at = empty_at(&partition, epoch);
+                new.push((index, epoch, partition, empty_at));
             }
         }
         let mut led = self.led.write().unwrap_or_else(PoisonError::into_inner);
@@ -146,9 +151,16 @@ impl<C: StateMachine> Partitions<C> {
             }
             is_led
         });
-        for (index, epoch, partition, is_empty) in new {
-            let start = || Arc::new(self.start(partition, epoch, is_empty));
+        let count = led.partition_count;
+        for (index, epoch, partition, empty_at) in new {
+            let start = || Arc::new(self.start(partition, count, epoch, empty_at));
             led.shards.entry(index).or_insert_with(start);
+        }
+        if known != epochs {
+            self.broker.trace.write(|| {
+                let partitions = epochs.iter().map(|(index, at)| (*index, Epoch(*at))).collect();
+                trace::Line::Coordinator(Line::Leads { topic: C::TOPIC.to_owned(), partitions })
+            });
         }
         if let Some(step) = step {
             for shard in led.shards.values() {
@@ -159,23 +171,35 @@ impl<C: StateMachine> Partitions<C> {
         self.applied.store(image.end.0, Ordering::Release);
     }
 
-    /// Starts the task of a partition. An empty partition is served immediately.
-    fn start(&self, partition: Arc<Partition>, leader_epoch: i32, is_empty: bool) -> Shard<C> {
-        let state = if is_empty {
-            Ok(C::new(&self.shared, leader_epoch))
-        } else {
-            Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS)
-        };
-        let state = Arc::new(StateCell::new(state));
+    /// Starts the task of one of `count` partitions. An empty one is served immediately.
+    fn start(
+        &self,
+        partition: Arc<Partition>,
+        count: usize,
+        leader_epoch: i32,
+        empty_at: Option<i64>,
+    ) -> Shard<C> {
+        let trace = CoordinatorTrace::new(&self.broker.trace, &partition, count, leader_epoch);
+        let state = Arc::new(StateCell::new(trace));
         let (requests, queue) = mpsc::channel(MAX_QUEUED);
         let (shared, settings) = (self.shared.clone(), self.settings.clone());
         let served = (partition.clone(), leader_epoch);
         let task = Task::new(shared, settings, self.loads.clone(), served, state.clone(), queue);
+        if let Some(end) = empty_at {
+            task.serve_empty(end);
+        }
         let steps = task.output.steps.clone();
         let directory = partition.directory.clone();
         let task = tokio::spawn(async move { directory.access(task.run()).await }).abort_handle();
         Shard { partition, leader_epoch, state, requests, steps, task }
     }
+}
+
+/// Returns the end of a log that is empty in this leader epoch.
+fn empty_at(partition: &Partition, leader_epoch: i32) -> Option<i64> {
+    let offsets = partition.offsets()?;
+    let is_empty = offsets.start == offsets.high_watermark && partition.is_empty();
+    (is_empty && partition.leadership().epoch == leader_epoch).then_some(offsets.start)
 }
 
 #[cfg(test)]

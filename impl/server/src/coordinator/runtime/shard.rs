@@ -1,13 +1,13 @@
 //! One partition of a coordinator's topic, as request handlers access it.
 
-use std::sync::atomic::{AtomicI16, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use kraftig_wire::ErrorCode;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout_at};
 
+use super::cell::StateCell;
 use super::{Output, StateMachine, Step};
 use crate::net::ConnectionContext;
 use crate::storage::Partition;
@@ -19,7 +19,7 @@ pub(crate) type Reply<T> = oneshot::Sender<Result<T, ErrorCode>>;
 pub(crate) struct Shard<C: StateMachine> {
     pub(crate) partition: Arc<Partition>,
     pub(super) leader_epoch: i32,
-    pub(super) state: Arc<StateCell<C>>,
+    pub(crate) state: Arc<StateCell<C>>,
     /// Requests with their times of arrival.
     pub(super) requests: mpsc::Sender<(Instant, Step<C>)>,
     pub(super) steps: mpsc::UnboundedSender<Step<C>>,
@@ -29,7 +29,7 @@ pub(crate) struct Shard<C: StateMachine> {
 impl<C: StateMachine> Shard<C> {
     /// Stops the task. Pending requests fail.
     pub(super) fn stop(&self) {
-        self.state.set(Err(ErrorCode::NOT_COORDINATOR));
+        self.state.resign();
         self.task.abort();
     }
 
@@ -66,45 +66,12 @@ impl<C: StateMachine> Shard<C> {
 
     /// Reads the current state, which may include uncommitted changes.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&C) -> T) -> Result<T, ErrorCode> {
-        self.state.lock().as_ref().map(read).map_err(|error| of_log(*error))
+        self.state.with(|state| read(state)).map_err(of_log)
     }
 
     /// Returns the error if requests would fail immediately.
     pub(crate) fn check(&self) -> Result<(), ErrorCode> {
-        match ErrorCode(self.state.error.load(Ordering::Acquire)) {
-            ErrorCode::NONE => Ok(()),
-            error => Err(error),
-        }
-    }
-}
-
-/// The state of a partition, or the error that its requests receive.
-pub(crate) struct StateCell<C> {
-    /// Locked for one step or one read, never during disk I/O.
-    state: Mutex<Result<C, ErrorCode>>,
-    /// The error, readable without the lock.
-    error: AtomicI16,
-}
-
-impl<C> StateCell<C> {
-    pub(crate) fn new(state: Result<C, ErrorCode>) -> Self {
-        let error = state.as_ref().err().copied().unwrap_or_default();
-        Self { state: Mutex::new(state), error: AtomicI16::new(error.0) }
-    }
-
-    pub(super) fn set(&self, state: Result<C, ErrorCode>) {
-        let error = state.as_ref().err().copied().unwrap_or_default();
-        let mut locked = self.lock();
-        self.error.store(error.0, Ordering::Release);
-        let previous = std::mem::replace(&mut *locked, state);
-        drop(locked);
-        // May take long, and needs no lock.
-        drop(previous);
-    }
-
-    /// Ignores poisoning: steps do not panic, and a panic would end only the task.
-    pub(crate) fn lock(&self) -> MutexGuard<'_, Result<C, ErrorCode>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.check()
     }
 }
 

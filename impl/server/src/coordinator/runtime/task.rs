@@ -4,15 +4,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_mutable::mutable;
+use kraftig_spec::coordinator::trace::Line;
+use kraftig_spec::coordinator::{Access, Event};
+use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::ErrorCode;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::cell::StateCell;
 use super::journal::Journal;
 use super::load::load;
-use super::shard::StateCell;
 use super::{Output, RETRY, Settings, StateMachine, Step};
-use crate::storage::{Isolation, Partition, now_ms};
+use crate::storage::{Partition, now_ms};
 use crate::threads::yield_now;
 
 /// Maximum number of requests per batch.
@@ -39,10 +43,9 @@ pub(crate) struct Task<C: StateMachine> {
     next_sweep: Instant,
     /// Whether a sweep of the state machine is in progress.
     is_sweeping: bool,
-    /// Whether all records of the log were committed after the last write.
-    is_committed: bool,
 }
 
+#[mutable]
 impl<C: StateMachine> Task<C> {
     pub(crate) fn new(
         shared: Arc<C::Shared>,
@@ -52,7 +55,8 @@ impl<C: StateMachine> Task<C> {
         state: Arc<StateCell<C>>,
         requests: mpsc::Receiver<(Instant, Step<C>)>,
     ) -> Self {
-        let journal = Journal::new(partition.clone(), leader_epoch, settings.compression);
+        let trace = state.trace.clone();
+        let journal = Journal::new(partition.clone(), leader_epoch, settings.compression, trace);
         let (sender, steps) = mpsc::unbounded_channel();
         let next_sweep = Instant::now() + settings.sweep_interval;
         Self {
@@ -68,7 +72,6 @@ impl<C: StateMachine> Task<C> {
             next_steps: Vec::new(),
             next_sweep,
             is_sweeping: false,
-            is_committed: true,
         }
     }
 
@@ -79,7 +82,9 @@ impl<C: StateMachine> Task<C> {
         let mut warned: Option<Instant> = None;
         let mut retry = RETRY;
         loop {
-            if let Err(error) = self.load().await {
+            if self.state.check().is_err()
+                && let Err(error) = self.load().await
+            {
                 self.fail(error, error);
                 sleep(retry).await;
                 retry = (2 * retry).min(MAX_RETRY);
@@ -102,52 +107,56 @@ impl<C: StateMachine> Task<C> {
         }
     }
 
+    /// Serves an empty log at once. It begins and ends at `end`.
+    pub(super) fn serve_empty(&self, end: i64) {
+        let (epoch, end) = (Epoch(self.leader_epoch), Offset(end));
+        let elected = Event::Elected { epoch, end };
+        self.state.step([elected, Event::Committed { end }, Event::Loaded { end }]);
+        self.state.serve(C::new(&self.shared, self.leader_epoch));
+    }
+
     /// Loads the state from the log and starts to serve it.
     pub(crate) async fn load(&mut self) -> Result<(), ErrorCode> {
         let started = Instant::now();
-        let mut state = C::new(&self.shared, self.leader_epoch);
-        let is_empty = self.partition.is_empty();
-        if !is_empty {
-            // Records that a former leader left uncommitted are committed by this one, which may
-            // take long if the log lacks replicas. Then all of the log is read: acknowledged
-            // records may lie beyond the high watermark, because a new leader starts with an older
-            // one.
-            self.output.journal.include_former_records()?;
-            self.is_committed = self.output.journal.commit(RETRY).await?;
-            let isolation =
-                if self.is_committed { Isolation::Uncommitted } else { Isolation::None };
-            let _permit =
-                self.loads.acquire().await.map_err(|_| ErrorCode::COORDINATOR_NOT_AVAILABLE)?;
-            let (partition, bytes) = (self.partition.clone(), self.settings.load_buffer_bytes);
-            let loaded =
-                tokio::task::spawn_blocking(move || load(state, &partition, bytes, isolation));
-            state = loaded.await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))?;
-        }
-        self.start(state);
-        if !is_empty {
-            let (name, ms) = (&self.partition.topic, started.elapsed().as_millis());
-            tracing::info!("Loaded the {}s of {name}-{} in {ms} ms", C::NAME, self.partition.index);
-        }
+        self.output.journal.include_former_records()?;
+        let (epoch, end) = (Epoch(self.leader_epoch), Offset(self.output.journal.end));
+        let end = match self.state.step([Event::Elected { epoch, end }]) {
+            Some(end) => end,
+            None => self.await_commit(RETRY).await?.ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?,
+        };
+        let state = self.read_log(end).await?;
+        self.start(state, end);
+        let (name, ms) = (&self.partition.topic, started.elapsed().as_millis());
+        tracing::info!("Loaded the {}s of {name}-{} in {ms} ms", C::NAME, self.partition.index);
         Ok(())
     }
 
-    /// Starts to serve a state.
-    pub(crate) fn start(&mut self, mut state: C) {
-        self.output.now_ms = now_ms();
-        self.output.journal.update_limits();
-        let now = self.output.clock(Instant::now());
-        self.output.lacks_replicas_since = self.partition.lacks_replicas().then_some(now);
+    /// Builds a new state from the records below `end`.
+    async fn read_log(&mut self, end: i64) -> Result<C, ErrorCode> {
+        let permit = self.loads.acquire().await;
+        let _permit = permit.map_err(|_| ErrorCode::COORDINATOR_NOT_AVAILABLE)?;
+        let state = C::new(&self.shared, self.leader_epoch);
+        let (partition, bytes) = (self.partition.clone(), self.settings.load_buffer_bytes);
+        let trace = self.output.trace.clone();
+        let loaded =
+            tokio::task::spawn_blocking(move || load(state, &partition, bytes, end, &trace));
+        loaded.await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
+    }
+
+    /// Starts to serve a state that contains the records below `end`.
+    pub(crate) fn start(&mut self, mut state: C, end: i64) {
+        self.state.step([Event::Loaded { end: Offset(end) }]);
+        self.begin_round(false);
         state.start(&mut self.output);
-        self.state.set(Ok(state));
+        self.state.serve(state);
     }
 
     /// Fails pending requests with `error`, and later ones with `next` until the log is loaded
     /// again.
     fn fail(&mut self, error: ErrorCode, next: ErrorCode) {
-        self.state.set(Err(next));
-        self.output.send_responses(Err(error));
-        let compression = self.settings.compression;
-        let journal = Journal::new(self.partition.clone(), self.leader_epoch, compression);
+        self.state.fail(error, next);
+        let (compression, trace) = (self.settings.compression, self.output.trace.clone());
+        let journal = Journal::new(self.partition.clone(), self.leader_epoch, compression, trace);
         self.output = Output::new(journal, self.output.steps.clone());
         self.is_sweeping = false;
         // The log contains what these steps report.
@@ -191,7 +200,7 @@ impl<C: StateMachine> Task<C> {
             wake_at =
                 wake_at.min(self.output.started + Duration::from_millis(timer.unsigned_abs()));
         }
-        if self.output.lacks_replicas() || !self.is_committed {
+        if self.output.lacks_replicas() || !self.state.is_committed() {
             wake_at = Instant::now() + RETRY;
         }
         // The channels are never closed: this task is aborted first.
@@ -205,10 +214,7 @@ impl<C: StateMachine> Task<C> {
     /// Applies steps, requests and expired timers to the state.
     pub(crate) fn apply_all(&mut self, requests: &mut Vec<(Instant, Step<C>)>) {
         let has_all = requests.len() < MAX_BATCH && self.requests.is_empty();
-        let now = self.output.clock(Instant::now());
-        self.output.now_ms = now_ms();
-        self.output.journal.update_limits();
-        self.check_replicas(now);
+        let now = self.begin_round(has_all);
         self.next_steps.extend(std::iter::from_fn(|| self.steps.try_recv().ok()));
         if !self.output.lacks_replicas() {
             for step in std::mem::take(&mut self.next_steps) {
@@ -233,15 +239,27 @@ impl<C: StateMachine> Task<C> {
         self.is_sweeping = self.apply(C::continue_sweep).unwrap_or_default();
     }
 
-    /// Checks whether the log accepts records.
-    fn check_replicas(&mut self, now: i64) {
-        if self.partition.lacks_replicas() {
+    /// Reads the clocks, and checks whether the log accepts records. Returns the time of the
+    /// monotonic clock. `is_complete`: no request remains queued.
+    fn begin_round(&mut self, is_complete: bool) -> i64 {
+        let now = self.output.clock(Instant::now());
+        self.output.now_ms = now_ms();
+        self.output.journal.update_limits();
+        match (self.state.access(), self.partition.lacks_replicas()) {
+            (Access::ReadWrite, true) => _ = self.state.step([Event::LacksReplicas]),
+            (Access::ReadOnly, false) => _ = self.state.step([Event::HasReplicas]),
+            _ => {}
+        }
+        let round = |coordinator| Line::Round { coordinator, clock_ms: now, is_complete };
+        self.output.trace.write_own(round);
+        if self.state.access() == Access::ReadOnly {
             self.output.lacks_replicas_since.get_or_insert(now);
         } else if let Some(since) = self.output.lacks_replicas_since.take() {
             // Clients may need that long to retry.
             let ms = now - since + RETRY.as_millis() as i64;
             self.apply(|state, output| state.resume(ms, output));
         }
+        now
     }
 
     fn fire_timers(&mut self, until: i64) {
@@ -255,32 +273,52 @@ impl<C: StateMachine> Task<C> {
     /// Applies a step, unless this broker no longer coordinates the partition.
     fn apply<T>(&mut self, step: impl FnOnce(&mut C, &mut Output<C>) -> T) -> Option<T> {
         let output = &mut self.output;
-        self.state.lock().as_mut().ok().map(|state| step(state, output))
+        self.state.with(|state| step(state, output)).ok()
     }
 
-    /// Writes the records of the steps. When they are committed, sends the responses and carries
-    /// out the other effects.
+    /// Writes the records of the steps, passes their outputs to the core, and waits for the commit.
     pub(crate) async fn write(&mut self) -> Result<(), ErrorCode> {
+        let has_records = self.output.journal.has_records() || !self.output.appends.is_empty();
+        let appended = if has_records { self.append() } else { Ok(()) };
+        self.state.step(self.output.outputs.drain(..));
+        appended?;
+        if self.state.is_committed() {
+            return Ok(());
+        }
+        if !self.output.lacks_replicas() {
+            self.await_commit(self.settings.commit_timeout).await?;
+        } else if self.output.journal.is_committed()? {
+            self.state.step([Event::Committed { end: Offset(self.output.journal.end) }]);
+        }
+        Ok(())
+    }
+
+    /// Appends the records of the steps.
+    fn append(&mut self) -> Result<(), ErrorCode> {
+        self.state.step([Event::Wrote]);
+        if self.state.access() == Access::Inactive {
+            return Err(if self.output.lacks_replicas() {
+                ErrorCode::NOT_ENOUGH_REPLICAS
+            } else {
+                ErrorCode::NOT_LEADER_OR_FOLLOWER
+            });
+        }
         self.output.journal.append_steps()?;
         for append in std::mem::take(&mut self.output.appends) {
             append(&self.state, &mut self.output)?;
         }
-        let lacks_replicas = self.output.lacks_replicas();
-        self.is_committed = if lacks_replicas {
-            self.output.journal.is_committed()?
-        } else {
-            self.output.journal.commit(self.settings.commit_timeout).await?
-        };
-        if self.is_committed {
-            self.apply(|state, _| state.committed());
-            self.output.effects.drain(..).for_each(|effect| effect());
-        }
-        self.output.send_responses(if self.is_committed || lacks_replicas {
-            Ok(())
-        } else {
-            // The state remains valid, because the records are in the log.
-            Err(ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND)
-        });
+        self.state.step([Event::Appended { end: Offset(self.output.journal.end) }]);
         Ok(())
+    }
+
+    /// Waits until the log is committed, or lacks replicas after `patience`, and reports that to
+    /// the core. Returns the end of a load, if one is due.
+    async fn await_commit(&mut self, patience: Duration) -> Result<Option<i64>, ErrorCode> {
+        let event = if self.output.journal.commit(patience).await? {
+            Event::Committed { end: Offset(self.output.journal.end) }
+        } else {
+            Event::LacksReplicas
+        };
+        Ok(self.state.step([event]))
     }
 }

@@ -6,6 +6,7 @@ mod size;
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use kraftig_mutable::mutable;
 use kraftig_spec::group::{
     ClassicMember, ClassicRecord, Client, Committed, CurrentAssignment, MemberRecord, MemberState,
     Partitions, Protocol, Record, ResolvedRegex, Taken, Text, TopicPartition,
@@ -34,7 +35,8 @@ use kraftig_wire::messages::{
 use kraftig_wire::{DecodeError, DecodeErrorKind, Message as _, Reader, Str};
 
 pub(super) use encoder::Encoder;
-pub(super) use size::{size, size_of_all};
+pub(super) use size::size;
+pub use size::size_of_all;
 
 /// The version that Kafka 4.2 writes. It also reads version 4, but releases before 3.7 do not.
 const CLASSIC_VERSION: i16 = 3;
@@ -88,7 +90,7 @@ pub(super) fn encode(group: &str, record: &Record) -> (Bytes, Option<Bytes>) {
 }
 
 /// Returns the group id and its record. The error is `UnknownKey` for records of newer releases.
-pub(super) fn decode(key: &Bytes, value: Option<Bytes>) -> Result<(Text, Record), DecodeError> {
+pub fn decode(key: &Bytes, value: Option<Bytes>) -> Result<(Text, Record), DecodeError> {
     let error = match GroupKey::decode(key.clone()) {
         Ok(key) => return from_wire(key, value),
         Err(error) => error,
@@ -216,6 +218,7 @@ fn value(record: &Record) -> Option<(GroupValue, i16)> {
     })
 }
 
+#[mutable]
 fn offset_value(committed: &Committed) -> (OffsetCommitValue, i16) {
     let version =
         if committed.expires.is_some() { EXPIRING_OFFSET_VERSION } else { OFFSET_VERSION };

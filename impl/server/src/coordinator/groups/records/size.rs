@@ -57,7 +57,7 @@ pub(in super::super) fn size(group: &str, record: &Record) -> usize {
 }
 
 /// Returns the maximum size of several records in bytes.
-pub(in super::super) fn size_of_all(group: &str, records: &[Record]) -> usize {
+pub fn size_of_all(group: &str, records: &[Record]) -> usize {
     records.iter().map(|record| size(group, record)).sum()
 }
 

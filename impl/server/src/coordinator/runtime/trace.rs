@@ -1,0 +1,100 @@
+//! Writes the trace of a coordinator (see [`kraftig_spec::coordinator::trace`]).
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use bytes::Bytes;
+use kraftig_spec::coordinator::trace::{Batch, Created, Line, Record};
+use kraftig_spec::trace;
+use kraftig_spec::types::{Epoch, Offset};
+use kraftig_wire::batch::{BatchHeader, StoredHeader};
+
+use crate::storage::{MAX_DECOMPRESSED, Partition};
+use crate::trace::BrokerTrace;
+
+/// The number of the next coordinator, of groups or of transactions.
+static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
+
+/// The trace of a broker with the number of one of its coordinators. The default writes nothing.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct CoordinatorTrace {
+    trace: BrokerTrace,
+    coordinator: u64,
+}
+
+impl CoordinatorTrace {
+    /// Traces a new coordinator of one of `partition_count` partitions.
+    pub(super) fn new(
+        trace: &BrokerTrace,
+        partition: &Partition,
+        partition_count: usize,
+        leader_epoch: i32,
+    ) -> Self {
+        let coordinator = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
+        let new = Self { trace: trace.clone(), coordinator };
+        new.write_own(|coordinator| {
+            Line::Created(Created {
+                coordinator,
+                topic: partition.topic.to_string(),
+                topic_id: partition.topic_id,
+                partition: partition.index,
+                partition_count,
+                epoch: Epoch(leader_epoch),
+            })
+        });
+        new
+    }
+
+    pub(crate) fn is_enabled(&self) -> bool {
+        self.trace.is_enabled()
+    }
+
+    /// Writes a line of a state machine. `line` receives the coordinator's number, and is not
+    /// called without a trace.
+    pub(crate) fn write(&self, line: impl FnOnce(u64) -> trace::Line) {
+        self.trace.write(|| line(self.coordinator));
+    }
+
+    /// Writes a line of the runtime.
+    pub(super) fn write_own(&self, line: impl FnOnce(u64) -> Line) {
+        self.write(|coordinator| trace::Line::Coordinator(line(coordinator)));
+    }
+
+    /// Traces a batch that a load has applied.
+    pub(super) fn loaded(&self, bytes: &Bytes) {
+        self.trace.write_all(|| {
+            let line = |batch| Line::Loaded { coordinator: self.coordinator, batch };
+            decode(bytes).map(line).map(trace::Line::Coordinator)
+        });
+    }
+
+    /// Traces a batch that was appended.
+    pub(super) fn appended(&self, bytes: &[u8]) {
+        self.trace.write_all(|| {
+            let line = |batch| Line::Appended { coordinator: self.coordinator, batch };
+            decode(&Bytes::copy_from_slice(bytes)).map(line).map(trace::Line::Coordinator)
+        });
+    }
+}
+
+/// Returns `None` for an invalid batch, which a replay then misses.
+fn decode(bytes: &Bytes) -> Option<Batch> {
+    let stored = StoredHeader::parse(bytes).ok()?;
+    let decoded = stored.to_batch(bytes, MAX_DECOMPRESSED).ok()?;
+    let records = decoded.records(MAX_DECOMPRESSED).ok()?;
+    let record = |record: kraftig_wire::batch::Record<'_>| Record {
+        offset: Offset(record.offset),
+        key: Bytes::copy_from_slice(record.key.unwrap_or_default()),
+        value: record.value.map(Bytes::copy_from_slice),
+    };
+    let records = records.iter().map(|one| one.ok().map(record)).collect::<Option<_>>()?;
+    let header = stored.batch();
+    let transaction = header.filter(|header| header.is_transactional());
+    Some(Batch {
+        offset: Offset(decoded.header().base_offset),
+        end: Offset(stored.next_offset()),
+        crc: header.map_or(0, |header| header.crc),
+        producer: transaction.map(|header| (header.producer_id, header.producer_epoch)),
+        is_control: header.is_some_and(BatchHeader::is_control),
+        records,
+    })
+}

@@ -1,0 +1,24 @@
+//! The states that a faulty coordinator keeps from one leadership to the next.
+
+use std::any::Any;
+use std::sync::{Mutex, PoisonError};
+
+static KEPT: Mutex<Vec<Box<dyn Any + Send>>> = Mutex::new(Vec::new());
+
+/// Keeps a state if `is_kept`. Otherwise returns it.
+pub(crate) fn keep<C: Any + Send>(state: Option<C>, is_kept: bool) -> Option<C> {
+    match state {
+        Some(state) if is_kept => {
+            KEPT.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(state));
+            None
+        }
+        state => state,
+    }
+}
+
+/// Removes a kept state of this type.
+pub(crate) fn take<C: Any>() -> Option<C> {
+    let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+    let index = kept.iter().position(|state| state.is::<C>())?;
+    kept.remove(index).downcast().ok().map(|state| *state)
+}
