@@ -30,7 +30,7 @@ deviations! {
     LifecycleEffectsRun,
     /// Each registration and each heartbeat equals the one that the core has requested.
     BrokerRequestMatches,
-    /// A timer or a request times out when its time has passed, and not before.
+    /// A timer expires when its time has passed. Neither a timer nor a request times out before.
     TimersExpireOnTime,
     /// Metadata is published and reported only after the replicas have applied it.
     MetadataIsAppliedFirst,

@@ -401,6 +401,10 @@ impl Running {
 
     /// Compares what the node has stored with the effects so far.
     fn stored(&self, found: Stored) -> Result<(), Deviation> {
+        if let Some(missing) = self.expected.front() {
+            let why = format!("before a message leaves, the model does {missing:?}");
+            return Err(Rule::QuorumStep.broken(why));
+        }
         let ElectionState { epoch, leader, voted } = self.disk.election;
         let (voted, end) = (voted.map(|voted| voted.id), self.disk.end());
         // The log also flushes by itself, when it begins a segment.

@@ -53,12 +53,12 @@ fn find(mutant: &str, expected: &str) -> Result<(), String> {
         expected.strip_prefix("found by ").and_then(|it| it.split_once(" in the scenario "));
     let (rules, scenario) = parts.expect(expected);
     let rules: Vec<&str> = rules.split(" or ").collect();
-    let mut why = String::new();
+    let (mut why, mut missed) = (String::new(), None);
     // On a slow machine, the node may need more time to do what it must not do.
     for hold in [HOLD, 10 * HOLD] {
         // A scenario may never end with the bug.
         let interrupt = async |directory: &Path| broken(directory, &rules).await;
-        let mut run = Run::new(scenarios::named(scenario), Some(mutant), hold, interrupt);
+        let run = Run::new(scenarios::named(scenario), Some(mutant), hold, interrupt);
         let replayed = replay(run.path());
         if breaks(&replayed, &rules) {
             return Ok(());
@@ -66,8 +66,9 @@ fn find(mutant: &str, expected: &str) -> Result<(), String> {
         let result = replayed.map_or_else(|errors| describe(&errors), |_| "accepted".to_owned());
         let end = if run.is_complete { "" } else { "; the scenario has not reached its end" };
         why = format!("not {expected}: {result}{end}. See {}", run.path().display());
-        run.keep();
+        missed = Some(run);
     }
+    missed.iter_mut().for_each(Run::keep);
     Err(why)
 }
 

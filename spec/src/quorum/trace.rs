@@ -44,7 +44,7 @@ pub struct Stored {
     pub voted: Option<NodeId>,
     /// The log end offset.
     pub end: Offset,
-    /// The end of the flushed records.
+    /// The end of the records that are flushed or in a snapshot.
     pub flushed: Offset,
 }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use kraftig_log::quorum_state::{QuorumState, Version};
+use kraftig_log::quorum_state::{QuorumState, QuorumStateError, Version};
 use kraftig_log::snapshot::SnapshotFile;
 use kraftig_log::{Known, Log, LogConfig, disk, snapshot};
 use kraftig_spec::quorum::trace::Stored;
@@ -297,13 +297,19 @@ impl Storage {
         Ok(Offset(self.log.flushed_offset()))
     }
 
-    /// Reads what is stored, for the trace.
-    pub(super) fn stored(&self) -> Result<Stored, QuorumError> {
-        let file = QuorumState::read(&self.directory)?;
+    /// Reads what is stored, for the trace. Returns `None` if the file cannot be read, for example
+    /// for lack of descriptors. That must not stop a node that would continue without a trace.
+    pub(super) fn stored(&self) -> Option<Stored> {
+        let file = match QuorumState::read(&self.directory) {
+            Err(QuorumStateError::Disk(_)) => return None,
+            // A damaged file stores nothing.
+            file => file.unwrap_or_default(),
+        };
         let (epoch, leader, voted) =
             file.map_or((Epoch(0), None, None), |file| (file.epoch, file.leader, file.voted));
-        let (end, flushed) = (Offset(self.log.end_offset()), Offset(self.log.flushed_offset()));
-        Ok(Stored { epoch, leader, voted, end, flushed })
+        // The records before the start of the log are in a snapshot, even if they were not flushed.
+        let flushed = Offset(self.log.flushed_offset().max(self.log.start_offset()));
+        Some(Stored { epoch, leader, voted, end: Offset(self.log.end_offset()), flushed })
     }
 
     pub(super) fn close(self, now: i64) -> Result<(), QuorumError> {

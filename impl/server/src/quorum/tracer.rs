@@ -84,8 +84,11 @@ impl Tracer {
     /// Completes the trace before a message leaves the node: with the events that have caused it,
     /// and with what is stored.
     pub(super) fn before_message(&mut self, storage: &Storage) -> Result<(), QuorumError> {
-        if std::mem::take(&mut self.has_changes) {
-            self.line(&TraceRecord::Stored(storage.stored()?));
+        if self.has_changes
+            && let Some(stored) = storage.stored()
+        {
+            self.has_changes = false;
+            self.line(&TraceRecord::Stored(stored));
         }
         self.write()
     }
@@ -137,7 +140,32 @@ fn digest(batch: &Bytes) -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use kraftig_log::{LogConfig, quorum_state};
+    use kraftig_spec::types::{DirectoryId, NodeId, Offset, ReplicaKey};
+
     use super::*;
+    use crate::quorum::Voters;
+
+    #[test]
+    fn an_unreadable_election_state_is_traced_later() {
+        let directory = tempfile::tempdir().unwrap();
+        let (log, path) = (directory.path().join("log"), directory.path().join("quorum.jsonl"));
+        let local = ReplicaKey { id: NodeId(1), directory: DirectoryId::ABSENT };
+        let voters = (local, Voters::fixed(&[local.id].into()));
+        let config = LogConfig::metadata(1 << 30, i64::MAX);
+        let (storage, _) = Storage::open(&log, config, voters, 0).unwrap();
+        let mut tracer = Tracer::open(&path).unwrap();
+        tracer.event(&Event::Flushed { end: Offset::ZERO });
+        let mut is_traced = || {
+            tracer.before_message(&storage).unwrap();
+            std::fs::read_to_string(&path).unwrap().contains(r#""record":"stored""#)
+        };
+        let unreadable = log.join(quorum_state::FILE_NAME);
+        std::fs::create_dir(&unreadable).unwrap();
+        assert!(!is_traced());
+        std::fs::remove_dir(&unreadable).unwrap();
+        assert!(is_traced());
+    }
 
     #[test]
     fn failed_write_ends_the_trace() {

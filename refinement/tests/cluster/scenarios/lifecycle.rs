@@ -22,13 +22,16 @@ async fn restarts(cluster: &mut Cluster) {
     let periodic = r#""event":{"timeout":"heartbeatInterval"}"#;
     cluster.written(1, TRACE, periodic, 0).await;
 
-    // A leader serves until all brokers know its successor. The paused one does not.
+    // A leader serves until all brokers know its successor. The paused one does not. A new
+    // active controller may allow it to stop earlier.
+    let elections = cluster.count(1, TRACE, "controllerChanged");
     let paused = if cluster.active_controller().await == 2 { 3 } else { 2 };
     cluster.pause(paused);
     cluster.terminate(1);
     cluster.written(1, TRACE, "stopFetching", 0).await;
     cluster.hold().await;
     let has_served = Client::try_connect(cluster.address(1)).await.is_some();
+    let has_new_controller = cluster.count(1, TRACE, "controllerChanged") > elections;
     cluster.resume(paused);
     cluster.ended(1).await;
 
@@ -61,7 +64,10 @@ async fn restarts(cluster: &mut Cluster) {
     cluster.spawn(1);
     assert!(!cluster.ended(1).await.success());
 
-    assert!(has_served, "the listener was closed during the controlled shutdown");
+    assert!(
+        has_served || has_new_controller,
+        "the listener was closed during the controlled shutdown"
+    );
     assert_eq!(cluster.count(1, TRACE, "controlledShutdownComplete"), 1);
     assert_eq!(cluster.count(1, TRACE, "writeCleanShutdown"), 4);
 }
