@@ -31,7 +31,11 @@ pub(super) struct Ids {
 
 impl Ids {
     /// Applies a line of the coordinator.
-    pub(super) fn observe(&mut self, coordinator: &Coordinator, line: &Line) -> Result<(), Deviation> {
+    pub(super) fn observe(
+        &mut self,
+        coordinator: &Coordinator,
+        line: &Line,
+    ) -> Result<(), Deviation> {
         match *line {
             Line::Loaded { ref batch, .. } if !batch.is_control => {
                 batch.records.iter().filter_map(records::decode).for_each(|it| self.load(it));
@@ -49,7 +53,10 @@ impl Ids {
                     let (found, expected) = (records::decode(record), self.unappended.pop_front());
                     let is_expected = found.is_some() && found == expected;
                     Rule::TransactionRecordWasDecided.require(is_expected, || {
-                        format!("it appends {found:?} at {}, and the model {expected:?}", record.offset)
+                        format!(
+                            "it appends {found:?} at {}, and the model {expected:?}",
+                            record.offset
+                        )
                     })?;
                 }
             }
@@ -67,7 +74,8 @@ impl Ids {
         let transaction = self.transactions.entry(id.clone()).or_default();
         transaction::replay(transaction, value.as_ref());
         let needs_start = |value: &Value| {
-            value.state.is_prepared() || value.state == State::Ongoing && value.timeout_ms < i32::MAX
+            value.state.is_prepared()
+                || value.state == State::Ongoing && value.timeout_ms < i32::MAX
         };
         if transaction.value().is_some_and(needs_start) {
             self.unstarted.insert(id);
@@ -99,7 +107,10 @@ impl Ids {
             transaction::start(transaction, context)
         };
         Rule::TransactionStep.require(effects == step.effects, || {
-            format!("after {:?}, the model does {effects:?}, and not {:?}", step.event, step.effects)
+            format!(
+                "after {:?}, the model does {effects:?}, and not {:?}",
+                step.event, step.effects
+            )
         })?;
         if !transaction.value().is_some_and(|value| value.state.is_prepared()) {
             self.pending_markers.remove(id);

@@ -44,14 +44,18 @@ impl Leaders {
             format!("no batch of {producer:?} needs the request {request:?}")
         })?;
         for partition in partitions {
-            self.confirmed.entry((producer.id, partition.clone())).or_default().push(producer.epoch);
+            self.confirmed
+                .entry((producer.id, partition.clone()))
+                .or_default()
+                .push(producer.epoch);
         }
         Ok(())
     }
 
     pub(super) fn markers_received(&mut self, markers: &Markers) {
         for partition in &markers.partitions {
-            let key = (markers.producer, markers.commits, markers.coordinator_epoch, partition.clone());
+            let key =
+                (markers.producer, markers.commits, markers.coordinator_epoch, partition.clone());
             let (count, version) = self.requested.entry(key).or_default();
             (*count, *version) = (*count + 1, markers.version.max(*version));
         }

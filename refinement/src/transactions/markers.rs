@@ -49,7 +49,12 @@ fn add(all: &mut Acknowledgements, partition: TopicPartition, by: Option<NodeId>
 
 impl Deliveries {
     /// Stores the markers of a step.
-    pub(super) fn decided(&mut self, markers: &Markers, ticket: Ticket, coordinators: &Coordinators) {
+    pub(super) fn decided(
+        &mut self,
+        markers: &Markers,
+        ticket: Ticket,
+        coordinators: &Coordinators,
+    ) {
         let content = Content::of(markers);
         let mut earlier = Acknowledgements::new();
         if let Some(former) = self.0.remove(&content) {
@@ -83,9 +88,10 @@ impl Deliveries {
             Rule::MarkersWereDecided.require(delivery.partitions.contains(partition), || {
                 format!("{} is not among the partitions of {content:?}", name(partition))
             })?;
-            Rule::MarkersFollowCommit.require(coordinators.is_committed(delivery.ticket), || {
-                format!("the decision for {content:?} is beyond the high watermark")
-            })?;
+            Rule::MarkersFollowCommit
+                .require(coordinators.is_committed(delivery.ticket), || {
+                    format!("the decision for {content:?} is beyond the high watermark")
+                })?;
         }
         Ok(())
     }
@@ -106,7 +112,8 @@ impl Deliveries {
     ) -> Result<(), Deviation> {
         let delivery = pending.and_then(|content| self.0.get(content));
         partitions.iter().try_for_each(|partition| {
-            let is_acknowledged = delivery.is_some_and(|it| it.acknowledged.contains_key(partition));
+            let is_acknowledged =
+                delivery.is_some_and(|it| it.acknowledged.contains_key(partition));
             Rule::MarkersWereAcknowledged.require(is_acknowledged, || {
                 format!("{} exists, and has not acknowledged its marker", name(partition))
             })

@@ -148,7 +148,12 @@ impl Transactions {
         Ok(())
     }
 
-    fn step(&mut self, at: &At<'_>, step: &Step, coordinators: &Coordinators) -> Result<(), Deviation> {
+    fn step(
+        &mut self,
+        at: &At<'_>,
+        step: &Step,
+        coordinators: &Coordinators,
+    ) -> Result<(), Deviation> {
         let machine = self.machines.get(at, coordinators, step.coordinator, TRANSACTIONS_TOPIC)?;
         let Some((coordinator, ids)) = machine else { return Ok(()) };
         let process = self.processes.entry(at.node).or_default();
@@ -173,10 +178,16 @@ impl Transactions {
     }
 
     /// Checks the batches that have entered a log, if its own leader has appended them.
-    fn appended(&mut self, at: &At<'_>, replica: u64, batches: &[StoredBatch]) -> Result<(), Deviation> {
+    fn appended(
+        &mut self,
+        at: &At<'_>,
+        replica: u64,
+        batches: &[StoredBatch],
+    ) -> Result<(), Deviation> {
         let Some(((_, index), running)) = at.replicas.by_number(replica) else { return Ok(()) };
         let leaders = &mut self.processes.entry(at.node).or_default().leaders;
-        let is_own = |it: &&StoredBatch| running.replica.is_leader() && it.leader_epoch == running.epoch();
+        let is_own =
+            |it: &&StoredBatch| running.replica.is_leader() && it.leader_epoch == running.epoch();
         for stored in batches.iter().filter(is_own).filter(|it| it.entry.is_some()) {
             let topic = running.name.rsplit_once('-').map_or("", |(topic, _)| topic);
             let partition = TopicPartition { topic: topic.into(), partition: *index };

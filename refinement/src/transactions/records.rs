@@ -15,7 +15,8 @@ pub(super) fn decode(record: &Record) -> Option<Decoded> {
     let Some(bytes) = &record.value else { return Some((id, None)) };
     let stored = TransactionLogValue::of(bytes.clone()).ok()?;
     let partitions = stored.transaction_partitions.iter().flatten().flat_map(|topic| {
-        let at = |index: &i32| TopicPartition { topic: Text::from(&*topic.topic), partition: *index };
+        let at =
+            |index: &i32| TopicPartition { topic: Text::from(&*topic.topic), partition: *index };
         topic.partition_ids.iter().map(at)
     });
     let value = Value {

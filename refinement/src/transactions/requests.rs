@@ -156,7 +156,9 @@ impl Decision {
         };
         let errors = each.unwrap_or_else(|| vec![result.err(); count]).into_iter();
         Response {
-            errors: errors.map(|error| error.map_or(0, |it| code(it, request, version).0)).collect(),
+            errors: errors
+                .map(|error| error.map_or(0, |it| code(it, request, version).0))
+                .collect(),
             producer: result.ok().flatten(),
             group_partition: self.group_partition,
         }

@@ -13,6 +13,7 @@ use kraftig_wire::messages::describe_transactions_request::DescribeTransactionsR
 use kraftig_wire::messages::describe_transactions_response::TransactionState;
 use kraftig_wire::messages::end_txn_request::EndTxnRequest;
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
+use kraftig_wire::messages::produce_request::ProduceRequest;
 use kraftig_wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
@@ -123,6 +124,15 @@ impl Producer {
         topic: &str,
         sequence: i32,
     ) -> ErrorCode {
+        let request = self.produce_request(topic, sequence);
+        let (error, _) = retrying!(client.call(self.version(10, 12), &request), |it| {
+            it.responses[0].partition_responses[0].error_code
+        });
+        error
+    }
+
+    /// Returns the request of [`produce`](Self::produce).
+    pub(crate) fn produce_request(self, topic: &str, sequence: i32) -> ProduceRequest {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64;
         let mut batch = BatchBuilder::new_transactional(0, -1, now, self.id, self.epoch);
         batch.push(None, Some(b"value"));
@@ -132,10 +142,7 @@ impl Producer {
         set_max_timestamp(&mut batch, TimestampType::CreateTime, now).unwrap();
         let mut request = requests::produce(topic, 0, -1, batch.into());
         request.transactional_id = Some(self.name.into());
-        let (error, _) = retrying!(client.call(self.version(10, 12), &request), |it| {
-            it.responses[0].partition_responses[0].error_code
-        });
-        error
+        request
     }
 
     /// Commits an offset for the only partition of a topic, in a group without members.

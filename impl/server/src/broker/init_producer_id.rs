@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use kraftig_mutable::mutable;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::init_producer_id_response::InitProducerIdResponse;
@@ -40,6 +41,7 @@ struct Blocks {
     backoff_until: Option<Instant>,
 }
 
+#[mutable]
 impl Blocks {
     fn take(&mut self) -> Option<i64> {
         if self.current.is_empty() {

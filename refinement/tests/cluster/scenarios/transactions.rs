@@ -3,8 +3,12 @@
 use std::collections::BTreeSet;
 
 use kraftig_wire::ErrorCode;
+use kraftig_wire::messages::create_partitions_request::{
+    CreatePartitionsAssignment, CreatePartitionsRequest, CreatePartitionsTopic,
+};
 use kraftig_wire::messages::delete_topics_request::DeleteTopicsRequest;
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
+use kraftig_wire::messages::produce_request::{PartitionProduceData, ProduceRequest};
 use kraftig_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
@@ -61,6 +65,7 @@ async fn transactions(cluster: &mut Cluster) {
         write(producer, to, 2).await;
         replace(cluster, producer, to).await;
     }
+    write_to_two_partitions(cluster, &mut to.coordinator, leader).await;
 }
 
 /// Starts the nodes. Returns the transaction coordinator, and then the other two.
@@ -152,6 +157,42 @@ async fn replace(cluster: &mut Cluster, mut fenced: Producer, to: &mut Connectio
     assert_eq!(while_paused(cluster, to.follower, next.init(coordinator, 1)).await, OK);
 }
 
+/// One request has batches for two partitions of a topic, with different results at first.
+async fn write_to_two_partitions(cluster: &Cluster, coordinator: &mut Client, leader: i32) {
+    cluster.create_topic("pair", &[leader], &[]).await;
+    let assignments = Some(vec![CreatePartitionsAssignment { broker_ids: vec![leader] }]);
+    let topics = vec![CreatePartitionsTopic { name: "pair".into(), count: 2, assignments }];
+    let grow = CreatePartitionsRequest { topics, timeout_ms: 30_000, validate_only: false };
+    // A repeated request may find the partition of the first one.
+    let grown = [OK.0, ErrorCode::INVALID_PARTITIONS.0];
+    while !grown.contains(&coordinator.call(3, &grow).await.results[0].error_code) {
+        sleep(RETRY).await;
+    }
+    let leader = &mut cluster.client(leader).await;
+    let mut producer = Producer::start(coordinator, "pair", Protocol::Current).await;
+    assert_eq!(producer.add(coordinator, "pair").await, OK);
+    let mut request = producer.produce_request("pair", 0);
+    let partitions = &mut request.topic_data[0].partition_data;
+    partitions.push(PartitionProduceData { index: 1, ..partitions[0].clone() });
+    // The brokers may not have the new partition yet.
+    while produce_once(leader, 11, &request).await != [OK, ErrorCode::TRANSACTION_ABORTABLE] {
+        sleep(RETRY).await;
+    }
+    assert_eq!(produce_once(leader, 12, &request).await, [OK, OK]);
+    assert_eq!(producer.end(coordinator, true).await, OK);
+    producer.reaches(coordinator, "CompleteCommit").await;
+}
+
+/// Returns the result of each partition.
+async fn produce_once(
+    leader: &mut Client,
+    version: i16,
+    request: &ProduceRequest,
+) -> Vec<ErrorCode> {
+    let partitions = leader.call(version, request).await.responses.remove(0).partition_responses;
+    partitions.iter().map(|partition| ErrorCode(partition.error_code)).collect()
+}
+
 /// Sends a request while a follower is paused, so that its records cannot be committed at first.
 async fn while_paused<T>(
     cluster: &mut Cluster,
@@ -193,7 +234,7 @@ async fn transaction_failover(cluster: &mut Cluster) {
     assert_eq!(expiring.init(client, 1000).await, OK);
     assert_eq!(expiring.add(client, "fencing").await, OK);
 
-    cluster.kill(first);
+    crash_during_verification(cluster, first, second).await;
     let successor = cluster.leader(TRANSACTIONS).await;
     let client = &mut cluster.client(successor).await;
     decided.reaches(client, "CompleteCommit").await;
@@ -248,7 +289,24 @@ async fn commit_without_marker(cluster: &Cluster, client: &mut Client, leader: i
     assert_eq!(producer.end(client, true).await, OK);
     cluster.hold().await;
     assert_eq!(&*producer.describe(client).await.transaction_state, "PrepareCommit");
+    // The next transaction has to wait.
+    let next = producer.produce_request("fencing", 0);
+    assert_eq!(produce_once(leader, 12, &next).await, [ErrorCode::CONCURRENT_TRANSACTIONS]);
+    assert_eq!(produce_once(leader, 11, &next).await, [ErrorCode::NOT_ENOUGH_REPLICAS]);
     producer
+}
+
+/// Kills the coordinator while the leader of the topic `fencing` waits for its response.
+async fn crash_during_verification(cluster: &mut Cluster, coordinator: i32, leader: i32) {
+    let unknown = Producer { name: "unknown", protocol: Protocol::Current, id: 1 << 40, epoch: 0 };
+    let request = unknown.produce_request("fencing", 0);
+    let leader = &mut cluster.client(leader).await;
+    cluster.pause(coordinator);
+    let crash = async {
+        cluster.hold().await;
+        cluster.kill(coordinator);
+    };
+    assert_ne!(tokio::join!(produce_once(leader, 12, &request), crash).0, [OK]);
 }
 
 /// Returns the topics whose marker the coordinator waits for.

@@ -6,7 +6,6 @@ use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use kraftig_mutable::mutable;
 use kraftig_spec::group::Text;
 use kraftig_spec::transaction::trace::Call;
 use kraftig_spec::transaction::{AddPartitions, Answer, Event, Producer, TopicPartition};
@@ -99,7 +98,6 @@ async fn add(
 }
 
 /// Returns the result for each partition, in the order of the request.
-#[mutable]
 async fn errors(
     coordinator: &Coordinator,
     version: i16,

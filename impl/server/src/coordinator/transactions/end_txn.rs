@@ -1,5 +1,6 @@
 //! `EndTxn` (key 26): commits a transaction, or aborts it.
 
+use kraftig_mutable::mutable;
 use kraftig_spec::transaction::{Answer, End, Event, Producer};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::end_txn_request::EndTxnRequest;
@@ -14,6 +15,7 @@ const FENCED_SINCE: i16 = 2;
 const EPOCHS_SINCE: i16 = 5;
 
 /// Returns the response when the outcome is committed. The markers are written afterwards.
+#[mutable]
 pub async fn handle(
     coordinator: &Coordinator,
     version: i16,

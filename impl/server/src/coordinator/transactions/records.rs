@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use kraftig_mutable::mutable;
 use kraftig_spec::group::Text;
 use kraftig_spec::transaction::{Producer, State, TopicPartition, Value};
 use kraftig_wire::messages::transaction_log_key::TransactionLogKey;
@@ -38,6 +39,7 @@ pub(super) fn size(key: &Bytes, value: Option<&Bytes>) -> usize {
     FRAME + key.len() + value.map_or(0, Bytes::len)
 }
 
+#[mutable]
 fn encode_value(value: &Value, transaction_version: i16) -> Result<Bytes, EncodeError> {
     let mut topics = BTreeMap::<&Text, Vec<i32>>::new();
     for TopicPartition { topic, partition } in &value.partitions {
@@ -78,6 +80,7 @@ pub(super) fn decode(
     Ok((Text::from(&*key.transactional_id), value.map(decode_value).transpose()?))
 }
 
+#[mutable]
 fn decode_value(bytes: Bytes) -> Result<Value, LoadError> {
     let value = TransactionLogValue::of(bytes)?;
     let status = value.transaction_status;
