@@ -93,7 +93,7 @@ impl Parts {
         self.clients.observe(at, line)?;
         self.coordinators.observe(at, line)?;
         self.groups.observe(at, line, &self.coordinators)?;
-        self.transactions.observe(at, line, &self.clients, &self.coordinators)
+        self.transactions.observe(at, line, &self.coordinators)
     }
 
     fn checked(&self) -> Checked {

@@ -1,8 +1,8 @@
 //! Replays transactions ([`kraftig_spec::transaction::trace`]).
 //!
 //! Each rule compares lines of one node. Together they follow a transaction across nodes: a leader
-//! opens it only after a coordinator's response, and ends it only on request; a coordinator responds
-//! and sends markers only as its committed steps require.
+//! opens it only after a coordinator's response, and ends it only on request; a coordinator
+//! responds and sends markers only as its committed steps require.
 
 mod ids;
 mod leaders;
