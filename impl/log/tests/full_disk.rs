@@ -82,6 +82,17 @@ fn a_partition_is_read_and_stops_cleanly_when_there_is_room() {
 }
 
 #[test]
+fn a_failed_append_does_not_change_the_epochs_of_earlier_records() {
+    let disk = Disk::mount(Path::new("/simulated/full-epochs"));
+    let directory = left_by_a_crash(&disk);
+    let mut log = open(&directory, Known::default());
+    // This remains if the disk has room for the epoch of a batch, but not for the batch.
+    log.assign_epoch(3).unwrap();
+    log.append_as_follower(&batch(30, 1, 2, 5), 0).unwrap();
+    assert_eq!(epochs_in_file(&directory), "0\n3\n0 0\n1 10\n2 20\n");
+}
+
+#[test]
 fn retention_makes_room_where_all_has_expired() {
     let disk = Disk::mount(Path::new("/simulated/full-expired"));
     let directory = disk.path().join("t-0");

@@ -83,8 +83,13 @@ impl Epochs {
         if epoch < 0 || self.entries.last().is_some_and(|(e, s)| *e == epoch && *s <= start) {
             return false;
         }
-        self.entries.retain(|(e, s)| *e < epoch && *s < start);
-        self.entries.push((epoch, start));
+        // A failed append leaves epochs without records. If `epoch` has records before them, it
+        // keeps its start: these would otherwise count as records of an earlier epoch.
+        self.entries.retain(|(_, s)| *s < start);
+        if self.latest() != Some(epoch) {
+            self.entries.retain(|(e, _)| *e < epoch);
+            self.entries.push((epoch, start));
+        }
         true
     }
 
@@ -146,6 +151,15 @@ mod tests {
             (6, None),
         ] {
             assert_eq!(e.end_of(epoch, 35), end, "epoch {epoch}");
+        }
+    }
+
+    #[test]
+    fn an_epoch_keeps_its_start_after_a_later_one_without_records() {
+        for later in [(6, 10), (6, 20)] {
+            let mut e = epochs(&[(4, 0), (5, 3), later]);
+            assert!(e.assign(5, 10));
+            assert_eq!(e, epochs(&[(4, 0), (5, 3)]));
         }
     }
 
