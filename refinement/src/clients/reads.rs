@@ -66,7 +66,7 @@ impl Reads {
         for (partition, read) in &response.reads {
             let is_out_of_range = *read == Read::Error(ErrorCode::OFFSET_OUT_OF_RANGE.0);
             let has_offsets = matches!(read, Read::Served(_) | Read::Diverging(_));
-            // Other errors only make the reader retry.
+            // Other errors claim nothing about the log.
             if !has_offsets && !is_out_of_range {
                 continue;
             }

@@ -153,8 +153,10 @@ impl History {
             self.forget(log.end);
         }
         let producers: Producers = loaded.producers.iter().cloned().collect();
-        let is_valid = producers.values().flat_map(|it| &it.batches).all(|it| it.last_offset >= 0);
-        Rule::ProducersEqualRebuild.require(is_valid, || "a batch has no offset".to_owned())?;
+        let mut batches = producers.values().flat_map(|it| &it.batches);
+        let is_valid = batches.all(|it| (0..=it.last_offset).contains(&i64::from(it.offset_delta)));
+        Rule::ProducersEqualRebuild
+            .require(is_valid, || "a batch has impossible offsets".to_owned())?;
         let base = self.base.get_or_insert_with(|| producers.clone()).clone();
         if !loaded.has_failed {
             let rebuilt = Rebuilt::new(self, base, self.expired_before, log);

@@ -1,4 +1,5 @@
-//! Describes the messages of replicas and their clients for the trace ([`kraftig_spec::partition::client_trace`]).
+//! Describes the messages of replicas and their clients for the trace
+//! ([`kraftig_spec::partition::client_trace`]).
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -6,8 +6,8 @@ use tokio::sync::Notify;
 
 use super::Partition;
 
-/// The waiting fetches. They have their own locks, because a finished fetch
-/// removes itself and must not wait for a disk, as users of the state may.
+/// The waiting fetches. They have their own locks, because a finished fetch removes itself and must
+/// not wait for a disk, as users of the state may.
 #[derive(Debug, Default)]
 pub(super) struct Waiters {
     /// Notified when more records are visible to consumers.
