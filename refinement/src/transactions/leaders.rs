@@ -1,4 +1,4 @@
-//! The partitions that a node leads: why a transaction opens there, and why it ends.
+//! The partitions that a node leads: why a transaction may open there.
 
 use std::collections::{HashMap, HashSet};
 
@@ -11,9 +11,6 @@ use super::Rule;
 use crate::Deviation;
 use crate::partitions::Running;
 
-/// The producer, the outcome and the coordinator epoch of a marker, and its partition.
-type MarkerKey = (Producer, bool, i32, TopicPartition);
-
 #[derive(Default)]
 pub(super) struct Leaders {
     /// The requests that the batches of each producer need, if they are the first of a transaction.
@@ -22,9 +19,8 @@ pub(super) struct Leaders {
     confirmed: HashMap<(i64, TopicPartition), Vec<i16>>,
     /// Whether a coordinator does not support verification.
     pub(super) has_older_coordinator: bool,
-    /// For each marker, the number of requests that have not appended it, and their highest
-    /// `transaction.version`.
-    requested: HashMap<MarkerKey, (usize, i16)>,
+    /// The highest `transaction.version` of the requested markers, which the log does not store.
+    marker_versions: HashMap<(Producer, TopicPartition), i16>,
 }
 
 impl Leaders {
@@ -54,14 +50,13 @@ impl Leaders {
 
     pub(super) fn markers_received(&mut self, markers: &Markers) {
         for partition in &markers.partitions {
-            let key =
-                (markers.producer, markers.commits, markers.coordinator_epoch, partition.clone());
-            let (count, version) = self.requested.entry(key).or_default();
-            (*count, *version) = (*count + 1, markers.version.max(*version));
+            let key = (markers.producer, partition.clone());
+            let version = self.marker_versions.entry(key).or_default();
+            *version = markers.version.max(*version);
         }
     }
 
-    /// Checks a batch that a leader has appended. Returns whether it opens or ends a transaction.
+    /// Checks a batch that a leader has appended. Returns whether it opens a transaction.
     pub(super) fn appended(
         &mut self,
         partition: &TopicPartition,
@@ -69,7 +64,10 @@ impl Leaders {
         stored: &StoredBatch,
     ) -> Result<bool, Deviation> {
         match stored.entry {
-            Some(Entry::Marker(marker)) => self.ends(partition, marker).map(|()| true),
+            Some(Entry::Marker(marker)) => {
+                self.ends(partition, marker);
+                Ok(false)
+            }
             Some(Entry::Batch(batch)) if batch.is_transactional => {
                 let state = replica.batches.producers();
                 let known = state.and_then(|state| state.producers().get(&batch.producer_id));
@@ -93,20 +91,14 @@ impl Leaders {
         })
     }
 
-    fn ends(&mut self, partition: &TopicPartition, marker: Marker) -> Result<(), Deviation> {
+    /// Discards the confirmations of the transaction that a marker ends.
+    fn ends(&mut self, partition: &TopicPartition, marker: Marker) {
         let producer = Producer { id: marker.producer_id, epoch: marker.epoch };
-        let key = (producer, !marker.aborts, marker.coordinator_epoch, partition.clone());
-        let Some((count, version)) = self.requested.remove(&key) else {
-            return Err(Rule::MarkerWasRequested.broken(format!("no request has {marker:?}")));
-        };
-        if count > 1 {
-            self.requested.insert(key, (count - 1, version));
-        }
+        let version = self.marker_versions.get(&(producer, partition.clone()));
         // If each transaction has its own epoch, that of the marker belongs to the next one.
-        let has_own_epoch = version >= EPOCH_PER_TRANSACTION.into();
+        let has_own_epoch = version.is_some_and(|it| *it >= i16::from(EPOCH_PER_TRANSACTION));
         if let Some(epochs) = self.confirmed.get_mut(&(producer.id, partition.clone())) {
             epochs.retain(|epoch| has_own_epoch && *epoch >= producer.epoch);
         }
-        Ok(())
     }
 }

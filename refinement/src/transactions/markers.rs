@@ -31,12 +31,13 @@ impl Content {
 pub(super) struct Deliveries(HashMap<Content, Delivery>);
 
 struct Delivery {
+    /// The partitions that still need the marker.
     partitions: BTreeSet<TopicPartition>,
     /// Covers the record of the decision.
     ticket: Ticket,
     acknowledged: Acknowledgements,
-    /// The partitions of earlier deliveries. One that a leader has acknowledged may still be queued
-    /// for a former leader.
+    /// The partitions that have needed such a marker before. One that a leader has acknowledged may
+    /// still be queued for a former leader.
     earlier: Acknowledgements,
 }
 
@@ -86,7 +87,7 @@ impl Deliveries {
                 continue;
             }
             Rule::MarkersWereDecided.require(delivery.partitions.contains(partition), || {
-                format!("{} is not among the partitions of {content:?}", name(partition))
+                format!("{} needs no marker with {content:?}", name(partition))
             })?;
             Rule::MarkersFollowCommit
                 .require(coordinators.is_committed(delivery.ticket), || {
@@ -106,17 +107,21 @@ impl Deliveries {
 
     /// Checks partitions that the driver reports as written, for the pending markers of an id.
     pub(super) fn written(
-        &self,
+        &mut self,
         pending: Option<&Content>,
         partitions: &[TopicPartition],
     ) -> Result<(), Deviation> {
-        let delivery = pending.and_then(|content| self.0.get(content));
-        partitions.iter().try_for_each(|partition| {
-            let is_acknowledged =
-                delivery.is_some_and(|it| it.acknowledged.contains_key(partition));
-            Rule::MarkersWereAcknowledged.require(is_acknowledged, || {
-                format!("{} exists, and has not acknowledged its marker", name(partition))
-            })
-        })
+        for partition in partitions {
+            let delivery = pending.and_then(|content| self.0.get_mut(content));
+            let Some(delivery) = delivery.filter(|it| it.acknowledged.contains_key(partition))
+            else {
+                let why =
+                    format!("{} exists, and has not acknowledged its marker", name(partition));
+                return Err(Rule::MarkersWereAcknowledged.broken(why));
+            };
+            delivery.partitions.remove(partition);
+            add(&mut delivery.earlier, partition.clone(), delivery.acknowledged[partition]);
+        }
+        Ok(())
     }
 }

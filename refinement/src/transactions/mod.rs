@@ -1,8 +1,9 @@
 //! Replays transactions ([`kraftig_spec::transaction::trace`]).
 //!
 //! Each rule compares lines of one node. Together they follow a transaction across nodes: a leader
-//! opens it only after a coordinator's response, and ends it only on request; a coordinator
-//! responds and sends markers only as its committed steps require.
+//! opens it only after a coordinator's response, and a coordinator responds and sends markers only
+//! as its committed steps require. [`crate::clients`] checks that a leader appends only requested
+//! markers, and when it acknowledges them.
 
 mod ids;
 mod leaders;
@@ -47,8 +48,6 @@ deviations! {
     MarkersFollowCommit,
     /// A marker counts as written only if its partition has acknowledged it, or was deleted.
     MarkersWereAcknowledged,
-    /// A leader appends a marker only for a request with this marker.
-    MarkerWasRequested,
     /// A leader adds or verifies a partition as the producer's version requires.
     VerificationFitsProducer,
     /// A batch opens a transaction only if a coordinator has confirmed its partition since the last
