@@ -12,6 +12,8 @@ use super::errors::{code, needs_step};
 use super::requests::Exchange;
 use crate::Deviation;
 
+/// The first version with an error code for the whole group.
+const GROUP_ERRORS_SINCE: i16 = 2;
 /// The first version with leader epochs.
 const EPOCHS_SINCE: i16 = 5;
 /// The first version with several groups per request.
@@ -186,7 +188,8 @@ impl Fetch {
                 _ => _ = refused.insert(partition, code),
             }
         }
-        if results.is_empty() && !refused.is_empty() {
+        // The oldest versions report an error only in their partitions, of which there may be none.
+        if results.is_empty() && (!refused.is_empty() || self.version < GROUP_ERRORS_SINCE) {
             return Ok(());
         }
         let may_hide = has_authorizer && self.partitions.is_none();

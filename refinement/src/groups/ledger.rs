@@ -20,7 +20,7 @@ pub(super) struct Decided {
     pub(super) answer: Answer,
     /// The records that it waits for. A heartbeat waits for none while the log lacks replicas.
     pub(super) ticket: Option<Ticket>,
-    /// The id and epoch of the producer, if its records are part of a transaction.
+    /// The id and epoch of the producer, if the event is a commit in its transaction.
     pub(super) producer: Option<(i64, i16)>,
 }
 

@@ -33,7 +33,7 @@ pub(super) struct Machine {
     /// The records of steps that are not in the log yet.
     unappended: VecDeque<Unappended>,
     /// The commits in transactions that are not in the log yet. The log may refuse each.
-    commits: VecDeque<Commit>,
+    commits: VecDeque<(Commit, Decided)>,
     /// A commit that is in the log but not in its group yet, with its producer id and offset.
     pending: Option<(i64, i64, Commit)>,
 }
@@ -49,9 +49,6 @@ struct Unappended {
 struct Commit {
     group: Text,
     records: Vec<Record>,
-    position: u64,
-    event: Event,
-    answer: Answer,
 }
 
 impl Machine {
@@ -170,19 +167,20 @@ impl Machine {
                 self.callers.extend(caller(event).map(|it| (it, (position, event.clone()))));
                 decision
             }
-            Input::CommitInTransaction(commit) => {
+            Input::CommitInTransaction(commit, producer) => {
                 let result = self.store.commit_in_transaction(group, context, commit.clone());
                 let (answer, records) = require_result(step, result)?;
-                let (event, answer) =
-                    (Event::Commit(Caller(0), commit.clone()), Answer::Commit(answer));
+                let decided = Decided {
+                    since: position,
+                    event: Event::Commit(Caller(0), commit.clone()),
+                    answer: Answer::Commit(answer),
+                    ticket: Some(coordinator.ticket(self.unappended.len())),
+                    producer: Some(*producer),
+                };
                 if records.is_empty() {
-                    let ticket = Some(coordinator.ticket(self.unappended.len()));
-                    let decided =
-                        Decided { since: position, event, answer, ticket, producer: None };
                     ledger.add(group, position, decided);
                 } else {
-                    let group = group.clone();
-                    self.commits.push_back(Commit { group, records, position, event, answer });
+                    self.commits.push_back((Commit { group: group.clone(), records }, decided));
                 }
                 return Ok(());
             }
@@ -250,20 +248,19 @@ impl Machine {
         position: u64,
     ) -> Result<(), Deviation> {
         self.require_appended()?;
-        let is_in_batch = |commit: &Commit| {
+        let is_in_batch = |(commit, decided): &(Commit, Decided)| {
             let mut pairs = batch.records.iter().zip(&commit.records);
-            batch.records.len() == commit.records.len()
+            decided.producer == Some(producer)
+                && batch.records.len() == commit.records.len()
                 && pairs.all(|(stored, record)| records::is(stored, &commit.group, record))
         };
         let found = std::iter::from_fn(|| self.commits.pop_front()).find(is_in_batch);
-        let Some(commit) = found else {
+        let Some((commit, decided)) = found else {
             let why = format!("no step has returned the transactional batch at {}", batch.offset);
             return Err(Rule::GroupRecordsAreAppended.broken(why));
         };
-        let (event, answer) = (commit.event.clone(), commit.answer.clone());
-        let (since, ticket) = (commit.position, Some(coordinator.ticket(0)));
-        let decided = Decided { since, event, answer, ticket, producer: Some(producer) };
-        ledger.add(&commit.group, position, decided);
+        let ticket = Some(coordinator.ticket(0));
+        ledger.add(&commit.group, position, Decided { ticket, ..decided });
         self.pending = Some((producer.0, batch.offset.0, commit));
         Ok(())
     }

@@ -68,11 +68,9 @@ impl<'a> CommitRequest<'a> {
             return Ok(());
         }
         self.offsets.retain(|(partition, _)| !results.removed.contains(partition));
-        // A step without records has no batch that shows the producer.
-        let has_records = results.codes.iter().any(|(_, code)| *code == 0);
         let is_request = |it: &Decided| {
             matches!(&it.event, Event::Commit(_, commit) if self.is(commit))
-                && (it.producer == self.producer || !has_records)
+                && it.producer == self.producer
         };
         causes.take(self.group, is_request, |answer| {
             let partitions = self.offsets.iter().map(|(partition, _)| *partition);

@@ -103,8 +103,8 @@ pub enum Input {
     Start,
     /// [`Store::step`] or [`Store::step_read_only`].
     Event(Event),
-    /// [`Store::commit_in_transaction`].
-    CommitInTransaction(Commit),
+    /// [`Store::commit_in_transaction`], with the id and epoch of the producer.
+    CommitInTransaction(Commit, (i64, i16)),
 }
 
 /// Returns a digest of all groups that does not depend on their order.

@@ -33,7 +33,8 @@ impl Groups {
         if output.lacks_replicas() {
             return;
         }
-        let input = output.trace.is_enabled().then(|| Input::CommitInTransaction(commit.clone()));
+        let input = || Input::CommitInTransaction(commit.clone(), (producer.id, producer.epoch));
+        let input = output.trace.is_enabled().then(input);
         let (answer, records) = self.decide(&id, input, output, |store, context| {
             store.commit_in_transaction(&id, context, commit)
         });
