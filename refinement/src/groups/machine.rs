@@ -9,7 +9,7 @@ use kraftig_spec::group::trace::{Input, Step, digest_of_groups};
 use kraftig_spec::group::{
     Answer, Caller, Config, Context, Decision, Effect, Event, Record, Store, Text, Timer,
 };
-use kraftig_spec::trace::digest;
+use kraftig_spec::trace::{Digest, digest};
 
 use super::ledger::{Decided, Ledger};
 use super::{Rule, records};
@@ -293,7 +293,7 @@ impl Machine {
 }
 
 /// Returns the result of the core if the server has had the same.
-fn require_result<T: std::fmt::Debug>(step: &Step, result: T) -> Result<T, Deviation> {
+fn require_result<T: Digest + std::fmt::Debug>(step: &Step, result: T) -> Result<T, Deviation> {
     Rule::GroupStep.require(digest(&result) == step.result, || {
         format!("in the group {}, the model returns {result:?}, but the server did not", step.group)
     })?;

@@ -9,6 +9,7 @@
 //! A [`Store`] has the groups of one partition. It decides which offsets a client may read, which
 //! changes nothing and never blocks.
 
+mod digest;
 mod event;
 mod migration;
 #[cfg(feature = "mutants")]

@@ -9,6 +9,7 @@ use super::event::{Commit, Error};
 use super::record::{Record, Taken};
 use super::state::{Group, Kind};
 use super::step::Step;
+use crate::trace::digest_fields;
 
 /// A group of an unsupported kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +19,8 @@ pub struct Other {
     /// The keys of the group's records except the group's own record.
     parts: BTreeSet<Bytes>,
 }
+
+digest_fields!(Other: taken, parts);
 
 impl Other {
     /// Whether a consumer that assigns its partitions itself may commit offsets. As in Kafka, a

@@ -8,11 +8,11 @@
 //! The last line of a process may be incomplete. Format 1 has only [`Line::Partition`].
 
 pub(crate) mod base64;
+mod digest;
 
-use std::fmt::Debug;
-
+pub(crate) use digest::digest_fields;
+pub use digest::{Digest, Digester, digest};
 use serde::{Deserialize, Serialize};
-use twox_hash::XxHash3_64;
 
 use crate::{broker, coordinator, group, partition, transaction};
 
@@ -39,10 +39,4 @@ pub enum Line {
     /// name of this variant, and are read as [`TraceRecord`](partition::trace::TraceRecord).
     #[serde(untagged, skip_deserializing)]
     Partition(partition::trace::TraceRecord),
-}
-
-/// Returns a hash of a value that is too large for a trace. It is that of the value's [`Debug`]
-/// output, so it changes when a field is renamed.
-pub fn digest(value: &dyn Debug) -> u64 {
-    XxHash3_64::oneshot(format!("{value:?}").as_bytes())
 }

@@ -25,6 +25,7 @@ use super::event::{Caller, Client, Commit, Effect, Error, Leave, Protocol, Refus
 use super::record::{ClassicMember, ClassicRecord, Record};
 use super::state::{Context, EmbeddedProtocol, Group, Kind, MemberId, Text};
 use super::step::Step;
+use crate::trace::{Digest, Digester, digest_fields};
 
 /// The protocol type of consumers. Kafka Connect and other applications have their own.
 pub(super) const CONSUMER: &str = "consumer";
@@ -47,6 +48,9 @@ pub struct Classic {
     pending: BTreeSet<MemberId>,
 }
 
+digest_fields!(Classic:
+    state, generation, since, protocol_type, protocol, leader, members; except pending);
+
 /// The state of a group in its rebalance. Kafka's state `Dead` corresponds to a group that does not
 /// exist.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,6 +64,17 @@ enum State {
     CompletingRebalance,
     /// The generation is complete. Members have their assignment or can request it.
     Stable,
+}
+
+impl Digest for State {
+    fn add_to(&self, digester: &mut Digester) {
+        match self {
+            Self::Empty => digester.variant(0),
+            Self::PreparingRebalance(_) => digester.variant(1),
+            Self::CompletingRebalance => digester.variant(2),
+            Self::Stable => digester.variant(3),
+        };
+    }
 }
 
 /// The delayed first rebalance of a group without members (`group.initial.rebalance.delay.ms`).
@@ -85,6 +100,9 @@ pub(super) struct Member {
     pub(super) assignment: Bytes,
     pub(super) phase: Phase,
 }
+
+digest_fields!(Member:
+    instance, client, session_ms, rebalance_ms, protocols, assignment; except phase);
 
 /// The member's pending request, or the one that it has to send next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

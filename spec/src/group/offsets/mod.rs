@@ -12,6 +12,7 @@ pub use commit::commit_in_transaction;
 use super::event::Error;
 use super::record::Record;
 use super::state::{Group, Kind, Text};
+use crate::trace::digest_fields;
 use crate::types::TopicId;
 use open::Open;
 
@@ -75,6 +76,9 @@ struct Topic {
     /// Sorted by partition number.
     partitions: Vec<(i32, Committed)>,
 }
+
+digest_fields!(Offsets: topics, open);
+digest_fields!(Topic: name, partitions);
 
 impl Offsets {
     /// Whether there are neither committed nor pending offsets.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Committed, Offsets, TopicPartition};
+use crate::trace::{Digest, Digester, digest_fields};
 
 /// The pending offsets of each partition, in the order of their commits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -13,6 +14,14 @@ struct Pending {
     producer_id: i64,
     /// `None` if a later commit has taken effect, so this offset never will.
     committed: Option<Committed>,
+}
+
+digest_fields!(Pending: producer_id, committed);
+
+impl Digest for Open {
+    fn add_to(&self, digester: &mut Digester) {
+        digester.add(&self.0);
+    }
 }
 
 impl Open {

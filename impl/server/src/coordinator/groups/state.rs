@@ -1,7 +1,6 @@
 //! The groups of one partition of `__consumer_offsets`.
 
 use std::collections::HashMap;
-use std::fmt::Debug;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,7 +13,7 @@ use kraftig_spec::group::{
     Answer, Caller, Config, Context, Decision, Effect, Event, Group, Record, Refusal, Store, Text,
     Timer,
 };
-use kraftig_spec::trace::{self, digest};
+use kraftig_spec::trace::{self, Digest, digest};
 use kraftig_wire::Str;
 use kraftig_wire::batch::BatchHeader;
 use tracing::Level;
@@ -226,7 +225,7 @@ impl Groups {
     }
 
     /// Runs a step of a group in its context. With `input`, the step is traced.
-    pub(super) fn decide<T: Debug>(
+    pub(super) fn decide<T: Digest>(
         &mut self,
         id: &Text,
         input: Option<Input>,
