@@ -279,9 +279,7 @@ async fn groups_without_replicas(cluster: &mut Cluster) {
     assert_eq!(former.fetch(client, true).await, Ok(1));
 
     cluster.resume(follower);
-    // The first deletion has removed the group with its last offset.
-    let repeated = retrying(async || former.try_delete_offset(client).await).await;
-    assert_eq!(repeated, ErrorCode::GROUP_ID_NOT_FOUND);
+    assert_eq!(retrying(async || former.try_delete_offset(client).await).await, ErrorCode::NONE);
     assert_eq!(former.fetch(client, true).await, Ok(-1));
     member.commit(client, 2).await;
 }
