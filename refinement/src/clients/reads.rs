@@ -201,7 +201,7 @@ impl Query {
             return Ok(());
         }
         let from = requested.unwrap_or(batches.offset);
-        if from >= history.is_known_from() {
+        if from >= history.known_from() {
             let expected = Batches::of(history.between(from, batches.end).iter().copied());
             Rule::ReadIsFromLog.require(expected == Some(batches), || {
                 format!("a read from {from} returns {batches:?}, and the log has {expected:?}")

@@ -247,7 +247,7 @@ fn check_content(
     offset: Offset,
 ) -> Result<(), Deviation> {
     let (history, generation) = (&running.batches, moment.offsets.generation);
-    if generation != history.generation() || offset < history.is_known_from() {
+    if generation != history.generation() || offset < history.known_from() {
         return Ok(());
     }
     let found = history.between(offset, moment.offsets.end).first();

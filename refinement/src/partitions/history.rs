@@ -49,7 +49,7 @@ pub(crate) struct StableOffset {
 
 impl History {
     /// Returns the offset from which on all batches are known.
-    pub(crate) fn is_known_from(&self) -> Offset {
+    pub(crate) fn known_from(&self) -> Offset {
         self.from
     }
 

@@ -41,7 +41,7 @@ impl<'a> Rebuilt<'a> {
         let mut state = State::default();
         let aborted = state.rebuild(base, entries, log.end.0);
         let intact_from =
-            if history.is_rewritten() { log.end } else { history.is_known_from().max(log.start) };
+            if history.is_rewritten() { log.end } else { history.known_from().max(log.start) };
         Self { history, log, state, aborted, expired_before, intact_from }
     }
 
@@ -53,7 +53,7 @@ impl<'a> Rebuilt<'a> {
     /// Whether the log has a batch at `offset` whose entry satisfies `is_it`, or may have one.
     fn may_have(&self, offset: i64, is_it: impl Fn(&Entry) -> bool) -> bool {
         let found = self.history.between(Offset(offset), self.log.end).first();
-        offset < self.history.is_known_from().0
+        offset < self.history.known_from().0
             || found.is_some_and(|it| it.offset.0 == offset && it.entry.as_ref().is_some_and(is_it))
     }
 
@@ -87,7 +87,7 @@ impl<'a> Rebuilt<'a> {
             })
         };
         let is_of_transaction = |entry: &Entry| matches!(entry, Entry::Batch(it) if it.producer_id == id && it.is_transactional);
-        let is_all_known = self.history.is_known_from() == Offset::ZERO;
+        let is_all_known = self.history.known_from() == Offset::ZERO;
         producer.batches.iter().all(has_batch)
             && self.may_have(producer.current_transaction_first_offset, is_of_transaction)
             && (!is_all_known || self.state.producers().contains_key(&id))
