@@ -13,8 +13,8 @@ use super::step::{self, Step};
 use super::without_records::step_without_records;
 use crate::coordinator::Kind;
 
-/// The groups of a partition. Steps see all earlier records, but [reads](Self::read) only the
-/// committed ones.
+/// The groups of a partition. Steps see all earlier records. [Reads](Self::read) see only
+/// committed offsets, but also uncommitted changes of members.
 #[derive(Debug, Default)]
 pub struct Store {
     groups: HashMap<Text, Group>,
