@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use kraftig_checker::engine::liveness::{Lasso, Results, check_liveness};
 use kraftig_checker::engine::{self, Found, Limits, Progress, Violation, Walked};
+use kraftig_spec::model::proof::{self, Link};
 use kraftig_spec::model::{Explorable, Live, Move, Path, PathStep, Walk, Witness, follow};
 use stateright::{Checker, Model};
 
@@ -43,6 +44,8 @@ pub(crate) trait AnyModel: Send + Sync {
         threads: usize,
         max_depth: Option<usize>,
     ) -> Result<Report, String>;
+    /// Calls [`proof::link`].
+    fn link(&self, max_histories: usize, formulas: Option<&'static str>) -> Result<Link, String>;
     fn counterexample(&self, title: String, violation: &Violation) -> Counterexample;
     /// Returns the index in [`Position::next`] of each step to a violation.
     fn indices(&self, violation: &Violation) -> Vec<usize>;
@@ -107,6 +110,10 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
             violated: checker.discoveries().into_keys().collect(),
             ..Report::default()
         })
+    }
+
+    fn link(&self, max_histories: usize, formulas: Option<&'static str>) -> Result<Link, String> {
+        proof::link(self, max_histories, formulas).map_err(|error| error.to_string())
     }
 
     fn counterexample(&self, title: String, violation: &Violation) -> Counterexample {

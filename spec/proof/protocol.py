@@ -1,5 +1,7 @@
 """How a proof describes a protocol: relations, steps with their rules, and an invariant.
 
+After a change of relations or steps, run `spec/prove --export`: the model checker evaluates these formulas, too.
+
 Formulas must stay in EPR, a fragment of logic that Z3 decides: functions, and "for every x there is a y", may lead from epochs and offsets
 to sets of nodes, and from there to nodes, but never back. Outside of it, Z3 may not terminate instead of finding a counterexample.
 """

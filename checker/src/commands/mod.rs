@@ -3,6 +3,7 @@
 mod check;
 pub(crate) mod crosscheck;
 pub(crate) mod explore;
+mod link;
 mod list;
 mod live;
 mod merge;
@@ -38,6 +39,12 @@ pub(crate) enum Command {
     /// the node states with those of the form that `check` uses. Both sets must be equal in every
     /// row.
     Crosscheck(crosscheck::CrosscheckArgs),
+    /// Follow each path of a model with the formulas of its proof: quorum, partition or
+    /// transaction.
+    ///
+    /// The proof's own updates compute its complete state along the path. Each rule of each step
+    /// must hold, and the result must agree with the model's state.
+    Link(Selection<link::LinkArgs>),
     /// Explore the states in a browser.
     Explore(Selection<explore::ExploreArgs>),
     /// Replay traces (`kraftig server start --trace-dir DIR`) with the functions of the model.
@@ -58,6 +65,7 @@ impl Command {
             Self::Mutants(args) => mutants::run(&args),
             Self::Live(selection) => live::run(&selection),
             Self::Crosscheck(args) => crosscheck::run(&args),
+            Self::Link(selection) => link::run(&selection),
             Self::Explore(selection) => explore::run(&selection),
             #[cfg(feature = "replay")]
             Self::Replay(args) => replay::run(&args),

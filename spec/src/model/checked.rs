@@ -3,7 +3,7 @@
 use super::bytes::Bytes;
 use super::explorable::{Explorable, FAULTS, Path, PathStep, Witness};
 use super::named::{KnownBug, Named, SafetyProperty, Situation};
-use super::proof::{self, Explanation};
+use super::proof::{self, AbstractStep, Explanation};
 use super::system::{System, Transition};
 use super::walk::{Move, Walk, describe_violation, distinct, explanations, follow};
 
@@ -226,6 +226,23 @@ impl<S: System> Walk for Checked<S> {
             Some(property) => Some(self.system.describe_violation(property, before, *event, after)),
             None => Some(self.explain(before, event, after)?.broken?.to_string()),
         }
+    }
+
+    fn reduced(&self, state: S::World) -> S::World {
+        self.system.reduced(state)
+    }
+
+    fn abstract_start(&self) -> Option<AbstractStep> {
+        self.system.abstract_start(&self.first())
+    }
+
+    fn abstract_step(
+        &self,
+        before: &S::World,
+        event: &S::Action,
+        after: &S::World,
+    ) -> Option<AbstractStep> {
+        self.system.abstract_step(before, *event, after)
     }
 
     fn explain(

@@ -5,7 +5,7 @@ use std::hash::Hash;
 
 use super::bytes::Bytes;
 use super::named::{KnownBug, SafetyProperty, Situation};
-use super::proof::Explanation;
+use super::proof::{AbstractStep, Explanation};
 
 /// A model within bounds. [`Checked`](super::Checked) adapts it to the search engine.
 pub trait System: Clone + fmt::Debug + Send + Sync + Sized + 'static {
@@ -54,6 +54,10 @@ pub trait System: Clone + fmt::Debug + Send + Sync + Sized + 'static {
     fn canonical(&self, state: Self::World) -> Self::World {
         state
     }
+    /// The canonical form of `state`, except that nodes keep their names.
+    fn reduced(&self, state: Self::World) -> Self::World {
+        state
+    }
     /// The number of faults in an action, at most 3: crashes, timeouts, and lost or late messages.
     fn faults(action: Self::Action) -> u8;
 
@@ -80,14 +84,27 @@ pub trait System: Clone + fmt::Debug + Send + Sync + Sized + 'static {
     fn has_proof(&self) -> bool {
         Self::UNPROVED != 0
     }
-    /// Explains an action by steps of the proved protocol. `None` if there is no proof.
-    fn explain(
+    /// The initial state in the terms of the proof. `None` if paths have no history in a proof.
+    fn abstract_start(&self, _initial: &Self::World) -> Option<AbstractStep> {
+        None
+    }
+    /// An action in the terms of the proof. `None` if there is no proof.
+    fn abstract_step(
         &self,
         _before: &Self::World,
         _action: Self::Action,
         _after: &Self::World,
-    ) -> Option<Explanation> {
+    ) -> Option<AbstractStep> {
         None
+    }
+    /// Explains an action by steps of the proved protocol, without its history.
+    fn explain(
+        &self,
+        before: &Self::World,
+        action: Self::Action,
+        after: &Self::World,
+    ) -> Option<Explanation> {
+        Some(self.abstract_step(before, action, after)?.explain())
     }
 
     aliases_of!(System);

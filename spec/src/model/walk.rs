@@ -1,7 +1,7 @@
 //! Step-by-step execution of a model in which nodes keep their names.
 
 use super::explorable::{Explorable, Path, PathStep};
-use super::proof::Explanation;
+use super::proof::{AbstractStep, Explanation, explain_path};
 
 /// A model that can be executed step by step.
 ///
@@ -43,15 +43,34 @@ pub trait Walk: Explorable {
         after: &Self::World,
     ) -> Option<String>;
 
-    /// Explains an event by steps of the proved protocol. `None` if there is no proof for this
-    /// model.
-    fn explain(
+    /// Removes what a search forgets of a world. Nodes keep their names.
+    fn reduced(&self, world: Self::World) -> Self::World {
+        world
+    }
+
+    /// The initial world in the terms of the proof. `None` if paths have no history in a proof.
+    fn abstract_start(&self) -> Option<AbstractStep> {
+        None
+    }
+
+    /// An event in the terms of the proof. `None` if no proof covers it.
+    fn abstract_step(
         &self,
         _before: &Self::World,
         _event: &Self::Event,
         _after: &Self::World,
-    ) -> Option<Explanation> {
+    ) -> Option<AbstractStep> {
         None
+    }
+
+    /// Explains an event by steps of the proved protocol, without its history.
+    fn explain(
+        &self,
+        before: &Self::World,
+        event: &Self::Event,
+        after: &Self::World,
+    ) -> Option<Explanation> {
+        Some(self.abstract_step(before, event, after)?.explain())
     }
 
     /// The initial step.
@@ -145,16 +164,20 @@ pub(super) fn describe_violation<M: Walk>(
     model.describe_violating_step(property, &world, &event, &after)
 }
 
-/// Explains each step of a path ([`Walk::explain`]).
+/// Explains each step of a path by steps of the proved protocol, with its history if there is one.
 pub(super) fn explanations<M: Walk>(model: &M, path: &[M::State]) -> Vec<Explanation> {
     let mut world = model.start_world();
-    let explain = |next| {
+    let abstract_step = |next| {
         let (_, event, after) = to(model, &world, next);
-        let explanation = model.explain(&world, &event, &after);
+        let step = model.abstract_step(&world, &event, &after);
         world = after;
-        explanation
+        step
     };
-    path.iter().skip(1).map_while(explain).collect()
+    let steps: Vec<AbstractStep> = path.iter().skip(1).map_while(abstract_step).collect();
+    match model.abstract_start() {
+        Some(start) => explain_path(&start, &steps),
+        None => steps.iter().map(AbstractStep::explain).collect(),
+    }
 }
 
 /// The event that leads from a world to a state, with its index and the resulting world.

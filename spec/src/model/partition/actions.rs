@@ -7,7 +7,7 @@ use super::bounds::{Bounds, Faults, Switch};
 use super::controller::{Controller, Decided, Input, Outcome, Rules, Serving};
 use super::invariants::{Check, Violations};
 use super::node::{BEFORE, NEWEST, Node, Role};
-use super::proved::{UNPROVED, explain};
+use super::proved::{UNPROVED, is_refused};
 use super::state::State;
 use super::witnesses::Witness;
 use crate::model::set::{Set, node};
@@ -185,9 +185,7 @@ impl<'a> Successors<'a> {
         }
         let rules = self.controller.rules();
         next.violations |= check_brokers(&next, rules) | Check::action(action, &next, rules);
-        if self.enabled & UNPROVED != 0
-            && explain(self.bounds, self.state, action, &next).broken.is_some()
-        {
+        if self.enabled & UNPROVED != 0 && is_refused(self.bounds, self.state, action, &next) {
             next.violations |= UNPROVED;
         }
         next.violations &= self.enabled;

@@ -8,10 +8,10 @@ use super::controller::{Controller, Decided, Rules};
 use super::invariants::{Property, Violations};
 use super::node::Node;
 use super::state::State;
-use super::symmetry::canonical;
+use super::symmetry::{canonical, ranked};
 use super::witnesses::Witness;
 use super::{display, proved};
-use crate::model::proof::Explanation;
+use crate::model::proof::AbstractStep;
 use crate::model::set::{BROKERS, Set};
 use crate::model::system::Fields;
 use crate::model::{Checked, System};
@@ -74,6 +74,10 @@ impl System for Replicas {
         canonical(&state, self.bounds)
     }
 
+    fn reduced(&self, state: State) -> State {
+        ranked(&state, self.bounds)
+    }
+
     fn faults(action: Action) -> u8 {
         action.faults()
     }
@@ -92,8 +96,12 @@ impl System for Replicas {
         proved::is_covered(self.bounds)
     }
 
-    fn explain(&self, before: &State, action: Action, after: &State) -> Option<Explanation> {
-        Some(proved::explain(self.bounds, before, action, after))
+    fn abstract_start(&self, initial: &State) -> Option<AbstractStep> {
+        proved::abstract_start(self.bounds, initial)
+    }
+
+    fn abstract_step(&self, before: &State, action: Action, after: &State) -> Option<AbstractStep> {
+        Some(proved::abstract_step(self.bounds, before, action, after))
     }
 
     fn describe_action(&self, action: Action) -> String {

@@ -1,30 +1,21 @@
-//! Explains the steps of the partition model by those of the protocol that is proved in
-//! `spec/proof/partition.py`.
+//! The abstraction of the partition model for the proof in `spec/proof/partition.py`.
 //!
-//! The proof remembers what each leader ever had, and with which candidates each epoch ended. A
-//! state of the model does not contain that. A step changes one or two replicas and the
-//! controller's state, so the rules are evaluated on these, before and after it. Only one rule
-//! cannot be evaluated: that a former leader still waits for the candidates with which its epoch
-//! ended. It changes the replicas for which it waits only after a delayed response of the
-//! controller (`--with late-answers`).
+//! Records have the offsets from 1 in the proof, so that `end` is the length of a log. A leader
+//! fetches and acknowledges its own records like a follower.
+
+use std::sync::LazyLock;
 
 use super::actions::Action;
 use super::bounds::{Bounds, Faults, Switch};
 use super::invariants::{Property, Violations};
-use super::node::{Leading, Node, Role};
+use super::node::{Leading, Role};
 use super::records::Records;
 use super::state::State;
-use crate::model::proof::Explanation;
-use crate::model::set::Set;
+use crate::model::proof::{AbstractStep, Abstraction, Call, Proof, Relations, is_allowed};
+use crate::model::set::{BROKERS, Set};
 
-const THERE_IS_A_LEADER: &str = "there is a leader";
-const IN_NO_LATER_EPOCH: &str = "the replica is not in a later epoch";
-const EPOCH_EXISTS: &str = "the epoch exists";
-const EPOCH_IS_NEW: &str = "the epoch is new";
-const ADDS_NO_CANDIDATE: &str = "no replica becomes a candidate";
-const IS_NO_CANDIDATE: &str = "the replica is no candidate";
-const KEEPS_COMMON: &str = "it keeps what it has in common with the leader";
-const FOLLOWS_LAST: &str = "the offset is after the leader's last";
+static PROOF: LazyLock<Proof> =
+    LazyLock::new(|| Proof::exported(include_str!("../../../proof/exported/partition.txt")));
 
 /// The bit of [`NAME`](crate::model::proof::NAME) in [`Violations`], after those of all properties.
 pub(super) const UNPROVED: Violations = 1 << Property::ALL.len();
@@ -44,24 +35,30 @@ pub(super) fn is_covered(bounds: Bounds) -> bool {
             }
 }
 
-/// Explains a step.
-pub(super) fn explain(
+/// Whether a step breaks a rule of the proof.
+pub(super) fn is_refused(bounds: Bounds, before: &State, action: Action, after: &State) -> bool {
+    let change = Change::of(bounds, before, action, after);
+    change.before != change.after && !is_allowed(&change)
+}
+
+pub(super) fn abstract_step(
     bounds: Bounds,
     before: &State,
     action: Action,
     after: &State,
-) -> Explanation {
-    let explanation = Explanation::default();
-    let mut change = Change { bounds, before, action, after, explanation };
-    if before.partition != after.partition {
-        change.controller();
-    }
-    for id in 0..bounds.brokers {
-        if before.node(id) != after.node(id) {
-            change.replica(id);
-        }
-    }
-    change.explanation
+) -> AbstractStep {
+    AbstractStep::new(Change::of(bounds, before, action, after))
+}
+
+/// The steps to the initial state, in which all brokers have replayed the first election. Paths
+/// with delayed fetches have no history: the proof acknowledges records in one step, while such a
+/// fetch may arrive after its sender has lost them or left the epoch.
+pub(super) fn abstract_start(bounds: Bounds, state: &State) -> Option<AbstractStep> {
+    let after = View::of(bounds, state);
+    let replicas = after.replicas.map(|replica| replica.map(|_| Replica::default()));
+    let before = View { replicas, ..after };
+    let change = Change { is_start: true, ..Change::between(bounds, before, after) };
+    (!bounds.has(Switch::LateFetch)).then(|| AbstractStep::new(change))
 }
 
 /// The replicas that the controller may elect next: ISR, ELR and the last known leader, unless that
@@ -83,274 +80,295 @@ fn awaited(bounds: Bounds, leading: &Leading) -> Set {
     leading.isr.with(pending)
 }
 
-/// A step of the model, and its explanation so far.
-struct Change<'a> {
-    bounds: Bounds,
-    before: &'a State,
-    action: Action,
-    after: &'a State,
-    explanation: Explanation,
+/// Whether a log has a record of this epoch at this offset of the proof.
+fn contains(log: Records, offset: u8, epoch: u8) -> bool {
+    offset > 0 && log.at(offset - 1).is_some_and(|record| record.0 as u8 == epoch)
 }
 
-impl Change<'_> {
-    /// The part of a log that counts as replicated.
-    fn flushed(&self, node: &Node) -> Records {
-        if self.bounds.has(Switch::Flushes) { node.log.before(node.flushed) } else { node.log }
-    }
+/// A step of the model.
+#[derive(Hash)]
+struct Change {
+    before: View,
+    after: View,
+    is_start: bool,
+    /// The broker whose next process registers.
+    registers: Option<u8>,
+    /// Whether a crash keeps the flushed records. Otherwise all written records count as flushed.
+    has_flushes: bool,
+    /// The number of brokers, leader epochs and offsets.
+    sizes: [u8; 3],
+}
 
-    /// Whether the process of this broker ends or registers.
-    fn restarts(&self, id: u8) -> bool {
-        match self.action {
-            Action::Restart { by, .. } | Action::Crash { by, .. } | Action::Register(by) => {
-                by == id
-            }
-            _ => false,
-        }
-    }
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct View {
+    epoch: u8,
+    leader: Option<u8>,
+    candidates: Set,
+    committed: Records,
+    /// The replicas that take part in the step.
+    replicas: [Option<Replica>; BROKERS],
+}
 
-    fn controller(&mut self) {
-        let (was, is) = (&self.before.partition, &self.after.partition);
-        let (former, next) = (candidates(self.before), candidates(self.after));
-        // Only AlterPartition adds replicas to the ISR.
-        let may_add = match self.action {
-            Action::Alter { .. } | Action::LateAlter | Action::DelayAnswer(_) => next,
-            _ => Set::NONE,
+#[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
+struct Replica {
+    log: Records,
+    flushed: u8,
+    /// The leader epoch that it knows. The model forgets it while the replica has no role.
+    epoch: Option<u8>,
+    /// Whether its process has ended, and the next one has not registered. The controller cannot
+    /// distinguish it from a silent one, so that its loss of records counts from the registration.
+    is_down: bool,
+    leader: Option<Leader>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct Leader {
+    awaited: Set,
+    high_watermark: u8,
+    /// The number of records that it counts as flushed by each replica, including itself.
+    acknowledged: [Option<u8>; BROKERS],
+}
+
+impl View {
+    fn of(bounds: Bounds, state: &State) -> Self {
+        let replica = |id: usize| {
+            let id = id as u8;
+            (id < bounds.brokers).then(|| Replica::of(bounds, state, id))
         };
-        for id in next.without(former).and(may_add).iter() {
-            self.joins(id);
-        }
-        let former = former.with(may_add);
-        let adds_none = (ADDS_NO_CANDIDATE, next.without(former).is_empty());
-        if is.epoch == was.epoch && is.leader == was.leader {
-            let stays = is.leader.is_none_or(|leader| next.contains(leader));
-            if !former.without(next).is_empty() {
-                self.explanation.add(
-                    "remove a candidate",
-                    &[("former epochs do not change", true), ("the leader stays", stays)],
-                );
-            }
-            self.explanation.require("elect", adds_none.0, adds_none.1);
-            return;
-        }
-        let is_new = (EPOCH_IS_NEW, is.epoch > was.epoch);
-        match is.leader {
-            None => self.explanation.add("begin an epoch without a leader", &[is_new, adds_none]),
-            Some(leader) => {
-                let may_lead = former.contains(leader) && next.contains(leader);
-                let may_lead = ("the leader is a candidate", may_lead);
-                self.explanation.add("elect", &[is_new, adds_none, may_lead]);
-            }
+        Self {
+            epoch: state.partition.epoch as u8,
+            leader: state.partition.leader,
+            candidates: candidates(state),
+            committed: state.committed,
+            replicas: std::array::from_fn(replica),
         }
     }
 
-    /// The controller adds a replica to the ISR.
-    fn joins(&mut self, id: u8) {
-        let partition = &self.before.partition;
-        let joining = self.before.node(id);
-        let leader = partition.leader.map(|leader| self.before.node(leader));
-        let leader = leader.filter(|leader| leader.epoch == partition.epoch);
-        let leading = leader.and_then(Node::leading);
-        let flushed = self.flushed(joining);
-        let log = leader.map_or_else(Records::default, |leader| leader.log);
-        // A crashed broker cannot be distinguished from a silent one: what it lost counts when it
-        // registers.
-        let is_down = self.before.long.down.contains(id);
-        let has = |end| is_down || flushed.holds(log.before(end));
-        let is_former = |epoch: &&i8| **epoch < partition.epoch;
-        let start = log.epochs().iter().take_while(is_former).count() as u8;
-        let peer = leading.and_then(|leading| leading.peers[usize::from(id)]);
-        let acknowledged = peer.map_or(0, |peer| peer.end);
-        let committed = leader.map_or(0, |leader| leader.high_watermark);
-        let is_awaited = leading.is_some_and(|it| awaited(self.bounds, it).contains(id));
-        self.explanation.add(
-            "add a candidate",
-            &[
-                ("the present leader requests it", leading.is_some()),
-                ("the leader waits for it", is_awaited),
-                ("it is in the leader's epoch", is_down || joining.epoch == partition.epoch),
-                ("it has everything from before the epoch", has(start)),
-                ("it has acknowledged everything committed", has(committed)),
-                ("it has not lost what it acknowledged", has(acknowledged)),
-            ],
-        );
+    fn replicas(&self) -> impl Iterator<Item = (u8, Replica)> {
+        (0..).zip(self.replicas).filter_map(|(id, replica)| Some((id, replica?)))
     }
 
-    fn replica(&mut self, id: u8) {
-        let (was, is) = (self.before.node(id), self.after.node(id));
-        if self.restarts(id) {
-            self.log_after_restart(id);
+    fn set(&self, relations: &mut Relations) {
+        let Self { epoch: latest, leader, candidates, .. } = *self;
+        relations.set("latest", &[], |[e]| e == latest);
+        relations
+            .set("leader", &[], |[e, n]| (e >= latest).then_some(e == latest && leader == Some(n)));
+        relations.set("candidate", &[], |[e, n]| {
+            (e >= latest).then_some(e == latest && candidates.contains(n))
+        });
+        relations
+            .set("committed", &[], |[_, i, f]| (!contains(self.committed, i, f)).then_some(false));
+        for (id, replica) in self.replicas().filter(|(_, replica)| !replica.is_down) {
+            let Replica { log, flushed, .. } = replica;
+            let has = |end: u8, i: u8, f: u8| i <= end && contains(log, i, f);
+            relations.set("log", &[id], |[i, f]| has(log.end, i, f));
+            relations.set("flushed", &[id], |[i, f]| has(flushed, i, f));
+            let Some(epoch) = replica.epoch else { continue };
+            relations.set("left", &[id], |[e]| e < epoch);
+            let Some(leader) = replica.leader else { continue };
+            relations.set("started", &[], |[e]| (e == epoch).then_some(true));
+            relations.set("leader_log", &[epoch], |[i, f]| has(log.end, i, f));
+            relations.set("waits_for", &[epoch], |[n]| leader.awaited.contains(n));
+            for (by, end) in (0..).zip(leader.acknowledged) {
+                if let Some(end) = end {
+                    relations.set("acknowledged", &[by, epoch], |[i, f]| has(end, i, f));
+                }
+            }
+        }
+    }
+}
+
+impl Replica {
+    fn of(bounds: Bounds, state: &State, id: u8) -> Self {
+        let node = state.node(id);
+        let flushed = if bounds.has(Switch::Flushes) { node.flushed } else { node.log.end };
+        let leader = node.leading().map(|leading| {
+            let mut acknowledged = leading.peers.map(|peer| peer.map(|peer| peer.end));
+            acknowledged[usize::from(id)] = Some(flushed);
+            let awaited = awaited(bounds, leading).with(Set::of(id));
+            Leader { awaited, high_watermark: node.high_watermark, acknowledged }
+        });
+        let (epoch, is_down) = (u8::try_from(node.epoch).ok(), state.long.down.contains(id));
+        Self { log: node.log, flushed, epoch, is_down, leader }
+    }
+}
+
+impl Change {
+    fn of(bounds: Bounds, before: &State, action: Action, after: &State) -> Self {
+        let mut views = [before, after].map(|state| View::of(bounds, state));
+        let [was, is] = &views;
+        let differs = |id: u8| was.replicas[usize::from(id)] != is.replicas[usize::from(id)];
+        let mut involved = Set::first(bounds.brokers).filter(differs);
+        if let Action::Fetch { by, .. } | Action::DelayAnswer(by) = action {
+            involved = involved.with(Set::of(by));
+        }
+        for id in involved.iter() {
+            if let Role::Follower(leader) = before.node(id).role {
+                involved = involved.with(Set::of(leader));
+            }
+        }
+        let joining = is.candidates.without(was.candidates);
+        if !joining.is_empty() {
+            involved = involved.with(joining).with(was.leader.map_or(Set::NONE, Set::of));
+        }
+        // Without the other replicas, many more steps have the same abstraction.
+        for view in &mut views {
+            for id in Set::first(bounds.brokers).without(involved).iter() {
+                view.replicas[usize::from(id)] = None;
+            }
+        }
+        if action == Action::LateFetch {
+            // The follower acknowledged the records when it sent the fetch.
+            let [was, is] = &mut views;
+            for (was, is) in was.replicas.iter_mut().zip(is.replicas) {
+                let was = was.as_mut().and_then(|was| was.leader.as_mut());
+                if let Some((was, is)) = was.zip(is.and_then(|is| is.leader)) {
+                    was.acknowledged = is.acknowledged;
+                }
+            }
+        }
+        let registers = match action {
+            Action::Restart { by, .. } | Action::Register(by) => Some(by),
+            _ => None,
+        };
+        Self { registers, ..Self::between(bounds, views[0], views[1]) }
+    }
+
+    fn between(bounds: Bounds, before: View, after: View) -> Self {
+        let epochs = bounds.epochs.unwrap_or(0).max(after.epoch + 1);
+        Self {
+            before,
+            after,
+            is_start: false,
+            registers: None,
+            has_flushes: bounds.has(Switch::Flushes),
+            sizes: [bounds.brokers, epochs, bounds.length + 1],
+        }
+    }
+
+    fn controller(&self, calls: &mut Vec<Call>) {
+        let Self { before: was, after: is, .. } = self;
+        let of = |step, id| Call::new(step, &[("epoch", was.epoch), ("node", id)]);
+        if was.leader.is_some() {
+            let joining = is.candidates.without(was.candidates);
+            calls.extend(joining.iter().map(|id| of("add a candidate", id)));
+        }
+        if (was.epoch, was.leader) == (is.epoch, is.leader) {
+            let leaving = was.candidates.without(is.candidates);
+            calls.extend(leaving.iter().map(|id| of("remove a candidate", id)));
+        } else if let Some(leader) = is.leader {
+            calls.push(Call::new("elect", &[("epoch", is.epoch), ("node", leader)]));
+        } else {
+            calls.push(Call::new("begin an epoch without a leader", &[("epoch", is.epoch)]));
+        }
+    }
+
+    /// Adds the steps that remove records, or that a follower takes.
+    fn log(&self, calls: &mut Vec<Call>, id: u8, was: Replica, is: Replica) {
+        let mut call = |step, epoch: u8| {
+            calls.push(Call::new(step, &[("node", id), ("epoch", epoch), ("end", is.log.end)]));
+        };
+        let (latest, is_shorter) = (self.after.epoch, is.log.end < was.log.end);
+        // A broker also deletes a replica that a reassignment has removed.
+        if self.registers == Some(id) || is.epoch.is_none() {
+            let loses_flushed = if was.is_down {
+                !self.has_flushes && !self.after.candidates.contains(id)
+            } else {
+                is.log.end < was.flushed
+            };
+            if loses_flushed {
+                call("lose flushed records", latest);
+            } else if is_shorter || was.is_down {
+                call("crash", latest);
+            }
         } else if was.log != is.log {
-            self.log(id);
-        }
-        if is.flushed > was.flushed {
-            self.explanation.add("flush", &[]);
-        }
-        let leading = is.leading();
-        let former = was.leading().filter(|_| was.epoch == is.epoch);
-        let is_later = is.epoch >= was.epoch || self.restarts(id) || is.epoch < 0;
-        match leading {
-            Some(leading) if former.is_none() => self.leads(id, leading, is_later),
-            _ if is.epoch > was.epoch => {
-                let exists = is.epoch <= self.after.partition.epoch;
-                self.explanation.add("enter a later epoch", &[(EPOCH_EXISTS, exists)]);
+            let epoch = was.epoch.unwrap_or(latest);
+            if was.leader.is_some() && !is_shorter {
+                call("append", epoch);
             }
-            _ => self.explanation.require("acknowledge", IN_NO_LATER_EPOCH, is_later),
-        }
-        let Some(leading) = leading else { return };
-        if let Some(former) = former {
-            let [was, is] = [former, leading].map(|it| awaited(self.bounds, it));
-            if !is.without(was).is_empty() {
-                self.explanation.add("wait for a replica", &[]);
-            }
-            if !was.without(is).is_empty() {
-                let covers = self.waits_for_candidates(id, leading);
-                let rule = (IS_NO_CANDIDATE, covers);
-                self.explanation.add("stop waiting for a replica", &[rule]);
-            }
-        }
-        for peer in Set::first(self.bounds.brokers).iter() {
-            let known = |leading: &Leading| leading.peers[usize::from(peer)];
-            let end = known(leading);
-            if end != former.and_then(known) {
-                self.acknowledges(id, peer, end.map_or(0, |peer| peer.end));
-            }
-        }
-        if is.high_watermark > was.high_watermark {
-            self.commits(id, leading);
+            call(if is_shorter { "truncate" } else { "fetch" }, epoch);
         }
     }
 
-    /// A replica starts to lead.
-    fn leads(&mut self, id: u8, leading: &Leading, is_later: bool) {
-        let epoch = self.after.node(id).epoch;
-        let elections = [Some(self.after.partition), self.after.long.before];
-        let mut elections = elections.iter().flatten();
-        let is_elected = elections.any(|it| it.epoch == epoch && it.leader == Some(id));
-        let mut leaders = self.before.nodes.iter().filter(|node| node.leading().is_some());
-        let is_first = leaders.all(|node| node.epoch != epoch);
-        self.explanation.add(
-            "lead",
-            &[
-                ("it is elected", is_elected),
-                ("it is not in a later epoch", is_later),
-                ("it did not lead before", is_first),
-                ("it waits for all candidates", self.waits_for_candidates(id, leading)),
-            ],
-        );
-    }
-
-    /// Whether a leader waits for the candidates of its epoch, as far as these are known.
-    fn waits_for_candidates(&self, id: u8, leading: &Leading) -> bool {
-        let is_former = self.after.node(id).epoch != self.after.partition.epoch;
-        let awaited = awaited(self.bounds, leading).with(Set::of(id));
-        is_former || candidates(self.after).without(awaited).is_empty()
-    }
-
-    /// A process ends, and the next one registers. With `--with restarts`, a loss counts from the
-    /// registration on, because a crashed broker cannot be distinguished from a silent one before.
-    fn log_after_restart(&mut self, id: u8) {
-        let (was, is) = (self.before.node(id), self.after.node(id));
-        let loses = match self.action {
-            Action::Crash { .. } => return,
-            Action::Register(_) => self.before.lossy.contains(id),
-            _ => is.log.end < self.flushed(was).end,
-        };
-        if loses {
-            self.loses_records(id);
-        } else if is.log != was.log {
-            let remains = is.log.holds(self.flushed(was));
-            self.explanation.add("crash", &[("flushed records remain", remains)]);
+    fn replica(&self, calls: &mut Vec<Call>, id: u8, was: Replica, is: Replica) {
+        self.log(calls, id, was, is);
+        if is.flushed > was.flushed || was.is_down {
+            calls.push(Call::new("flush", &[("node", id), ("end", is.flushed)]));
         }
-    }
-
-    fn loses_records(&mut self, id: u8) {
-        let is_candidate = candidates(self.after).contains(id);
-        self.explanation
-            .add("lose flushed records", &[(EPOCH_EXISTS, true), (IS_NO_CANDIDATE, !is_candidate)]);
-    }
-
-    /// The log of a running replica has changed.
-    fn log(&mut self, id: u8) {
-        let (was, is) = (self.before.node(id), self.after.node(id));
-        if !self.after.partition.replicas.contains(id) && is.log.end == 0 {
-            // The broker deletes a replica that a reassignment removed.
-            self.loses_records(id);
+        let Some(epoch) = is.epoch else { return };
+        let of = |step, id| Call::new(step, &[("epoch", epoch), ("node", id)]);
+        let Some(leader) = is.leader else {
+            calls.extend((is.epoch > was.epoch).then(|| of("enter a later epoch", id)));
             return;
-        }
-        if was.leading().is_some() {
-            let appends = is.log.end > was.log.end && is.log.holds(was.log);
-            self.explanation.add("append", &[(THERE_IS_A_LEADER, true), (FOLLOWS_LAST, appends)]);
-            return;
-        }
-        let late = match self.action {
-            Action::LateAnswer(_) => self.before.late_answer,
-            _ => None,
         };
-        let leader = match was.role {
-            Role::Follower(leader) => Some(self.before.node(leader)),
-            _ => None,
-        };
-        let leader = leader.filter(|it| it.epoch == was.epoch && it.leading().is_some());
-        // A delayed response can come from a leader whose log is not in the state any more.
-        let sent = late.as_ref().and_then(|late| late.records().copied());
-        let log = sent.or(leader.map(|leader| leader.log));
-        let in_epoch = late.is_none_or(|late| late.epoch == was.epoch);
-        let is_cut = is.log.end < was.log.end && was.log.holds(is.log);
-        // What a replica receives continues its log only if both logs were the same up to there.
-        let continues = is_cut || log.is_none_or(|log| log.holds(is.log));
-        let keeps = continues && log.is_none_or(|log| was.log.agrees(log) <= is.log.end);
-        self.explanation.add(
-            if is_cut { "truncate" } else { "fetch" },
-            &[
-                (THERE_IS_A_LEADER, log.is_some() || late.is_some()),
-                (IN_NO_LATER_EPOCH, in_epoch),
-                (KEEPS_COMMON, keeps),
-            ],
-        );
+        let former = was.leader.filter(|_| was.epoch == is.epoch);
+        if let Some(Leader { awaited, .. }) = former {
+            let (more, fewer) = (leader.awaited.without(awaited), awaited.without(leader.awaited));
+            calls.extend(more.iter().map(|id| of("wait for a replica", id)));
+            calls.extend(fewer.iter().map(|id| of("stop waiting for a replica", id)));
+        } else {
+            calls.push(of("lead", id));
+        }
+        for (by, end) in (0..).zip(leader.acknowledged) {
+            let known = former.and_then(|former| former.acknowledged[usize::from(by)]);
+            if let Some(end) = end.filter(|_| end != known) {
+                let arguments = [("node", by), ("epoch", epoch), ("end", end)];
+                calls.push(Call::new("acknowledge", &arguments));
+            }
+        }
+        // A new leader inherits a high watermark, which only covers records that are committed.
+        let end = self.before.committed.end;
+        let committed = former.map_or(end, |former| former.high_watermark.min(end));
+        let records = (1..=leader.high_watermark).zip(is.log.epochs()).skip(committed.into());
+        calls.extend(records.map(|(end, of_epoch)| {
+            Call::new("commit", &[("epoch", epoch), ("end", end), ("of_epoch", *of_epoch as u8)])
+        }));
+    }
+}
+
+impl Abstraction for Change {
+    fn proof(&self) -> &'static Proof {
+        &PROOF
     }
 
-    /// A leader counts the records before `end` as flushed by a follower.
-    fn acknowledges(&mut self, leader: u8, by: u8, end: u8) {
-        let leader = self.after.node(leader);
-        let follower = self.before.node(by);
-        let flushed = self.flushed(follower);
-        let has_these = flushed.holds(leader.log.before(end));
-        let has_others = flushed.agrees(leader.log) > end;
-        // A delayed fetch was true when it was sent. Since then, only a candidate cannot have lost
-        // records.
-        let is_late = matches!(self.action, Action::LateFetch);
-        let is_current = leader.epoch == self.before.partition.epoch;
-        let is_bound = !is_late || is_current && candidates(self.before).contains(by);
-        let in_epoch = is_late || follower.epoch == leader.epoch;
-        if end > 0 {
-            self.explanation.add(
-                "acknowledge",
-                &[
-                    (THERE_IS_A_LEADER, true),
-                    (IN_NO_LATER_EPOCH, in_epoch),
-                    ("it has flushed these records of the leader", has_these || !is_bound),
-                    ("it has flushed no others of the leader", is_late || !has_others),
-                ],
-            );
-        }
+    fn sizes(&self) -> Vec<(&'static str, u8)> {
+        ["Node", "Epoch", "Offset"].into_iter().zip(self.sizes).collect()
     }
 
-    /// A leader advances its high watermark.
-    fn commits(&mut self, id: u8, leading: &Leading) {
-        let leader = self.after.node(id);
-        let committed = leader.high_watermark;
-        let has = |peer: u8| leading.peers[usize::from(peer)].is_some_and(|it| it.end >= committed);
-        let others = awaited(self.bounds, leading).without(Set::of(id));
-        let is_flushed = self.flushed(leader).end >= committed;
-        self.explanation.add(
-            "commit",
-            &[
-                ("the leader has the record", leader.log.end >= committed),
-                (
-                    "all that it waits for have acknowledged it",
-                    is_flushed && others.iter().all(has),
-                ),
-            ],
-        );
+    fn before(&self, relations: &mut Relations) {
+        self.before.set(relations);
+    }
+
+    fn after(&self, relations: &mut Relations) {
+        self.after.set(relations);
+        // Only in the step that commits a record does the model show the epoch of its leader.
+        let (former, committed) = (self.before.committed.end, self.after.committed);
+        let has_committed = |leader: Leader| leader.high_watermark == committed.end;
+        let leader = self.after.replicas().find(|it| it.1.leader.is_some_and(has_committed));
+        let epoch = leader.and_then(|(_, leader)| leader.epoch).unwrap_or(self.after.epoch);
+        relations
+            .set("committed", &[epoch], |[i, f]| (i > former).then(|| contains(committed, i, f)));
+    }
+
+    fn calls(&self) -> Vec<Call> {
+        let mut calls = Vec::new();
+        if self.is_start {
+            let leader = self.after.leader.unwrap_or(0);
+            calls.push(Call::new("start", &[("first", 0), ("first_leader", leader)]));
+        }
+        self.controller(&mut calls);
+        let mut replicas: Vec<_> = self.before.replicas().zip(self.after.replicas()).collect();
+        // A leader handles a fetch before its follower handles the response.
+        replicas.sort_by_key(|(_, (_, is))| is.leader.is_none());
+        for ((id, was), (_, is)) in replicas {
+            if was != is && !is.is_down {
+                self.replica(&mut calls, id, was, is);
+            }
+        }
+        calls
+    }
+
+    fn closed(&self) -> &'static [&'static str] {
+        &["acknowledged"]
     }
 }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::model::checked;
-use crate::model::proof::tests::all_rules_were_evaluated;
+use crate::model::proof::tests::unused_steps;
 
 fn count(brokers: u8, length: u8, min_isr: u8, with: &[Switch]) -> usize {
     let with = Switches::of(with);
@@ -23,15 +23,14 @@ fn the_only_replica_stops() {
     assert_eq!(count(2, 1, 1, &with), 4_631);
 }
 
-/// Each step of the model consists of proved steps, and these searches need each rule of the proof.
+/// Each path of the model is one of the proof, and these searches need each step of the proof.
 #[test]
-fn the_rules_are_those_of_the_proof() {
-    count(2, 1, 2, &[]);
-    let with = Switches::of(&[Switch::Flushes]);
-    let faults = Faults::Any;
-    let flushing = Bounds { brokers: 2, length: 1, min_isr: 2, faults, with, epochs: None };
-    checked::count::<Replicas>(flushing);
-    // The model does not store the replicas that a former leader waits for.
-    let except = ["wait for a replica", "stop waiting for a replica"];
-    all_rules_were_evaluated(include_str!("../../../proof/partition.py"), &except);
+fn paths_are_those_of_the_proof() {
+    let model = |min_isr, faults, with: &[Switch]| {
+        let with = Switches::of(with);
+        let bounds = Bounds { brokers: 2, length: 1, min_isr, faults, with, epochs: Some(3) };
+        PartitionModel::new(bounds).unwrap()
+    };
+    let models = [model(2, Faults::Unclean, &[]), model(1, Faults::Any, &[Switch::Flushes])];
+    assert!(unused_steps(models).is_empty());
 }

@@ -188,7 +188,7 @@ impl<'a> Successors<'a> {
         if world == *self.world && violations == 0 || world.nodes.iter().any(|node| beyond(node)) {
             return;
         }
-        let violations = violations | proved::violations(self.world, action, &world);
+        let violations = violations | proved::violations(self.bounds, self.world, action, &world);
         let next = Successor { action, world, violations, truncated, lost, partial, installed };
         self.found.push(next);
     }

@@ -30,6 +30,7 @@ mod model;
 mod network;
 mod packing;
 mod proved;
+mod proved_steps;
 mod snapshots;
 mod state;
 mod symmetry;

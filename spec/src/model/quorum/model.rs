@@ -14,7 +14,7 @@ use super::snapshots::Snapshots;
 use super::state::World;
 use super::witnesses::{self, Witness};
 use crate::model::explorable::each_by_value;
-use crate::model::proof::{self, Explanation};
+use crate::model::proof::{self, AbstractStep, Explanation};
 use crate::model::walk::{describe_violation, distinct, explanations, follow};
 use crate::model::{self, Explorable, Move, Path, PathStep, Walk};
 use crate::quorum::mutant::{self, Mutants};
@@ -353,7 +353,11 @@ impl Walk for QuorumModel {
         }
     }
 
-    fn explain(&self, before: &World, event: &Action, after: &World) -> Option<Explanation> {
-        proved::covers(before).then(|| proved::explain(before, *event, after))
+    fn abstract_start(&self) -> Option<AbstractStep> {
+        proved::abstract_start(self.bounds, &self.initial_world())
+    }
+
+    fn abstract_step(&self, before: &World, event: &Action, after: &World) -> Option<AbstractStep> {
+        proved::abstract_step(self.bounds, before, *event, after)
     }
 }

@@ -1,390 +1,371 @@
-//! Explains the steps of the quorum model by those of the protocol that is proved in
-//! `spec/proof/quorum.py`.
+//! The abstraction of the quorum model for the proof in `spec/proof/quorum.py`.
 //!
-//! The state of the proof contains all votes, and all records that a leader ever had. A state of
-//! the model does not, and need not: a vote is counted in the step in which it is given, a follower
-//! fetches while its leader leads, and nodes keep what they decided in their present epoch. So each
-//! rule can be evaluated on the nodes that a step involves.
+//! * A node of the proof is a directory. After the loss of its disk, a node is another one, which
+//!   has done nothing yet.
+//! * Every log begins with the proof's first record, at offset 0 in epoch 0. If the model's logs
+//!   contain the initial voters, it is that record, and an empty log counts as having it.
+//! * A set of voters is identified by the offset and epoch of the record that created it.
 
-use std::collections::BTreeSet;
+use std::sync::LazyLock;
 
 use super::actions::{Action, Rpc};
+use super::bounds::Bounds;
+use super::directory::{FIRST, LAST, generation};
 use super::network::Network;
 use super::state::{Node, World, index};
-use super::value::{Value, common_prefix, decode_voters};
-use crate::model::proof::Explanation;
-use crate::quorum::properties::{Entry, Property, Violations, changes_by_one};
-use crate::quorum::{Progress, Role, VoterChange, VoterSet};
-use crate::types::{Epoch, NodeId, Offset};
+use super::value::{Value, voter_keys};
+use crate::model::proof::{AbstractStep, Abstraction, Call, Proof, Relations, is_allowed};
+use crate::quorum::properties::{Entry, Property, Violations};
+use crate::quorum::{Role, VoterChange};
+use crate::types::{Epoch, NodeId, Offset, ReplicaKey};
 
 /// The bit of [`NAME`](crate::model::proof::NAME) in [`Violations`], after those of all properties.
 pub(super) const UNPROVED: Violations = 1 << Property::ALL.len();
 
-const VOTE: &str = "vote";
-const BECOME_LEADER: &str = "become leader";
-const APPEND: &str = "append";
-const CHANGE: &str = "change the voters";
+static PROOF: LazyLock<Proof> =
+    LazyLock::new(|| Proof::exported(include_str!("../../../proof/exported/quorum.txt")));
 
-const NO_OTHER_VOTE: &str = "the voter has not voted for another candidate";
-const NOT_LATER: &str = "the voter is not in a later epoch";
-const FOLLOWER_NOT_LATER: &str = "the follower is not in a later epoch";
-const MAJORITY_VOTED: &str = "a majority voted for it";
-const LEADER: &str = "there is a leader";
-const AFTER_LAST: &str = "the offset is after the leader's last";
+/// Returns [`UNPROVED`] if a step breaks a rule of the proof.
+pub(super) fn violations(
+    bounds: Bounds,
+    before: &World,
+    action: Action,
+    after: &World,
+) -> Violations {
+    let change = Change::of(bounds, before, action, after);
+    let is_refused = change.is_some_and(|it| it.before != it.after && !is_allowed(&it));
+    if is_refused { UNPROVED } else { 0 }
+}
 
-/// Whether the proof covers the steps of this world. It does not contain messages in flight, and
-/// ends with the recovery of a lost majority.
-pub(super) fn covers(world: &World) -> bool {
+pub(super) fn abstract_step(
+    bounds: Bounds,
+    before: &World,
+    action: Action,
+    after: &World,
+) -> Option<AbstractStep> {
+    Change::of(bounds, before, action, after).map(AbstractStep::new)
+}
+
+/// The steps to the initial world, in which an only voter already leads.
+pub(super) fn abstract_start(bounds: Bounds, world: &World) -> Option<AbstractStep> {
+    let numbering = Numbering::new(bounds, world);
+    let after = numbering.view(world, world.nodes.iter().map(|node| node.id()));
+    let blank = |view: &NodeView| NodeView {
+        node: view.node,
+        log: view.log[..1].to_vec(),
+        ..NodeView::default()
+    };
+    let before = View { nodes: after.nodes.iter().map(blank).collect(), committed: (0, 0) };
+    let change = Change { numbering, before, after, cause: Cause::Start };
+    covers(world).then(|| AbstractStep::new(change))
+}
+
+/// Whether the proof covers this world. It does not contain messages in flight, and ends with the
+/// recovery of a lost majority.
+fn covers(world: &World) -> bool {
     world.network == Network::Rpc && !world.nodes.iter().any(|node| node.is_recovered())
 }
 
-/// Returns [`UNPROVED`] if a step breaks a rule of the proof.
-pub(super) fn violations(before: &World, action: Action, after: &World) -> Violations {
-    if covers(before) && explain(before, action, after).broken.is_some() { UNPROVED } else { 0 }
+/// A step of the model.
+#[derive(Hash)]
+pub(super) struct Change {
+    pub(super) numbering: Numbering,
+    pub(super) before: View,
+    pub(super) after: View,
+    pub(super) cause: Cause,
 }
 
-/// Explains a step from a world that the proof [covers].
-pub(super) fn explain(before: &World, action: Action, after: &World) -> Explanation {
-    let mut explanation = Explanation::default();
-    let mut change = |node: NodeId, peer: Option<NodeId>| {
-        let [was, is] = [before, after].map(|world| &*world.nodes[index(node)]);
-        let peer = peer.map(|peer| [before, after].map(|world| &*world.nodes[index(peer)]));
-        let committed = [before, after].map(|world| &world.committed[..]);
-        if was != is || committed[0].len() != committed[1].len() {
-            Change { action, was, is, peer, committed, explanation: &mut explanation }.explain();
-        }
-    };
-    match action {
-        Action::Rpc(Rpc { from, to, .. }) => {
-            // The receiver acts first.
-            change(to, Some(from));
-            change(from, Some(to));
-        }
-        Action::Load(node, leader, ..) => {
-            change(leader, None);
-            change(node, Some(leader));
-        }
-        Action::Timeout(node, _)
-        | Action::Propose(node, _)
-        | Action::Flush(node, ..)
-        | Action::Snapshot(node, _)
-        | Action::Clean(node, ..)
-        | Action::ChangeVoters(node, ..)
-        | Action::UpgradeVoters(node, _)
-        | Action::Crash(node, ..)
-        | Action::Resign(node) => change(node, None),
-        // The decisive pre-vote of a node arrives.
-        Action::Arrive(label, ..) => change(label.from, None),
-        // After the loss of its disk, a node is another node of the proof, which has done nothing
-        // yet.
-        Action::Wipe(_)
-        | Action::Recover(_)
-        | Action::Send(_)
-        | Action::Receive(..)
-        | Action::Lose(_) => {}
-    }
-    explanation
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) enum Cause {
+    Start,
+    /// A leader adds or removes this node. A crash in the same step may lose the record.
+    ChangeOfVoter(u8),
+    Other,
 }
 
-/// The change of a node in a step.
-struct Change<'a> {
-    action: Action,
-    was: &'a Node,
-    is: &'a Node,
-    /// The other node of an RPC, before and after the step.
-    peer: Option<[&'a Node; 2]>,
-    /// The committed entries before and after the step.
-    committed: [&'a [Entry<Value>]; 2],
-    explanation: &'a mut Explanation,
+/// The nodes that take part in a step, in the order in which they act.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct View {
+    pub(super) nodes: Vec<NodeView>,
+    /// The epoch and the offset of the last committed record.
+    pub(super) committed: (u8, u8),
 }
 
-impl Change<'_> {
-    fn explain(&mut self) {
-        self.epoch_and_vote();
-        self.election();
-        self.log();
-        self.change_of_voters();
-        self.acknowledgements();
-        self.commit();
-    }
+/// A node in the proof's numbering. Sets of nodes have a bit for each.
+#[derive(Default, PartialEq, Eq, Hash)]
+pub(super) struct NodeView {
+    pub(super) node: u8,
+    pub(super) epoch: u8,
+    /// Its vote in this epoch. The model forgets a vote for another node once there is a leader.
+    pub(super) vote: Option<u8>,
+    pub(super) has_leader: bool,
+    pub(super) leads: bool,
+    /// The nodes whose votes it counts as a candidate.
+    pub(super) granted: u32,
+    /// The record at each offset.
+    pub(super) log: Vec<Record>,
+    /// The offset of the last flushed record.
+    pub(super) flushed: u8,
+    /// As a leader, the offset of the last committed record.
+    pub(super) committed: u8,
+    /// As a leader, each follower with the offset of its last flushed record.
+    pub(super) progress: Vec<(u8, u8)>,
+}
 
-    fn id(&self) -> NodeId {
-        self.is.id()
-    }
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct Record {
+    pub(super) epoch: u8,
+    /// The voters of a log that ends with this record, as an element of the proof's sort.
+    pub(super) voters: u8,
+    /// The nodes in `voters`.
+    pub(super) members: u32,
+}
 
-    fn stays_in_epoch(&self) -> bool {
-        self.was.state.election.epoch == self.is.state.election.epoch
-    }
+/// Maps nodes, epochs, offsets and voters to the elements of the proof's sorts.
+#[derive(Clone, Copy, Hash)]
+pub(super) struct Numbering {
+    /// The number of node ids. Directory `d` of the node with index `i` is `d * ids + i`.
+    pub(super) ids: u8,
+    directories: u8,
+    epochs: u8,
+    offsets: u8,
+    changes_voters: bool,
+    /// 1 if the model's logs contain the initial voters, in epoch 1; otherwise 0.
+    skipped: u8,
+    first_members: u32,
+}
 
-    /// Whether the node is or was the leader of its present epoch.
-    fn leads(&self) -> bool {
-        self.is.state.election.leader == Some(self.id())
-    }
-
-    fn became_leader(&self) -> bool {
-        let led = self.stays_in_epoch() && self.was.state.election.leader == Some(self.id());
-        self.leads() && !led
-    }
-
-    fn epoch_and_vote(&mut self) {
-        let (old, new) = (self.was.state.election, self.is.state.election);
-        let (id, stays) = (self.id(), self.stays_in_epoch());
-        let is_later = new.epoch > old.epoch;
-        self.explanation.require(VOTE, NOT_LATER, new.epoch >= old.epoch);
-        if stays {
-            // With a known leader, a node votes for no other candidate, and its own vote is not
-            // needed any more.
-            let keeps_leader = old.leader.is_none() || new.leader == old.leader;
-            let keeps_vote = old.voted.is_none() || new.voted == old.voted || new.leader.is_some();
-            self.explanation.require(VOTE, NO_OTHER_VOTE, keeps_leader && keeps_vote);
-        }
-        let campaigned = stays && has_voted_for(self.was, id);
-        if (has_voted_for(self.is, id) || self.became_leader()) && !campaigned {
-            self.explanation.add("campaign", &[("the epoch is new to the candidate", is_later)]);
-        } else if is_later {
-            self.explanation.add("enter an epoch", &[]);
-        }
-        let Some(candidate) = new.voted.filter(|voted| voted.id != id) else { return };
-        if stays && old.voted == new.voted {
-            return;
-        }
-        let candidate = self.peer.map(|[was, _]| was).filter(|peer| peer.id() == candidate.id);
-        let is = |holds: &dyn Fn(&Node) -> bool| candidate.is_some_and(holds);
-        let campaigns =
-            |node: &Node| node.state.election.epoch == new.epoch && has_voted_for(node, node.id());
-        let own_end = end(&self.was.log);
-        self.explanation.add(
-            VOTE,
-            &[
-                ("there is a candidate", is(&campaigns)),
-                (NOT_LATER, new.epoch >= old.epoch),
-                (NO_OTHER_VOTE, !stays || old.voted.is_none() && old.leader.is_none()),
-                ("the candidate's log is flushed", is(&|it| flushed(it) == it.log.len())),
-                ("the candidate's log is up to date", is(&|it| end(&it.log) >= own_end)),
-            ],
-        );
-    }
-
-    /// Checks the votes that a candidate counts.
-    fn election(&mut self) {
-        let (id, stays) = (self.id(), self.stays_in_epoch());
-        let (former, epoch) = (self.was.state.election, self.is.state.election.epoch);
-        let counted = |node: &Node| match &node.state.role {
-            Role::Candidate { granted, .. } => granted.clone(),
-            _ => BTreeSet::new(),
+impl Numbering {
+    fn new(bounds: Bounds, world: &World) -> Self {
+        let changes = bounds.voters.map(|(_, changes)| changes).unwrap_or_default();
+        let has_record = bounds.voters.is_some() && !changes.upgrade;
+        let records = [bounds.epochs, bounds.values, changes.adds, changes.removes];
+        let mut numbering = Self {
+            ids: bounds.nodes,
+            directories: 1 + changes.wipes.min(LAST - FIRST),
+            epochs: bounds.epochs + 1,
+            offsets: records.into_iter().fold(1 + u8::from(changes.upgrade), u8::saturating_add),
+            changes_voters: changes.adds > 0 || changes.removes > 0,
+            skipped: has_record.into(),
+            first_members: (1 << bounds.nodes) - 1,
         };
-        let mut granting = if stays { counted(self.was) } else { BTreeSet::new() };
-        granting.insert(id);
-        // The candidate counts the vote of its peer in the step in which that voted.
-        if let Some([_, peer]) = self.peer
-            && peer.state.election.epoch == epoch
-            && has_voted_for(peer, id)
-            && voters(self.was, &self.was.log).contains(peer.state.config.local)
-        {
-            granting.insert(peer.id());
+        if let Some(first) = world.committed.first().filter(|_| has_record) {
+            numbering.first_members = numbering.members(first).unwrap_or(0);
         }
-        if !self.became_leader() {
-            let counts = counted(self.is).is_subset(&granting);
-            return self.explanation.require(BECOME_LEADER, MAJORITY_VOTED, counts);
-        }
-        // An only voter is elected when it restarts, and the same step may have appended or lost a
-        // change of the voters before. A node that crashed after its election does not lead any
-        // more.
-        let (candidate, log) = if self.is.state.is_leader() {
-            (self.is, &self.is.log[..self.is.log.partition_point(|entry| entry.epoch < epoch)])
-        } else {
-            (self.was, &self.was.log[..])
-        };
-        let voters = voters(candidate, log);
-        let local = self.is.state.config.local;
-        let granting = voters.ids().filter(|voter| granting.contains(voter));
-        let count = granting.filter(|voter| *voter != id || voters.contains(local)).count();
-        self.explanation.add(
-            BECOME_LEADER,
-            &[
-                ("the candidate is not in a later epoch", epoch >= former.epoch),
-                ("the epoch has no leader yet", !stays || former.leader.is_none()),
-                ("the voters are those in its log", *candidate.state.voters() == voters),
-                (MAJORITY_VOTED, 2 * count > voters.len()),
-                ("its first record follows its log", true),
-            ],
-        );
+        numbering
     }
 
-    fn log(&mut self) {
-        let kept = common_prefix(&self.was.log, &self.is.log);
-        let loses = kept < self.was.log.len();
-        let keeps_flushed = kept >= flushed(self.was);
-        let leader = self.peer.map(|[was, _]| was).filter(|peer| {
-            peer.state.is_leader() && peer.state.election.epoch == self.is.state.election.epoch
+    fn node(self, key: ReplicaKey) -> u8 {
+        generation(key).saturating_sub(FIRST) * self.ids + index(key.id) as u8
+    }
+
+    fn epoch(self, epoch: Epoch) -> u8 {
+        (epoch.0 as u8).saturating_sub(self.skipped)
+    }
+
+    /// The offset of the last record before `end`.
+    fn offset(self, end: Offset) -> u8 {
+        (end.0 as u8).saturating_sub(self.skipped)
+    }
+
+    fn members(self, entry: &Entry<Value>) -> Option<u32> {
+        Some(voter_keys(entry.value)?.fold(0, |all, key| all | 1 << self.node(key)))
+    }
+
+    /// The record after `log`. If the members differ from the former ones, they are a new set.
+    pub(super) fn next_record(self, log: &[Record], epoch: u8, members: Option<u32>) -> Record {
+        let last = log[log.len() - 1];
+        match members.filter(|members| *members != last.members) {
+            Some(members) => {
+                let voters = ((log.len() - 1) as u8).saturating_mul(self.epochs);
+                Record { epoch, voters: voters.saturating_add(epoch), members }
+            }
+            None => Record { epoch, ..last },
+        }
+    }
+
+    fn view(self, world: &World, nodes: impl Iterator<Item = NodeId>) -> View {
+        let last = world.committed.last();
+        View {
+            nodes: nodes.map(|id| self.node_view(&world.nodes[index(id)])).collect(),
+            committed: last.map_or((0, 0), |last| (self.epoch(last.epoch), self.offset(last.end))),
+        }
+    }
+
+    fn node_view(self, Node { state, log: entries, .. }: &Node) -> NodeView {
+        let mut log = Vec::with_capacity(entries.len() + 1);
+        log.push(Record { epoch: 0, voters: 0, members: self.first_members });
+        for entry in entries.iter().skip(self.skipped.into()) {
+            log.push(self.next_record(&log, self.epoch(entry.epoch), self.members(entry)));
+        }
+        let (local, election) = (state.config.local, state.election);
+        let vote = if election.leader == Some(local.id) { Some(local) } else { election.voted };
+        let mut view = NodeView {
+            node: self.node(local),
+            epoch: self.epoch(election.epoch),
+            vote: vote.map(|key| self.node(key)),
+            has_leader: election.leader.is_some(),
+            flushed: self.offset(state.log.flushed).min(log.len() as u8 - 1),
+            log,
+            ..NodeView::default()
+        };
+        match &state.role {
+            Role::Candidate { granted, .. } => {
+                let others = state.voters().keys().filter(|key| key.id != local.id);
+                let counted = others.filter(|key| granted.contains(&key.id));
+                view.granted = counted.fold(0, |all, key| all | 1 << self.node(key));
+            }
+            Role::Leader { progress, .. } => {
+                view.leads = true;
+                view.committed = state.high_watermark.map_or(0, |end| self.offset(end));
+                for (id, known) in progress {
+                    let key = ReplicaKey { id: *id, directory: known.directory };
+                    view.progress.push((self.node(key), self.offset(known.end)));
+                }
+            }
+            _ => {}
+        }
+        view
+    }
+}
+
+impl Change {
+    fn of(bounds: Bounds, before: &World, action: Action, after: &World) -> Option<Self> {
+        if !covers(before) || !covers(after) {
+            return None;
+        }
+        let nodes = match action {
+            Action::Rpc(Rpc { from, to, .. }) | Action::Load(from, to, ..) => {
+                [Some(to), Some(from)]
+            }
+            Action::Timeout(node, _)
+            | Action::Propose(node, _)
+            | Action::Flush(node, ..)
+            | Action::Snapshot(node, _)
+            | Action::Clean(node, ..)
+            | Action::ChangeVoters(node, ..)
+            | Action::UpgradeVoters(node, _)
+            | Action::Crash(node, ..)
+            | Action::Resign(node) => [Some(node), None],
+            // The decisive pre-vote of a node arrives.
+            Action::Arrive(label, ..) => [Some(label.from), None],
+            Action::Wipe(_)
+            | Action::Recover(_)
+            | Action::Send(_)
+            | Action::Receive(..)
+            | Action::Lose(_) => [None, None],
+        };
+        let numbering = Numbering::new(bounds, before);
+        let cause = match action {
+            Action::ChangeVoters(_, VoterChange::Add { key, .. } | VoterChange::Remove(key), _) => {
+                Cause::ChangeOfVoter(numbering.node(key))
+            }
+            _ => Cause::Other,
+        };
+        let [before, after] =
+            [before, after].map(|world| numbering.view(world, nodes.into_iter().flatten()));
+        Some(Self { numbering, before, after, cause })
+    }
+}
+
+impl Abstraction for Change {
+    fn proof(&self) -> &'static Proof {
+        &PROOF
+    }
+
+    fn sizes(&self) -> Vec<(&'static str, u8)> {
+        let Numbering { ids, directories, epochs, offsets, changes_voters, .. } = self.numbering;
+        let mut sizes = vec![
+            ("Node", ids * directories),
+            ("Epoch", epochs),
+            ("Offset", offsets),
+            ("Voters", if changes_voters { offsets.saturating_mul(epochs) } else { 1 }),
+            ("Majority", 1 << ids),
+        ];
+        // A known bug may exceed the bounds.
+        for node in self.before.nodes.iter().chain(&self.after.nodes) {
+            sizes.extend([("Epoch", node.epoch + 1), ("Offset", node.log.len() as u8)]);
+            for record in &node.log {
+                sizes.extend([("Epoch", record.epoch + 1), ("Voters", record.voters + 1)]);
+            }
+        }
+        sizes
+    }
+
+    fn before(&self, relations: &mut Relations) {
+        self.before.set(relations);
+    }
+
+    fn after(&self, relations: &mut Relations) {
+        self.after.set(relations);
+    }
+
+    fn calls(&self) -> Vec<Call> {
+        super::proved_steps::calls(self)
+    }
+
+    fn closed(&self) -> &'static [&'static str] {
+        &["vote", "elected", "acknowledged", "committed"]
+    }
+}
+
+impl View {
+    fn set(&self, relations: &mut Relations) {
+        for node in &self.nodes {
+            node.set(relations);
+            if node.leads {
+                node.set_as_leader(relations);
+            }
+        }
+        let last = self.committed;
+        relations.set("committed", &[], |[e, i]| {
+            if (e, i) == last { Some(true) } else { (i > last.1).then_some(false) }
         });
-        if self.was.state.is_leader() && self.is.state.is_leader() && self.stays_in_epoch() {
-            // A leader that lost records would append others at the same offsets.
-            self.explanation.require(APPEND, AFTER_LAST, !loses);
-        } else if let Some(leader) = leader.filter(|_| !keeps_flushed) {
-            let keeps_common = common_prefix(&self.was.log, &leader.log) <= kept;
-            let keeps_common = ("it keeps what the leader has", keeps_common);
-            self.explanation
-                .add("truncate", &[(LEADER, true), (FOLLOWER_NOT_LATER, true), keeps_common]);
-        } else if loses {
-            self.explanation.add("crash", &[("it keeps what is flushed", keeps_flushed)]);
-        }
-        if kept < self.is.log.len() {
-            if self.leads() {
-                let has_all = self.was.state.is_leader() || self.became_leader();
-                self.explanation.add(APPEND, &[(LEADER, true), (AFTER_LAST, has_all)]);
-            } else {
-                let is_part = leader.is_some_and(|leader| leader.log.starts_with(&self.is.log));
-                let is_part = ("the follower's log is part of the leader's", is_part);
-                self.explanation.add("fetch", &[(FOLLOWER_NOT_LATER, true), is_part]);
-            }
-        }
-        if flushed(self.is) > flushed(self.was).min(kept) {
-            self.explanation.add("flush", &[]);
-        }
-    }
-
-    /// Checks whether a leader may change the voters. The first record that names them, with their
-    /// directories, changes nothing.
-    fn change_of_voters(&mut self) {
-        let Action::ChangeVoters(..) = self.action else { return };
-        let [committed, after] = self.committed;
-        if self.is.log.len() <= self.was.log.len() && committed.len() == after.len() {
-            return;
-        }
-        let epoch = self.was.state.election.epoch;
-        let high_watermark = self.was.state.high_watermark.unwrap_or_default();
-        let last_change =
-            self.was.log.iter().rev().find(|entry| decode_voters(entry.value).is_some());
-        let is_committed = last_change.is_none_or(|last| last.end <= high_watermark);
-        let known = self.was.log.iter().take_while(|entry| entry.end <= high_watermark);
-        let has_committed = known.last().is_some_and(|last| last.epoch == epoch);
-        let former = voters(self.was, &self.was.log);
-        let by_one = changes_by_one(&former, &self.new_voters());
-        let has_all = |voter: &NodeId| {
-            let own = former.contains(self.was.state.config.local).then_some(flushed(self.was));
-            let end = if *voter == self.id() {
-                Offset(own.unwrap_or(0) as i64)
-            } else {
-                self.acknowledged(*voter).map_or(Offset::ZERO, |known| known.end)
-            };
-            end >= high_watermark
-        };
-        let by_majority = 2 * former.ids().filter(has_all).count() > former.len();
-        self.explanation.add(
-            CHANGE,
-            &[
-                (LEADER, self.was.state.is_leader()),
-                (AFTER_LAST, true),
-                ("the voters change by one", by_one),
-                // In the proof, each change results in a set of its own.
-                ("this set of voters is new", true),
-                ("a record of the leader's epoch is committed", has_committed),
-                ("the last change is committed", is_committed),
-                ("a majority has acknowledged everything committed", by_majority),
-            ],
-        );
-    }
-
-    /// The voters that a leader uses after the step. A crash may lose the record that names them.
-    fn new_voters(&self) -> VoterSet {
-        let former = voters(self.was, &self.was.log);
-        match self.action {
-            Action::ChangeVoters(_, VoterChange::Add { key, .. }, _) => former.with(key),
-            Action::ChangeVoters(_, VoterChange::Remove(key), _) => former.without(key.id),
-            _ => former,
-        }
-    }
-
-    /// Checks which records a leader counts as flushed by a follower: those before the offset from
-    /// which it fetches.
-    fn acknowledgements(&mut self) {
-        let epoch = self.was.state.election.epoch;
-        let Role::Leader { progress, .. } = &self.is.state.role else { return };
-        for (id, Progress { directory, end }) in progress {
-            let known = self.acknowledged(*id).filter(|known| known.directory == *directory);
-            let is_own = |entry: &Entry<Value>| entry.end == *end && entry.epoch == epoch;
-            if known.is_some_and(|known| *end <= known.end) || !self.is.log.iter().any(is_own) {
-                continue;
-            }
-            let end = end.0 as usize;
-            let peer = self.peer.map(|[was, _]| was).filter(|peer| peer.id() == *id);
-            let is = |holds: &dyn Fn(&Node) -> bool| peer.is_some_and(holds);
-            self.explanation.add(
-                "acknowledge",
-                &[
-                    (FOLLOWER_NOT_LATER, is(&|it| it.state.election.epoch == epoch)),
-                    (
-                        "it has a record of the leader",
-                        is(&|it| common_prefix(&it.log, &self.is.log) >= end),
-                    ),
-                    ("it has flushed its log up to there", is(&|it| flushed(it) >= end)),
-                ],
-            );
-        }
-    }
-
-    /// The leader's progress of a follower before the step.
-    fn acknowledged(&self, follower: NodeId) -> Option<Progress> {
-        match &self.was.state.role {
-            Role::Leader { progress, .. } => progress.get(&follower).copied(),
-            _ => None,
-        }
-    }
-
-    /// Checks the majority by which a leader commits. A later leader may have committed the same
-    /// records before.
-    fn commit(&mut self) {
-        let (was, is) = (&self.was.state, &self.is.state);
-        let [before, after] = self.committed;
-        let advances = is.is_leader() && is.high_watermark > was.high_watermark;
-        if !was.is_leader() || !advances && after.len() == before.len() {
-            return;
-        }
-        // After a crash, only the committed entries show what the leader committed.
-        let end = is.high_watermark.filter(|_| advances).unwrap_or(Offset(after.len() as i64));
-        let voters = self.new_voters();
-        let local = was.config.local;
-        let has_it = |voter: &NodeId| {
-            if *voter == local.id {
-                return voters.contains(local) && flushed(self.is) as i64 >= end.0;
-            }
-            let known = self.acknowledged(*voter).is_some_and(|known| known.end >= end);
-            // The fetch that commits a record acknowledges it, too.
-            let peer = self.peer.map(|[was, _]| was).filter(|peer| peer.id() == *voter);
-            known
-                || peer.is_some_and(|peer| {
-                    voters.contains(peer.state.config.local)
-                        && peer.state.election.epoch == was.election.epoch
-                        && flushed(peer).min(common_prefix(&peer.log, &self.was.log)) as i64
-                            >= end.0
-                })
-        };
-        let holders = voters.ids().filter(has_it).count();
-        // Only records of the leader's own epoch count (Raft, figure 8).
-        let last = self.is.log.iter().chain(after).find(|entry| entry.end == end);
-        let is_own = last.is_some_and(|last| last.epoch == was.election.epoch);
-        let majority = ("a majority has acknowledged it", is_own && 2 * holders > voters.len());
-        self.explanation.add("commit", &[(LEADER, true), majority]);
     }
 }
 
-/// The voters that a log names last, or else the static ones.
-fn voters(node: &Node, log: &[Entry<Value>]) -> VoterSet {
-    let named = log.iter().rev().find_map(|entry| decode_voters(entry.value));
-    named.unwrap_or_else(|| node.state.config.voters.clone())
-}
+impl NodeView {
+    pub(super) fn record(&self, offset: u8) -> Option<Record> {
+        self.log.get(usize::from(offset)).copied()
+    }
 
-fn has_voted_for(node: &Node, candidate: NodeId) -> bool {
-    node.state.election.voted.is_some_and(|voted| voted.id == candidate)
-}
+    pub(super) fn has(&self, offset: u8, epoch: u8) -> bool {
+        self.record(offset).is_some_and(|record| record.epoch == epoch)
+    }
 
-/// The number of flushed entries. An entry of the model has one record.
-fn flushed(node: &Node) -> usize {
-    (node.state.log.flushed.0 as usize).min(node.log.len())
-}
+    fn set(&self, relations: &mut Relations) {
+        let Self { node, epoch, vote, has_leader, granted, flushed, .. } = *self;
+        relations.set("left", &[node], |[e]| e < epoch);
+        relations.set("log", &[node], |[i, e]| self.has(i, e));
+        relations.set("flushed", &[node], |[i]| i <= flushed);
+        relations.set("vote", &[node], |[e, x]| {
+            let is_stored = e > epoch || e == epoch && (vote.is_some() || !has_leader);
+            is_stored.then_some(e == epoch && vote == Some(x))
+        });
+        relations.set("vote", &[], |[n, e, x]| {
+            (granted >> n & 1 == 1 && (e, x) == (epoch, node)).then_some(true)
+        });
+        for (offset, record) in (0..).zip(&self.log) {
+            relations.set("voters_at", &[offset, record.epoch], |[v]| v == record.voters);
+        }
+    }
 
-/// The epoch and the end of the last entry, by which voters compare logs.
-fn end(log: &[Entry<Value>]) -> Option<(Epoch, Offset)> {
-    log.last().map(|entry| (entry.epoch, entry.end))
+    fn set_as_leader(&self, relations: &mut Relations) {
+        let epoch = self.epoch;
+        let is_own = |offset: u8| self.has(offset, epoch);
+        let voters = |offset: u8| self.record(offset).map(|record| record.voters);
+        let last = self.log.len() as u8 - 1;
+        relations.set("elected", &[], |[e]| (e == epoch).then_some(true));
+        relations.set("leader_log", &[epoch], |[i, f]| self.has(i, f));
+        relations.set("first", &[epoch], |[i]| i > 0 && is_own(i) && !is_own(i - 1));
+        relations.set("current", &[epoch], |[v]| voters(last) == Some(v));
+        relations.set("replaced", &[epoch], |[v, k]| {
+            k > 0 && is_own(k) && voters(k - 1) == Some(v) && voters(k) != Some(v)
+        });
+        relations.set("committed", &[epoch], |[i]| is_own(i) && i <= self.committed);
+        for &(node, end) in self.progress.iter().chain([&(self.node, self.flushed)]) {
+            relations
+                .set("acknowledged", &[node, epoch], |[i]| (is_own(i) && i <= end).then_some(true));
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use super::value::LEADER_CHANGE;
 use super::*;
-use crate::model::proof::tests::all_rules_were_evaluated;
+use crate::model::proof::tests::unused_steps;
 use crate::model::{Explorable, proof};
 use crate::quorum::mutant::{Mutant, Mutants};
 use crate::quorum::properties::Property;
@@ -354,25 +354,20 @@ fn every_step_changes_a_field() {
     }
 }
 
-/// Each step of a model consists of proved steps, and these searches need each rule of the proof.
+/// Each path of a model is one of the proof, and these searches need each step of the proof.
 #[test]
-fn the_rules_are_those_of_the_proof() {
-    for bounds in [
-        bounds(2, 2, 1, Some(1), true),
-        bounds(3, 2, 0, Some(0), true),
+fn paths_are_those_of_the_proof() {
+    let models = [
+        bounds(2, 1, 1, None, true),
         changing(2, 1, (1, 1, 1)),
         // A crash keeps or loses a change of the voters, and the only voter is elected again.
-        Bounds { epochs: 2, ..changing(2, 2, (0, 1, 0)) },
         Bounds { epochs: 2, ..changing(2, 1, (1, 0, 0)) },
-        Bounds { snapshots: Snapshots::Deferred, ..bounds(3, 1, 0, None, true) },
-    ] {
-        let model = QuorumModel::new(bounds).unwrap().only_rules();
-        assert!(explored(&model).iter().all(|state| state.violations == 0), "{bounds:?}");
-    }
-    all_rules_were_evaluated(include_str!("../../../proof/quorum.py"), &[]);
+        Bounds { snapshots: Snapshots::Deferred, ..bounds(2, 1, 0, None, true) },
+    ];
+    assert!(unused_steps(models.map(|bounds| QuorumModel::new(bounds).unwrap())).is_empty());
 }
 
-/// The first rule that each bug breaks.
+/// The first rule that each bug breaks in a search without history, or the relation that differs.
 #[test]
 fn bugs_break_rules_of_the_proof() {
     let first_rule = |mutant, bounds| {
@@ -396,7 +391,6 @@ fn bugs_break_rules_of_the_proof() {
     let elected = ("become leader", "a majority voted for it");
     let up_to_date = ("vote", "the candidate's log is up to date");
     let candidate_flushed = ("vote", "the candidate's log is flushed");
-    let appends_last = ("append", "the offset is after the leader's last");
     let same_record = ("acknowledge", "it has a record of the leader");
     let acknowledged = ("commit", "a majority has acknowledged it");
     let follower_flushed = ("acknowledge", "it has flushed its log up to there");
@@ -405,13 +399,13 @@ fn bugs_break_rules_of_the_proof() {
     let mut found = Vec::new();
     for (mutant, bounds, (step, rule)) in [
         (Mutant::GrantsTwice, bounds(3, 1, 0, Some(0), false), single_vote),
-        (Mutant::RestartForgetsVote, bounds(3, 1, 0, Some(1), false), single_vote),
+        (Mutant::RestartForgetsVote, bounds(3, 1, 0, Some(1), false), ("", "vote")),
         (Mutant::PreVotesCountAsVotes, bounds(3, 1, 0, Some(0), false), elected),
         (Mutant::AnswersBeforeWriting, bounds(3, 1, 0, Some(1), false), elected),
         (Mutant::VoteIgnoresLog, bounds(3, 2, 0, Some(0), false), up_to_date),
         (Mutant::VoteClaimsUnflushed, bounds(3, 2, 0, Some(0), true), candidate_flushed),
-        (Mutant::RestartResumesLeading, bounds(3, 1, 0, Some(1), false), appends_last),
-        (Mutant::FlushDropsTail, bounds(2, 1, 1, Some(0), false), appends_last),
+        (Mutant::RestartResumesLeading, bounds(3, 1, 0, Some(1), false), ("", "elected")),
+        (Mutant::FlushDropsTail, bounds(2, 1, 1, Some(0), false), ("", "leader_log")),
         (Mutant::NoDivergence, bounds(3, 2, 0, Some(0), false), same_record),
         (Mutant::CountsUnflushed, bounds(3, 1, 0, Some(0), false), acknowledged),
         (Mutant::FetchesUnflushed, bounds(3, 1, 0, Some(0), false), follower_flushed),

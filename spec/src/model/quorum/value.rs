@@ -4,7 +4,7 @@ use super::bounds::MAX_NODES;
 use super::directory::{generation, replica};
 use crate::quorum::properties::Entry;
 use crate::quorum::{Batch, Payload, ReadFrom, VoterSet};
-use crate::types::{NodeId, Offset};
+use crate::types::{NodeId, Offset, ReplicaKey};
 
 /// The content of a batch: 0 is the leader change record of an epoch, other values were proposed by
 /// clients.
@@ -22,11 +22,16 @@ pub(super) fn encode_voters(voters: &VoterSet) -> Value {
 
 /// The voters in a voters record.
 pub(super) fn decode_voters(value: Value) -> Option<VoterSet> {
-    let key = |node: u8| {
+    voter_keys(value).map(VoterSet::of)
+}
+
+/// The same without building a set.
+pub(super) fn voter_keys(value: Value) -> Option<impl Iterator<Item = ReplicaKey>> {
+    let key = move |node: u8| {
         let generation = (value >> (2 * node)) as u8 & 3;
         (generation > 0).then(|| replica(node, generation))
     };
-    (value & VOTERS != 0).then(|| VoterSet::of((0..MAX_NODES).filter_map(key)))
+    (value & VOTERS != 0).then(|| (0..MAX_NODES).filter_map(key))
 }
 
 /// In messages, the leader change record of node `i` is the value `LEADER_CHANGE + i`.

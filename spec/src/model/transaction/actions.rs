@@ -5,6 +5,7 @@ use super::bytes::TIMEOUT_MS;
 use super::client::{Client, Mark, Request, Turn, Write};
 use super::draft::{Draft, Setting};
 use super::invariants::Violations;
+use super::proved::{UNPROVED, is_refused};
 use super::state::{ATTEMPTS, PARTITIONS, PendingMarkers, State};
 use super::witnesses::Witness;
 use crate::transaction::{Event, MarkerResult, replay, start, step};
@@ -100,6 +101,10 @@ impl<'a> Successors<'a> {
         if self.is_live() && is_fault {
             let Some(left) = next.faults.checked_sub(1) else { return };
             next.faults = left;
+        }
+        let Setting { bounds, enabled } = self.setting;
+        if enabled & UNPROVED != 0 && is_refused(bounds, self.state, action, &next) {
+            next.violations |= UNPROVED;
         }
         if next != *self.state {
             self.found.push(Transition { action, next, seen, is_fault });

@@ -33,6 +33,7 @@ mod liveness;
 mod model;
 mod mutant;
 mod partition;
+mod proved;
 mod state;
 mod witnesses;
 

@@ -6,7 +6,8 @@ use super::bytes::TIMEOUT_MS;
 use super::invariants::{Check, Property, Violations};
 use super::state::State;
 use super::witnesses::Witness;
-use super::{display, mutant};
+use super::{display, mutant, proved};
+use crate::model::proof::AbstractStep;
 use crate::model::system::Fields;
 use crate::model::{Checked, System};
 use crate::transaction::Producer;
@@ -29,6 +30,8 @@ impl System for Transactions {
     type Witness = Witness;
     type Mutant = mutant::Mutant;
     type Mutants = mutant::Mutants;
+
+    const UNPROVED: u64 = proved::UNPROVED as u64;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
@@ -83,6 +86,18 @@ impl System for Transactions {
         after: &State,
     ) -> String {
         (Check::ALL[property as usize].violation)(self.bounds, action, after)
+    }
+
+    fn has_proof(&self) -> bool {
+        proved::is_covered(self.bounds)
+    }
+
+    fn abstract_start(&self, initial: &State) -> Option<AbstractStep> {
+        proved::abstract_start(self.bounds, initial)
+    }
+
+    fn abstract_step(&self, before: &State, action: Action, after: &State) -> Option<AbstractStep> {
+        proved::abstract_step(self.bounds, before, action, after)
     }
 
     fn describe_action(&self, action: Action) -> String {

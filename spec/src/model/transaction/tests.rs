@@ -1,5 +1,6 @@
 use super::*;
 use crate::model::checked::count;
+use crate::model::proof::tests::unused_steps;
 
 const BOUNDS: Bounds = Bounds {
     protocol: Protocol::Current,
@@ -13,4 +14,9 @@ const BOUNDS: Bounds = Bounds {
 #[test]
 fn counts() {
     assert_eq!(count::<Transactions>(BOUNDS), 3362);
+}
+
+#[test]
+fn paths_are_those_of_the_proof() {
+    assert_eq!(unused_steps([TransactionModel::new(BOUNDS).unwrap()]), ["replace the coordinator"]);
 }
