@@ -54,7 +54,7 @@ LINKS = {
             "--nodes 2 --epochs 1 --values 1 --snapshots stored",
         ],
         larger_bounds=[
-            "--epochs 1 --values 1 --snapshots",
+            "--epochs 1 --values 1 --snapshots --histories 1",
             "--epochs 2 --values 0 --histories 1",
             "--nodes 2 --epochs 2 --values 0 --upgrade",
             "--nodes 2 --epochs 2 --values 0 --voters 2 --adds 1 --removes 1 --wipes 1 --histories 1",
