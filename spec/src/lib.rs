@@ -46,5 +46,5 @@ mod model {
     macro_rules! tables {
         ($($model:ident),+) => { $(pub(crate) mod $model { pub(crate) mod invariants; })+ };
     }
-    tables!(authorizer, broker, group, partition, quota, sasl, sender, transaction);
+    tables!(authorizer, broker, coordinator, group, partition, quota, sasl, sender, transaction);
 }

@@ -11,6 +11,7 @@ fn lanes_keep_their_fields_and_no_step_is_offered_twice() {
     let others = [
         ("group", "--protocol eager --static"),
         ("kraft-tla", "--servers 2 --elections 2 --restarts 1"),
+        ("coordinator", "--nodes 3 --requests 3"),
         ("sender", "--records 3 --faults 2"),
         ("transaction", "--producers 1"),
     ];

@@ -9,6 +9,7 @@ mod authorizer;
 mod broker;
 mod client;
 mod cluster;
+mod coordinator;
 mod group;
 mod kraft_tla;
 mod lifecycle;
@@ -38,6 +39,7 @@ pub(crate) static ALL: &[Model] = &[
     cluster::MODEL,
     transaction::MODEL,
     client::MODEL,
+    coordinator::MODEL,
     authorizer::MODEL,
     sasl::MODEL,
     quota::MODEL,

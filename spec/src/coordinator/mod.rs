@@ -16,8 +16,14 @@
 //! The core contains neither records nor the state machine. An output is a token `R`: a channel or
 //! a closure in the server, a number in a trace.
 
-mod state;
+#[cfg(feature = "mutants")]
+pub mod mutant;
+pub mod properties;
+pub(crate) mod state;
 pub mod trace;
+
+#[cfg(test)]
+mod tests;
 
 use serde::{Deserialize, Serialize};
 pub use state::{Access, State, step};

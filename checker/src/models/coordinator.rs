@@ -1,0 +1,58 @@
+//! The model of a coordinator or the active controller over a replicated log.
+
+use kraftig_spec::model::coordinator::{Bounds, Coordinators};
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Model};
+
+pub(super) const MODEL: Model = Model {
+    name: "coordinator",
+    about: "A coordinator or the active controller: load, append, commit, respond, resign",
+    title: "coordinator (load, append, commit, respond, resign)",
+    guide: GUIDE,
+    early_properties: || vec!["AcknowledgedSurvives", "StateIsRebuildOfLog", "CommittedAtOnce"],
+    ..Model::of::<Coordinators, CoordinatorFlags>()
+};
+
+#[derive(clap::Args)]
+struct CoordinatorFlags {
+    /// Number of nodes.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    nodes: u8,
+    /// Number of elections, including the first.
+    #[arg(long, value_name = "N", default_value_t = 3)]
+    epochs: u8,
+    /// Number of requests.
+    #[arg(long, value_name = "N", default_value_t = 2)]
+    requests: u8,
+    /// Number of faults: restarts, failed appends, and periods without enough replicas.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    faults: u8,
+}
+
+impl Flags for CoordinatorFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let Self { nodes, epochs, requests, faults } = *self;
+        let subject = MODEL.subject(
+            "an abstract log; elections, appends and commits are noticed at any later time",
+            format!("{nodes} nodes, {epochs} epochs, {requests} requests, {faults} faults"),
+            json!({ "nodes": nodes, "epochs": epochs, "requests": requests, "faults": faults }),
+        );
+        changes.instance::<Coordinators>(Bounds { nodes, epochs, requests, faults }, subject)
+    }
+
+    fn to_line(&self) -> String {
+        let Self { nodes, epochs, requests, faults } = *self;
+        format!("--nodes {nodes} --epochs {epochs} --requests {requests} --faults {faults}")
+    }
+}
+
+const GUIDE: Guide = Guide {
+    about: "The leader of a replicated log runs a state machine, with the functions of kraftig's coordinators and of its controller. A step \
+            is an election, a decision, an append, a commit, the moment in which a node notices one of them, or a fault.",
+    notation: &[
+        ("[set1 mark2]", "the records of the first request, a set, and of the second, a mark"),
+        ("marker@2", "a marker that rests on the first two records"),
+        ("read-only", "the log lacks replicas, so only requests without records are decided"),
+    ],
+};
