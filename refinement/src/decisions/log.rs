@@ -49,6 +49,10 @@ impl Log {
         (snapshots, place): (&mut Snapshots, &Place),
     ) {
         (self.metadata, self.end) = (Metadata::default(), id.end);
+        // The process will not receive the batches that the snapshot covers.
+        for decided in self.decided.values_mut() {
+            *decided = decided.split_off(&id.end);
+        }
         for record in records {
             self.replay(record, id.end.plus(-1), id.epoch);
         }

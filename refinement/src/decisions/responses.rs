@@ -132,7 +132,13 @@ impl Responses {
                 .is_some_and(|parts| !parts.is_empty() && parts.is_subset(&requested))
         };
         let has_response = |it: &Expected| it.request.is_some() && exchange.agrees(&it.outcomes);
-        if let Some(decision) = self.find(after, |it| has_request(it) && has_response(it)) {
+        // A decision on a part of this request may be needed for another, smaller request.
+        let is_exact = |it: &Expected| {
+            it.progress == Progress::Released && it.request.as_ref() == Some(&requested)
+        };
+        let exact = self.find(after, |it| is_exact(it) && has_response(it));
+        let found = exact.or_else(|| self.find(after, |it| has_request(it) && has_response(it)));
+        if let Some(decision) = found {
             return self.consume(decision, |expected| {
                 expected.request = None;
                 Ok(())
@@ -175,4 +181,33 @@ impl Responses {
 
 fn undecided(outcomes: &[Outcome]) -> Deviation {
     Rule::ResponseIsDecided.broken(format!("the model does not respond {outcomes:?}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_spec::controller::{DeleteTopics, TopicRef};
+    use kraftig_spec::types::TopicId;
+
+    use super::*;
+
+    fn deletion(names: &[&str]) -> Event {
+        let topic =
+            |name: &&str| TopicRef { name: Some((*name).to_owned()), topic_id: TopicId::default() };
+        let topics = names.iter().map(topic).collect();
+        Event::DeleteTopics(DeleteTopics { api_version: 5, topics })
+    }
+
+    #[test]
+    fn responses_to_overlapping_requests_leave_in_any_order() {
+        let mut responses = Responses::default();
+        let outcomes = || vec![Outcome::new("a", 0)];
+        for (number, names) in [(1, &["a"][..]), (2, &["a", "invalid"])] {
+            responses.decided(&deletion(names), outcomes(), None);
+            assert!(responses.release(number, Offset::ZERO).is_ok());
+        }
+        for names in [&["a", "invalid"][..], &["a"]] {
+            let exchange = Exchange::of_client(deletion(names), outcomes());
+            assert!(responses.sent(0, &exchange).is_ok(), "{names:?}");
+        }
+    }
 }

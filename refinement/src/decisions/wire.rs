@@ -86,7 +86,7 @@ impl Exchange {
         Self { event, outcomes, is_complete: true }
     }
 
-    fn of_client(event: Event, outcomes: impl IntoIterator<Item = Outcome>) -> Self {
+    pub(super) fn of_client(event: Event, outcomes: impl IntoIterator<Item = Outcome>) -> Self {
         let is_stated = |it: &Outcome| [0, ErrorCode::TOPIC_ALREADY_EXISTS.0].contains(&it.error);
         Self {
             event,

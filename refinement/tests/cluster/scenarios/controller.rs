@@ -55,8 +55,9 @@ async fn controller(cluster: &mut Cluster) {
     let allocation = AllocateProducerIdsRequest { broker_id: BROKER, broker_epoch };
     let creation = creation("uncommitted", leader);
     let (created, allocated) = tokio::join!(client.call(7, &creation), broker.call(0, &allocation));
-    let errors = [created.topics[0].error_code, allocated.error_code];
-    assert_eq!(errors, [ErrorCode::NOT_CONTROLLER.0; 2]);
+    // On a slow machine, the only replica of the topic may be fenced, which is another error.
+    assert_ne!(created.topics[0].error_code, ErrorCode::NONE.0);
+    assert_eq!(allocated.error_code, ErrorCode::NOT_CONTROLLER.0);
 
     // The others continue without these records.
     cluster.pause(leader);

@@ -1,5 +1,5 @@
-//! Verification of transactions: a partition consults the transaction coordinator before it appends the
-//! first batch (KIP-890). [`verification`] makes the decisions.
+//! Verification of transactions: a partition consults the transaction coordinator before it appends
+//! the first batch (KIP-890). [`verification`] makes the decisions.
 //!
 //! The coordinator is the leader of the transactional id's partition of `__transaction_state`. A
 //! remote coordinator has one connection with one request at a time, which contains all
