@@ -38,3 +38,16 @@ pub mod simulation;
 pub use checked::Checked;
 pub use deviation::Deviation;
 pub use traces::Traces;
+
+/// The name and the sentence of each rule of the replay, by subject.
+pub const RULES: [(&str, &[(&str, &str)]); 9] = [
+    ("Every trace", brokers::RULES),
+    ("Quorum", replay::RULES),
+    ("Controller", decisions::RULES),
+    ("Broker lifecycle", lifecycle::RULES),
+    ("Replication", partitions::RULES),
+    ("Writes and reads", clients::RULES),
+    ("Coordinators", coordinators::RULES),
+    ("Groups", groups::RULES),
+    ("Transactions", transactions::RULES),
+];

@@ -30,6 +30,7 @@ use crate::Deviation;
 use crate::disk::{Content, Disk};
 use messages::Messages;
 use node::Node;
+pub(crate) use node::RULES;
 
 /// Returns whether a file begins with `start`.
 pub(crate) fn begins_with(path: &Path, start: &str) -> Result<bool, ReplayError> {

@@ -19,13 +19,31 @@ const REPLAY_INTERVAL: Duration = Duration::from_millis(500);
 const SCENARIOS_PER_CORE: usize = 2;
 const MAX_SCENARIOS: usize = 8;
 
+/// Returns the name, the description and the expected result of each known bug.
+pub(crate) fn all() -> impl Iterator<Item = &'static (&'static str, &'static str, &'static str)> {
+    kraftig_server::mutant::ALL.iter().chain(kraftig_log::mutant::ALL)
+}
+
+/// A result of the form `found by A or B in the scenario NAME`.
+pub(crate) struct Expected<'a> {
+    pub(crate) rules: Vec<&'a str>,
+    scenario: &'a str,
+}
+
+impl<'a> Expected<'a> {
+    pub(crate) fn parse(line: &'a str) -> Self {
+        let parts = line.strip_prefix("found by ").and_then(|it| it.split_once(" in the scenario "));
+        let (rules, scenario) = parts.expect(line);
+        Self { rules: rules.split(" or ").collect(), scenario }
+    }
+}
+
 /// With the variable `MUTANT`, only the bugs whose name or result contains its text are tried.
 #[test]
 fn each_known_bug_of_a_driver_is_found() {
     let filter = std::env::var("MUTANT").unwrap_or_default();
-    let all = kraftig_server::mutant::ALL.iter().chain(kraftig_log::mutant::ALL);
     let bugs: Vec<_> =
-        all.filter(|bug| bug.0.contains(&filter) || bug.2.contains(&filter)).collect();
+        all().filter(|bug| bug.0.contains(&filter) || bug.2.contains(&filter)).collect();
     assert!(!bugs.is_empty(), "no known bug matches {filter:?}");
     let (bugs, missed) = (Mutex::new(bugs.into_iter()), Mutex::new(Vec::new()));
     let next = || bugs.lock().unwrap().next();
@@ -47,12 +65,9 @@ fn each_known_bug_of_a_driver_is_found() {
     assert!(missed.is_empty(), "{}", missed.join("\n\n"));
 }
 
-/// Checks a result of the form `found by A or B in the scenario NAME`.
+/// Checks the expected result of a bug.
 fn find(mutant: &str, expected: &str) -> Result<(), String> {
-    let parts =
-        expected.strip_prefix("found by ").and_then(|it| it.split_once(" in the scenario "));
-    let (rules, scenario) = parts.expect(expected);
-    let rules: Vec<&str> = rules.split(" or ").collect();
+    let Expected { rules, scenario } = Expected::parse(expected);
     let (mut why, mut missed) = (String::new(), None);
     // On a slow machine, the node may need more time to do what it must not do.
     for hold in [HOLD, 10 * HOLD] {

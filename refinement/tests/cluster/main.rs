@@ -1,4 +1,4 @@
-//! The central claim: a running cluster refines the model.
+//! Tests of running clusters. [`claim`] has the central one: they refine the model.
 //!
 //! Three nodes run as processes, with real sockets, files and clocks, and write traces. The replay
 //! passes every traced event to the functions that the checker explores. A run refines the model if
@@ -10,9 +10,11 @@
 mod common;
 
 mod admin;
+mod claim;
 mod consumer;
 mod known_bugs;
 mod nodes;
+mod page;
 mod producer;
 mod records;
 mod run;

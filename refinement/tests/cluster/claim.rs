@@ -1,0 +1,132 @@
+//! The central claim: a running cluster refines the model.
+
+use std::fs;
+use std::path::Path;
+
+use kraftig_wire::ErrorCode;
+use kraftig_wire::batch::batches;
+use tokio::time::sleep;
+
+use crate::admin::{OFFSETS, TRANSACTIONS};
+use crate::common::client::Client;
+use crate::common::requests;
+use crate::consumer::{Consumer, TOPIC};
+use crate::nodes::{Cluster, NODES, RETRY};
+use crate::producer::{Producer, Protocol};
+use crate::run::{Run, describe, replay};
+
+#[test]
+fn three_nodes_over_tcp_refine_the_model() {
+    let (run, checked) = Run::refining(|cluster| Box::pin(crash_and_controlled_shutdown(cluster)));
+    for (subject, count) in checked.counts() {
+        assert!(count > 0, "the run shows nothing about {subject}: {checked:?}");
+    }
+
+    for (file, before, after) in [
+        // The voters deny the votes that elected the leaders.
+        ("quorum.jsonl", r#""granted":true"#, r#""granted":false"#),
+        // The controller creates another topic than the requested one.
+        ("controller.jsonl", r#""name":"orders""#, r#""name":"others""#),
+        // The replicas commit records that do not exist.
+        ("partitions.jsonl", r#"{"highWatermark":"#, r#"{"highWatermark":9"#),
+    ] {
+        let error = replay_tampered(run.path(), file, before, after);
+        assert!(error.contains(file) && error.contains("breaks the rule"), "{error}");
+    }
+}
+
+/// A producer, a transactional producer and a group work while the leader of their partition
+/// crashes, and while their coordinator shuts down. A transaction is open during each fault.
+async fn crash_and_controlled_shutdown(cluster: &mut Cluster) {
+    cluster.start_all().await;
+    cluster.create_topic(TOPIC, &NODES, &[]).await;
+    let mut transactions = client_of(cluster, TRANSACTIONS).await;
+    let mut producer = Producer::start(&mut transactions, "copier", Protocol::Current).await;
+
+    begin(cluster, producer, 1).await;
+    let crashed = cluster.leader(TOPIC).await;
+    cluster.kill(crashed);
+    finish(cluster, &mut producer, true).await;
+    restart(cluster, crashed).await;
+
+    begin(cluster, producer, 2).await;
+    let stopped = cluster.leader(TRANSACTIONS).await;
+    cluster.stop(stopped).await;
+    finish(cluster, &mut producer, false).await;
+    restart(cluster, stopped).await;
+
+    let mut groups = client_of(cluster, OFFSETS).await;
+    assert_eq!(Consumer::new("members").fetch(&mut groups, true).await, Ok(2));
+    assert_eq!(Consumer::new("copier").fetch(&mut groups, true).await, Ok(1));
+    let (batches, aborted) = read_committed(cluster).await;
+    // In each round: a plain batch, a transactional one, and a marker.
+    assert!(batches >= 6 && aborted == 1, "{batches} batches, {aborted} aborted transactions");
+}
+
+/// Writes a record, lets a member of a group commit an offset, and opens a transaction.
+async fn begin(cluster: &Cluster, producer: Producer, offset: i64) {
+    let mut leader = client_of(cluster, TOPIC).await;
+    assert_eq!(leader.produce(TOPIC, 0, b"value").await.0, ErrorCode::NONE.0);
+
+    let mut groups = client_of(cluster, OFFSETS).await;
+    let mut member = Consumer::new("members");
+    member.join_alone(&mut groups).await;
+    member.commit(&mut groups, offset).await;
+    assert_eq!(member.leave(&mut groups, 5).await, ErrorCode::NONE);
+
+    assert_eq!(producer.produce(&mut leader, TOPIC, 0).await, ErrorCode::NONE);
+    let committed = producer.commit_offset(&mut groups, "copier", TOPIC, offset).await;
+    assert_eq!(committed, ErrorCode::NONE);
+    read_committed(cluster).await;
+}
+
+/// Ends the open transaction, and waits for its markers.
+async fn finish(cluster: &Cluster, producer: &mut Producer, commits: bool) {
+    let mut coordinator = client_of(cluster, TRANSACTIONS).await;
+    assert_eq!(producer.end(&mut coordinator, commits).await, ErrorCode::NONE);
+    producer.reaches(&mut coordinator, if commits { "CompleteCommit" } else { "CompleteAbort" }).await;
+}
+
+async fn restart(cluster: &mut Cluster, id: i32) {
+    cluster.start(id).await;
+    for topic in [TOPIC, OFFSETS, TRANSACTIONS] {
+        cluster.in_sync(topic).await;
+    }
+}
+
+/// Connects to the leader of a topic.
+async fn client_of(cluster: &Cluster, topic: &str) -> Client {
+    let id = if topic == TOPIC { cluster.leader(topic).await } else { cluster.coordinator(topic).await };
+    cluster.client(id).await
+}
+
+/// Returns the numbers of batches and of aborted transactions that a consumer receives.
+async fn read_committed(cluster: &Cluster) -> (usize, usize) {
+    let mut request = requests::fetch(TOPIC, 0, 0);
+    request.isolation_level = 1;
+    loop {
+        let mut response = client_of(cluster, TOPIC).await.call(12, &request).await;
+        let read = response.responses.remove(0).partitions.remove(0);
+        if read.error_code == ErrorCode::NONE.0 {
+            let aborted = read.aborted_transactions.map_or(0, |aborted| aborted.len());
+            return (batches(read.records.unwrap_or_default()).count(), aborted);
+        }
+        sleep(RETRY).await;
+    }
+}
+
+/// Replaces a text in one trace of each node, and returns why the replay refuses the result.
+fn replay_tampered(directory: &Path, file: &str, before: &str, after: &str) -> String {
+    let paths = NODES.map(|id| directory.join(id.to_string()).join(file));
+    let originals = paths.each_ref().map(|path| fs::read_to_string(path).unwrap());
+    assert!(originals.iter().any(|text| text.contains(before)), "no {file} contains {before}");
+    let write = |change: &dyn Fn(&str) -> String| {
+        for (path, text) in paths.iter().zip(&originals) {
+            fs::write(path, change(text)).unwrap();
+        }
+    };
+    write(&|text| text.replace(before, after));
+    let errors = replay(directory).expect_err(file);
+    write(&str::to_owned);
+    describe(&errors)
+}
