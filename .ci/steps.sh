@@ -51,6 +51,7 @@ gate_tests() { # many tests wait, or use one core
 gate_models() {
     step 'checker exit codes' exit_codes
     step 'proofs for any size' python spec/prove
+    step 'the models follow the proofs' python spec/prove --link
     step 'model quorum 3 2 1' quorum_model 3 2 1
     step 'a mutant is found' "$KRAFTIG_CHECK" mutants quorum --mutant grants-twice
     step 'model group' model group --protocol eager
@@ -59,6 +60,11 @@ gate_models() {
     step 'a mutant of partitions is found' "$KRAFTIG_CHECK" mutants partition --mutant counts-what-was-sent
     step 'model broker' model broker --brokers 3
     step 'a mutant of brokers is found' "$KRAFTIG_CHECK" mutants broker --mutant stops-before-others-know
+    step 'model lifecycle' model lifecycle
+    step 'mutants of the lifecycle' mutants lifecycle
+    step 'model coordinator' model coordinator
+    step 'mutants of coordinators' mutants coordinator
+    step 'model client' model client
     step 'model cluster' model cluster
     step 'a mutant of clusters is found' "$KRAFTIG_CHECK" mutants cluster --mutant tells-before-it-acts
     step 'model transaction' model transaction --epochs 3
@@ -98,6 +104,7 @@ part_code() {
 part_models() {
     needs
     step 'proofs need every rule' python spec/prove --planted
+    step 'the models follow the proofs, larger' python spec/prove --link --all
     system_steps slow checker
     step 'the quorum in TLA+' python spec/tla/compare_quorum
     step 'the quorum in TLA+ can differ' comparison_in_tla_can_fail
@@ -122,12 +129,20 @@ part_models() {
     step 'partitions lose records without a guarantee' partition_loses
     step 'model broker, late requests' model broker --brokers 3 --with late
     step 'model broker, one id twice' model broker --with rival,late,unregister
+    step 'model broker, five' model broker --brokers 5
+    step 'model lifecycle, three brokers' model lifecycle --brokers 3
+    step 'model lifecycle, five brokers' model lifecycle --brokers 5 --starts 0 --faults 0
+    step 'model client, two elections' model client --elections 2 --crashes 0
+    step 'model client, snapshots' model client --records 0 --elections 3 --with power-loss,snapshots
+    step 'model client, two transactions' model client --records 0 --transactions 2
+    step 'model client, three brokers' model client --brokers 3 --min-insync 2 --transactions 0 --with power-loss
     step 'model sender, longer' model sender --records 5 --faults 4
     step 'model sender, a transaction' model sender --records 5 --faults 4 --transactional
     step 'mutants' mutants quorum
     step 'mutants of groups' mutants group
     step 'mutants of partitions' mutants partition
     step 'mutants of brokers' mutants broker
+    step 'mutants of clients' mutants client
     step 'mutants of clusters' mutants cluster
     step 'mutants of transactions' mutants transaction
     step 'mutants of the authorizer' mutants authorizer
@@ -148,6 +163,7 @@ part_models() {
     step 'crosscheck can fail' crosscheck_can_fail
     step 'crosscheck of partitions' partition_crosscheck
     step 'crosscheck of brokers' broker_crosscheck
+    step 'crosscheck of the lifecycle' lifecycle_crosscheck
     step 'model reaches the core' checker/coverage
     step 'simulation of 1000 seeds' "$KRAFTIG_SIMULATE" --seeds 1000
     step 'a seed is one run' replays_to_the_byte

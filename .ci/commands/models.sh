@@ -19,9 +19,9 @@ quorum_model() { # NODES EPOCHS VALUES [FLAG...]
     model quorum --nodes "$1" --epochs "$2" --values "$3" "${@:4}"
 }
 
-model() { # MODEL [FLAG...]: the search must be complete and clean with unlimited crashes, within 16 minutes of CPU time and 4 GiB
+model() { # MODEL [FLAG...]: the search must be complete and clean within 16 minutes of CPU time and 4 GiB
     local out status=0 crashes=(--crashes any)
-    [[ "$1" != @(partition|broker|cluster|transaction|sender) ]] || crashes=() # these models have no limit of crashes
+    [[ "$1" == @(quorum|group) ]] || crashes=() # the other models have no limit of crashes, or need one
     out=$(mktemp)
     (ulimit -t 960 && exec "$KRAFTIG_CHECK" check "$@" "${crashes[@]}" --threads 2 --json) >"$out" || status=$?
     tail -n 50 "$out"
@@ -88,6 +88,8 @@ partition_liveness() {
 }
 
 broker_liveness() {
+    "$KRAFTIG_CHECK" live lifecycle --mutants
+    "$KRAFTIG_CHECK" live lifecycle
     "$KRAFTIG_CHECK" live broker --mutants
     "$KRAFTIG_CHECK" live broker --with unregister
 }
@@ -147,6 +149,11 @@ partition_crosscheck() { # each long form reaches the same states of brokers
 broker_crosscheck() { # the short form reaches the same states as the long ones
     "$KRAFTIG_CHECK" crosscheck broker --threads 2
     fails 1 "$KRAFTIG_CHECK" crosscheck broker --mutant stopping-is-unfenced --threads 2
+}
+
+lifecycle_crosscheck() { # the reduced form covers the full model
+    "$KRAFTIG_CHECK" crosscheck lifecycle --threads 2
+    fails 1 "$KRAFTIG_CHECK" crosscheck lifecycle --rows quick --mutant flushes-while-serving --threads 2
 }
 
 crosscheck_can_fail() { # a late fetch decreases a follower's acknowledged offset, which only networks with late messages reveal

@@ -6,15 +6,12 @@
 //! been sent, and the invariants must hold after each step. This shows refinement for the runs that
 //! are replayed. It is no proof for all runs.
 //!
+//! * [`Traces`] finds the files of a cluster, and replays them all by the [`RULES`].
 //! * [`replay`] replays the metadata quorum, and [`directory`] compares its files with the effects.
-//! * [`decisions`] replays the controllers, and [`partitions`] the replicas of partitions.
+//! * [`decisions`] replays the controllers, and [`brokers`] all cores of the brokers.
 //! * [`simulation`] runs the server's quorum drivers with random faults, and replays their traces.
 //!
-//! | test | shows |
-//! |---|---|
-//! | `tests/cluster.rs` | three nodes on real sockets refine the model while their leader changes |
-//! | `tests/replay/simulation.rs` | so does the quorum with lost messages, crashes and power losses |
-//! | the others in `tests/replay/` | the replay refuses traces with a changed number or a missing line |
+//! `docs/refinement.md` lists the tests, and what they do not show.
 
 #[macro_use]
 mod deviation;

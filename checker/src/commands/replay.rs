@@ -14,8 +14,8 @@ use super::{Status, print};
 
 #[derive(clap::Args)]
 pub(crate) struct ReplayArgs {
-    /// Traces, the oldest of a node first: files, the directories that the nodes wrote, or a parent of
-    /// these directories.
+    /// Traces, the oldest of a node first: files, the directories that the nodes wrote, or a parent
+    /// of these directories.
     #[arg(required = true, value_name = "PATH")]
     files: Vec<PathBuf>,
     /// The metadata log of a single node after its last trace. Its content must match the trace.

@@ -84,7 +84,9 @@ async fn begin(cluster: &Cluster, producer: Producer, offset: i64) {
 async fn finish(cluster: &Cluster, producer: &mut Producer, commits: bool) {
     let mut coordinator = client_of(cluster, TRANSACTIONS).await;
     assert_eq!(producer.end(&mut coordinator, commits).await, ErrorCode::NONE);
-    producer.reaches(&mut coordinator, if commits { "CompleteCommit" } else { "CompleteAbort" }).await;
+    producer
+        .reaches(&mut coordinator, if commits { "CompleteCommit" } else { "CompleteAbort" })
+        .await;
 }
 
 async fn restart(cluster: &mut Cluster, id: i32) {
@@ -96,7 +98,8 @@ async fn restart(cluster: &mut Cluster, id: i32) {
 
 /// Connects to the leader of a topic.
 async fn client_of(cluster: &Cluster, topic: &str) -> Client {
-    let id = if topic == TOPIC { cluster.leader(topic).await } else { cluster.coordinator(topic).await };
+    let id =
+        if topic == TOPIC { cluster.leader(topic).await } else { cluster.coordinator(topic).await };
     cluster.client(id).await
 }
 

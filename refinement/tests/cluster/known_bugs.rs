@@ -32,7 +32,8 @@ pub(crate) struct Expected<'a> {
 
 impl<'a> Expected<'a> {
     pub(crate) fn parse(line: &'a str) -> Self {
-        let parts = line.strip_prefix("found by ").and_then(|it| it.split_once(" in the scenario "));
+        let parts =
+            line.strip_prefix("found by ").and_then(|it| it.split_once(" in the scenario "));
         let (rules, scenario) = parts.expect(line);
         Self { rules: rules.split(" or ").collect(), scenario }
     }

@@ -20,8 +20,8 @@ pub(crate) const NODES: [i32; 3] = [1, 2, 3];
 pub(crate) const RETRY: Duration = Duration::from_millis(20);
 
 /// With these settings, only a scenario changes leaders and ISRs: a broker that is paused for a few
-/// seconds is not fenced, and stays in sync. A killed one is fenced at once if the active controller
-/// has seen its address accept before, and otherwise when its session expires.
+/// seconds is not fenced, and stays in sync. A killed one is fenced at once if the active
+/// controller has seen its address accept before, and otherwise when its session expires.
 const SETTINGS: &str = "
 process.roles=broker,controller
 controller.listener.names=CONTROLLER
@@ -191,8 +191,8 @@ impl Cluster {
         process
     }
 
-    /// Gives a faulty node time to do what it must not do yet. A correct run does not depend on this
-    /// time. The search for a known bug extends it if the machine is slow.
+    /// Gives a faulty node time to do what it must not do yet. A correct run does not depend on
+    /// this time. The search for a known bug extends it if the machine is slow.
     pub(crate) async fn hold(&self) {
         sleep(self.hold).await;
     }

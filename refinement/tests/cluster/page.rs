@@ -30,7 +30,11 @@ fn the_page_lists_the_rules_and_the_known_bugs() {
 fn tables() -> String {
     let mut text = String::new();
     for (subject, rules) in kraftig_refinement::RULES {
-        writeln!(text, "\n### {subject}\n\n| rule | requires | finds the known bugs |\n|---|---|---|").unwrap();
+        writeln!(
+            text,
+            "\n### {subject}\n\n| rule | requires | finds the known bugs |\n|---|---|---|"
+        )
+        .unwrap();
         for (rule, sentence) in *rules {
             let found = known_bugs::all().filter(|bug| Expected::parse(bug.2).rules.contains(rule));
             let found: Vec<String> = found.map(|bug| format!("`{}`", bug.0)).collect();

@@ -56,8 +56,8 @@ pub(crate) struct Start {
     /// an existing trace
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Record the decisions of the metadata quorum, the controller and each partition in files of
-    /// this directory, for `kraftig-check replay`. Appends to existing files
+    /// Record the decisions of the metadata quorum, the controller and the broker in files of this
+    /// directory, for `kraftig-check replay`. Appends to existing files
     #[arg(long, value_name = "DIR", conflicts_with = "trace")]
     trace_dir: Option<PathBuf>,
     /// Format the log directories first if none of them is formatted. The cluster id is that of the
