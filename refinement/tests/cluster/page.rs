@@ -35,7 +35,7 @@ fn tables() -> String {
             "\n### {subject}\n\n| rule | requires | finds the known bugs |\n|---|---|---|"
         )
         .unwrap();
-        for (rule, sentence) in *rules {
+        for (rule, sentence) in rules {
             let found = known_bugs::all().filter(|bug| Expected::parse(bug.2).rules.contains(rule));
             let found: Vec<String> = found.map(|bug| format!("`{}`", bug.0)).collect();
             writeln!(text, "| {rule} | {} | {} |", sentence.trim(), found.join(", ")).unwrap();
