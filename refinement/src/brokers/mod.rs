@@ -73,8 +73,6 @@ pub(crate) struct At<'a> {
     pub(crate) replicas: &'a Replicas,
     /// Whether the current process writes all kinds of lines. One with format 1 does not.
     pub(crate) is_complete: bool,
-    /// The nodes whose traces have no gaps and no lines of format 1.
-    pub(crate) fully_traced: &'a BTreeSet<NodeId>,
 }
 
 /// The parts of the replay besides the replicas. Each receives every line of every node.
@@ -117,12 +115,8 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     let mut by_node = BTreeMap::<NodeId, Vec<PathBuf>>::new();
     // Nodes with gaps in their traces, which may have sent messages in them.
     let mut gaps = BTreeSet::new();
-    let mut older = BTreeSet::new();
     for file in files {
-        let Some(Beginning { node, is_whole, is_complete }) = begins(file)? else { continue };
-        if !is_complete {
-            older.insert(node);
-        }
+        let Some((node, is_whole)) = begins(file)? else { continue };
         by_node.entry(node).or_default().push(file.clone());
         if !is_whole {
             gaps.insert(node);
@@ -136,7 +130,6 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     let traced: BTreeSet<_> =
         nodes.iter().map(|node| node.id).filter(|id| !gaps.contains(id)).collect();
     let is_traced = |id: NodeId| traced.contains(&id);
-    let fully_traced = &(&traced - &older);
     let (mut partitions, mut parts) = (Partitions::new(), Parts::default());
     loop {
         let mut advanced = false;
@@ -144,7 +137,7 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
             while !node.has_ended() && node.missing(&partitions, is_traced).is_none() {
                 if let Some(line) = node.take(&mut partitions).map_err(|it| node.refused(it))? {
                     let (replicas, is_complete) = (&node.replicas, node.format > 1);
-                    let at = At { node: node.id, replicas, is_complete, fully_traced };
+                    let at = At { node: node.id, replicas, is_complete };
                     parts.observe(&at, &line).map_err(|it| node.refused(it))?;
                 }
                 node.read()?;
@@ -173,29 +166,17 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     })
 }
 
-/// What the first lines of a trace show.
-struct Beginning {
-    node: NodeId,
-    /// Whether the trace has no gaps.
-    is_whole: bool,
-    /// Whether its first process writes all kinds of lines.
-    is_complete: bool,
-}
-
-/// Reads the first lines of a trace. Returns `None` if it is empty.
-fn begins(path: &PathBuf) -> Result<Option<Beginning>, ReplayError> {
+/// Returns the node of a trace and whether the trace is complete. Returns `None` if it is empty.
+fn begins(path: &PathBuf) -> Result<Option<(NodeId, bool)>, ReplayError> {
     let failed = |error| ReplayError::Read(path.clone(), error);
-    let mut lines = (1..).zip(BufReader::new(File::open(path).map_err(failed)?).split(b'\n'));
     let mut is_whole = None;
-    while let Some((line, text)) = lines.next() {
+    for (line, text) in (1..).zip(BufReader::new(File::open(path).map_err(failed)?).split(b'\n')) {
         match (parse(&text.map_err(failed)?), is_whole) {
             (Ok(Line::Partition(TraceRecord::Partitions { whole, .. })), None) => {
                 is_whole = Some(whole);
             }
             (Ok(Line::Partition(TraceRecord::Start { node })), Some(is_whole)) => {
-                let next = lines.next().map(|(_, text)| text).transpose().map_err(failed)?;
-                let is_complete = matches!(next.as_deref().map(parse), Some(Ok(Line::Format(_))));
-                return Ok(Some(Beginning { node, is_whole, is_complete }));
+                return Ok(Some((node, is_whole)));
             }
             // An incomplete line after a crash.
             (Ok(Line::Partition(TraceRecord::Gap)) | Err(_), Some(_)) => {}
