@@ -58,9 +58,11 @@ async fn crash_and_controlled_shutdown(cluster: &mut Cluster) {
     let mut groups = client_of(cluster, OFFSETS).await;
     assert_eq!(Consumer::new("members").fetch(&mut groups, true).await, Ok(2));
     assert_eq!(Consumer::new("copier").fetch(&mut groups, true).await, Ok(1));
-    let (batches, aborted) = read_committed(cluster).await;
-    // In each round: a plain batch, a transactional one, and a marker.
-    assert!(batches >= 6 && aborted == 1, "{batches} batches, {aborted} aborted transactions");
+    // Each round has a plain batch, a transactional one, and a marker. A new leader may need a
+    // moment until its high watermark covers them.
+    while !matches!(read_committed(cluster).await, (6.., 1)) {
+        sleep(RETRY).await;
+    }
 }
 
 /// Writes a record, lets a member of a group commit an offset, and opens a transaction.
