@@ -101,13 +101,13 @@ impl Clients {
         let context = &Context { node: at.node, replicas: at.replicas, timelines };
         match line {
             Line::Produce { number, acks, writes: all } => {
-                writes.produce(context, *number, *acks, all)
+                writes.produce(context, *number, *acks, all);
             }
             Line::Produced { number, results } => {
                 self.acknowledgements += writes.produced(context, *number, results)?;
             }
             Line::WriteMarkers { number, markers } => {
-                writes.write_markers(context, *number, markers)
+                writes.write_markers(context, *number, markers);
             }
             Line::MarkersWritten { number, acknowledged } => {
                 self.acknowledgements += writes.markers_written(context, *number, acknowledged)?;
@@ -123,7 +123,7 @@ impl Clients {
             }
             Line::FetchSent { leader, request } => fetches.sent(context, *leader, request)?,
             Line::FetchReceived { leader, response } => {
-                fetches.received(context, *leader, response)
+                fetches.received(context, *leader, response);
             }
             Line::OffsetsReceived { leader, offsets } => {
                 fetches.offsets_received(context, *leader, offsets);

@@ -252,16 +252,14 @@ fn check_content(
     }
     let found = history.between(offset, moment.offsets.end).first();
     let found = found.filter(|batch| batch.offset == offset).map(Write::of);
-    let is_it = found.is_some_and(|found| match (found.entry, write.entry) {
-        // The sequence numbers identify a batch of a producer, which may be a duplicate.
-        (Some(Entry::Batch(stored)), Some(Entry::Batch(sent))) => {
-            (stored.producer_id, stored.epoch, stored.first_sequence, stored.offset_delta)
-                == (sent.producer_id, sent.epoch, sent.first_sequence, sent.offset_delta)
+    let is_it = found.is_some_and(|found| {
+        if let (Some(Entry::Batch(stored)), Some(Entry::Batch(sent))) = (found.entry, write.entry) {
+            // The sequence numbers identify a batch of a producer, which may be a duplicate.
+            return (stored.producer_id, stored.epoch, stored.first_sequence, stored.offset_delta)
+                == (sent.producer_id, sent.epoch, sent.first_sequence, sent.offset_delta);
         }
-        _ => {
-            let is_old = arrival.offsets.generation == generation && offset < arrival.offsets.end;
-            found == *write && !is_old
-        }
+        let is_old = arrival.offsets.generation == generation && offset < arrival.offsets.end;
+        found == *write && !is_old
     });
     Rule::AcknowledgedIsWritten.require(is_it, || {
         format!("{write:?} is acknowledged at {offset}, which has another write: {found:?}")

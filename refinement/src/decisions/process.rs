@@ -134,7 +134,7 @@ impl Process {
                 })?;
             }
             Event::Wrote | Event::Appended { .. } | Event::Output(..) => {
-                self.require_leadership()?
+                self.require_leadership()?;
             }
             Event::LacksReplicas | Event::HasReplicas => {
                 return Err(Rule::ControllerTraceIsWellFormed.broken("a quorum has no ISR"));

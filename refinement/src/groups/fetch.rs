@@ -182,7 +182,7 @@ impl Fetch {
             let metadata = Text::from(metadata.as_deref().unwrap_or_default());
             match ErrorCode(code) {
                 ErrorCode::NONE => {
-                    _ = results.insert(partition, Ok((offset, leader_epoch, metadata)))
+                    results.insert(partition, Ok((offset, leader_epoch, metadata)));
                 }
                 ErrorCode::UNSTABLE_OFFSET_COMMIT => _ = results.insert(partition, Err(Unstable)),
                 _ => _ = refused.insert(partition, code),

@@ -50,7 +50,7 @@ pub(crate) type Partitions = HashMap<Key, Common>;
 pub(crate) struct Replicas {
     id: NodeId,
     /// The replicas since the last start, by number.
-    replicas: HashMap<u64, (Key, Running)>,
+    open: HashMap<u64, (Key, Running)>,
     /// The number of the replica that owns the partition's log.
     log_owners: HashMap<Key, u64>,
     /// The state of the logs at the end of the previous run.
@@ -63,7 +63,7 @@ impl Replicas {
     pub(crate) fn new(id: NodeId) -> Self {
         Self {
             id,
-            replicas: HashMap::new(),
+            open: HashMap::new(),
             log_owners: HashMap::new(),
             disks: HashMap::new(),
             seen: BTreeSet::new(),
@@ -73,7 +73,7 @@ impl Replicas {
 
     /// Returns the replica with this number in the trace, and its partition.
     pub(crate) fn by_number(&self, number: u64) -> Option<&(Key, Running)> {
-        self.replicas.get(&number)
+        self.open.get(&number)
     }
 
     /// Returns the replica that has the log of a partition.
@@ -88,7 +88,7 @@ impl Replicas {
         partitions: &Partitions,
         is_traced: impl Fn(NodeId) -> bool,
     ) -> Option<Deviation> {
-        let (key, running) = self.replicas.get(&step.replica)?;
+        let (key, running) = self.open.get(&step.replica)?;
         // `record` returns this error.
         running.check_ready(&step.event).ok()?;
         let why = partitions.get(key)?.missing(self.id, running, step, is_traced)?;
@@ -104,16 +104,16 @@ impl Replicas {
         match record {
             TraceRecord::Gap => {
                 self.done.gaps += 1;
-                self.replicas.clear();
+                self.open.clear();
                 self.disks.clear();
             }
             TraceRecord::Start { .. } => {
                 self.done.starts += 1;
                 for (key, replica) in self.log_owners.drain() {
-                    let left = self.replicas.remove(&replica).and_then(|(_, one)| one.leaves());
+                    let left = self.open.remove(&replica).and_then(|(_, one)| one.leaves());
                     self.disks.extend(left.map(|left| (key, left)));
                 }
-                self.replicas.clear();
+                self.open.clear();
             }
             record => return self.of_replica(record, partitions),
         }
@@ -143,7 +143,7 @@ impl Replicas {
                 (step.replica, Some(step))
             }
             TraceRecord::Appended { replica, ref batches } => {
-                let (key, running) = self.replicas.get_mut(&replica).ok_or_else(unknown)?;
+                let (key, running) = self.open.get_mut(&replica).ok_or_else(unknown)?;
                 running.append(batches).map_err(|it| it.of(&running.name))?;
                 let agreed = partitions.entry(*key).or_default().compare_batches(running, batches);
                 return agreed.map_err(|why| Rule::ReplicasAgree.broken(why).of(&running.name));
@@ -167,7 +167,7 @@ impl Replicas {
             }
             TraceRecord::Deleted { replica } => {
                 // From now on the log may exist or not.
-                let (key, _) = self.replicas.get(&replica).ok_or_else(unknown)?;
+                let (key, _) = self.open.get(&replica).ok_or_else(unknown)?;
                 self.disks.remove(key);
                 self.log_owners.remove(key);
                 return Ok(());
@@ -179,12 +179,12 @@ impl Replicas {
     }
 
     fn running(&mut self, replica: u64) -> Result<&mut Running, Deviation> {
-        self.replicas.get_mut(&replica).map(|(_, running)| running).ok_or_else(unknown)
+        self.open.get_mut(&replica).map(|(_, running)| running).ok_or_else(unknown)
     }
 
     fn open(&mut self, opened: Opened) -> Result<(), Deviation> {
         let (number, key) = (opened.replica, (opened.topic_id, opened.partition));
-        if self.replicas.contains_key(&number) {
+        if self.open.contains_key(&number) {
             let why = format!("there is a replica {number} already: a start is missing");
             return Err(brokers::Rule::WellFormed.broken(why));
         }
@@ -200,7 +200,7 @@ impl Replicas {
             self.log_owners.insert(key, number);
         }
         self.seen.insert(key);
-        self.replicas.insert(number, (key, running));
+        self.open.insert(number, (key, running));
         Ok(())
     }
 
@@ -210,7 +210,7 @@ impl Replicas {
         step: Option<&Step>,
         partitions: &mut Partitions,
     ) -> Result<(), Deviation> {
-        let Some((key, running)) = self.replicas.get(&number) else { return Ok(()) };
+        let Some((key, running)) = self.open.get(&number) else { return Ok(()) };
         if self.log_owners.get(key) != Some(&number) {
             return Ok(());
         }

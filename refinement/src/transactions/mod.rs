@@ -130,11 +130,15 @@ impl Transactions {
                 markers.iter().try_for_each(|it| deliveries.sent(*to, it, coordinators))?;
             }
             TransactionLine::MarkersAcknowledged { by, markers } => {
-                markers.iter().for_each(|it| deliveries.acknowledged(Some(*by), it));
+                for it in markers {
+                    deliveries.acknowledged(Some(*by), it);
+                }
             }
             TransactionLine::PartitionsDeleted(markers) => deliveries.acknowledged(None, markers),
             TransactionLine::MarkersReceived(markers) => {
-                markers.iter().for_each(|it| leaders.markers_received(it));
+                for it in markers {
+                    leaders.markers_received(it);
+                }
             }
             TransactionLine::BatchesReceived { producer, support, is_verification_enabled } => {
                 leaders.batches_received(*producer, *support, *is_verification_enabled);

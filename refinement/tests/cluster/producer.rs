@@ -80,7 +80,6 @@ impl Producer {
             transaction_timeout_ms: timeout_ms,
             producer_id: self.id,
             producer_epoch: self.epoch,
-            ..Default::default()
         };
         let version = self.version(3, 5);
         let (error, response) = retrying!(client.call(version, &request), |it| it.error_code);

@@ -209,9 +209,9 @@ impl<'a> Steps<'a> {
         } else if let Cause::ChangeOfVoter(node) = change.cause {
             // The new voters have committed a record, but a crash has lost the change.
             let members = Some(last.members ^ 1 << node);
-            let lost = change.numbering.next_record(&was.log, was.epoch, members);
-            self.append(was.log.len() as u8, last, lost);
-            last = lost;
+            let reverted = change.numbering.next_record(&was.log, was.epoch, members);
+            self.append(was.log.len() as u8, last, reverted);
+            last = reverted;
         }
         let arguments = [("epoch", was.epoch), ("end", committed), ("voters", last.voters)];
         self.call_with_majority("commit", &arguments, last, last);

@@ -216,7 +216,7 @@ impl Abstraction for Change {
         for partition in changed.map(|at| ("partition", at as u8)) {
             match cause {
                 Cause::Batch(epoch) => {
-                    calls.push(Call::new("write", &[partition, ("epoch", epoch)]))
+                    calls.push(Call::new("write", &[partition, ("epoch", epoch)]));
                 }
                 Cause::Marker(epoch, commits) => {
                     let arguments = [partition, ("epoch", epoch), ("outcome", commits.into())];

@@ -134,12 +134,11 @@ fn existing_topics(
     version: i16,
     request: &OffsetFetchRequestGroup,
 ) -> Vec<(Text, TopicId)> {
-    let topics: Vec<_> = match &request.topics {
-        Some(topics) => topics.iter().filter_map(|topic| find(image, version, topic)).collect(),
-        None => {
-            let offsets = group.into_iter().flat_map(|group| group.offsets.iter());
-            offsets.filter_map(|(name, _)| Some(&**image.topic(name)?)).collect()
-        }
+    let topics: Vec<_> = if let Some(topics) = &request.topics {
+        topics.iter().filter_map(|topic| find(image, version, topic)).collect()
+    } else {
+        let offsets = group.into_iter().flat_map(|group| group.offsets.iter());
+        offsets.filter_map(|(name, _)| Some(&**image.topic(name)?)).collect()
     };
     topics.into_iter().map(|topic| (topic.name.clone(), topic.id)).collect()
 }

@@ -34,7 +34,7 @@ pub(crate) struct Output<C: StateMachine> {
     /// Responses and actions that the core has not received yet.
     pub(super) outputs: Vec<Event<Held<C>>>,
     /// The number of outputs so far.
-    output_count: u64,
+    numbered: u64,
     pub(crate) trace: CoordinatorTrace,
 }
 
@@ -82,7 +82,7 @@ impl<C: StateMachine> Output<C> {
             lacks_replicas_since: None,
             appends: Vec::new(),
             outputs: Vec::new(),
-            output_count: 0,
+            numbered: 0,
         }
     }
 
@@ -123,8 +123,8 @@ impl<C: StateMachine> Output<C> {
     }
 
     fn push(&mut self, kind: Kind, content: Content<C::Response>) {
-        self.output_count += 1;
-        self.outputs.push(Event::Output(kind, Held { number: self.output_count, content }));
+        self.numbered += 1;
+        self.outputs.push(Event::Output(kind, Held { number: self.numbered, content }));
     }
 
     /// Sets or resets a timer.

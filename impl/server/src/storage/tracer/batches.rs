@@ -43,7 +43,7 @@ fn hash_records(bytes: &Bytes) -> Option<u32> {
     let batch = Batch::parse(bytes).ok()?;
     let mut hasher = DefaultHasher::new();
     batch.header().base_timestamp.hash(&mut hasher);
-    for record in batch.records(MAX_HASHED).ok()?.iter() {
+    for record in &batch.records(MAX_HASHED).ok()? {
         let record = record.ok()?;
         (record.key, record.value).hash(&mut hasher);
     }
