@@ -92,6 +92,12 @@ impl Cluster {
         writeln!(self.settings, "{key}={value}").unwrap();
     }
 
+    /// Keeps the first active controller in office, whichever nodes are paused. Must be called
+    /// before they start.
+    pub(crate) fn keep_controller(&mut self) {
+        self.set("controller.quorum.fetch.timeout.ms", "600000");
+    }
+
     /// Starts all nodes, and waits until they serve requests.
     pub(crate) async fn start_all(&mut self) {
         for id in NODES {

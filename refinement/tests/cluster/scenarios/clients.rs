@@ -14,8 +14,16 @@ use crate::nodes::{Cluster, NODES, RETRY};
 use crate::records::Batch::{Idempotent, Plain, Transactional};
 use crate::records::Replica;
 
-scenarios! { uncommitted_records, restarted_replicas, repeated_isr_request }
+scenarios! {
+    uncommitted_records,
+    restarted_replicas,
+    follower_catches_up,
+    late_fetch_responses,
+    repeated_isr_request,
+    isr_request_times_out,
+}
 
+const TRACE: &str = "partitions.jsonl";
 const TOPIC: &str = "records";
 const FLUSHED: &str = "flushed";
 /// The values of `acks`.
@@ -196,6 +204,73 @@ async fn delete_records(cluster: &Cluster, leader: i32, topic: &str) {
     cluster.client(leader).await.call(2, &DeleteRecordsRequest { topics, timeout_ms: 0 }).await;
 }
 
+/// A follower receives all batches and markers in one response. Then it serves consumers, and leads
+/// with the producers that it has found in them.
+async fn follower_catches_up(cluster: &mut Cluster) {
+    let [one, other] = start(cluster).await;
+    cluster.create_topic(TOPIC, &[one, other], &[]).await;
+    cluster.stop(other).await;
+    cluster.partition(TOPIC, |partition| partition.isr_nodes == [one]).await;
+    write_committed(replica(cluster, one, TOPIC)).await;
+
+    cluster.start(other).await;
+    cluster.in_sync(TOPIC).await;
+    let successor = replica(cluster, other, TOPIC);
+    successor.read_all().await;
+    cluster.elect(TOPIC, other).await;
+    // The first is a duplicate.
+    for number in [0, 1] {
+        assert_eq!(successor.write(Idempotent(IDEMPOTENT, number), ALL_REPLICAS).await, OK);
+    }
+    assert_eq!(successor.end(OPEN, 1, false).await, OK);
+    successor.read_all().await;
+}
+
+/// A deposed leader responds with records to a fetch of its epoch. By then the receiver leads the
+/// partition, or follows another leader.
+async fn late_fetch_responses(cluster: &mut Cluster) {
+    cluster.keep_controller();
+    // A fetch waits until there are records.
+    cluster.set("replica.fetch.wait.max.ms", "25000");
+    let [deposed, follower] = start(cluster).await;
+    let controller = cluster.active_controller().await;
+    // A follower abandons its fetch unless one of the partitions keeps its leader.
+    let topics = ["kept", "led", "followed"];
+    for topic in topics {
+        cluster.create_topic(topic, &[deposed, follower, controller], &[]).await;
+    }
+    // Each write ends the waiting fetches, until they have all partitions.
+    let writes =
+        topics.map(|it| tokio::spawn(replica(cluster, deposed, it).write(Plain, ALL_REPLICAS)));
+    while !writes.iter().all(JoinHandle::is_finished) {
+        for topic in topics {
+            assert_eq!(replica(cluster, deposed, topic).write(Plain, LEADER).await, OK);
+        }
+        sleep(RETRY).await;
+    }
+
+    let response = format!(r#""fetchReceived":{{"leader":{deposed},"#);
+    for (topic, successor) in [("led", follower), ("followed", controller)] {
+        // Afterwards the follower has the records and high watermarks of the other partitions.
+        let former = replica(cluster, deposed, topic);
+        for _ in 0..3 {
+            assert_eq!(former.write(Plain, ALL_REPLICAS).await, OK);
+        }
+        // Its pending fetch of metadata ends with the reassignment that precedes the election.
+        cluster.pause(deposed);
+        cluster.elect(topic, successor).await;
+        cluster.pause(controller);
+        let responses = cluster.count(follower, TRACE, &response);
+        cluster.resume(deposed);
+        former.write(Plain, LEADER).await;
+        cluster.written(follower, TRACE, &response, responses).await;
+
+        cluster.resume(controller);
+        cluster.partition(topic, |partition| partition.leader_id == successor).await;
+        assert_eq!(replica(cluster, successor, topic).write(Plain, ALL_REPLICAS).await, OK);
+    }
+}
+
 /// The active controller is paused, and so lags as a follower. The leader requests its removal from
 /// the ISR from this very controller, and repeats the request to the next one.
 async fn repeated_isr_request(cluster: &mut Cluster) {
@@ -213,4 +288,36 @@ async fn repeated_isr_request(cluster: &mut Cluster) {
         cluster.resume(paused);
         cluster.client(one).await.partition(TOPIC, |it| it.isr_nodes.len() == NODES.len()).await;
     }
+}
+
+/// As in [`repeated_isr_request`], but the paused controller stays active, so that the request
+/// times out. The controller receives it afterwards.
+async fn isr_request_times_out(cluster: &mut Cluster) {
+    const FAILURE: &str = r#"{"altered":{"Err":"#;
+    cluster.keep_controller();
+    cluster.set("replica.lag.time.max.ms", "300");
+    cluster.set("replica.fetch.wait.max.ms", "50");
+    cluster.set("request.timeout.ms", "1000");
+    let [one, other] = start(cluster).await;
+    let controller = cluster.active_controller().await;
+    cluster.create_topic(TOPIC, &[one, other, controller], &[]).await;
+    let leader = replica(cluster, one, TOPIC);
+    // The first change opens the leader's connection to the controller.
+    cluster.pause(other);
+    assert_eq!(leader.write(Plain, ALL_REPLICAS).await, OK);
+    cluster.resume(other);
+
+    let mut has_failed = false;
+    while !has_failed {
+        cluster.in_sync(TOPIC).await;
+        cluster.pause(controller);
+        let failures = cluster.count(one, TRACE, FAILURE);
+        // On a slow machine, the controller may have left the ISR before it was paused.
+        has_failed = tokio::select! {
+            () = cluster.written(one, TRACE, FAILURE, failures) => true,
+            _ = leader.write(Plain, ALL_REPLICAS) => false,
+        };
+        cluster.resume(controller);
+    }
+    assert_eq!(leader.write(Plain, ALL_REPLICAS).await, OK);
 }

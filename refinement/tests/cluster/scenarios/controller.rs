@@ -1,4 +1,4 @@
-//! A scenario for the driver of the controller.
+//! Scenarios for the driver of the controller.
 
 use kraftig_spec::controller::FEATURES;
 use kraftig_wire::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
@@ -19,14 +19,16 @@ use kraftig_wire::messages::create_topics_request::{
 use kraftig_wire::messages::delete_topics_request::DeleteTopicsRequest;
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
-use kraftig_wire::{ErrorCode, Request, Uuid};
+use kraftig_wire::{ErrorCode, Request, Uuid, encode_request_frame};
 use tokio::time::sleep;
 
+use crate::common::client::Client;
 use crate::common::requests;
 use crate::nodes::{Cluster, NODES, RETRY};
 
-scenarios! { controller }
+scenarios! { controller, conflicting_requests }
 
+const TRACE: &str = "controller.jsonl";
 /// A broker that exists only in the requests of the scenario. It has no listener.
 const BROKER: i32 = 7;
 const DIRECTORY: Uuid = Uuid([7; 16]);
@@ -79,6 +81,72 @@ async fn controller(cluster: &mut Cluster) {
     call(cluster, 0, &UnregisterBrokerRequest { broker_id: BROKER }, |it| it.error_code).await;
 }
 
+/// Requests arrive while nothing can be committed. Each arrives twice, so the correct decision on
+/// the second depends on the uncommitted records of the first.
+async fn conflicting_requests(cluster: &mut Cluster) {
+    cluster.keep_controller();
+    cluster.start_all().await;
+    let broker_epoch = serve_broker(cluster).await;
+    let leader = cluster.active_controller().await;
+    let mut shared = creation("shared", BROKER);
+    shared.topics[0].assignments[0].broker_ids.push(leader);
+    let topic_id = call(cluster, 7, &shared, |it| it.topics[0].error_code).await.topics[0].topic_id;
+    let others: Vec<i32> = NODES.into_iter().filter(|id| *id != leader).collect();
+    for id in &others {
+        cluster.pause(*id);
+    }
+
+    let mut pending = Pending { cluster, controller: leader, clients: Vec::new() };
+    let new_isr_with_epochs = vec![BrokerState { broker_id: BROKER, broker_epoch }];
+    let partitions = vec![PartitionData { new_isr_with_epochs, ..Default::default() }];
+    let topics = vec![TopicData { topic_id, partitions }];
+    let shrink = AlterPartitionRequest { broker_id: BROKER, broker_epoch, topics };
+    pending.send_twice(3, &shrink, "alterPartition").await;
+    let allocation = AllocateProducerIdsRequest { broker_id: BROKER, broker_epoch };
+    pending.send_twice(0, &allocation, "allocateProducerIds").await;
+    pending.send_twice(7, &creation("topic", leader), "createTopics").await;
+    pending.send_twice(3, &second_partition(), "createPartitions").await;
+    pending.send_twice(5, &deletion(), "deleteTopics").await;
+    let fencing = BrokerHeartbeatRequest {
+        broker_id: BROKER,
+        broker_epoch,
+        current_metadata_offset: broker_epoch,
+        want_fence: true,
+        ..Default::default()
+    };
+    pending.send_twice(1, &fencing, r#""wantFence":true"#).await;
+    let removal = UnregisterBrokerRequest { broker_id: BROKER };
+    pending.send_twice(0, &removal, "unregisterBroker").await;
+
+    let Pending { clients, .. } = pending;
+    for id in &others {
+        cluster.resume(*id);
+    }
+    for mut client in clients {
+        assert!(client.receive().await.is_some());
+    }
+}
+
+/// The connections on which the active controller has decided a request.
+struct Pending<'a> {
+    cluster: &'a Cluster,
+    controller: i32,
+    clients: Vec<Client>,
+}
+
+impl Pending<'_> {
+    /// Waits for each decision, whose line in the trace contains `traced`, but for no response.
+    async fn send_twice(&mut self, version: i16, request: &impl Request, traced: &str) {
+        for _ in 0..2 {
+            let before = self.cluster.count(self.controller, TRACE, traced);
+            let mut client = self.cluster.controller_client(self.controller).await;
+            client.send(&encode_request_frame(1, None, version, request).unwrap()).await;
+            self.cluster.written(self.controller, TRACE, traced, before).await;
+            self.clients.push(client);
+        }
+    }
+}
+
 /// Sends a request to the active controller, until one has decided it.
 async fn call<R: Request>(
     cluster: &Cluster,
@@ -103,6 +171,16 @@ fn creation(name: &str, replica: i32) -> CreateTopicsRequest {
     request.topics[0].assignments =
         vec![CreatableReplicaAssignment { partition_index: 0, broker_ids: vec![replica] }];
     request
+}
+
+fn second_partition() -> CreatePartitionsRequest {
+    let topics = vec![CreatePartitionsTopic { name: "topic".into(), count: 2, assignments: None }];
+    CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false }
+}
+
+fn deletion() -> DeleteTopicsRequest {
+    let topic_names = vec!["topic".into(), "unknown".into()];
+    DeleteTopicsRequest { topic_names, timeout_ms: TIMEOUT_MS, ..Default::default() }
 }
 
 /// Sends each request of a broker, also with a stale epoch. Leaves it unfenced, and returns its
@@ -176,15 +254,7 @@ async fn serve_clients(cluster: &Cluster) {
         client.call(7, &CreateTopicsRequest { validate_only: true, ..creation.clone() }).await;
         client.call(7, &creation).await;
         client.call(4, &creation).await;
-        let topics =
-            vec![CreatePartitionsTopic { name: "topic".into(), count: 2, assignments: None }];
-        let more = CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only: false };
-        client.call(3, &more).await;
-        let deletion = DeleteTopicsRequest {
-            topic_names: vec!["topic".into(), "unknown".into()],
-            timeout_ms: TIMEOUT_MS,
-            ..Default::default()
-        };
-        client.call(5, &deletion).await;
+        client.call(3, &second_partition()).await;
+        client.call(5, &deletion()).await;
     }
 }
