@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use kraftig_mutable::mutable;
 use kraftig_spec::partition::Epochs;
 use kraftig_spec::producer::{self, Producer, Producers};
 use kraftig_spec::types::TopicId;
@@ -115,6 +116,7 @@ impl FlushHandle {
     }
 }
 
+#[mutable]
 impl Log {
     /// Creates an empty log for a new replica. `epoch` is the leader epoch if this replica is the
     /// first leader. The directory is created with the first record or the first

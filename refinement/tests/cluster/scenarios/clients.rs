@@ -226,7 +226,7 @@ async fn follower_catches_up(cluster: &mut Cluster) {
     successor.read_all().await;
 }
 
-/// A deposed leader responds with records to a fetch of its epoch. By then the receiver leads the
+/// A deposed leader serves a fetch of its epoch. When the response arrives, its receiver leads the
 /// partition, or follows another leader.
 async fn late_fetch_responses(cluster: &mut Cluster) {
     cluster.keep_controller();
