@@ -126,7 +126,7 @@ mod tests {
         let src = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
         for entry in std::fs::read_dir(src).unwrap() {
             let path = entry.unwrap().path();
-            let logs = path.is_dir() && !path.ends_with("config");
+            let logs = path.is_dir() && !path.ends_with("config") && !path.ends_with("mutant");
             let module = path.file_name().unwrap().to_str().unwrap();
             assert!(!logs || exists(&format!("kraftig_server.{module}")), "{module}");
         }

@@ -3,6 +3,7 @@
 mod decisions;
 mod partitions;
 mod quorum;
+mod recorded;
 mod simulation;
 
 use serde_json::Value;
