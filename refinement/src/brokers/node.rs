@@ -22,11 +22,12 @@ pub(super) struct Node {
 }
 
 pub(super) fn parse(text: &[u8]) -> Result<Line, serde_json::Error> {
+    let of_replica = || serde_json::from_slice(text).map(Line::Partition);
     if text.starts_with(br#"{"record":"#) {
-        serde_json::from_slice(text).map(Line::Partition)
-    } else {
-        serde_json::from_slice(text)
+        return of_replica();
     }
+    // A program that rewrites a trace may reorder the keys.
+    serde_json::from_slice(text).or_else(|error| of_replica().map_err(|_| error))
 }
 
 impl Node {

@@ -39,7 +39,8 @@ fn three_nodes_over_tcp_refine_the_model() {
 /// crashes, and while their coordinator shuts down. A transaction is open during each fault.
 async fn crash_and_controlled_shutdown(cluster: &mut Cluster) {
     cluster.start_all().await;
-    cluster.create_topic(TOPIC, &NODES, &[]).await;
+    // With one segment, a fetch returns the whole log.
+    cluster.create_topic(TOPIC, &NODES, &[("message.timestamp.type", "LogAppendTime")]).await;
     let mut transactions = client_of(cluster, TRANSACTIONS).await;
     let mut producer = Producer::start(&mut transactions, "copier", Protocol::Current).await;
 

@@ -30,6 +30,7 @@ broker.heartbeat.interval.ms=200
 replica.lag.time.max.ms=600000
 auto.leader.rebalance.enable=false
 auto.create.topics.enable=false
+log.retention.ms=-1
 group.initial.rebalance.delay.ms=0
 offsets.topic.num.partitions=1
 transaction.state.log.num.partitions=1

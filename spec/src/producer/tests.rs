@@ -304,12 +304,15 @@ fn snapshot_restores_open_transactions() {
     assert!(run.state.producers().is_empty());
 }
 
-/// Each mutant differs from Kafka in a result.
+/// Each mutant differs from Kafka in a result, unless only the model `client` finds it: these cases have
+/// no truncations and no reads.
 #[cfg(feature = "mutants")]
 #[test]
 fn mutants_are_found() {
     use super::mutant::{Mutant, Mutants, within};
-    for mutant in Mutant::ALL {
+    let is_in_cases =
+        |it: &Mutant| Mutant::IN_TRANSACTION.contains(it) || !Mutant::IN_CLIENT.contains(it);
+    for mutant in Mutant::ALL.into_iter().filter(is_in_cases) {
         let found = within(Mutants::of(&[mutant]), || {
             let mut run = Run::of(&[Verify(0, 0, false), Transactional(0, 0, 2), Commit(0, 0, 0)]);
             first_mismatch().is_some() || run.state.last_stable_offset(0, 2) != 0
