@@ -304,8 +304,8 @@ fn snapshot_restores_open_transactions() {
     assert!(run.state.producers().is_empty());
 }
 
-/// Each mutant differs from Kafka in a result, unless only the model `client` finds it: these cases have
-/// no truncations and no reads.
+/// Each mutant differs from Kafka in a result, unless only the model `client` finds it: these cases
+/// have no truncations and no reads.
 #[cfg(feature = "mutants")]
 #[test]
 fn mutants_are_found() {
