@@ -111,7 +111,10 @@ fn where_lines_are_missing_the_node_is_believed() {
 }
 
 /// Changes that result in another valid trace.
-const FREE: [&str; 19] = [
+const FREE: [&str; 21] = [
+    // A node of a later release has continued the trace.
+    "node 1 line 1: /format",
+    "node 2 line 1: /format",
     // The state at the first start, and an epoch without records.
     "node 1 line 3: /log/end",
     "node 1 line 3: /log/epochs/0/1",
