@@ -1,0 +1,1 @@
+//! What nodes and clients use of their machine.
