@@ -127,7 +127,8 @@ impl<C: StateMachine> Task<C> {
         let state = self.read_log(end).await?;
         self.start(state, end);
         let (name, ms) = (&self.partition.topic, started.elapsed().as_millis());
-        tracing::info!("Loaded the {}s of {name}-{} in {ms} ms", C::NAME, self.partition.index);
+        let index = self.partition.index;
+        tracing::info!(name: "reload", "Loaded the {}s of {name}-{index} in {ms} ms", C::NAME);
         Ok(())
     }
 

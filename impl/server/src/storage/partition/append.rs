@@ -93,7 +93,9 @@ impl Partition {
         let turn = turn.map_err(|refusal| refused(refusal, state.last_write_failed))?;
         let (base_offset, end_offset, log_append_time, rolled) = match turn {
             Turn::Duplicate(first) => {
-                (first.first_offset(), first.last_offset + 1, first.timestamp, false)
+                let (topic, index, offset) = (&self.topic, self.index, first.first_offset());
+                tracing::debug!(name: "duplicate", "Duplicate of {topic}-{index} at {offset}");
+                (offset, first.last_offset + 1, first.timestamp, false)
             }
             Turn::Next => {
                 let new = self.append_next(state, batch, now)?;

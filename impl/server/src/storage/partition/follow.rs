@@ -135,6 +135,10 @@ impl Partition {
                 state.step(&self.cluster, Event::NotAppended);
                 return Err(self.failed(error));
             }
+            if let Effect::Truncate(end) = effect {
+                let (topic, index, end) = (&self.topic, self.index, end.0);
+                tracing::debug!(name: "truncation", "Truncated {topic}-{index} to offset {end}");
+            }
         }
         state.trace_log();
         if state.view().end() < state.replica.high_watermark() {
