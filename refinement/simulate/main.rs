@@ -1,5 +1,7 @@
 //! `kraftig-simulate`: runs a quorum of the server's drivers with random faults.
 
+mod cluster;
+
 use std::fmt::Write as _;
 use std::io::{IsTerminal, Write as _};
 use std::path::{Path, PathBuf};

@@ -1,0 +1,67 @@
+//! The ways in which a run can fail, except for deviations of its traces.
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// A violated guarantee.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Anomaly {
+    /// The name of the rule.
+    pub(crate) rule: String,
+    /// What has happened, and what the rule requires.
+    pub(crate) why: String,
+    /// The simulated time at which it was detected.
+    pub(crate) at: Duration,
+}
+
+impl fmt::Display for Anomaly {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} at {:.3} s: {}", self.rule, self.at.as_secs_f64(), self.why)
+    }
+}
+
+/// Declares the enum `Rule` of a workload, and its table `RULES`.
+///
+/// ```text
+/// anomalies! {
+///     /// Each acknowledged record is read.
+///     NoLostWrite,
+/// }
+/// Rule::NoLostWrite.require(is_read, || format!("nobody has read {record}"))?;
+/// ```
+macro_rules! anomalies {
+    ($($(#[doc = $sentence:literal])+ $rule:ident,)+) => {
+        /// A guarantee that every run must keep.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[allow(clippy::enum_variant_names, reason = "reports show a name without its enum")]
+        pub(crate) enum Rule {
+            $($(#[doc = $sentence])+ $rule,)+
+        }
+
+        /// The name and the sentence of each rule.
+        pub(crate) const RULES: &[(&str, &str)] = &[$((stringify!($rule), concat!($($sentence),+)),)+];
+
+        #[allow(dead_code, reason = "not every workload needs both functions")]
+        impl Rule {
+            /// Returns a violation of this rule at the current time.
+            pub(crate) fn broken(self, why: impl Into<String>) -> $crate::cluster::anomaly::Anomaly {
+                $crate::cluster::anomaly::Anomaly {
+                    rule: RULES[self as usize].0.to_owned(),
+                    why: why.into(),
+                    at: kraftig_host::simulated::now(),
+                }
+            }
+
+            /// Fails unless `holds`.
+            pub(crate) fn require(
+                self,
+                holds: bool,
+                why: impl FnOnce() -> String,
+            ) -> Result<(), $crate::cluster::anomaly::Anomaly> {
+                if holds { Ok(()) } else { Err(self.broken(why())) }
+            }
+        }
+    };
+}

@@ -1,0 +1,18 @@
+//! Simulates a whole cluster: real nodes and real clients in one process, with simulated time,
+//! network and disks. `docs/simulation.md` is the manual.
+//!
+//! A seed becomes a [plan]: [settings] and faults. A [run] starts the nodes in a [world], and the
+//! [workloads] beside them. The [nemesis] injects the faults. [batch] runs many seeds, replays
+//! their traces, and reports.
+
+#[macro_use]
+mod anomaly;
+pub(crate) mod batch;
+mod context;
+mod nemesis;
+mod plan;
+mod run;
+mod settings;
+mod wire;
+mod workloads;
+mod world;

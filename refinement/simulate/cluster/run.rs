@@ -1,0 +1,119 @@
+//! One run: the start of the cluster, the faults, and the progress after them.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::rc::Rc;
+use std::time::Duration;
+
+use kraftig_host::simulated::Process;
+use serde::{Deserialize, Serialize};
+
+use super::anomaly::Anomaly;
+use super::context::Context;
+use super::nemesis::Nemesis;
+use super::plan::Plan;
+use super::workloads;
+use super::world::{Stage, World};
+
+/// The time that a cluster without faults has to start, and to recover.
+const PATIENCE: Duration = Duration::from_mins(1);
+
+anomalies! {
+    /// A new cluster starts.
+    Starts,
+    /// After the faults, all nodes recover, and old and new clients finish their work.
+    Progress,
+}
+
+/// The result of a run.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Outcome {
+    /// The simulated time at its end.
+    pub(crate) simulated: Duration,
+    pub(crate) anomaly: Option<Anomaly>,
+    pub(crate) counts: BTreeMap<String, u64>,
+    /// The faults that have struck, with their times.
+    pub(crate) faults: Vec<(Duration, String)>,
+}
+
+/// Runs a plan until its end or its first anomaly. The nodes write their traces below `traces`. A
+/// process can run only one plan.
+pub(crate) fn run(plan: &Plan, traces: Option<&Path>) -> Outcome {
+    let context = Context::new(plan);
+    let mut world = World::new(&context, traces);
+    let mut faults = Vec::new();
+    let result = start(&mut world).and_then(|()| {
+        let workloads = start_workloads(&context, &mut world);
+        let mut nemesis = Nemesis::new(plan, &context, &world);
+        let result = inject_faults(&context, &mut world, &mut nemesis);
+        faults = nemesis.struck();
+        result.and_then(|()| await_progress(&context, &mut world, &workloads))
+    });
+    context.check(result);
+    let (simulated, anomaly) = (world.now(), context.anomaly());
+    world.abandon();
+    Outcome { simulated, anomaly, counts: context.counts(), faults }
+}
+
+fn start(world: &mut World) -> Result<(), Anomaly> {
+    for id in world.ids() {
+        world.node(id).start();
+    }
+    let is_ready =
+        world.step_until(PATIENCE, |world| world.others_than(Stage::Ready).is_empty())?;
+    Rule::Starts
+        .require(is_ready, || format!("nodes {:?} are not ready", world.others_than(Stage::Ready)))
+}
+
+/// The processes of the workloads, from the next step on.
+type Workloads = Rc<RefCell<Vec<Process>>>;
+
+fn start_workloads(context: &Context, world: &mut World) -> Workloads {
+    let processes = Workloads::default();
+    let (context, started) = (context.clone(), processes.clone());
+    world.start_clients(move || *started.borrow_mut() = workloads::start(&context));
+    processes
+}
+
+fn inject_faults(
+    context: &Context,
+    world: &mut World,
+    nemesis: &mut Nemesis,
+) -> Result<(), Anomaly> {
+    let end = world.now() + Duration::from_millis(context.settings().faults_ms);
+    loop {
+        world.step()?;
+        if world.now() >= end {
+            break;
+        }
+        nemesis.step(world);
+    }
+    nemesis.end(world);
+    tracing::info!("The faults have ended");
+    context.end_faults();
+    Ok(())
+}
+
+fn await_progress(
+    context: &Context,
+    world: &mut World,
+    workloads: &Workloads,
+) -> Result<(), Anomaly> {
+    let is_done = world.step_until(PATIENCE, |world| {
+        // A node may still have been shutting down when the faults ended.
+        for id in world.ids() {
+            world.node(id).start();
+        }
+        !workloads.borrow().iter().any(Process::is_alive)
+    })?;
+    Rule::Progress.require(is_done, || {
+        let waits = |process: &Process| {
+            let what = context.last_wait(process.name());
+            format!("{} waits for {}", process.name(), what.as_deref().unwrap_or("its clients"))
+        };
+        let waits: Vec<_> =
+            workloads.borrow().iter().filter(|it| it.is_alive()).map(waits).collect();
+        format!("{} s after the faults, {}", PATIENCE.as_secs(), waits.join("; "))
+    })
+}

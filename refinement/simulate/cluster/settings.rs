@@ -1,0 +1,235 @@
+//! The cluster of a seed: its nodes, their configuration and its features.
+//!
+//! Timeouts are short and files are tiny, so that a few simulated seconds contain what takes a real
+//! cluster weeks.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use fastrand::Rng;
+use serde::{Deserialize, Serialize};
+
+use super::plan::Choices;
+use super::workloads::Workload;
+
+/// How severe the faults are.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Mode {
+    /// Within the guarantees of `docs/replication.md`.
+    #[default]
+    Within,
+    /// Beyond them: partitions may lose acknowledged records. The metadata log may not.
+    Beyond,
+}
+
+/// A node of the cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NodeSettings {
+    pub(crate) id: i32,
+    pub(crate) is_broker: bool,
+    pub(crate) is_controller: bool,
+    /// Whether it is a voter at first. Other controllers can be added to a dynamic quorum.
+    pub(crate) is_voter: bool,
+    /// The number of log directories, each on its own disk. The first one has the metadata log.
+    pub(crate) disks: usize,
+}
+
+/// The settings of a run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Settings {
+    pub(crate) mode: Mode,
+    pub(crate) workloads: Vec<Workload>,
+    /// Their ids begin at 1.
+    pub(crate) nodes: Vec<NodeSettings>,
+    /// Whether the voters are in the log (KIP-853), and not in the configuration.
+    pub(crate) is_dynamic_quorum: bool,
+    /// The feature levels with which the nodes are formatted.
+    pub(crate) features: BTreeMap<String, i16>,
+    /// The keys of `server.properties` that are equal on all nodes.
+    pub(crate) properties: BTreeMap<String, String>,
+    /// How long there are faults, from the moment when all nodes are ready.
+    pub(crate) faults_ms: u64,
+    /// The length of a step of the simulation. A message needs at least one step.
+    pub(crate) step_ms: u64,
+    /// The maximum latency of a message without faults.
+    pub(crate) latency_ms: u64,
+    /// The maximum time that a task of a node sometimes waits for a processor.
+    pub(crate) scheduling_delay_ms: u64,
+}
+
+/// Returns one of the values.
+pub(crate) fn pick<T: Copy>(random: &mut Rng, values: &[T]) -> T {
+    values[random.usize(..values.len())]
+}
+
+impl Settings {
+    pub(crate) fn new(choices: &Choices, random: &mut Rng) -> Self {
+        // Drawn even if the user has chosen, so that the rest of the settings remain.
+        let (workloads, count) = (Workload::some(random), pick(random, &[3, 3, 3, 4, 4, 5]));
+        let is_dynamic_quorum = random.bool();
+        let nodes = nodes(choices.nodes.unwrap_or(count), is_dynamic_quorum, random);
+        let features = [
+            ("metadata.version", 29),
+            ("eligible.leader.replicas.version", 1),
+            ("group.version", 1),
+            ("transaction.version", pick(random, &[0, 1, 2, 2, 2])),
+        ];
+        let properties = [timeouts(random), replication(choices.mode, random), files(random)];
+        let properties = properties.concat().into_iter().chain(coordinators(random));
+        Self {
+            mode: choices.mode,
+            workloads: choices.workloads.clone().unwrap_or(workloads),
+            nodes,
+            is_dynamic_quorum,
+            features: features.map(|(name, level)| (name.to_owned(), level)).into(),
+            properties: properties.map(|(key, value)| (key.to_owned(), value)).collect(),
+            faults_ms: random.u64(8_000..=12_000),
+            step_ms: pick(random, &[2, 4, 4]),
+            latency_ms: pick(random, &[4, 10, 25]),
+            scheduling_delay_ms: pick(random, &[0, 2, 10]),
+        }
+    }
+
+    /// Returns the ids of the brokers.
+    pub(crate) fn brokers(&self) -> Vec<i32> {
+        self.nodes.iter().filter(|node| node.is_broker).map(|node| node.id).collect()
+    }
+
+    /// Returns the ids of the controllers, also of those that are no voters.
+    pub(crate) fn controllers(&self) -> Vec<i32> {
+        self.nodes.iter().filter(|node| node.is_controller).map(|node| node.id).collect()
+    }
+
+    /// Returns the value of a key, if it is set to a number.
+    pub(crate) fn number(&self, key: &str) -> Option<i64> {
+        self.properties.get(key)?.parse().ok()
+    }
+
+    /// Returns the value of a key in milliseconds. It must be set.
+    pub(crate) fn duration(&self, key: &str) -> Duration {
+        let ms = self.number(key).unwrap_or_else(|| panic!("the settings lack {key}"));
+        Duration::from_millis(ms.unsigned_abs())
+    }
+
+    /// Returns the initial level of a feature.
+    pub(crate) fn feature(&self, name: &str) -> i16 {
+        self.features.get(name).copied().unwrap_or_default()
+    }
+
+    /// Returns the replication factor of all topics that have no own.
+    pub(crate) fn replication_factor(&self) -> i16 {
+        self.number("default.replication.factor").unwrap_or(1) as i16
+    }
+
+    /// Returns `min.insync.replicas` of all topics that have no own.
+    pub(crate) fn min_insync_replicas(&self) -> usize {
+        self.number("min.insync.replicas").unwrap_or(1) as usize
+    }
+}
+
+/// Returns `count` nodes, of which at least three are brokers.
+fn nodes(count: usize, is_dynamic_quorum: bool, random: &mut Rng) -> Vec<NodeSettings> {
+    let controllers = pick(random, &[1, 3, 3, 3, 3, count]);
+    let brokers = random.usize(3..=count);
+    // Controllers are counted from the first node and brokers from the last, and each node has a
+    // role.
+    let brokers = brokers.max(count - controllers);
+    let voters = if is_dynamic_quorum { controllers.min(3) } else { controllers };
+    let node = |index: usize| {
+        let is_broker = index >= count - brokers;
+        NodeSettings {
+            id: index as i32 + 1,
+            is_broker,
+            is_controller: index < controllers,
+            is_voter: index < voters,
+            disks: if is_broker { pick(random, &[1, 1, 2]) } else { 1 },
+        }
+    };
+    (0..count).map(node).collect()
+}
+
+type Keys = Vec<(&'static str, String)>;
+
+macro_rules! keys {
+    ($($key:literal = $value:expr,)+) => { vec![$(($key, $value.to_string()),)+] };
+}
+
+fn timeouts(random: &mut Rng) -> Keys {
+    let fetch = pick(random, &[600, 1000]);
+    let session = pick(random, &[1000, 1500, 3000]);
+    keys! {
+        "controller.quorum.fetch.timeout.ms" = fetch,
+        "controller.quorum.election.timeout.ms" = fetch / 2,
+        "controller.quorum.election.backoff.max.ms" = fetch / 2,
+        "controller.quorum.request.timeout.ms" = fetch,
+        "controller.quorum.retry.backoff.ms" = 50,
+        "metadata.max.idle.interval.ms" = pick(random, &[0, 1000]),
+        "broker.session.timeout.ms" = session,
+        "broker.heartbeat.interval.ms" = (session / 3).min(500),
+        "request.timeout.ms" = pick(random, &[1000, 2000]),
+        "initial.broker.registration.timeout.ms" = 600_000,
+        "log.dir.failure.timeout.ms" = 2000,
+    }
+}
+
+fn replication(mode: Mode, random: &mut Rng) -> Keys {
+    let (factor, min_insync) =
+        pick(random, &[(3, 2), (3, 2), (3, 2), (3, 1), (3, 3), (2, 1), (2, 2)]);
+    let is_unclean = random.bool() && mode == Mode::Beyond;
+    keys! {
+        "default.replication.factor" = factor,
+        "offsets.topic.replication.factor" = factor,
+        "transaction.state.log.replication.factor" = factor,
+        "min.insync.replicas" = min_insync,
+        "transaction.state.log.min.isr" = min_insync,
+        "unclean.leader.election.enable" = is_unclean,
+        "unclean.leader.election.interval.ms" = 1000,
+        "auto.leader.rebalance.enable" = random.bool(),
+        "leader.imbalance.check.interval.seconds" = pick(random, &[1, 3]),
+        "replica.lag.time.max.ms" = pick(random, &[800, 1500, 5000]),
+        "replica.fetch.wait.max.ms" = 500,
+        "replica.fetch.backoff.ms" = pick(random, &[100, 300]),
+        "replica.fetch.max.bytes" = pick(random, &[200, 1 << 20, 1 << 20]),
+        "replica.socket.timeout.ms" = 1500,
+        "replica.high.watermark.checkpoint.interval.ms" = pick(random, &[500, 5000]),
+        "auto.create.topics.enable" = false,
+    }
+}
+
+fn files(random: &mut Rng) -> Keys {
+    keys! {
+        "internal.metadata.log.segment.bytes" = pick(random, &[4096, 1 << 23]),
+        "metadata.log.max.record.bytes.between.snapshots" = pick(random, &[1500, 5000, 1 << 24]),
+        "metadata.max.retention.bytes" = pick(random, &[1, 1 << 26]),
+        "log.flush.interval.messages" = pick(random, &[1, i64::MAX, i64::MAX, i64::MAX]),
+        "log.flush.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
+        "log.flush.start.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
+        "log.index.interval.bytes" = pick(random, &[0, 200, 4096]),
+        "log.initial.task.delay.ms" = 200,
+        "log.retention.check.interval.ms" = 700,
+        "log.segment.delete.delay.ms" = pick(random, &[0, 1000]),
+        "log.cleaner.backoff.ms" = 700,
+        "log.cleaner.min.cleanable.ratio" = 0.1,
+        "log.cleaner.dedupe.buffer.size" = 1 << 21,
+    }
+}
+
+fn coordinators(random: &mut Rng) -> Keys {
+    keys! {
+        "offsets.topic.num.partitions" = pick(random, &[1, 1, 2]),
+        "offsets.topic.segment.bytes" = pick(random, &[2048, 1 << 20]),
+        "offsets.commit.timeout.ms" = pick(random, &[500, 2000]),
+        "group.initial.rebalance.delay.ms" = pick(random, &[0, 200]),
+        "group.min.session.timeout.ms" = 100,
+        "group.consumer.min.session.timeout.ms" = 100,
+        "group.consumer.session.timeout.ms" = 2000,
+        "group.consumer.min.heartbeat.interval.ms" = 10,
+        "group.consumer.heartbeat.interval.ms" = 400,
+        "transaction.state.log.num.partitions" = pick(random, &[1, 1, 2]),
+        "transaction.state.log.segment.bytes" = pick(random, &[2048, 1 << 20]),
+        "transaction.abort.timed.out.transaction.cleanup.interval.ms" = 500,
+    }
+}

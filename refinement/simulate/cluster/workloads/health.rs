@@ -1,0 +1,1 @@
+pub(crate) async fn healthy(_: &crate::cluster::context::Context) {}

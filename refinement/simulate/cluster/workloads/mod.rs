@@ -1,0 +1,62 @@
+//! The clients of a run. Each workload has its own topics and groups, keeps a history of what its
+//! clients have seen, and checks it.
+
+mod admin;
+mod groups;
+mod health;
+mod records;
+mod transactions;
+
+use clap::ValueEnum;
+use fastrand::Rng;
+use kraftig_host::simulated::Process;
+use serde::{Deserialize, Serialize};
+
+use super::context::Context;
+
+/// A kind of clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Workload {
+    /// Producers and consumers.
+    Records,
+    /// Transactional producers and copiers.
+    Transactions,
+    /// Groups of both protocols, and committed offsets.
+    Groups,
+    /// An administrator.
+    Admin,
+}
+
+impl Workload {
+    /// Returns the workloads of a seed, at least one. With few workloads, more of the faults hit
+    /// the nodes that each depends on.
+    pub(crate) fn some(random: &mut Rng) -> Vec<Self> {
+        let all = Self::value_variants();
+        let first = random.usize(..all.len());
+        let chosen = (0..all.len()).filter(|index| random.u8(..3) == 0 || *index == first);
+        chosen.map(|index| all[index]).collect()
+    }
+
+    fn start(self, context: &Context) -> Process {
+        let own = context.clone();
+        match self {
+            Self::Records => context.spawn("records", records::run(own)),
+            Self::Transactions => context.spawn("transactions", transactions::run(own)),
+            Self::Groups => context.spawn("groups", groups::run(own)),
+            Self::Admin => context.spawn("admin", admin::run(own)),
+        }
+        .process
+    }
+}
+
+/// Starts the workloads of a run, and the check of the cluster's health. Returns their processes.
+pub(crate) fn start(context: &Context) -> Vec<Process> {
+    let own = context.clone();
+    let health = context.spawn("health", async move {
+        own.faults_ended().await;
+        health::healthy(&own).await;
+    });
+    let workloads = context.settings().workloads.iter().map(|workload| workload.start(context));
+    workloads.chain([health.process]).collect()
+}

@@ -1,0 +1,122 @@
+//! The machines of a run: a host of turmoil for each node, and one for all clients.
+
+mod format;
+mod node;
+
+use std::path::Path;
+use std::time::{Duration, UNIX_EPOCH};
+
+use kraftig_client::HostPort;
+use kraftig_host::simulated;
+use turmoil::{Builder, Sim};
+
+use super::anomaly::Anomaly;
+use super::context::Context;
+pub(crate) use format::{CLUSTER_ID, CONTROLLER_LISTENER, directory_id};
+pub(crate) use node::{Node, RULES, Stage};
+
+const BROKER_PORT: u16 = 9092;
+const CONTROLLER_PORT: u16 = 9093;
+
+/// Returns the name of a node's host, and of its processes.
+pub(crate) fn name(id: i32) -> String {
+    format!("node-{id}")
+}
+
+/// Returns the node with this [`name`].
+pub(crate) fn node_named(name: &str) -> Option<i32> {
+    name.strip_prefix("node-")?.parse().ok()
+}
+
+/// Returns the address of a broker.
+pub(crate) fn broker_address(id: i32) -> HostPort {
+    HostPort { host: name(id), port: BROKER_PORT }
+}
+
+/// Returns the address of a controller.
+pub(crate) fn controller_address(id: i32) -> HostPort {
+    HostPort { host: name(id), port: CONTROLLER_PORT }
+}
+
+/// The simulation, and the nodes in it.
+pub(crate) struct World {
+    sim: Sim<'static>,
+    context: Context,
+    /// In the order of their ids.
+    nodes: Vec<Node>,
+}
+
+impl World {
+    /// Creates formatted nodes that do not run yet.
+    pub(crate) fn new(context: &Context, traces: Option<&Path>) -> Self {
+        let settings = context.settings();
+        let mut sim = Builder::new()
+            .rng_seed(context.random("network").u64(..))
+            .epoch(UNIX_EPOCH)
+            .simulation_duration(Duration::from_hours(24))
+            .tick_duration(Duration::from_millis(settings.step_ms))
+            .min_message_latency(Duration::ZERO)
+            .max_message_latency(Duration::from_millis(settings.latency_ms))
+            .tcp_capacity(4096)
+            .enable_random_order()
+            .build();
+        let nodes = settings.nodes.iter().map(|node| Node::new(context, *node, traces, &mut sim));
+        let nodes: Vec<Node> = nodes.collect();
+        format::format(context, &nodes);
+        Self { sim, context: context.clone(), nodes }
+    }
+
+    /// Calls `start` on the host of the clients, in the next step.
+    pub(crate) fn start_clients(&mut self, start: impl FnOnce() + 'static) {
+        self.sim.client("clients", async move {
+            start();
+            std::future::pending().await
+        });
+    }
+
+    pub(crate) fn now(&self) -> Duration {
+        self.sim.elapsed()
+    }
+
+    /// Runs every host for one step. Fails if there is an anomaly.
+    pub(crate) fn step(&mut self) -> Result<(), Anomaly> {
+        self.sim.step().expect("no host ends, and no run takes a day");
+        simulated::set_now(self.now());
+        self.context.anomaly().map_or(Ok(()), Err)
+    }
+
+    /// Steps until `is_done`, at most for `limit`. Returns whether it is done.
+    pub(crate) fn step_until(
+        &mut self,
+        limit: Duration,
+        mut is_done: impl FnMut(&mut Self) -> bool,
+    ) -> Result<bool, Anomaly> {
+        let end = self.now() + limit;
+        while self.now() < end {
+            self.step()?;
+            if is_done(self) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the ids of all nodes.
+    pub(crate) fn ids(&self) -> std::ops::RangeInclusive<i32> {
+        1..=self.nodes.len() as i32
+    }
+
+    pub(crate) fn node(&self, id: i32) -> &Node {
+        &self.nodes[id as usize - 1]
+    }
+
+    /// Returns the ids of the nodes that are not in this stage.
+    pub(crate) fn others_than(&self, stage: Stage) -> Vec<i32> {
+        self.ids().filter(|id| self.node(*id).stage() != stage).collect()
+    }
+
+    /// Ends the run as it is. The destructors of the nodes must not add to their traces.
+    pub(crate) fn abandon(self) {
+        std::mem::forget(self);
+    }
+}

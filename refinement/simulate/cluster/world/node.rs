@@ -1,0 +1,171 @@
+//! A node: its disks, and one process after the other.
+
+use std::cell::{Cell, RefCell};
+use std::ops::ControlFlow;
+use std::path::{Path, PathBuf};
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use kraftig_host::simulated::Process;
+use kraftig_log::disk::simulated::Disk;
+use kraftig_server::config::Config;
+use kraftig_server::{NodeError, ServerOptions};
+use tokio::sync::{Notify, oneshot};
+use turmoil::Sim;
+
+use super::{format, name};
+use crate::cluster::context::Context;
+use crate::cluster::settings::NodeSettings;
+
+anomalies! {
+    /// A node starts and runs without a fatal error, unless one of its disks fails.
+    NoFatalError,
+}
+
+/// What a node does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    /// It has no process.
+    Down,
+    Starting,
+    /// It has begun to serve requests.
+    Ready,
+    /// It shuts down cleanly.
+    Stopping,
+}
+
+/// A node. Clones refer to the same one.
+#[derive(Clone)]
+pub(crate) struct Node(Rc<Shared>);
+
+struct Shared {
+    context: Context,
+    settings: NodeSettings,
+    disks: Vec<Disk>,
+    traces: Option<PathBuf>,
+    stage: Cell<Stage>,
+    /// The current process, unless the node is down.
+    process: RefCell<Option<Process>>,
+    /// Whether a fault of a disk may end the current process.
+    may_fail: Cell<bool>,
+    started: Notify,
+    /// Tells the current process to shut down.
+    stop: RefCell<Option<oneshot::Sender<()>>>,
+}
+
+impl Node {
+    /// Adds a host for a node that is down.
+    pub(super) fn new(
+        context: &Context,
+        settings: NodeSettings,
+        traces: Option<&Path>,
+        sim: &mut Sim<'static>,
+    ) -> Self {
+        let name = name(settings.id);
+        let mount = |number| Disk::mount(Path::new(&format!("/{name}/disk-{number}")));
+        let node = Self(Rc::new(Shared {
+            context: context.clone(),
+            settings,
+            disks: (1..=settings.disks).map(mount).collect(),
+            traces: traces.map(|directory| directory.join(&name)),
+            stage: Cell::new(Stage::Down),
+            process: RefCell::default(),
+            may_fail: Cell::new(false),
+            started: Notify::new(),
+            stop: RefCell::default(),
+        }));
+        let hosted = node.clone();
+        sim.host(name, move || hosted.clone().supervise());
+        node
+    }
+
+    pub(crate) fn settings(&self) -> NodeSettings {
+        self.0.settings
+    }
+
+    /// Returns its disks. Each is a log directory; the first one has the metadata log.
+    pub(crate) fn disks(&self) -> &[Disk] {
+        &self.0.disks
+    }
+
+    /// Returns its stage. A killed node is down from the next step on.
+    pub(crate) fn stage(&self) -> Stage {
+        self.0.stage.get()
+    }
+
+    /// Returns the current process, which can be paused and killed.
+    pub(crate) fn process(&self) -> Option<Process> {
+        self.0.process.borrow().clone()
+    }
+
+    /// Starts a process, if the node is down.
+    pub(crate) fn start(&self) {
+        if self.stage() != Stage::Down {
+            return;
+        }
+        let (context, name) = (&self.0.context, name(self.0.settings.id));
+        let process = Process::new(&name, context.random(&name).u64(..));
+        process.set_scheduling_delay(Duration::from_millis(context.settings().scheduling_delay_ms));
+        self.0.process.replace(Some(process));
+        self.0.stage.set(Stage::Starting);
+        self.0.may_fail.set(false);
+        self.0.started.notify_one();
+    }
+
+    /// Begins a clean shutdown, as after SIGTERM.
+    pub(crate) fn stop(&self) {
+        if self.stage() != Stage::Down {
+            self.0.stage.set(Stage::Stopping);
+            self.0.stop.take();
+        }
+    }
+
+    /// Accepts that the current process ends with an error.
+    pub(crate) fn may_fail(&self) {
+        self.0.may_fail.set(true);
+    }
+
+    /// Runs each process that is started.
+    async fn supervise(self) -> turmoil::Result {
+        loop {
+            self.0.started.notified().await;
+            let Some(process) = self.process() else { continue };
+            let ended = process.run(Box::pin(self.serve())).await;
+            if let Some(Err(error)) = ended {
+                process.enter(|| tracing::error!("The node has failed: {error}"));
+                let why = || format!("{} has ended: {error}", process.name());
+                self.0.context.check(Rule::NoFatalError.require(self.0.may_fail.get(), why));
+            }
+            process.kill();
+            // The tasks of the process are dropped meanwhile.
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            self.0.process.take();
+            self.0.stage.set(Stage::Down);
+        }
+    }
+
+    /// Does what `kraftig_server::run` does in a real process.
+    async fn serve(&self) -> Result<(), NodeError> {
+        if self.stage() == Stage::Stopping {
+            return Ok(());
+        }
+        let (stop, stopped) = oneshot::channel();
+        self.0.stop.replace(Some(stop));
+        let mut stopped = pin!(stopped);
+        let config = Config::from_properties(format::properties(self.0.context.settings(), self))?;
+        let options = ServerOptions { trace: None, trace_dir: self.0.traces.clone() };
+        let started = kraftig_server::Node::start_until(config, options, &mut stopped).await?;
+        let ControlFlow::Continue(mut node) = started else { return Ok(()) };
+        if self.stage() == Stage::Starting {
+            self.0.stage.set(Stage::Ready);
+        }
+        tokio::select! {
+            failure = node.failed() => return Err(failure),
+            _ = stopped => tracing::info!("Stopping"),
+        }
+        node.stop().await;
+        tracing::info!("Stopped");
+        Ok(())
+    }
+}
