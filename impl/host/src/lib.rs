@@ -1,1 +1,15 @@
-//! What nodes and clients use of their machine.
+//! What nodes and clients use of their machine: clocks, randomness, hashing, tasks, threads and
+//! sockets.
+//!
+//! A server build gets the operating system and tokio, without anything in between. With the
+//! feature `simulated`, code that runs in a `simulated::Process` gets a machine whose behaviour
+//! depends only on a seed. All other code still gets the real one.
+
+pub mod clock;
+pub mod hash;
+pub mod process;
+pub mod random;
+#[cfg(feature = "simulated")]
+pub mod simulated;
+pub mod task;
+pub mod thread;

@@ -1,0 +1,22 @@
+//! The monotonic clock and the wall clock.
+
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// A point on the monotonic clock. Unlike that of `std`, it follows the time of a simulation.
+pub use tokio::time::Instant;
+
+/// Reads the wall clock, which may jump in both directions. Zero if it is set before 1970.
+#[inline]
+pub fn since_1970() -> Duration {
+    #[cfg(feature = "simulated")]
+    if let Some(process) = crate::simulated::Process::current() {
+        return process.wall_clock();
+    }
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+/// Reads the wall clock in milliseconds, the unit of Kafka's timestamps.
+#[inline]
+pub fn unix_ms() -> i64 {
+    since_1970().as_millis() as i64
+}

@@ -1,0 +1,31 @@
+//! Random numbers of the operating system, or those of a simulated process.
+
+pub use getrandom::Error;
+
+#[cfg(feature = "simulated")]
+use crate::simulated::Process;
+
+/// Fills `bytes` with random bytes.
+#[inline]
+pub fn fill(bytes: &mut [u8]) -> Result<(), Error> {
+    #[cfg(feature = "simulated")]
+    if let Some(process) = Process::current() {
+        process.random(|random| random.fill(bytes));
+        return Ok(());
+    }
+    getrandom::fill(bytes)
+}
+
+/// Returns 32 random bits.
+#[inline]
+pub fn u32() -> Result<u32, Error> {
+    let mut bytes = [0; 4];
+    fill(&mut bytes).map(|()| u32::from_le_bytes(bytes))
+}
+
+/// Returns 64 random bits.
+#[inline]
+pub fn u64() -> Result<u64, Error> {
+    let mut bytes = [0; 8];
+    fill(&mut bytes).map(|()| u64::from_le_bytes(bytes))
+}

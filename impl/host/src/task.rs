@@ -1,0 +1,65 @@
+//! Tasks and blocking work, as in [`tokio::task`]. In a simulation they belong to the process that
+//! starts them.
+
+use tokio::runtime::Handle;
+use tokio::task::{AbortHandle, JoinHandle, JoinSet};
+
+#[cfg(feature = "simulated")]
+use crate::simulated::{Process, task::in_current_process};
+
+#[cfg(not(feature = "simulated"))]
+#[inline]
+fn in_current_process<F>(future: F) -> F {
+    future
+}
+
+/// Starts a task, like [`tokio::spawn`].
+#[inline]
+#[track_caller]
+pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    tokio::spawn(in_current_process(future))
+}
+
+/// Starts a task in `set`, like [`JoinSet::spawn`].
+#[inline]
+#[track_caller]
+pub fn spawn_in<F>(set: &mut JoinSet<F::Output>, future: F) -> AbortHandle
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    set.spawn(in_current_process(future))
+}
+
+/// Starts a task from a thread outside of `runtime`, like [`Handle::spawn`].
+#[inline]
+#[track_caller]
+pub fn spawn_on<F>(runtime: &Handle, future: F) -> JoinHandle<F::Output>
+where
+    F: Future<Output: Send> + Send + 'static,
+{
+    runtime.spawn(in_current_process(future))
+}
+
+/// Runs `work` on a thread that may block, like [`tokio::task::spawn_blocking`].
+#[inline]
+#[track_caller]
+pub fn spawn_blocking<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> JoinHandle<T> {
+    #[cfg(feature = "simulated")]
+    if let Some(process) = Process::current() {
+        return crate::simulated::task::spawn_blocking(process, Box::new(work));
+    }
+    tokio::task::spawn_blocking(work)
+}
+
+/// Runs `work`, which may block, and passes the other tasks of this thread to another one, like
+/// [`tokio::task::block_in_place`].
+#[inline]
+#[track_caller]
+pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
+    if crate::process::is_simulated() { work() } else { tokio::task::block_in_place(work) }
+}
