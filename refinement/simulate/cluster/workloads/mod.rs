@@ -2,9 +2,11 @@
 //! clients have seen, and checks it.
 
 mod admin;
+mod brokers;
 mod groups;
 mod health;
 mod records;
+mod topics;
 mod transactions;
 
 use clap::ValueEnum;
