@@ -2,6 +2,7 @@
 //! other nodes, and their deletion.
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use kraftig_log::snapshot::{
     self, SealedSnapshot, SnapshotError, SnapshotFile, SnapshotHeader, SnapshotReceiver,
@@ -20,6 +21,14 @@ pub struct Retention {
     /// `metadata.max.retention.ms`: the maximum age of a snapshot's last record. `None` means no
     /// limit.
     pub ms: Option<u64>,
+}
+
+impl Retention {
+    /// Returns the interval at which the limits are checked: a minute as in Kafka, unless the
+    /// maximum age is shorter.
+    pub(super) fn check_interval(self) -> Duration {
+        Duration::from_millis(self.ms.unwrap_or(u64::MAX).clamp(1000, 60_000))
+    }
 }
 
 /// A snapshot on disk.

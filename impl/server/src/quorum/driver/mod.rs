@@ -30,10 +30,6 @@ use disk_space::DiskSpace;
 use requests::Parked;
 use voters::Change;
 
-/// Interval at which the log and its snapshots are checked against the retention limits, as in
-/// Kafka.
-const CLEAN_INTERVAL: Duration = Duration::from_mins(1);
-
 /// The environment of a [`Driver`], except for its disk: clocks, random numbers and connections.
 pub trait Environment {
     /// Identifies the sender of a request for the response.
@@ -146,7 +142,7 @@ impl<E: Environment> Driver<E> {
         if quorum::is_interrupted(&state) {
             return Err(QuorumError::Interrupted(directory));
         }
-        let clean_at = env.now() + CLEAN_INTERVAL;
+        let clean_at = env.now() + retention.check_interval();
         Ok(Self {
             env,
             state,
@@ -323,7 +319,7 @@ impl<E: Environment> Driver<E> {
             self.has_space_for(0)?;
         }
         if self.clean_at <= now {
-            self.clean_at = now + CLEAN_INTERVAL;
+            self.clean_at = now + self.retention.check_interval();
             self.clean()?;
         }
         Ok(())
