@@ -56,6 +56,9 @@ pub(super) fn sender(request: &Request) -> NodeId {
 /// (`controller.quorum.bootstrap.servers`).
 const UNKNOWN_NODE: NodeId = NodeId(-1);
 
+/// The replica id of a client that reads the log. It has no trace, and never counts as a voter.
+const CLIENT: NodeId = NodeId(-1);
+
 /// Returns the receiver of a request, or the placeholder if the sender knows only its address.
 fn known(to: NodeId) -> NodeId {
     if to < UNKNOWN_NODE { UNKNOWN_NODE } else { to }
@@ -97,7 +100,9 @@ impl Messages {
     pub(super) fn was_sent(&self, to: NodeId, request: &Request) -> Result<(), String> {
         let key = (sender(request), to, as_sent(request));
         let somewhere = (key.0, UNKNOWN_NODE, key.2.clone());
-        if self.sent.contains(&key) || self.sent.contains(&somewhere) {
+        let is_fetch = matches!(request, Request::Fetch(_) | Request::FetchSnapshot(_));
+        let is_of_client = is_fetch && key.0 == CLIENT;
+        if is_of_client || self.sent.contains(&key) || self.sent.contains(&somewhere) {
             return Ok(());
         }
         Err(format!("received {request:?}, which node {} had not sent", key.0))
