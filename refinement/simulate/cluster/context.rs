@@ -14,7 +14,7 @@ use tokio::task::{JoinHandle, spawn_local};
 use super::anomaly::Anomaly;
 use super::plan::{self, Plan};
 use super::settings::Settings;
-use super::world::{broker_address, controller_address};
+use super::world::{Lifetime, broker_address, controller_address};
 
 /// The run, as its workloads and its nemesis see it. Clones refer to the same run.
 #[derive(Clone)]
@@ -24,6 +24,7 @@ struct Shared {
     seed: u64,
     settings: Settings,
     has_faults: watch::Sender<bool>,
+    lifetimes: watch::Sender<Vec<Lifetime>>,
     /// The first one.
     anomaly: RefCell<Option<Anomaly>>,
     counts: RefCell<BTreeMap<&'static str, u64>>,
@@ -39,6 +40,7 @@ impl Context {
             seed: plan.seed,
             settings: plan.settings.clone(),
             has_faults: watch::Sender::new(true),
+            lifetimes: watch::Sender::default(),
             anomaly: RefCell::default(),
             counts: RefCell::default(),
             purposes: RefCell::default(),
@@ -106,6 +108,15 @@ impl Context {
 
     pub(super) fn end_faults(&self) {
         self.0.has_faults.send_replace(false);
+    }
+
+    /// Returns all processes of the nodes so far, in the order of their starts.
+    pub(crate) fn lifetimes(&self) -> watch::Receiver<Vec<Lifetime>> {
+        self.0.lifetimes.subscribe()
+    }
+
+    pub(super) fn change_lifetimes(&self, change: impl FnOnce(&mut Vec<Lifetime>)) {
+        self.0.lifetimes.send_modify(change);
     }
 
     /// Ends the run with an anomaly, unless there is one already.

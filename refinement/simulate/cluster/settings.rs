@@ -7,10 +7,15 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use fastrand::Rng;
+use kraftig_spec::controller::{ELR_VERSION, METADATA_VERSION, MetadataVersion};
 use serde::{Deserialize, Serialize};
 
 use super::plan::Choices;
 use super::workloads::Workload;
+
+/// The name and the password of the only user of the listener with SASL.
+pub(crate) const SASL_USER: &str = "admin";
+const DYNAMIC_QUORUM_SINCE: MetadataVersion = MetadataVersion(21);
 
 /// How severe the faults are.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,22 +74,28 @@ impl Settings {
     pub(crate) fn new(choices: &Choices, random: &mut Rng) -> Self {
         // Drawn even if the user has chosen, so that the rest of the settings remain.
         let (workloads, count) = (Workload::some(random), pick(random, &[3, 3, 3, 4, 4, 5]));
-        let is_dynamic_quorum = random.bool();
-        let nodes = nodes(choices.nodes.unwrap_or(count), is_dynamic_quorum, random);
-        let features = [
-            ("metadata.version", 29),
-            ("eligible.leader.replicas.version", 1),
-            ("group.version", 1),
-            ("transaction.version", pick(random, &[0, 1, 2, 2, 2])),
+        let workloads = choices.workloads.clone().unwrap_or(workloads);
+        let features = features(&workloads, random);
+        let version = MetadataVersion(features[METADATA_VERSION]);
+        let is_dynamic_quorum = random.bool() && version >= DYNAMIC_QUORUM_SINCE;
+        let mut nodes = nodes(choices.nodes.unwrap_or(count), is_dynamic_quorum, random);
+        if !version.has_directory_assignment() {
+            nodes.iter_mut().for_each(|node| node.disks = 1);
+        }
+        let properties = [
+            timeouts(random),
+            replication(choices.mode, random),
+            files(random),
+            coordinators(random),
+            security(random),
         ];
-        let properties = [timeouts(random), replication(choices.mode, random), files(random)];
-        let properties = properties.concat().into_iter().chain(coordinators(random));
+        let properties = properties.into_iter().flatten();
         Self {
             mode: choices.mode,
-            workloads: choices.workloads.clone().unwrap_or(workloads),
+            workloads,
             nodes,
             is_dynamic_quorum,
-            features: features.map(|(name, level)| (name.to_owned(), level)).into(),
+            features,
             properties: properties.map(|(key, value)| (key.to_owned(), value)).collect(),
             faults_ms: random.u64(8_000..=12_000),
             step_ms: pick(random, &[2, 4, 4]),
@@ -119,6 +130,11 @@ impl Settings {
         self.features.get(name).copied().unwrap_or_default()
     }
 
+    /// Returns whether there are ACLs, delegation tokens, and a further listener with SASL.
+    pub(crate) fn has_security(&self) -> bool {
+        self.properties.contains_key("authorizer.class.name")
+    }
+
     /// Returns the replication factor of all topics that have no own.
     pub(crate) fn replication_factor(&self) -> i16 {
         self.number("default.replication.factor").unwrap_or(1) as i16
@@ -128,6 +144,23 @@ impl Settings {
     pub(crate) fn min_insync_replicas(&self) -> usize {
         self.number("min.insync.replicas").unwrap_or(1) as usize
     }
+}
+
+/// Returns the initial feature levels, which an administrator raises. Only a cluster without other
+/// clients begins with the levels of Kafka 3.
+fn features(workloads: &[Workload], random: &mut Rng) -> BTreeMap<String, i16> {
+    let (old, recent) = (pick(random, &[14, 21, 25]), pick(random, &[25, 29, 29]));
+    let is_old = random.bool() && workloads == [Workload::Admin];
+    let version = if is_old { old } else { recent };
+    let has_elr = random.u8(..6) > 0 && MetadataVersion(version).has_elr();
+    let transactions = pick(random, &[0, 1, 2, 2, 2]);
+    let levels = [
+        (METADATA_VERSION, version),
+        (ELR_VERSION, i16::from(has_elr)),
+        ("group.version", i16::from(!is_old)),
+        ("transaction.version", if is_old { 0 } else { transactions }),
+    ];
+    levels.map(|(name, level)| (name.to_owned(), level)).into()
 }
 
 /// Returns `count` nodes, of which at least three are brokers.
@@ -204,6 +237,7 @@ fn files(random: &mut Rng) -> Keys {
         "internal.metadata.log.segment.bytes" = pick(random, &[4096, 1 << 23]),
         "metadata.log.max.record.bytes.between.snapshots" = pick(random, &[1500, 5000, 1 << 24]),
         "metadata.max.retention.bytes" = pick(random, &[1, 1 << 26]),
+        "metadata.max.retention.ms" = pick(random, &[1000, -1]),
         "log.flush.interval.messages" = pick(random, &[1, i64::MAX, i64::MAX, i64::MAX]),
         "log.flush.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
         "log.flush.start.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
@@ -220,16 +254,38 @@ fn files(random: &mut Rng) -> Keys {
 fn coordinators(random: &mut Rng) -> Keys {
     keys! {
         "offsets.topic.num.partitions" = pick(random, &[1, 1, 2]),
-        "offsets.topic.segment.bytes" = pick(random, &[2048, 1 << 20]),
-        "offsets.commit.timeout.ms" = pick(random, &[500, 2000]),
-        "group.initial.rebalance.delay.ms" = pick(random, &[0, 200]),
+        "offsets.topic.segment.bytes" = pick(random, &[4096, 1 << 20]),
+        "offsets.topic.compression.codec" = pick(random, &[0, 0, 0, 0, 1, 2, 3, 4]),
+        "offsets.commit.timeout.ms" = pick(random, &[300, 3000]),
+        "offsets.load.buffer.size" = pick(random, &[200, 1 << 16]),
+        "offsets.retention.check.interval.ms" = 1000,
+        "group.coordinator.append.linger.ms" = pick(random, &[-1, 5]),
+        "group.initial.rebalance.delay.ms" = pick(random, &[0, 100]),
         "group.min.session.timeout.ms" = 100,
         "group.consumer.min.session.timeout.ms" = 100,
-        "group.consumer.session.timeout.ms" = 2000,
+        "group.consumer.session.timeout.ms" = 1500,
         "group.consumer.min.heartbeat.interval.ms" = 10,
         "group.consumer.heartbeat.interval.ms" = 400,
         "transaction.state.log.num.partitions" = pick(random, &[1, 1, 2]),
         "transaction.state.log.segment.bytes" = pick(random, &[2048, 1 << 20]),
         "transaction.abort.timed.out.transaction.cleanup.interval.ms" = 500,
+    }
+}
+
+fn security(random: &mut Rng) -> Keys {
+    if random.u8(..4) > 0 {
+        return Keys::new();
+    }
+    let module = "org.apache.kafka.common.security.plain.PlainLoginModule";
+    keys! {
+        "authorizer.class.name" = "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        "super.users" = "User:ANONYMOUS",
+        "listener.security.protocol.map" =
+            "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms" = "PLAIN",
+        "listener.name.sasl_plaintext.plain.sasl.jaas.config" =
+            format!("{module} required user_{SASL_USER}=\"{SASL_USER}\";"),
+        "delegation.token.secret.key" = "simulated",
+        "delegation.token.expiry.check.interval.ms" = 1000,
     }
 }

@@ -11,7 +11,7 @@ use kraftig_log::{bootstrap, disk};
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, Uuid};
 use kraftig_wire::messages::voters_record::{Endpoint, KRaftVersionFeature, Voter, VotersRecord};
 
-use super::{BROKER_PORT, CONTROLLER_PORT, Node, name};
+use super::{BROKER_PORT, CONTROLLER_PORT, Node, SASL_PORT, name};
 use crate::cluster::context::Context;
 use crate::cluster::settings::Settings;
 
@@ -35,7 +35,10 @@ pub(super) fn properties(settings: &Settings, node: &Node) -> Properties {
     ];
     let roles = || roles.iter().filter(|(has_role, ..)| *has_role);
     let listeners = |host: &str| {
-        join(roles().map(|(_, _, listener, port)| format!("{listener}://{host}:{port}")))
+        let has_sasl = own.is_broker && settings.has_security();
+        let sasl = has_sasl.then(|| format!("SASL_PLAINTEXT://{host}:{SASL_PORT}"));
+        let plain = roles().map(|(_, _, listener, port)| format!("{listener}://{host}:{port}"));
+        join(plain.chain(sasl))
     };
     let address = |id: i32| format!("{}:{CONTROLLER_PORT}", name(id));
     let controllers = settings.controllers().into_iter();

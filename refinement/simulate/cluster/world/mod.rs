@@ -1,6 +1,7 @@
 //! The machines of a run: a host of turmoil for each node, and one for all clients.
 
 mod format;
+mod lifetime;
 mod node;
 
 use std::path::Path;
@@ -13,10 +14,13 @@ use turmoil::{Builder, Sim};
 use super::anomaly::Anomaly;
 use super::context::Context;
 pub(crate) use format::{CLUSTER_ID, CONTROLLER_LISTENER, directory_id};
+pub(crate) use lifetime::Lifetime;
 pub(crate) use node::{Node, RULES, Stage};
 
 const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
+/// The port of a broker's listener with SASL, if the settings have one.
+pub(crate) const SASL_PORT: u16 = 9094;
 
 /// Returns the name of a node's host, and of its processes.
 pub(crate) fn name(id: i32) -> String {

@@ -7,14 +7,14 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use kraftig_host::simulated::Process;
+use kraftig_host::simulated::{Process, now};
 use kraftig_log::disk::simulated::Disk;
 use kraftig_server::config::Config;
 use kraftig_server::{NodeError, ServerOptions};
 use tokio::sync::{Notify, oneshot};
 use turmoil::Sim;
 
-use super::{format, name};
+use super::{Lifetime, format, name};
 use crate::cluster::context::Context;
 use crate::cluster::settings::NodeSettings;
 
@@ -110,6 +110,8 @@ impl Node {
         self.0.process.replace(Some(process));
         self.0.stage.set(Stage::Starting);
         self.0.may_fail.set(false);
+        let lifetime = Lifetime { node: self.0.settings.id, started: now(), ..Lifetime::default() };
+        context.change_lifetimes(|all| all.push(lifetime));
         self.0.started.notify_one();
     }
 
@@ -118,12 +120,23 @@ impl Node {
         if self.stage() != Stage::Down {
             self.0.stage.set(Stage::Stopping);
             self.0.stop.take();
+            self.note(|lifetime| lifetime.signalled = lifetime.signalled.or(Some(now())));
         }
     }
 
     /// Accepts that the current process ends with an error.
     pub(crate) fn may_fail(&self) {
         self.0.may_fail.set(true);
+        self.note(|lifetime| lifetime.has_disk_fault = true);
+    }
+
+    /// Changes the lifetime of the latest process.
+    fn note(&self, change: impl FnOnce(&mut Lifetime)) {
+        self.0.context.change_lifetimes(|all| {
+            if let Some(latest) = all.iter_mut().rfind(|it| it.node == self.0.settings.id) {
+                change(latest);
+            }
+        });
     }
 
     /// Runs each process that is started.
@@ -157,6 +170,7 @@ impl Node {
         let options = ServerOptions { trace: None, trace_dir: self.0.traces.clone() };
         let started = kraftig_server::Node::start_until(config, options, &mut stopped).await?;
         let ControlFlow::Continue(mut node) = started else { return Ok(()) };
+        self.note(|lifetime| lifetime.was_ready = true);
         if self.stage() == Stage::Starting {
             self.0.stage.set(Stage::Ready);
         }
@@ -166,6 +180,10 @@ impl Node {
         }
         node.stop().await;
         tracing::info!("Stopped");
+        // The process may have been killed during its last poll.
+        if Process::current().is_some_and(|process| process.is_alive()) {
+            self.note(|lifetime| lifetime.exited = Some(now()));
+        }
         Ok(())
     }
 }

@@ -1,0 +1,18 @@
+//! What an operator knows of the processes of the nodes, without looking inside them.
+
+use std::time::Duration;
+
+/// A process of a node, from its start on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Lifetime {
+    pub(crate) node: i32,
+    pub(crate) started: Duration,
+    /// Whether it has begun to serve requests.
+    pub(crate) was_ready: bool,
+    /// When it received the signal to shut down.
+    pub(crate) signalled: Option<Duration>,
+    /// When it completed a shutdown.
+    pub(crate) exited: Option<Duration>,
+    /// Whether one of its disks was full or has failed.
+    pub(crate) has_disk_fault: bool,
+}
