@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use kraftig_host::simulated::Process;
+use kraftig_log::disk::simulated::Fault;
 use serde::{Deserialize, Serialize};
 
 use super::anomaly::Anomaly;
@@ -37,11 +38,14 @@ pub(crate) struct Outcome {
     pub(crate) faults: Vec<(Duration, String)>,
 }
 
-/// Runs a plan until its end or its first anomaly. The nodes write their traces below `traces`. A
-/// process can run only one plan.
-pub(crate) fn run(plan: &Plan, traces: Option<&Path>) -> Outcome {
+/// Runs a plan until its end or its first anomaly. The nodes write their traces below `traces`. All
+/// disks have `disk_bug`, once they are formatted. A process can run only one plan.
+pub(crate) fn run(plan: &Plan, traces: Option<&Path>, disk_bug: Option<Fault>) -> Outcome {
     let context = Context::new(plan);
     let mut world = World::new(&context, traces);
+    for disk in world.ids().flat_map(|id| world.node(id).disks()) {
+        disk.set_fault(disk_bug);
+    }
     let mut faults = Vec::new();
     let result = start(&mut world).and_then(|()| {
         let workloads = start_workloads(&context, &mut world);

@@ -1,1 +1,101 @@
-//! Many seeds.
+//! Runs many seeds, each in a process of its own, and reports the result.
+//!
+//! The parent turns [flags] into a [job] for each of the [seeds]. A [child] runs the job, with
+//! fixed [entropy] and its [logs], and returns each [failure]. The parent then can [shrink] the
+//! first failed plan, repeats it with logs for the [report], and keeps its [files].
+//! [`known_bugs`] runs a batch for each [bug] of the drivers.
+
+mod bug;
+mod child;
+mod entropy;
+mod failure;
+mod files;
+mod flags;
+mod job;
+mod known_bugs;
+mod limits;
+mod logs;
+mod parallel;
+mod report;
+mod seeds;
+mod shrink;
+mod traces;
+
+use std::process::ExitCode;
+use std::time::Instant;
+
+use super::plan::Plan;
+use crate::Cli;
+use crate::output::{self, Progress};
+pub(crate) use bug::Bug;
+use failure::Failure;
+pub(crate) use flags::Flags;
+use flags::Options;
+use job::{Job, Run};
+use report::{Report, Study};
+use seeds::Batch;
+
+/// Does what the command line requests of the simulation of clusters.
+pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
+    if cli.of_cluster.child {
+        return child::run_job();
+    }
+    if cli.of_cluster.list_known_bugs {
+        return known_bugs::list();
+    }
+    let options = Options::new(cli)?;
+    if let Some(patterns) = &cli.of_cluster.known_bugs {
+        return known_bugs::search_all(&options, patterns);
+    }
+    if let Some(directory) = &options.traces {
+        files::check(directory)?;
+    }
+    let started = Instant::now();
+    let (batch, logged) = if options.seeds == 1 {
+        let run = run_with_logs(&options, &options.plan(options.first_seed))?;
+        let mut batch = Batch::default();
+        batch.add(options.first_seed, &run);
+        (batch, Some(run))
+    } else {
+        let progress = Progress::new(options.seeds, "seeds");
+        (seeds::run(&options, |done| progress.show(done))?, None)
+    };
+    let study = batch.failed.first().map(|(seed, failure)| study(&options, *seed, failure, logged));
+    let study = study.transpose()?;
+    let report = Report::new(&options, &batch, study.as_ref(), started.elapsed());
+    output::print(&report.text(), report.verdict)
+}
+
+/// Runs a plan with logs, and writes its files if the user wants them.
+fn run_with_logs(options: &Options, plan: &Plan) -> Result<Run, String> {
+    let job = Job { log_level: Some(options.log_level), ..options.job(plan.clone()) };
+    match &options.traces {
+        Some(directory) => files::run_into(directory, job),
+        None => job.run(),
+    }
+}
+
+/// Prepares a failed seed for the report. `logged` is its run with logs, if there has been one.
+fn study(
+    options: &Options,
+    seed: u64,
+    failure: &Failure,
+    mut logged: Option<Run>,
+) -> Result<Study, String> {
+    let original = options.plan(seed);
+    let mut plan = original.clone();
+    if options.shrinks {
+        plan = shrink::shrink(plan, options.threads, |plan| {
+            Ok(options.job(plan.clone()).run()?.failure_like(failure).is_some())
+        })?;
+        logged = None;
+    }
+    let run = logged.map_or_else(|| run_with_logs(options, &plan), Ok)?;
+    let plan_file = match &options.traces {
+        _ if !options.shrinks => options.plan_file.as_ref().map(|(path, _)| path.clone()),
+        Some(directory) => Some(directory.join(files::PLAN)),
+        None => Some(files::keep_plan(&plan)?),
+    };
+    let failure = run.failure_like(failure).unwrap_or(failure).clone();
+    Ok(Study { failure, plan, run, plan_file, shrunk_from: options.shrinks.then_some(original) })
+}

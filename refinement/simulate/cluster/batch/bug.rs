@@ -1,0 +1,50 @@
+//! The bugs that a run can have on purpose, to show that the simulation finds them.
+
+use kraftig_log::disk::simulated::Fault;
+use serde::{Deserialize, Serialize};
+
+/// A bug of all nodes, for a whole run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Bug(String);
+
+const OF_DISKS: [(&str, Fault); 2] = [
+    ("flush-does-nothing", Fault::FlushDoesNothing),
+    ("directory-sync-left-out", Fault::DirectorySyncLeftOut),
+];
+
+/// An entry of the `known_bugs.txt` of the server or of the log.
+#[derive(Clone, Copy)]
+pub(super) struct Known {
+    pub(super) name: &'static str,
+    pub(super) description: &'static str,
+    /// The rule of the replay and the scenario that must find it.
+    pub(super) expected: &'static str,
+}
+
+/// Returns the known bugs of the drivers.
+pub(super) fn known() -> impl Iterator<Item = Known> {
+    let all = kraftig_server::mutant::ALL.iter().chain(kraftig_log::mutant::ALL);
+    all.map(|&(name, description, expected)| Known { name, description, expected })
+}
+
+impl Bug {
+    /// Returns the bug of the drivers or of the disks with this name.
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        let mut names = known().map(|bug| bug.name).chain(OF_DISKS.map(|(name, _)| name));
+        names.any(|known| known == name).then(|| Self(name.to_owned()))
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.0
+    }
+
+    /// Enables a bug of the drivers for the rest of this process.
+    pub(super) fn enable_in_drivers(&self) {
+        let _ = kraftig_server::mutant::enable(&self.0) || kraftig_log::mutant::enable(&self.0);
+    }
+
+    /// Returns the fault of the disks, if this is one.
+    pub(super) fn of_disks(&self) -> Option<Fault> {
+        OF_DISKS.into_iter().find(|(name, _)| *name == self.0).map(|(_, fault)| fault)
+    }
+}

@@ -1,0 +1,68 @@
+//! The limits that end a run which would never end by itself. None of them depends on the load of
+//! the machine.
+
+use std::fs;
+use std::path::PathBuf;
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// Far more than a run needs without optimization.
+const CPU_SECONDS: u64 = 120;
+const MEMORY_BYTES: u64 = 4 << 30;
+const TRACE_BYTES: u64 = 256 << 20;
+/// The number of consecutive samples in which a thread must sleep to count as blocked.
+const BLOCKED_SAMPLES: u32 = 10;
+
+/// Limits this process. Lower limits remain.
+pub(super) fn apply() {
+    let limits = [
+        (Resource::Cpu, CPU_SECONDS),
+        (Resource::Data, MEMORY_BYTES),
+        (Resource::Fsize, TRACE_BYTES),
+        (Resource::Core, 0),
+    ];
+    for (resource, limit) in limits {
+        let old = getrlimit(resource);
+        let current = Some(old.current.map_or(limit, |current| current.min(limit)));
+        let _ = setrlimit(resource, Rlimit { current, ..old });
+    }
+}
+
+/// Returns the limit whose excess the kernel reports with this signal.
+pub(super) fn exceeded(signal: i32) -> Option<String> {
+    match signal {
+        libc::SIGXCPU => Some(format!("the run has not ended after {CPU_SECONDS} s of CPU time")),
+        libc::SIGXFSZ => Some(format!("a trace has grown to {} MiB", TRACE_BYTES >> 20)),
+        _ => None,
+    }
+}
+
+/// Detects that the thread of a run waits for a lock. No other thread would ever release it, and
+/// the wait uses no CPU time.
+pub(super) struct Watchdog {
+    status_file: Option<PathBuf>,
+    last_status: String,
+    equal_samples: u32,
+}
+
+impl Watchdog {
+    /// Returns one for the calling thread.
+    pub(super) fn of_this_thread() -> Self {
+        let status_file = fs::canonicalize("/proc/thread-self/status").ok();
+        Self { status_file, last_status: String::new(), equal_samples: 0 }
+    }
+
+    /// Takes a sample. Returns whether the thread has slept without interruption during the last
+    /// ones. A thread that waits for a processor or for a disk does not sleep in this sense.
+    pub(super) fn is_blocked(&mut self) -> bool {
+        let status = self.status_file.as_ref().and_then(|file| fs::read_to_string(file).ok());
+        let lines = status.as_deref().unwrap_or_default().lines();
+        let status: String = lines
+            .filter(|line| line.starts_with("State:") || line.contains("ctxt_switches"))
+            .collect();
+        let has_slept = status.contains("(sleeping)") && status == self.last_status;
+        self.equal_samples = if has_slept { self.equal_samples + 1 } else { 0 };
+        self.last_status = status;
+        self.equal_samples >= BLOCKED_SAMPLES
+    }
+}

@@ -1,0 +1,82 @@
+//! Removes the faults and workloads from a plan that its failure does not need.
+
+use super::parallel;
+use crate::cluster::plan::Plan;
+
+/// Returns a part of a plan that still `fails`, and from which no single fault or workload can be
+/// removed.
+pub(super) fn shrink(
+    mut plan: Plan,
+    threads: u64,
+    fails: impl Fn(&Plan) -> Result<bool, String> + Sync,
+) -> Result<Plan, String> {
+    loop {
+        plan.faults = minimize(plan.faults.clone(), threads, |faults| {
+            fails(&Plan { faults: faults.to_vec(), ..plan.clone() })
+        })?;
+        let workloads = minimize(plan.settings.workloads.clone(), threads, |workloads| {
+            let mut smaller = plan.clone();
+            smaller.settings.workloads = workloads.to_vec();
+            fails(&smaller)
+        })?;
+        if workloads == plan.settings.workloads {
+            return Ok(plan);
+        }
+        // Without these clients, the run may need fewer faults.
+        plan.settings.workloads = workloads;
+    }
+}
+
+/// Removes chunks of items as long as the rest `fails`: first all, then halves, at last single ones.
+fn minimize<T: Clone + Send + Sync>(
+    mut items: Vec<T>,
+    threads: u64,
+    fails: impl Fn(&[T]) -> Result<bool, String> + Sync,
+) -> Result<Vec<T>, String> {
+    let mut size = items.len();
+    while !items.is_empty() {
+        let before = items.len();
+        // From the end, because the run remains the same up to the first fault that is removed.
+        let mut end = items.len();
+        loop {
+            let chunk = |index: u64| {
+                let end = end - index as usize * size;
+                end.saturating_sub(size)..end
+            };
+            let found = parallel::find_first(end.div_ceil(size) as u64, threads, |index| {
+                let mut rest = items.clone();
+                rest.drain(chunk(index));
+                Ok(fails(&rest)?.then_some(rest))
+            })?;
+            let Some((index, rest)) = found else { break };
+            (end, items) = (chunk(index).start, rest);
+        }
+        if size == 1 && items.len() == before {
+            break;
+        }
+        size = size.min(items.len()).div_ceil(2);
+    }
+    Ok(items)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_necessary_items_remain() {
+        for needed in [vec![], vec![0], vec![3, 4, 19], (0..20).collect()] {
+            let fails = |items: &[u32]| Ok(needed.iter().all(|item| items.contains(item)));
+            for threads in [1, 3] {
+                assert_eq!(minimize((0..20).collect(), threads, fails).as_ref(), Ok(&needed));
+            }
+        }
+    }
+
+    #[test]
+    fn an_item_is_removed_after_the_one_that_needs_it() {
+        let fails =
+            |items: &[u32]| Ok(items.contains(&1) && (items.contains(&2) || !items.contains(&0)));
+        assert_eq!(minimize(vec![0, 1, 2], 1, fails), Ok(vec![1]));
+    }
+}
