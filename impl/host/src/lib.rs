@@ -7,6 +7,7 @@
 
 pub mod clock;
 pub mod hash;
+pub mod net;
 pub mod process;
 pub mod random;
 #[cfg(feature = "simulated")]

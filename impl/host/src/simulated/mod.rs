@@ -1,6 +1,7 @@
 //! Simulated machines. All their processes run on one thread, in the hosts of a [`turmoil::Sim`].
 
 pub(crate) mod hash;
+pub mod network;
 mod process;
 pub(crate) mod task;
 
