@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::task::Poll;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kraftig_host::net::{TcpStream, lookup_host};
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use kraftig_wire::messages::response_header::ResponseHeader;
@@ -24,7 +25,6 @@ use kraftig_wire::{
     header_version_response,
 };
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -104,9 +104,8 @@ impl Connection {
         port: u16,
         options: &ClientOptions,
     ) -> Result<Self, ClientError> {
-        let resolved = tokio::net::lookup_host((host, port)).await;
-        let mut addresses: Vec<SocketAddr> =
-            resolved.map_err(|error| ClientError::Resolve(Arc::new(error)))?.collect();
+        let resolved = lookup_host(host, port).await;
+        let mut addresses = resolved.map_err(|error| ClientError::Resolve(Arc::new(error)))?;
         addresses.sort_by_key(SocketAddr::is_ipv6);
         let mut refused = ClientError::NoAddress;
         for address in addresses {

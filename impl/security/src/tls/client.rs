@@ -3,9 +3,9 @@
 use std::io;
 use std::sync::Arc;
 
+use kraftig_host::net::TcpStream;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 

@@ -3,12 +3,12 @@
 use std::io;
 use std::sync::Arc;
 
+use kraftig_host::net::TcpStream;
 use rustls::ServerConfig;
 use rustls::crypto::ring::Ticketer;
 use rustls::pki_types::CertificateDer;
 use rustls::server::{NoClientAuth, danger::ClientCertVerifier};
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
 use super::Client;

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use kraftig_host::net::lookup_host;
 use kraftig_spec::controller::record::{QuotaEntity, QuotaValue};
 use kraftig_spec::controller::{AlterClientQuotas, QuotaAlteration};
 use kraftig_wire::messages::alter_client_quotas_request::{
@@ -14,7 +15,6 @@ use kraftig_wire::messages::alter_client_quotas_response::{
     AlterClientQuotasResponse, EntityData, EntryData,
 };
 use kraftig_wire::{ErrorCode, Str};
-use tokio::net::lookup_host;
 use tokio::time::{Instant, timeout_at};
 
 use super::{ControllerError, ControllerHandle};
@@ -82,7 +82,7 @@ async fn unresolved(hosts: BTreeSet<&str>) -> BTreeSet<String> {
     let end = Instant::now() + RESOLVE_TIMEOUT;
     let mut unresolved = BTreeSet::new();
     for host in hosts.into_iter().filter(|host| host.parse::<IpAddr>().is_err()) {
-        if !matches!(timeout_at(end, lookup_host((host, 0))).await, Ok(Ok(_))) {
+        if !matches!(timeout_at(end, lookup_host(host, 0)).await, Ok(Ok(_))) {
             unresolved.insert(host.to_owned());
         }
     }

@@ -5,10 +5,11 @@ mod http;
 mod page;
 
 use std::io;
-use std::net::{SocketAddr, TcpListener, ToSocketAddrs};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 
+use kraftig_host::net::{self, StdTcpListener, TcpListener};
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
@@ -23,7 +24,7 @@ const KEY: &str = "kraftig.metrics.listener";
 const MAX_SCRAPES: usize = 2;
 
 /// Binds the configured address, if any, so that an invalid one is reported before the node starts.
-pub(crate) fn bind(config: &Config) -> Result<Option<TcpListener>, ConfigError> {
+pub(crate) fn bind(config: &Config) -> Result<Option<StdTcpListener>, ConfigError> {
     let value = config.originals().get(KEY).map(|value| value.trim());
     let Some(value) = value.filter(|value| !value.is_empty()) else { return Ok(None) };
     let refuse = |rule: String, way_out: &str| ConfigError {
@@ -39,7 +40,7 @@ pub(crate) fn bind(config: &Config) -> Result<Option<TcpListener>, ConfigError> 
     } else {
         vec![value.to_owned()]
     };
-    let addresses: Result<Vec<_>, _> = written.iter().map(ToSocketAddrs::to_socket_addrs).collect();
+    let addresses: Result<Vec<_>, _> = written.iter().map(|text| net::resolve_text(text)).collect();
     let addresses: Vec<SocketAddr> = match addresses {
         Ok(addresses) => addresses.into_iter().flatten().collect(),
         Err(error) => {
@@ -47,12 +48,7 @@ pub(crate) fn bind(config: &Config) -> Result<Option<TcpListener>, ConfigError> 
             return Err(refuse(format!("{KEY} is no address: {error}"), &way_out));
         }
     };
-    let listen = || {
-        let listener = TcpListener::bind(&*addresses)?;
-        listener.set_nonblocking(true)?;
-        Ok(listener)
-    };
-    let listener = listen().map_err(|error: io::Error| {
+    let listener = net::listen_at_first(&addresses).map_err(|error| {
         let way_out = "Stop what uses the port, or name another one.";
         refuse(format!("Metrics cannot be served there: {error}"), way_out)
     })?;
@@ -90,15 +86,15 @@ struct Observed {
 impl Metrics {
     /// Starts the server for a node that is starting.
     pub(crate) fn serve(
-        listener: Option<TcpListener>,
+        listener: Option<StdTcpListener>,
         services: Arc<Services>,
     ) -> io::Result<Self> {
         let stage = AtomicU8::new(Stage::Starting as u8);
         let scrapes = Semaphore::new(MAX_SCRAPES);
         let (traffic, idle) = (Mutex::default(), figures::Idle::new());
         let observed = Arc::new(Observed { services, stage, traffic, idle, scrapes });
-        let address = listener.as_ref().map(TcpListener::local_addr).transpose()?;
-        let listener = listener.map(tokio::net::TcpListener::from_std).transpose()?;
+        let address = listener.as_ref().map(StdTcpListener::local_addr).transpose()?;
+        let listener = listener.map(TcpListener::from_std).transpose()?;
         let task = listener.map(|listener| tokio::spawn(http::serve(listener, observed.clone())));
         Ok(Self { observed, address, task })
     }

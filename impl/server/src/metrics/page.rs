@@ -3,8 +3,8 @@
 use std::fmt::{Display, Write as _};
 use std::io;
 
+use kraftig_host::net::TcpStream;
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 
 /// Maximum size of the buffered text in bytes. With many partitions, a page has hundreds of
 /// megabytes.

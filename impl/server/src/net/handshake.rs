@@ -4,9 +4,9 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::net::TcpStream;
 use kraftig_security::tls::Peer;
 use kraftig_wire::Str;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::security::SecuredListener;

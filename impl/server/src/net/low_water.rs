@@ -3,12 +3,11 @@
 //! A large request arrives in many parts. Waking a thread for each of them costs more than its
 //! decryption.
 
-use std::os::fd::AsRawFd;
 use std::pin::Pin;
 use std::task::Context;
 use std::time::Duration;
 
-use tokio::net::TcpStream;
+use kraftig_host::net::{self, TcpStream};
 use tokio::time::{Sleep, sleep};
 
 /// The highest mark: the default size of the largest batch.
@@ -70,21 +69,8 @@ impl LowWater {
 
     /// If the socket already has that many bytes, the system wakes the task.
     fn set(&mut self, socket: &TcpStream, bytes: Option<usize>) {
-        if std::mem::replace(&mut self.bytes, bytes) == bytes {
-            return;
-        }
-        let value = bytes.unwrap_or(1) as libc::c_int;
-        #[allow(unsafe_code, reason = "neither socket2 nor rustix has this option")]
-        // SAFETY: the socket is open, and the system reads `value` only during the call. Where the
-        // option is not supported, the mark stays at one byte.
-        unsafe {
-            libc::setsockopt(
-                socket.as_raw_fd(),
-                libc::SOL_SOCKET,
-                libc::SO_RCVLOWAT,
-                (&raw const value).cast(),
-                size_of_val(&value) as libc::socklen_t,
-            );
+        if std::mem::replace(&mut self.bytes, bytes) != bytes {
+            net::set_low_water(socket, bytes.unwrap_or(1));
         }
     }
 }

@@ -26,11 +26,11 @@ mod slot;
 mod stream;
 
 use std::io;
-use std::net::{IpAddr, Ipv6Addr, SocketAddr, TcpListener, ToSocketAddrs};
+use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use socket2::{Domain, Protocol, Socket, Type};
+use kraftig_host::net::{self, ListenOptions, StdTcpListener, TcpListener};
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::config::{Listener, SocketConfig};
@@ -50,7 +50,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 pub struct Bound {
     context: Arc<ListenerContext>,
     /// `None` while the listener is closed.
-    socket: Option<TcpListener>,
+    socket: Option<StdTcpListener>,
     address: SocketAddr,
 }
 
@@ -143,7 +143,7 @@ impl Bound {
         limits: Arc<Limits>,
     ) -> io::Result<JoinHandle<()>> {
         let socket = self.socket.ok_or(io::ErrorKind::NotConnected)?;
-        let socket = tokio::net::TcpListener::from_std(socket)?;
+        let socket = TcpListener::from_std(socket)?;
         Ok(tokio::spawn(async move {
             start.await;
             accept(socket, self.context, security, service, limits).await;
@@ -155,31 +155,25 @@ fn resolve(host: &str, port: u16) -> io::Result<SocketAddr> {
     if host.is_empty() {
         return Ok(SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)));
     }
-    let addresses: Vec<SocketAddr> = (host, port).to_socket_addrs()?.collect();
+    let addresses = net::resolve(host, port)?;
     // The JVM also prefers IPv4 if a name has both.
     let first = addresses.iter().find(|address| address.is_ipv4()).or(addresses.first());
     first.copied().ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the host has no address"))
 }
 
-fn listen(address: SocketAddr, config: &SocketConfig) -> io::Result<TcpListener> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    if address.ip() == IpAddr::V6(Ipv6Addr::UNSPECIFIED) {
-        socket.set_only_v6(false)?;
-    }
-    // Connections of an earlier process in the state `TIME_WAIT` must not block the port.
-    socket.set_reuse_address(true)?;
-    // Accepted connections inherit the size. Setting it later could not enlarge the TCP window.
-    if config.receive_buffer_bytes > 0 {
-        socket.set_recv_buffer_size(config.receive_buffer_bytes.unsigned_abs() as usize)?;
-    }
-    socket.bind(&address.into())?;
-    socket.listen(config.listen_backlog_size)?;
-    socket.set_nonblocking(true)?;
-    Ok(socket.into())
+fn listen(address: SocketAddr, config: &SocketConfig) -> io::Result<StdTcpListener> {
+    let receive_buffer_bytes = buffer_size(config.receive_buffer_bytes);
+    let backlog = config.listen_backlog_size;
+    net::listen(address, ListenOptions { backlog, receive_buffer_bytes })
+}
+
+/// Returns the configured size of a socket buffer, or `None` for the system's default.
+fn buffer_size(configured: i32) -> Option<usize> {
+    usize::try_from(configured).ok().filter(|bytes| *bytes > 0)
 }
 
 async fn accept<S: Service>(
-    socket: tokio::net::TcpListener,
+    socket: TcpListener,
     listener: Arc<ListenerContext>,
     security: Arc<SecuredListener>,
     service: Arc<S>,

@@ -1,7 +1,9 @@
 //! The host name of this machine for other machines.
 
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::sync::OnceLock;
+
+use kraftig_host::net;
 
 /// The source of names and addresses, which tests replace.
 struct Resolver {
@@ -15,7 +17,7 @@ struct Resolver {
 
 const SYSTEM: Resolver = Resolver {
     addresses: |name| {
-        let addresses = (name, 0).to_socket_addrs().into_iter().flatten();
+        let addresses = net::resolve(name, 0).into_iter().flatten();
         addresses.map(|address| address.ip()).collect()
     },
     name: |address| dns_lookup::lookup_addr(&address).ok(),

@@ -1,12 +1,12 @@
 //! The sockets of a probe.
 
 use std::io::ErrorKind;
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::time::Duration;
 
+use kraftig_host::net::{TcpStream, is_local, lookup_host};
 use kraftig_spec::controller::ProbeOutcome;
 use kraftig_spec::controller::record::Endpoint;
-use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 /// Maximum number of probed addresses of a host name.
@@ -19,15 +19,14 @@ pub(super) async fn resolve(
     own: &[SocketAddr],
     limit: Duration,
 ) -> Vec<SocketAddr> {
-    let found = timeout(limit, lookup_host((end_point.host.as_str(), end_point.port))).await;
+    let found = timeout(limit, lookup_host(&end_point.host, end_point.port)).await;
     let Ok(Ok(addresses)) = found else { return Vec::new() };
     let is_own = |address: &SocketAddr| own.iter().any(|listener| reaches(*address, *listener));
-    addresses.take(MAX_ADDRESSES).filter(|address| !is_own(address)).collect()
+    addresses.into_iter().take(MAX_ADDRESSES).filter(|address| !is_own(address)).collect()
 }
 
 /// Whether a connection to `address` arrives at a listener of this machine.
 fn reaches(address: SocketAddr, listener: SocketAddr) -> bool {
-    let is_local = |ip: IpAddr| UdpSocket::bind((ip, 0)).is_ok();
     address.port() == listener.port()
         && (address.ip() == listener.ip()
             || listener.ip().is_unspecified() && is_local(address.ip()))

@@ -8,15 +8,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use kraftig_host::net::{self, TcpStream};
 use kraftig_log::ReadSlice;
 use kraftig_log::disk::DiskError;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::fetch_response::FetchResponse;
 use kraftig_wire::{Message, Request, encode_response_frame};
 use rustix::io::Errno;
-use rustix::net::{SendFlags, send};
-use tokio::io::Interest;
-use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 
 use super::RequestError;
@@ -144,21 +142,22 @@ impl Answer {
             let mut part = frame.split_to(place - sent);
             sent = place;
             while part.has_remaining() {
-                // `MORE` avoids a packet of its own: further data follows at once.
-                let write = || Ok(send(stream, &part, SendFlags::MORE)?);
+                let write = || net::send_before_more(stream, &part);
                 let taken = peer.take(write).await?.map_err(|_| SendError::Disconnected)?;
                 part.advance(taken);
             }
             let limit = limit(slice.path());
             let mut done = 0;
             while done < slice.len() {
-                let taken = peer.take(|| slice.send(stream, done));
+                let read = || Ok(slice.read().map_err(|error| error.source)?.slice(done..));
+                let write = || net::send_file(stream, |socket| slice.send(socket, done), read);
+                let taken = peer.take(write);
                 let taken = on_disk(limit.as_ref(), taken).await?;
                 done += taken.map_err(|error| SendError::of(error, &slice))?;
             }
         }
         while frame.has_remaining() {
-            let write = || Ok(send(stream, &frame, SendFlags::empty())?);
+            let write = || net::send(stream, &frame);
             let taken = peer.take(write).await?.map_err(|_| SendError::Disconnected)?;
             frame.advance(taken);
         }
@@ -180,7 +179,7 @@ impl Peer<'_> {
         &mut self,
         write: impl FnMut() -> io::Result<usize>,
     ) -> Result<io::Result<usize>, GaveUp> {
-        let taken = self.slot.guard(self.stream.async_io(Interest::WRITABLE, write)).await?;
+        let taken = self.slot.guard(net::when_writable(self.stream, write)).await?;
         if let Ok(bytes) = taken {
             self.transfer.moved(bytes);
         }

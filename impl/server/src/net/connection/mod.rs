@@ -1,20 +1,15 @@
 //! The task of a connection: reads requests, has them processed, and sends the responses.
 
-use std::future::{pending, poll_fn};
+use std::future::poll_fn;
 use std::io;
-use std::net::Shutdown;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use kraftig_host::net::{self, TcpStream};
 use kraftig_log::disk::DiskError;
-use rustix::io::ioctl_fionread;
-use rustix::net::sockopt;
-use socket2::SockRef;
-use tokio::io::Interest;
-use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use super::answer::{Answer, SendError};
@@ -24,7 +19,8 @@ use super::pipeline::Pipeline;
 use super::slot::{ConnectionSlot, GaveUp};
 use super::stream::ClientStream;
 use super::{
-    ConnectionContext, RequestContext, RequestError, SecuredListener, Service, WaitsFor, handshake,
+    ConnectionContext, RequestContext, RequestError, SecuredListener, Service, WaitsFor,
+    buffer_size, handshake,
 };
 use crate::config::SocketConfig;
 use crate::threads::yield_now;
@@ -281,7 +277,7 @@ async fn send<S: Service>(
         Err(SendError::Disconnected) => {
             // Nothing may follow a partial response. What was received can still be read. The call
             // fails if the connection is closed already.
-            let _ = SockRef::from(stream.tcp()).shutdown(Shutdown::Both);
+            let _ = net::shut_down(stream.tcp());
             slot.set_disconnected();
             Ok(())
         }
@@ -340,7 +336,7 @@ async fn abandoned(stream: &mut ClientStream, frames: &mut Frames, connection: &
         connection.set_cancelled(true);
         yield_now().await;
     }
-    disconnected(stream.tcp()).await;
+    net::disconnected(stream.tcp(), PROBE_INTERVAL).await;
     sleep(TIME_FOR_EFFECT).await;
 }
 
@@ -352,42 +348,18 @@ async fn ended_with_requests(stream: &mut ClientStream, frames: &mut Frames) -> 
         if frames.is_empty() && !frames.receive(stream).await.is_ok_and(|bytes| bytes > 0) {
             return false;
         }
-        finished_sending(stream.tcp()).await;
+        net::finished_sending(stream.tcp()).await;
         return true;
     }
-    finished_sending(stream.tcp()).await;
-    !frames.is_empty() || ioctl_fionread(stream.tcp()).is_ok_and(|bytes| bytes > 0)
-}
-
-/// Returns when the client has closed at least its sending side.
-async fn finished_sending(stream: &TcpStream) {
-    // Requests behind the pending one do not trigger this readiness, unlike `READABLE`.
-    if stream.ready(Interest::PRIORITY).await.is_err() {
-        // The runtime is shutting down, and drops this task.
-        pending::<()>().await;
-    }
-}
-
-/// Returns when a client that has finished sending can receive no response any more.
-///
-/// A client that closes its socket and one that closes only its sending side look the same at
-/// first. A closed socket answers TCP probes with a reset once its host has forgotten it: on Linux
-/// after a minute.
-async fn disconnected(stream: &TcpStream) {
-    // If this fails, the request ends when it is answered.
-    let _ = sockopt::set_tcp_keepidle(stream, PROBE_INTERVAL);
-    let _ = sockopt::set_tcp_keepintvl(stream, PROBE_INTERVAL);
-    if stream.ready(Interest::ERROR).await.is_err() {
-        pending::<()>().await;
-    }
+    net::finished_sending(stream.tcp()).await;
+    !frames.is_empty() || net::unread_bytes(stream.tcp()).is_ok_and(|bytes| bytes > 0)
 }
 
 fn set_options(stream: &TcpStream, config: &SocketConfig) -> io::Result<()> {
     stream.set_nodelay(true)?;
-    let socket = SockRef::from(stream);
-    socket.set_keepalive(true)?;
-    if config.send_buffer_bytes > 0 {
-        socket.set_send_buffer_size(config.send_buffer_bytes.unsigned_abs() as usize)?;
+    net::enable_keepalive(stream)?;
+    if let Some(bytes) = buffer_size(config.send_buffer_bytes) {
+        net::set_send_buffer_size(stream, bytes)?;
     }
     Ok(())
 }

@@ -1,10 +1,11 @@
 //! The quota `connection_creation_rate`: new connections per second of a host (KIP-612).
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use kraftig_host::net;
 use kraftig_spec::quota::{ClientQuotas, connection_rates};
 
 use super::super::rate::CreationRate;
@@ -46,9 +47,9 @@ impl HostQuotas {
         let mut by_address = HashMap::new();
         for (host, rate) in &configured {
             let Some(host) = host else { continue };
-            match (host.as_str(), 0).to_socket_addrs() {
+            match net::resolve(host, 0) {
                 Ok(found) => {
-                    by_address.extend(found.map(|found| (found.ip().to_canonical(), *rate)));
+                    by_address.extend(found.iter().map(|found| (found.ip().to_canonical(), *rate)));
                 }
                 Err(error) => {
                     tracing::warn!(

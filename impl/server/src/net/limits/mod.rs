@@ -10,10 +10,11 @@ mod memory;
 mod usage;
 
 use std::collections::{BTreeMap, HashMap};
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use kraftig_host::net;
 use rustix::process::{Resource, getrlimit};
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -372,7 +373,7 @@ impl Caps {
 
 fn overrides(hosts: &[(String, i32)]) -> HashMap<IpAddr, usize> {
     let addresses = hosts.iter().flat_map(|(host, limit)| {
-        let addresses = (host.as_str(), 0).to_socket_addrs();
+        let addresses = net::resolve(host, 0);
         if let Err(error) = &addresses {
             tracing::warn!("max.connections.per.ip.overrides: {host}: {error}");
         }
