@@ -14,8 +14,8 @@ use super::anomaly::Anomaly;
 use super::context::Context;
 use super::nemesis::Nemesis;
 use super::plan::Plan;
-use super::workloads;
 use super::world::{Stage, World};
+use super::{wire, workloads};
 
 /// The time that a cluster without faults has to start, and to recover.
 const PATIENCE: Duration = Duration::from_mins(1);
@@ -41,6 +41,7 @@ pub(crate) struct Outcome {
 /// Runs a plan until its end or its first anomaly. The nodes write their traces below `traces`. All
 /// disks have `disk_bug`, once they are formatted. A process can run only one plan.
 pub(crate) fn run(plan: &Plan, traces: Option<&Path>, disk_bug: Option<Fault>) -> Outcome {
+    wire::start();
     let context = Context::new(plan);
     let mut world = World::new(&context, traces);
     for disk in world.ids().flat_map(|id| world.node(id).disks()) {

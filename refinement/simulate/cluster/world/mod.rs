@@ -54,14 +54,15 @@ impl World {
     /// Creates formatted nodes that do not run yet.
     pub(crate) fn new(context: &Context, traces: Option<&Path>) -> Self {
         let settings = context.settings();
-        let mut sim = Builder::new()
+        let mut builder = Builder::new();
+        simulated::network::configure(&mut builder);
+        let mut sim = builder
             .rng_seed(context.random("network").u64(..))
             .epoch(UNIX_EPOCH)
             .simulation_duration(Duration::from_hours(24))
             .tick_duration(Duration::from_millis(settings.step_ms))
             .min_message_latency(Duration::ZERO)
             .max_message_latency(Duration::from_millis(settings.latency_ms))
-            .tcp_capacity(4096)
             .enable_random_order()
             .build();
         let nodes = settings.nodes.iter().map(|node| Node::new(context, *node, traces, &mut sim));

@@ -35,7 +35,7 @@ pub(crate) fn machine_at(process: &Process, ip: IpAddr) -> Option<String> {
 
 /// A simulated listener. Its backlog has no limit.
 #[derive(Debug)]
-pub struct Listener {
+pub(crate) struct Listener {
     process: Process,
     address: SocketAddr,
 }
@@ -75,7 +75,7 @@ impl Drop for Listener {
 
 /// A simulated connection. Its buffers have no limit, so a write never waits.
 #[derive(Debug)]
-pub struct Stream {
+pub(crate) struct Stream {
     process: Process,
     id: SocketId,
 }
