@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tokio::time::Instant;
+use kraftig_host::clock::Instant;
 
 use crate::delays::{self, REPORT_AFTER};
 use crate::{Error, Options};

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::{Mutex, OnceLock, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use kraftig_connection::{ClientError, HostPort};
+use kraftig_host::clock::Instant;
 
 use crate::Error;
 use crate::error::connection_failure;

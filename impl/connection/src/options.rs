@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::task::spawn_blocking;
 use kraftig_security::oauth::TokenSource;
 use kraftig_security::{ClientSecurity, tls};
 use kraftig_spec::sasl::Login;
 use tokio::sync::Mutex;
-use tokio::task::spawn_blocking;
 
 use crate::ClientError;
 

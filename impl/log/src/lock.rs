@@ -1,9 +1,9 @@
 //! `.lock`: ensures that only one process uses a log directory.
 
-use std::collections::HashSet;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+use kraftig_host::hash::HashSet;
 use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::io::Errno;
 

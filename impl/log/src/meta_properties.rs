@@ -2,8 +2,8 @@
 //! and the consistency rules for the log directories of a node.
 
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use kraftig_host::{clock, random};
 use kraftig_spec::types::{DirectoryId, NodeId, Uuid};
 
 use crate::disk::{self, DiskError};
@@ -149,7 +149,7 @@ impl MetaProperties {
 
     /// Writes the file to a log directory, atomically and durably.
     pub fn write(&self, directory: &Path) -> Result<(), DiskError> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_secs() as i64);
+        let now = clock::since_1970().as_secs() as i64;
         disk::replace(&directory.join(FILE_NAME), self.to_text(now).as_bytes())
     }
 }
@@ -158,7 +158,7 @@ impl MetaProperties {
 pub fn random_uuid() -> Result<Uuid, DiskError> {
     loop {
         let mut bytes = [0; 16];
-        getrandom::fill(&mut bytes).map_err(|e| DiskError {
+        random::fill(&mut bytes).map_err(|e| DiskError {
             action: "draw random bytes from",
             path: PathBuf::from("/dev/urandom"),
             source: e.into(),

@@ -29,8 +29,9 @@ mod trace;
 pub use node::{Node, NodeError, ServerOptions, StoppedNode, check_unused, check_zookeeper};
 
 use std::ops::ControlFlow;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use config::Config;

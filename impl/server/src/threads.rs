@@ -13,10 +13,10 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
+use kraftig_host::task::{block_in_place, spawn};
 use rustix::thread::gettid;
 use tokio::runtime::{Builder, Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
-use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use crate::config::Config;
@@ -37,7 +37,7 @@ const UNBLOCKED_TICKS: usize = 50;
 /// end.
 pub(crate) fn run<T>(config: &Config, work: impl Future<Output = T>) -> io::Result<T> {
     // Requests are short, so two threads are sufficient where Kafka uses dozens.
-    let cores = std::thread::available_parallelism().map_or(2, usize::from);
+    let cores = kraftig_host::thread::available_parallelism().map_or(2, usize::from);
     let configured = usize::try_from(config.sockets.num_network_threads).unwrap_or(2);
     let workers = cores.min(configured).max(2);
     let log_dirs = config.log_dirs.len();
@@ -238,7 +238,7 @@ async fn reserve(is_stopped: Arc<AtomicBool>) {
         // take the next task from its queue. The first of these tasks replaces that one, and the
         // second one wakes another worker.
         for _ in 0..2 {
-            tokio::spawn(async {});
+            spawn(async {});
         }
         MONITOR.wait_for_stall(&is_stopped);
         if is_stopped.load(Ordering::SeqCst) {

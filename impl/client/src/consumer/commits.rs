@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn_in;
 use kraftig_wire::{ErrorCode, Uuid};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
 use super::group::{Change, CommittedOffsets, Offsets};
 use super::partition::{Cursor, State};
@@ -70,7 +71,7 @@ impl Consumer {
         let offsets: Offsets = changed.collect();
         if !offsets.is_empty() {
             let coordinator = group.coordinator.clone();
-            self.commits.task.spawn(async move {
+            spawn_in(&mut self.commits.task, async move {
                 let result = coordinator.commit(&offsets, deadline).await;
                 (offsets, result)
             });
@@ -177,7 +178,7 @@ impl Consumer {
         }
         self.commits.is_fetching = true;
         let (coordinator, assignment) = (group.coordinator.clone(), self.commits.assignment);
-        self.requests.spawn(async move {
+        spawn_in(&mut self.requests, async move {
             Reply::Committed(assignment, coordinator.committed(&partitions).await)
         });
     }

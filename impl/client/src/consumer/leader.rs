@@ -2,8 +2,8 @@
 //! does not delay the others.
 
 use std::collections::BTreeMap;
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use kraftig_host::clock;
 use kraftig_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
@@ -79,7 +79,7 @@ impl Leader<'_> {
     }
 
     async fn reset(&self, resets: &[(&Target, Reset)]) -> Result<Results<Outcome>, Error> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let now = clock::since_1970();
         let (mut ends, mut times) = (Vec::new(), Vec::new());
         for &(target, reset) in resets {
             ends.push((target, if reset == Reset::Earliest { EARLIEST } else { LATEST }));

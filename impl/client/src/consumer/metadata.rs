@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_wire::{ErrorCode, Str, Uuid};
-use tokio::time::Instant;
 
 use super::options::ExtraOptions;
 use super::{Start, with_context};

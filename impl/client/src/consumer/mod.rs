@@ -19,9 +19,10 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_wire::ErrorCode;
 use tokio::task::{AbortHandle, JoinError, JoinSet};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{sleep_until, timeout};
 
 use crate::{Bootstrap, Client, Error, InvalidOption, Options, Partition, Properties};
 use commits::Commits;

@@ -1,7 +1,7 @@
 //! The state of a partition that a consumer reads, and the next request for it.
 
+use kraftig_host::clock::Instant;
 use kraftig_wire::{ErrorCode, Uuid};
-use tokio::time::Instant;
 
 use super::options::Reset;
 use super::position::{EpochOffset, NO_EPOCH, Position};

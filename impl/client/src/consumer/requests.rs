@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn_in;
 use kraftig_wire::ErrorCode;
-use tokio::time::Instant;
 
 use super::group::CommittedOffsets;
 use super::leader::{Leader, Outcome};
@@ -54,7 +55,7 @@ impl Consumer {
             targets.rotate_left(first);
             *count += 1;
             let (client, options) = (self.fetching_client.clone(), self.options.clone());
-            let task = self.requests.spawn(async move {
+            let task = spawn_in(&mut self.requests, async move {
                 let leader = Leader { client: &client, id, options: &options };
                 Reply::Leader(id, leader.request(targets, may_wait).await)
             });
@@ -78,7 +79,10 @@ impl Consumer {
         }
         self.metadata.is_pending = true;
         let (client, subscription) = (self.client.clone(), self.subscription.clone());
-        self.requests.spawn(async move { Reply::Topics(subscription.topics(&client).await) });
+        spawn_in(
+            &mut self.requests,
+            async move { Reply::Topics(subscription.topics(&client).await) },
+        );
         None
     }
 

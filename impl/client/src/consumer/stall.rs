@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_wire::ErrorCode;
-use tokio::time::Instant;
 
 use super::partition::{Cursor, State};
 use super::{Consumer, name};

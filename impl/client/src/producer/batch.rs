@@ -1,8 +1,8 @@
 //! Encodes batches of a producer.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kraftig_host::clock::Instant;
 use kraftig_wire::batch::{Batch as WireBatch, Compression};
-use tokio::time::Instant;
 
 use super::NewRecord;
 

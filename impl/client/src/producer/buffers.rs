@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tokio::time::Instant;
+use kraftig_host::clock::Instant;
 
 use super::batch::Batch;
 use super::partitioner::{Sticky, partition_of};

@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_wire::Request;
 use kraftig_wire::messages::produce_response::ProduceResponse;
 use tokio::sync::OnceCell;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use super::request::Outcome;
 use crate::client::{Peer, report_no_response};

@@ -10,12 +10,14 @@ mod sender;
 mod transaction;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
+use kraftig_host::clock::{self, Instant};
+use kraftig_host::task::spawn;
 use kraftig_wire::Str;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use crate::{Client, Error, Properties};
 use buffers::Buffers;
@@ -146,7 +148,7 @@ impl<T: Send + 'static> Producer<T> {
             transactions,
         });
         let sender = Sender::start(client, shared.clone()).await?;
-        Ok(Self { shared, sender: tokio::spawn(sender.run()) })
+        Ok(Self { shared, sender: spawn(sender.run()) })
     }
 
     /// Applies `partitioner.class`, which [`ProducerOptions::from_properties`] only validates.
@@ -192,8 +194,7 @@ impl<T: Send + 'static> Producer<T> {
 
     /// Adds a record to a batch. Returns the tag if there is no memory.
     fn add(&self, record: &NewRecord<'_>, size: usize, tag: T) -> Result<Option<T>, ProduceError> {
-        let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        let timestamp = record.timestamp.unwrap_or_else(|| now().as_millis() as i64);
+        let timestamp = record.timestamp.unwrap_or_else(clock::unix_ms);
         let mut buffers = self.shared.buffers();
         if !buffers.has_memory(size, &self.shared.options) {
             return Ok(Some(tag));

@@ -1,7 +1,9 @@
 //! Kafka's default partitioner: records with the same key belong to the same partition, and others
 //! are distributed evenly.
 
-use std::hash::{BuildHasher, Hasher, RandomState};
+use std::hash::{BuildHasher, Hasher};
+
+use kraftig_host::hash::RandomState;
 
 /// Returns the partition of a key.
 pub(super) fn partition_of(key: &[u8], partitions: usize) -> usize {
@@ -48,7 +50,7 @@ impl Sticky {
             self.bytes += size;
             return (partition, None);
         }
-        let random = RandomState::new().build_hasher().finish() as usize;
+        let random = RandomState::default().build_hasher().finish() as usize;
         let partition = available.get(random % available.len().max(1)).copied().unwrap_or_default();
         let previous = self.partition.replace(partition);
         self.bytes = size;

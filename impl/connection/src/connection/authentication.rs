@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_host::clock::Instant;
+use kraftig_host::random;
 use kraftig_spec::sasl::{ClientExchange, Login};
 use kraftig_wire::messages::sasl_authenticate_request::SaslAuthenticateRequest;
 use kraftig_wire::messages::sasl_handshake_request::SaslHandshakeRequest;
@@ -10,7 +12,6 @@ use kraftig_wire::messages::sasl_handshake_response::SaslHandshakeResponse;
 use kraftig_wire::{ErrorCode, Request, Str, encode_request_frame};
 use tokio::io::AsyncWrite;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
 
 use super::{ClientError, PendingRequest, SharedSecurity, Writer, decode_response};
 
@@ -80,7 +81,7 @@ fn check_handshake(response: &SaslHandshakeResponse, login: &Login) -> Result<()
 /// many connections do not authenticate at the same time.
 fn renewal(began: Instant, lifetime_ms: i64) -> Option<Instant> {
     let lifetime_ms = u64::try_from(lifetime_ms).ok().filter(|ms| *ms > 0)?;
-    let percent = 85 + u64::from(getrandom::u32().unwrap_or_default() % 11);
+    let percent = 85 + u64::from(random::u32().unwrap_or_default() % 11);
     let delay = Duration::from_millis(lifetime_ms.saturating_mul(percent) / 100);
     began.checked_add(delay.max(MIN_INTERVAL))
 }

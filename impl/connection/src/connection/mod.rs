@@ -16,7 +16,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::task::Poll;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kraftig_host::clock::Instant;
 use kraftig_host::net::{TcpStream, lookup_host};
+use kraftig_host::task::spawn;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use kraftig_wire::messages::response_header::ResponseHeader;
@@ -27,7 +29,7 @@ use kraftig_wire::{
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{sleep_until, timeout_at};
 
 use crate::{ClientError, ClientOptions, SharedSecurity};
 use authentication::authenticate;
@@ -152,10 +154,10 @@ impl Connection {
             let connected = tls.connect(host, stream).await;
             let stream = connected.map_err(|error| ClientError::Tls(Arc::new(error)))?;
             let (reader, writer) = tokio::io::split(stream);
-            tokio::spawn(session.run(reader, writer))
+            spawn(session.run(reader, writer))
         } else {
             let (reader, writer) = stream.into_split();
-            tokio::spawn(session.run(reader, writer))
+            spawn(session.run(reader, writer))
         };
         Ok(Self {
             outgoing,

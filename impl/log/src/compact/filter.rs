@@ -1,8 +1,7 @@
 //! Decides which records of a batch are retained.
 
-use std::collections::HashMap;
-
 use bytes::{Bytes, BytesMut};
+use kraftig_host::hash::HashMap;
 use kraftig_wire::batch::{Batch, BatchError, BatchHeader, StoredHeader};
 
 use super::offset_map::OffsetMap;

@@ -3,7 +3,9 @@
 //! If two keys had the same hash, the older record would be lost. The hash is therefore `SipHash`
 //! with random keys for each map, so that collisions cannot be computed in advance.
 
-use std::hash::{BuildHasher, Hasher, RandomState};
+use std::hash::{BuildHasher, Hasher};
+
+use kraftig_host::hash::RandomState;
 
 /// The 128-bit hash of a key, then its offset plus 1, or 0 if the entry is free. This is an array
 /// because the operating system then allocates its zeroed memory only on the first write.
@@ -34,7 +36,7 @@ impl OffsetMap {
             entries: vec![[0; 3]; slots],
             len: 0,
             capacity,
-            hashers: [RandomState::new(), RandomState::new()],
+            hashers: [RandomState::default(), RandomState::default()],
         }
     }
 

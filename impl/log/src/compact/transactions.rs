@@ -1,8 +1,7 @@
 //! Decides which batches of transactions can be removed: those of an aborted transaction
 //! immediately, a marker once no batch of its transaction remains.
 
-use std::collections::{HashMap, HashSet};
-
+use kraftig_host::hash::{HashMap, HashSet};
 use kraftig_wire::batch::BatchHeader;
 
 use crate::transactions::{AbortedTransaction, Marker};

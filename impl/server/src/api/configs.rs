@@ -1,9 +1,10 @@
 //! Requests that change configurations. The receiving broker processes its own part first, and then
 //! forwards the rest to the active controller.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
 use bytes::{Bytes, BytesMut};
+use kraftig_host::hash::HashSet;
 use kraftig_spec::controller::record::{BROKER_LOGGER_RESOURCE, BROKER_RESOURCE};
 use kraftig_spec::controller::{AlteredResource, ConfigResource};
 use kraftig_wire::messages::response_header::ResponseHeader;

@@ -7,9 +7,9 @@
 //! for, for a long time. `overlapping` allows concurrent requests on one connection. `reading`
 //! marks requests that have no effect but their response.
 
+use kraftig_host::task::block_in_place;
 use kraftig_wire::messages as wire;
 use tokio::sync::Semaphore;
-use tokio::task::block_in_place;
 
 use super::handler::Listeners::{Both, Brokers, Controllers};
 use super::handler::{Api, Handler, controller, node};

@@ -2,8 +2,9 @@
 //! controller: it validates changes of its own configuration, which only it knows (KIP-226), and
 //! sets the levels of its loggers (KIP-412).
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
+use kraftig_host::hash::{HashMap, HashSet};
 use kraftig_spec::controller::record::{
     BROKER_LOGGER_RESOURCE, BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE,
     TOPIC_RESOURCE,
@@ -27,7 +28,7 @@ pub fn check(
     request: &AlterConfigs,
     authorize: impl Fn(&ConfigResource) -> Result<(), ControllerError>,
 ) -> BTreeMap<usize, Result<(), ControllerError>> {
-    let mut times: HashMap<_, usize> = HashMap::new();
+    let mut times: HashMap<_, usize> = HashMap::default();
     for AlteredResource { resource, .. } in &request.resources {
         *times.entry((resource.resource_type, &resource.name)).or_default() += 1;
     }
@@ -80,7 +81,7 @@ fn check_one(
                 .collect()
         }
     };
-    let mut names = HashSet::new();
+    let mut names = HashSet::default();
     if !configs.iter().all(|(name, _)| names.insert(*name)) {
         return Err(invalid("Error due to duplicate config keys"));
     }

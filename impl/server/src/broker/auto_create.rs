@@ -1,8 +1,9 @@
 //! Automatic creation of topics that a client requests (`auto.create.topics.enable`).
 
-use std::collections::HashSet;
 use std::sync::{Arc, MutexGuard, Once, PoisonError};
 
+use kraftig_host::hash::HashSet;
+use kraftig_host::task::spawn;
 use kraftig_spec::controller::GROUPS_TOPIC;
 use kraftig_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
@@ -49,7 +50,7 @@ pub(crate) fn create(
     }
     let broker = broker.clone();
     let client = client.cloned();
-    Some(tokio::spawn(async move {
+    Some(spawn(async move {
         if let Err(error) = send_create_topics(&broker, &new, client).await {
             tracing::warn!("Cannot create topics automatically: {error}");
         }

@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn;
 use kraftig_wire::messages::delete_records_request::DeleteRecordsRequest;
 use kraftig_wire::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
@@ -12,7 +14,7 @@ use kraftig_wire::messages::delete_records_response::{
 use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use super::is_internal;
 use crate::storage::{Partition, ReplicaManager, TopicRef, flush, now_ms};
@@ -128,7 +130,7 @@ async fn begin(
     }
     let start =
         partition.directory.access(async { partition.start_after_deletion(offset) }).await?;
-    let flushed = tokio::spawn(flush(partition.clone(), start));
+    let flushed = spawn(flush(partition.clone(), start));
     Ok(Deletion { partition, start, flushed })
 }
 

@@ -1,10 +1,11 @@
 //! `DescribeLogDirs` (key 35): returns the replicas in this broker's log directories and the
 //! available disk space (KIP-113, KIP-827).
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
+use kraftig_host::hash::HashSet;
 use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::PartitionDir;
 use kraftig_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;

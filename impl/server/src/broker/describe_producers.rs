@@ -1,8 +1,7 @@
 //! `DescribeProducers` (key 61, KIP-664): returns the producer states of partitions, including open
 //! transactions.
 
-use std::collections::HashSet;
-
+use kraftig_host::hash::HashSet;
 use kraftig_spec::controller::check_topic_name;
 use kraftig_wire::messages::describe_producers_request::DescribeProducersRequest;
 use kraftig_wire::messages::describe_producers_response::{
@@ -23,7 +22,7 @@ pub fn handle(
     replicas: &ReplicaManager,
     request: DescribeProducersRequest,
 ) -> DescribeProducersResponse {
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::default();
     let topics = request.topics.into_iter().map(|requested| {
         let name = requested.name.detach();
         let wrong = wrong_topic(replicas, &name);

@@ -5,12 +5,14 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::init_producer_id_response::InitProducerIdResponse;
 use tokio::sync::Notify;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 /// Maximum time that a producer waits for the first block of ids. Then it has to retry.
 const MAX_WAIT: Duration = Duration::from_secs(1);
@@ -78,7 +80,7 @@ impl ProducerIds {
                 let mut blocks = self.lock();
                 let id = blocks.take();
                 if allocate.is_some() && blocks.start_fetching() {
-                    tokio::spawn(self.clone().fetch(allocate.take()?));
+                    spawn(self.clone().fetch(allocate.take()?));
                 }
                 (id, blocks.fetching)
             };

@@ -1,7 +1,6 @@
 //! `ListOffsets` (key 2): returns offsets by time, and the start and end of logs.
 
-use std::collections::HashMap;
-
+use kraftig_host::hash::HashMap;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -39,7 +38,8 @@ pub fn handle(
     let topics = request.topics.into_iter().map(|topic| {
         let ListOffsetsTopic { name, partitions } = topic;
         // The number of requests per partition, or 0 after the response has an entry for it.
-        let mut times: HashMap<i32, usize> = HashMap::with_capacity(partitions.len());
+        let mut times: HashMap<i32, usize> = HashMap::default();
+        times.reserve(partitions.len());
         for requested in &partitions {
             *times.entry(requested.partition_index).or_default() += 1;
         }

@@ -1,8 +1,9 @@
 //! `Metadata`: returns brokers, topics and the leaders of their partitions.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use kraftig_host::hash::HashSet;
 use kraftig_spec::controller::{Image, Partition, Topic};
 use kraftig_spec::types::{NodeId, TopicId};
 use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
@@ -55,7 +56,7 @@ pub fn handle(
         }
         Some(topics) if topics.iter().any(|topic| !topic.topic_id.is_zero()) => {
             // Without duplicates, because the response may be large.
-            let mut seen = HashSet::new();
+            let mut seen = HashSet::default();
             let ids = topics.iter().map(|topic| TopicId(topic.topic_id));
             let ids = ids.filter(|id| !id.0.is_zero() && seen.insert(*id));
             ids.map(|id| view.topic_by_id(id)).collect()

@@ -31,13 +31,13 @@ pub mod write_txn_markers;
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashSet;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::hash::HashSet;
 pub(crate) use kraftig_spec::controller::TRANSACTIONS_TOPIC;
 use kraftig_spec::controller::record::Endpoint;
 use kraftig_spec::controller::{GROUPS_TOPIC, Image, Settings, check_topic_name};

@@ -1,9 +1,9 @@
 //! Describes the messages of replicas and their clients for the trace
 //! ([`kraftig_spec::partition::client_trace`]).
 
-use std::collections::HashMap;
 use std::time::Duration;
 
+use kraftig_host::hash::HashMap;
 use kraftig_spec::partition::client_trace::{
     self, Batches, Line, ListedOffset, Partition, Position, Read, Served, Topic, Write,
 };
@@ -158,7 +158,7 @@ pub(crate) fn listed_offsets(
     request: &ListOffsetsRequest,
     response: &ListOffsetsResponse,
 ) -> Vec<(Partition, ListedOffset)> {
-    let mut requested = HashMap::new();
+    let mut requested = HashMap::default();
     for topic in &request.topics {
         for one in &topic.partitions {
             let entry = requested.entry((&*topic.name, one.partition_index));

@@ -1,12 +1,15 @@
 //! Produce (key 0): appends record batches to partitions.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::mem::take;
 use std::pin::pin;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::HashMap;
+use kraftig_host::task::{block_in_place, spawn};
 use kraftig_mutable::mutable;
 use kraftig_spec::producer::Guard;
 use kraftig_wire::batch::BatchHeader;
@@ -19,8 +22,8 @@ use kraftig_wire::messages::produce_response::{
 };
 use kraftig_wire::{ErrorCode, Str, Uuid};
 use tokio::sync::Semaphore;
-use tokio::task::{JoinHandle, block_in_place};
-use tokio::time::{Instant, timeout_at};
+use tokio::task::JoinHandle;
+use tokio::time::timeout_at;
 
 use super::leaders::Leaders;
 use super::transactions::{Support, Transaction, Transactions, unverified};
@@ -205,8 +208,7 @@ impl Produce<'_> {
             Ok(mut appended) => {
                 self.commits.extend(appended.commit.take().map(|commit| (position, commit)));
                 if let Some(partition) = partition.filter(|_| appended.must_flush) {
-                    self.flushes
-                        .push((position, tokio::spawn(flush(partition, appended.end_offset))));
+                    self.flushes.push((position, spawn(flush(partition, appended.end_offset))));
                 }
                 accepted(index, &appended)
             }
@@ -361,7 +363,7 @@ async fn append(
     *buffer = batch.bytes;
     if appended.rolled && !appended.must_flush {
         // Flushes the complete segment in the background.
-        tokio::spawn(flush(partition.clone(), appended.end_offset));
+        spawn(flush(partition.clone(), appended.end_offset));
     }
     Ok(appended)
 }

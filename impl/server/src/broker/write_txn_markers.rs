@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use kraftig_host::clock::Instant;
+use kraftig_host::task::{spawn, spawn_in};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::GROUPS_TOPIC;
 use kraftig_spec::producer::Marker;
@@ -16,7 +18,7 @@ use kraftig_wire::messages::write_txn_markers_response::{
 };
 use kraftig_wire::{ErrorCode, Str};
 use tokio::task::{JoinHandle, JoinSet};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use super::observed;
 use super::transactions::Transactions;
@@ -113,7 +115,7 @@ async fn write_markers(
             notify_groups();
             continue;
         }
-        waiting.spawn(async move {
+        spawn_in(&mut waiting, async move {
             let outcome = committed(flush, commit, deadline).await;
             if outcome.is_ok() {
                 notify_groups();
@@ -158,7 +160,7 @@ fn append(
     let appended = partition.append_from(source, &mut batch, ALL, marker.timestamp);
     let appended = appended.map_err(|refusal| refusal.error)?;
     let flush = (appended.must_flush || appended.rolled)
-        .then(|| tokio::spawn(flush(partition.clone(), appended.end_offset)));
+        .then(|| spawn(flush(partition.clone(), appended.end_offset)));
     // A complete segment is flushed in the background.
     let flush = flush.filter(|_| appended.must_flush);
     Ok(Appended { offset: appended.base_offset, flush, commit: appended.commit })

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_host::net::lookup_host;
 use kraftig_spec::controller::record::{QuotaEntity, QuotaValue};
 use kraftig_spec::controller::{AlterClientQuotas, QuotaAlteration};
@@ -15,7 +16,7 @@ use kraftig_wire::messages::alter_client_quotas_response::{
     AlterClientQuotasResponse, EntityData, EntryData,
 };
 use kraftig_wire::{ErrorCode, Str};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use super::{ControllerError, ControllerHandle};
 

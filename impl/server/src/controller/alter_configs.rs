@@ -2,8 +2,9 @@
 //! topics, brokers, groups, client metrics subscriptions and this node's loggers (KIP-412).
 
 use std::cell::RefCell;
-use std::collections::HashSet;
 
+use kraftig_host::hash::HashSet;
+use kraftig_host::task::block_in_place;
 use kraftig_spec::controller::record::{BROKER_LOGGER_RESOURCE, CLIENT_METRICS_RESOURCE};
 use kraftig_spec::controller::{
     AlterConfigs, AlteredResource, ConfigChange, ConfigChanges, ConfigOperation, ConfigResource,
@@ -20,7 +21,6 @@ use kraftig_wire::messages::incremental_alter_configs_response::{
 };
 use kraftig_wire::{ErrorCode, Request, Str};
 use regex::RegexBuilder;
-use tokio::task::block_in_place;
 
 use super::{ControllerError, ControllerHandle};
 use crate::loggers;
@@ -141,7 +141,7 @@ pub async fn handle<R: AlterRequest>(
         let invalid_expressions = if request.resources.iter().any(has_expressions) {
             block_in_place(|| invalid_expressions(&request))
         } else {
-            HashSet::new()
+            HashSet::default()
         };
         controller.alter_configs(request, invalid_expressions).await?
     };
@@ -163,7 +163,7 @@ pub fn refuse<R: AlterRequest>(request: &R, error: &ControllerError) -> R::Respo
 /// Returns the invalid regular expressions in a request. Compiling all expressions of a large
 /// request can take seconds, which must not block the controller.
 fn invalid_expressions(request: &AlterConfigs) -> HashSet<String> {
-    let invalid = RefCell::new(HashSet::new());
+    let invalid = RefCell::new(HashSet::default());
     let check = |text: &str| {
         if !is_regex(text) {
             invalid.borrow_mut().insert(text.to_owned());

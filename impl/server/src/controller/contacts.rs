@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::controller::Sessions;
 use kraftig_spec::types::NodeId;
 

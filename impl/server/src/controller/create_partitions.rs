@@ -1,6 +1,7 @@
 //! The handler of `CreatePartitions` (key 37, KIP-195). It responds when the partitions are
 //! committed and, on a combined node, usable.
 
+use kraftig_host::random;
 use kraftig_spec::controller::{ApiError, CreatePartitions, MorePartitions};
 use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::create_partitions_request::{
@@ -23,7 +24,7 @@ pub async fn handle(
     let creation = CreatePartitions {
         topics: request.topics.iter().map(more).collect(),
         validate_only: request.validate_only,
-        placement_seed: getrandom::u64().map_err(no_random)?,
+        placement_seed: random::u64().map_err(no_random)?,
     };
     let created = within(timeout, controller.create_partitions(creation)).await?;
     let results = created.into_iter().map(result).collect();

@@ -1,6 +1,7 @@
 //! The handler of `CreateTopics` (key 19, KIP-4). It responds when the topics are committed and, on
 //! a combined node, usable.
 
+use kraftig_host::random;
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_spec::controller::{CreatableTopic, CreateTopics, CreatedTopic};
 use kraftig_spec::types::{NodeId, TopicId};
@@ -22,7 +23,7 @@ pub async fn handle(
     let creation = CreateTopics {
         topics: request.topics.iter().map(creatable).collect::<Result<_, _>>()?,
         validate_only: request.validate_only,
-        placement_seed: getrandom::u64().map_err(no_random)?,
+        placement_seed: random::u64().map_err(no_random)?,
     };
     let created = within(timeout, controller.create_topics(creation)).await?;
     let topics = created.into_iter().map(result).collect();

@@ -1,14 +1,14 @@
 //! The handlers of `CreateDelegationToken`, `RenewDelegationToken` and `ExpireDelegationToken`
 //! (keys 38 to 40, KIP-48).
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use hmac::{Hmac, KeyInit, Mac};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use kraftig_host::clock;
+use kraftig_host::hash::HashMap;
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_spec::controller::record::DelegationToken;
 use kraftig_spec::controller::{
@@ -229,8 +229,7 @@ pub fn refuse_expiry(error: &ControllerError) -> ExpireDelegationTokenResponse {
 
 /// Returns the time in milliseconds since 1970.
 pub(super) fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+    clock::unix_ms()
 }
 
 fn check(client: &Principal) -> Result<(), ControllerError> {

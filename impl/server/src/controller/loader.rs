@@ -1,8 +1,8 @@
 //! Replays the committed metadata on any node, and publishes it when it is recent enough.
 
 use std::sync::Arc;
-use std::time::Instant;
 
+use kraftig_host::clock::Instant;
 use kraftig_log::snapshot::{SnapshotError, SnapshotFile};
 use kraftig_spec::controller::{Metadata, Record};
 use kraftig_spec::types::{Epoch, Offset, SnapshotId};

@@ -42,12 +42,13 @@ pub mod unregister_broker;
 pub mod update_features;
 pub(crate) mod voters;
 
-use std::collections::HashSet;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::HashSet;
 #[cfg(test)]
 use kraftig_spec::controller::Sessions;
 use kraftig_spec::controller::record::RegisterController;
@@ -58,7 +59,7 @@ use kraftig_spec::quorum::VoterChangeError;
 use kraftig_spec::types::{NodeId, Offset};
 use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::{Notify, mpsc, oneshot, watch};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use crate::quorum::{Acknowledge, ChangeError, ChangeVoters};
 

@@ -5,8 +5,8 @@
 //! early or wrong, whatever the task has traced about its decisions.
 
 use std::sync::Arc;
-use std::time::Instant;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::controller::trace::{Outcome, Stored, TraceRecord, digest};
 use kraftig_spec::controller::{Image, Response};
 use kraftig_wire::{ErrorCode, Request, encode_request_frame, encode_response_frame};

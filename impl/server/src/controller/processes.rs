@@ -6,8 +6,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::controller::{LastHeard, has_ended};
 use kraftig_spec::types::NodeId;
 use tokio::sync::Notify;

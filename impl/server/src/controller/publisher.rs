@@ -4,14 +4,16 @@
 //! appends in progress, which must not delay decisions for other nodes.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::Instant;
+use kraftig_host::task::{block_in_place, spawn};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::{Image, MetadataVersion, obstacles};
 use kraftig_spec::types::Offset;
 use tokio::sync::{Notify, watch};
-use tokio::task::{JoinHandle, block_in_place};
+use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::driver::Respond;
@@ -60,7 +62,7 @@ pub(super) fn start(
         observer,
         digests_paused_until: None,
     };
-    let task = tokio::spawn(publishing.run(received_updates.clone()));
+    let task = spawn(publishing.run(received_updates.clone()));
     (Publisher(received_updates), task)
 }
 
@@ -82,7 +84,7 @@ impl Publisher {
         };
         let pending = Arc::new(Mutex::new(Some(respond)));
         let late = pending.clone();
-        tokio::spawn(async move {
+        spawn(async move {
             sleep(MAX_WAIT).await;
             send(&late);
         });

@@ -1,8 +1,8 @@
 //! Counters for the metadata log, for metrics.
 
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::time::{SystemTime, UNIX_EPOCH};
 
+use kraftig_host::clock;
 use kraftig_spec::controller::record::{NO_LEADER, NO_LEADER_CHANGE, PartitionChange};
 use kraftig_spec::controller::{Image, Record};
 
@@ -43,8 +43,7 @@ impl Replayed {
     /// Returns the milliseconds since the last record was written, or `None` without records.
     pub(crate) fn lag_ms(&self) -> Option<i64> {
         let last = self.last_timestamp_ms.load(Ordering::Relaxed);
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_millis());
-        (last > 0).then(|| (now as i64 - last).max(0))
+        (last > 0).then(|| (clock::unix_ms() - last).max(0))
     }
 
     pub(super) fn set_last_timestamp(&self, ms: i64) {

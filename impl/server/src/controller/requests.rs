@@ -1,7 +1,6 @@
 //! The requests that the active controller decides on, with the types of their responses.
 
-use std::collections::HashSet;
-
+use kraftig_host::hash::HashSet;
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_spec::controller::record::{Acl, DelegationToken, RegisterController};
 use kraftig_spec::controller::{
@@ -145,7 +144,7 @@ impl ControllerHandle {
 
     /// Returns the response to an event when its records are committed.
     async fn decide(&self, event: Event) -> Result<Response, ControllerError> {
-        let invalid_expressions = HashSet::new();
+        let invalid_expressions = HashSet::default();
         self.send(|reply| Request::Decide { event, invalid_expressions, reply }).await
     }
 }

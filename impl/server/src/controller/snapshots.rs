@@ -2,8 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn_blocking;
 use kraftig_log::disk::{self, DiskError};
 use kraftig_log::snapshot::{
     MAX_BATCH, SealedSnapshot, SnapshotError, SnapshotHeader, SnapshotWriter,
@@ -115,14 +117,12 @@ impl Snapshots {
             kraft_version: voters.map_or(0, |voters| voters.kraft_version),
             voters: voters.map(Voters::to_record),
         };
-        self.writing = Some(tokio::task::spawn_blocking(move || {
-            match write(&directory, &image, id, &header) {
-                Ok(Some(snapshot)) => publish(snapshot),
-                Ok(None) => {}
-                Err(error) => {
-                    replayed.count_error();
-                    tracing::error!("Cannot write a snapshot of the metadata: {error}");
-                }
+        self.writing = Some(spawn_blocking(move || match write(&directory, &image, id, &header) {
+            Ok(Some(snapshot)) => publish(snapshot),
+            Ok(None) => {}
+            Err(error) => {
+                replayed.count_error();
+                tracing::error!("Cannot write a snapshot of the metadata: {error}");
             }
         }));
     }

@@ -3,9 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
 
 use bytes::Bytes;
+use kraftig_host::clock::Instant;
 use kraftig_log::disk::DiskError;
 use kraftig_log::snapshot::SnapshotFile;
 use kraftig_spec::controller::trace::{

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::controller::KRAFT_VERSION;
 use kraftig_spec::controller::record::Endpoint;
 use kraftig_spec::quorum::VoterChangeError;
@@ -21,7 +22,7 @@ use kraftig_wire::messages::update_raft_voter_request::{self, UpdateRaftVoterReq
 use kraftig_wire::messages::update_raft_voter_response::{CurrentLeader, UpdateRaftVoterResponse};
 use kraftig_wire::{ErrorCode, Str, Uuid};
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{sleep, timeout_at};
 
 use super::describe_quorum::NOT_LEADER;
 use super::{CHANGE_RETRY, ControllerError, ControllerHandle, MIN_RETRY_TIME, TIMED_OUT};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use kraftig_host::net::{TcpListener, TcpStream};
+use kraftig_host::task::spawn_in;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -41,7 +42,7 @@ pub(super) async fn serve(listener: TcpListener, observed: Arc<Observed>) {
             continue;
         };
         let observed = observed.clone();
-        connections.spawn(async move {
+        spawn_in(&mut connections, async move {
             // Clients retry requests that fail.
             let _ = timeout(CONNECTION_TIMEOUT, answer(&mut stream, &observed)).await;
             drop(place);

@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
 
 use kraftig_host::net::{self, StdTcpListener, TcpListener};
+use kraftig_host::task::spawn;
 use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
@@ -95,7 +96,7 @@ impl Metrics {
         let observed = Arc::new(Observed { services, stage, traffic, idle, scrapes });
         let address = listener.as_ref().map(StdTcpListener::local_addr).transpose()?;
         let listener = listener.map(TcpListener::from_std).transpose()?;
-        let task = listener.map(|listener| tokio::spawn(http::serve(listener, observed.clone())));
+        let task = listener.map(|listener| spawn(http::serve(listener, observed.clone())));
         Ok(Self { observed, address, task })
     }
 

@@ -5,10 +5,11 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, PoisonError};
 use std::task::Poll;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use bytes::{BufMut, Bytes, BytesMut};
+use kraftig_host::clock::Instant;
 use kraftig_spec::authorizer::{Client, java_address};
 use kraftig_wire::messages::default_principal_data::DefaultPrincipalData;
 use kraftig_wire::{EncodeError, Message, Reader, Str};

@@ -1,10 +1,12 @@
 //! Log lines for failed authentications: at most one per minute for each address and reason,
 //! because health checks of load balancers and misconfigured clients fail every few seconds.
 
-use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::HashMap;
 
 /// Minimum interval between two lines for the same address and reason.
 const INTERVAL: Duration = Duration::from_mins(1);

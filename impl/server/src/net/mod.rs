@@ -28,9 +28,11 @@ mod stream;
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_host::net::{self, ListenOptions, StdTcpListener, TcpListener};
+use kraftig_host::task::{spawn, spawn_in};
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::config::{Listener, SocketConfig};
@@ -144,7 +146,7 @@ impl Bound {
     ) -> io::Result<JoinHandle<()>> {
         let socket = self.socket.ok_or(io::ErrorKind::NotConnected)?;
         let socket = TcpListener::from_std(socket)?;
-        Ok(tokio::spawn(async move {
+        Ok(spawn(async move {
             start.await;
             accept(socket, self.context, security, service, limits).await;
         }))
@@ -197,7 +199,7 @@ async fn accept<S: Service>(
         };
         tracing::debug!("Accepted a connection from {peer} on listener {}", listener.name);
         if let Some(time) = limits.excess_of_host(index, peer) {
-            connections.spawn(async move {
+            spawn_in(&mut connections, async move {
                 tokio::time::sleep(time).await;
                 drop(stream);
             });
@@ -216,7 +218,7 @@ async fn accept<S: Service>(
             connection: Arc::default(),
         };
         let (service, security) = (service.clone(), security.clone());
-        connections.spawn(async move {
+        spawn_in(&mut connections, async move {
             connection::serve(stream, context, &security, &service, &slot).await;
         });
     }

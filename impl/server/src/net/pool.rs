@@ -7,13 +7,14 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use kraftig_host::clock::Instant;
+use kraftig_host::task::block_in_place;
 use kraftig_wire::Request;
 use kraftig_wire::messages::alter_partition_request::AlterPartitionRequest;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::produce_request::ProduceRequest;
 use tokio::sync::{Mutex, Notify, Semaphore, SemaphorePermit};
-use tokio::task::block_in_place;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 
 use super::WaitsFor;
 use super::buffers::Buffers;
@@ -65,7 +66,7 @@ pub(super) struct Pool {
 /// Maximum number of requests whose long computations run at the same time, each on its own thread.
 /// The other half of the processors serves the remaining requests.
 pub(crate) fn half_of_cores() -> usize {
-    std::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).clamp(1, 6))
+    kraftig_host::thread::available_parallelism().map_or(1, |cores| (cores.get() / 2).clamp(1, 6))
 }
 
 /// The resources that a request needs, by its API and size.

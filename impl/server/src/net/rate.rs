@@ -1,7 +1,9 @@
 //! Limits of new connections per second: `max.connection.creation.rate`, and
 //! `connection_creation_rate` of a host (KIP-612).
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use kraftig_host::clock::Instant;
 
 /// Maximum delay before a listener accepts the next connection: Kafka's default for
 /// `quota.window.size.seconds`.

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::task::Poll;
 
 use bytes::BytesMut;
+use kraftig_host::task::spawn;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
 
@@ -218,7 +219,7 @@ impl ConnectionSlot {
         self.holds(0);
         if self.pool().keep(buffer) {
             let (limits, listener) = (self.limits.clone(), self.entry.listener);
-            tokio::spawn(async move {
+            spawn(async move {
                 while limits.pool(listener).buffers.free_idle() {
                     sleep(IDLE_INTERVAL).await;
                 }

@@ -4,13 +4,14 @@ use std::path::Path;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use kraftig_host::task::block_in_place;
 use kraftig_log::disk;
 use kraftig_log::meta_properties::Ensemble;
 use kraftig_spec::broker::trace::Line;
 use kraftig_spec::controller::Image;
 use kraftig_spec::controller::record::RegisterController;
 use tokio::sync::mpsc::Receiver;
-use tokio::task::{JoinHandle, block_in_place};
+use tokio::task::JoinHandle;
 
 use super::announced::registration;
 use super::levels::check_levels;

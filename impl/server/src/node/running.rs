@@ -5,8 +5,9 @@ use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn;
 use kraftig_log::meta_properties::Ensemble;
 use kraftig_mutable::mutable;
 use kraftig_spec::broker::Event;
@@ -99,15 +100,15 @@ impl Running {
         let config = &self.broker.config;
         if config.roles.controller {
             let task = membership::maintain(self.broker.clone(), announced.end_points.clone());
-            self.controller_tasks.push(tokio::spawn(task));
+            self.controller_tasks.push(spawn(task));
             let Broker { controller, metadata, .. } = &*self.broker;
             let listener = config.listeners.inter_broker_name.clone();
             let addresses = self.addresses.iter().map(|(_, address)| *address).collect();
             let own = OwnNode { id: config.node_id, addresses };
             let prober = Prober::new(controller.clone(), metadata.clone(), listener, own);
-            self.controller_tasks.push(tokio::spawn(prober.run()));
+            self.controller_tasks.push(spawn(prober.run()));
             let broker = self.broker.clone();
-            self.controller_tasks.push(tokio::spawn(async move {
+            self.controller_tasks.push(spawn(async move {
                 let Broker { controller, metadata, to_controller_alone, .. } = &*broker;
                 registration::maintain(controller, metadata, to_controller_alone, announced).await;
             }));

@@ -7,9 +7,9 @@ use std::io::ErrorKind;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
+use kraftig_host::clock::unix_ms;
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_spec::quorum::{self, Effect, Recovery, RecoveryError, Restored, VoterSet};
 use kraftig_spec::types::{Epoch, ReplicaKey};
@@ -90,12 +90,12 @@ pub fn look(
     let opened = open(options, &copy.0, replica).and_then(|(mut storage, mut restored)| {
         let bytes_lost = storage.bytes_lost();
         if let Some(snapshot) = quorum::replaces_log(&restored) {
-            storage.restart_after(snapshot, now_ms())?;
-            storage.close(now_ms())?;
+            storage.restart_after(snapshot, unix_ms())?;
+            storage.close(unix_ms())?;
             (storage, restored) = open(options, &copy.0, replica)?;
         }
         let voters = storage.voters().clone();
-        storage.close(now_ms())?;
+        storage.close(unix_ms())?;
         Ok(Found { restored, voters, bytes_lost, lost })
     });
     let is_named = |found: &Found| found.voters.kraft_version > 0;
@@ -143,7 +143,7 @@ fn carry_out(
     let (directory, replica) = (&options.directory, options.config.local);
     let endpoints = options.endpoints.clone();
     storage.set_changed(vec![Voter { replica, endpoints, kraft_versions: KRAFT_VERSIONS }]);
-    let now = now_ms();
+    let now = unix_ms();
     for effect in &recovery.effects {
         match effect {
             Effect::ReplaceLog { snapshot } => {
@@ -167,11 +167,7 @@ fn open(
     replica: ReplicaKey,
 ) -> Result<(Storage, Restored), QuorumError> {
     let fixed = Voters::fixed(&options.config.voters);
-    Storage::open(directory, options.log.clone(), (replica, fixed), now_ms())
-}
-
-fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
+    Storage::open(directory, options.log.clone(), (replica, fixed), unix_ms())
 }
 
 /// A copy of a directory's files, which is deleted on drop.

@@ -29,6 +29,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_host::task::spawn_blocking;
 use kraftig_log::snapshot::{SealedSnapshot, SnapshotFile};
 use kraftig_spec::controller::record::Endpoint;
 use kraftig_spec::quorum::{Config, FetchSnapshot, Request, Response, Role, VoterChangeError};
@@ -427,7 +428,7 @@ impl QuorumHandle {
         let _ = done.await;
         let thread = self.thread.lock().expect("not poisoned").take();
         if let Some(thread) = thread {
-            let _ = tokio::task::spawn_blocking(move || thread.join()).await;
+            let _ = spawn_blocking(move || thread.join()).await;
         }
     }
 

@@ -1,9 +1,11 @@
 //! The thread of the quorum.
 
 use std::sync::{Arc, mpsc};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_host::clock::{self, Instant};
+use kraftig_host::random;
 use kraftig_log::snapshot::SnapshotFile;
 use kraftig_spec::quorum::{Request, Response};
 use kraftig_spec::types::{NodeId, Offset, SnapshotId};
@@ -166,12 +168,12 @@ impl Environment for Node {
     }
 
     fn unix_ms(&self) -> i64 {
-        SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
+        clock::unix_ms()
     }
 
     fn random_below(&mut self, bound: u64) -> u64 {
         let mut bytes = [0; 8];
-        match getrandom::fill(&mut bytes) {
+        match random::fill(&mut bytes) {
             Ok(()) if bound > 0 => u64::from_le_bytes(bytes) % bound,
             _ => 0,
         }

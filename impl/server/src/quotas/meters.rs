@@ -1,9 +1,9 @@
 //! The meters of all clients with a quota.
 
-use std::collections::HashMap;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::BuildHasher;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use kraftig_host::hash::{HashMap, RandomState};
 use kraftig_spec::quota::{Meter, Quota, Scope, Windows};
 use kraftig_wire::Str;
 

@@ -12,8 +12,7 @@ mod usage;
 #[cfg(test)]
 mod tests;
 
-use std::time::Instant;
-
+use kraftig_host::clock::Instant;
 use kraftig_spec::quota::{Quota, Windows};
 
 use crate::config::Config;

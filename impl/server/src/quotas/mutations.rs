@@ -4,10 +4,10 @@
 //! The tokens are taken before the controller decides, and returned for topics that it rejects. So
 //! a client cannot exceed its quota by concurrent requests.
 
-use std::collections::{HashMap, HashSet};
 use std::hash::Hash;
 
 use bytes::Bytes;
+use kraftig_host::hash::{HashMap, HashSet};
 use kraftig_spec::controller::Image;
 use kraftig_spec::quota::{Meter, Quota, Windows};
 use kraftig_spec::types::TopicId;
@@ -177,7 +177,7 @@ struct Tokens<'a, T> {
 impl<'a, T: Clone + Eq + Hash> Tokens<'a, T> {
     /// Returns `None` if the client has no quota, or if the request changes nothing.
     fn new(usage: &'a ClientUsage<'a>, only_validates: bool, rejects: bool) -> Option<Self> {
-        let tokens = Self { usage, rejects, has_rejected: false, taken: HashMap::new() };
+        let tokens = Self { usage, rejects, has_rejected: false, taken: HashMap::default() };
         let has_quota = tokens.with_meter(|_, _, _| ()).is_some();
         (has_quota && !only_validates).then_some(tokens)
     }
@@ -189,7 +189,7 @@ impl<'a, T: Clone + Eq + Hash> Tokens<'a, T> {
     /// Takes the tokens for each topic with its number of partitions. Returns the topics that must
     /// be rejected.
     fn take(&mut self, topics: Vec<(T, usize)>) -> HashSet<T> {
-        let mut rejected = HashSet::new();
+        let mut rejected = HashSet::default();
         for (topic, partitions) in topics {
             // The controller rejects duplicates. If only one of two were removed here, it would
             // accept the other.

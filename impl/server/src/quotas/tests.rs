@@ -36,7 +36,7 @@ fn context(client_id: Option<&str>) -> RequestContext {
         peer: ([127, 0, 0, 1], 1).into(),
         principal: Principal::ANONYMOUS,
         client_id: client_id.map(Str::from),
-        arrived: std::time::Instant::now(),
+        arrived: tokio::time::Instant::now(),
         connection: Arc::default(),
     }
 }

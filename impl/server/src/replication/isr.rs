@@ -1,10 +1,11 @@
 //! Requests ISR changes from the controller (`AlterPartition`, KIP-497).
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use kraftig_host::hash::HashMap;
+use kraftig_host::task::{spawn, spawn_blocking};
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{AlterFailure, Altered, IsrRequest, Retries};
 use kraftig_spec::types::{Epoch, NodeId, TopicId};
@@ -84,7 +85,7 @@ impl Question for CountedRequest {
 pub(super) async fn alter(broker: &Arc<Broker>) {
     let lifetime = broker.request_timeout();
     let lifetime_ms = lifetime.as_millis() as i64;
-    let mut undecided: HashMap<Key, Retries> = HashMap::new();
+    let mut undecided: HashMap<Key, Retries> = HashMap::default();
     loop {
         let partitions = broker.replicas.next_to_alter().await;
         let (now, epoch) = (broker.replicas.clock(), broker.epoch());
@@ -149,7 +150,7 @@ pub(super) async fn alter(broker: &Arc<Broker>) {
 }
 
 fn again(broker: Arc<Broker>, partition: Arc<Partition>, after: Duration) {
-    tokio::spawn(async move {
+    spawn(async move {
         tokio::time::sleep(after).await;
         broker.replicas.alter_again(&partition);
     });
@@ -248,5 +249,5 @@ async fn for_all(broker: &Broker, work: fn(&Partition)) {
     let replicas = broker.replicas.clone();
     let work = move || replicas.partitions().iter().for_each(|partition| work(partition));
     // An error is a panic, which has been logged.
-    let _ = tokio::task::spawn_blocking(work).await;
+    let _ = spawn_blocking(work).await;
 }

@@ -5,10 +5,11 @@ mod isr;
 mod session;
 mod starts;
 
-use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use kraftig_host::hash::HashMap;
+use kraftig_host::task::spawn_in;
 use kraftig_spec::types::NodeId;
 use tokio::task::JoinSet;
 
@@ -30,7 +31,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 /// (`num.replica.fetchers`).
 async fn follow(broker: &Arc<Broker>) {
     let mut tasks = JoinSet::new();
-    let mut fetchers: HashMap<(NodeId, u64), Arc<Inbox>> = HashMap::new();
+    let mut fetchers: HashMap<(NodeId, u64), Arc<Inbox>> = HashMap::default();
     loop {
         for partition in broker.replicas.next_to_follow().await {
             if broker.is_leaving() {
@@ -42,7 +43,7 @@ async fn follow(broker: &Arc<Broker>) {
             let place = place(&partition, broker.config.replication.fetchers);
             let inbox = fetchers.entry((leader, place)).or_insert_with(|| {
                 let inbox = Arc::new(Inbox::default());
-                tasks.spawn(Fetcher::new(broker.clone(), leader, inbox.clone()).run());
+                spawn_in(&mut tasks, Fetcher::new(broker.clone(), leader, inbox.clone()).run());
                 inbox
             });
             inbox.add(partition);

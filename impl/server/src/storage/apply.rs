@@ -6,9 +6,10 @@ use std::collections::hash_map::Entry;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use imbl::ordmap::DiffItem;
+use kraftig_host::clock::Instant;
 use kraftig_log::partition_dir::replica_name;
 use kraftig_log::{Log, LogError};
 use kraftig_spec::controller::record::{BROKER_RESOURCE, TOPIC_RESOURCE};

@@ -1,11 +1,12 @@
 //! The checkpoint files of each log directory: recovery points, log start offsets, high watermarks
 //! and compaction offsets.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use kraftig_host::hash::HashMap;
 use kraftig_log::checkpoint::{
     self, CLEANER, CheckpointError, LOG_START, RECOVERY_POINT, REPLICATION,
 };

@@ -1,14 +1,15 @@
 //! Compaction of topics with `cleanup.policy=compact`. Each thread repeatedly compacts the dirtiest
 //! log.
 
-use std::collections::{HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError, Weak};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::{HashMap, HashSet};
 use kraftig_log::{Compaction, CompactionError, LogError, Resources};
 use kraftig_spec::types::TopicId;
 
@@ -286,7 +287,7 @@ impl ReplicaManager {
         let mut claims = lock(&self.cleaner.claims);
         let now = now_ms();
         let mut dirtiest: Option<Due> = None;
-        let mut by_directory = HashMap::new();
+        let mut by_directory = HashMap::default();
         for partition in self.partitions() {
             let config = partition.config();
             let id = (partition.topic_id, partition.index);

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::Instant;
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::Instant;
 use kraftig_spec::controller::Image;
 use kraftig_spec::types::{NodeId, TopicId};
 use tokio::sync::Notify;

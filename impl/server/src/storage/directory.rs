@@ -4,8 +4,9 @@ use std::error::Error;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_log::LogError;
 use kraftig_log::checkpoint::CheckpointError;
 use kraftig_log::disk::DiskError;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kraftig_host::task::spawn_blocking;
 use kraftig_wire::ErrorCode;
 
 use super::{Partition, now_ms};
@@ -20,5 +21,5 @@ pub(crate) async fn flush(partition: Arc<Partition>, end: i64) -> Result<(), Err
         // A log that is being closed or deleted was not flushed here.
         partition.offsets().map(drop).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)
     };
-    tokio::task::spawn_blocking(flush).await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
+    spawn_blocking(flush).await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
 }

@@ -2,7 +2,10 @@
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use kraftig_host::clock::Instant;
+use kraftig_host::task::{spawn, spawn_blocking};
 
 use super::checkpoints::Kind;
 use super::partition::Partition;
@@ -88,7 +91,7 @@ impl ReplicaManager {
             due(Job::RemoveDeleted, Duration::ZERO, NEVER),
             due(Job::Make, CREATION_RETRY, CREATION_RETRY),
         ];
-        tokio::spawn(run_housekeeping(Arc::downgrade(self), jobs));
+        spawn(run_housekeeping(Arc::downgrade(self), jobs));
     }
 
     /// Applies those changes of the configuration that are possible at runtime.
@@ -166,11 +169,11 @@ async fn run_housekeeping(manager: Weak<ReplicaManager>, mut jobs: Vec<Due>) {
             return;
         };
         tokio::select! {
-            () = tokio::time::sleep_until(next.at.into()) => {
+            () = tokio::time::sleep_until(next.at) => {
                 let (job, manager) = (next.job, manager.clone());
                 let work = move || manager.upgrade().and_then(|manager| manager.run(job));
                 // An error is a panic in the job, which has been logged. The next run may succeed.
-                let again = tokio::task::spawn_blocking(work).await.unwrap_or_default();
+                let again = spawn_blocking(work).await.unwrap_or_default();
                 next.at = again.unwrap_or_else(|| Instant::now() + next.interval);
             }
             () = more_deleted.notified() => {

@@ -21,14 +21,15 @@ mod tracer;
 mod traffic;
 mod validate;
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::{self, Instant};
+use kraftig_host::hash::{HashMap, HashSet};
 use kraftig_log::disk::{self, DiskError};
 use kraftig_spec::broker::trace::Moment;
 use kraftig_spec::controller::{Image, Settings, Topic};
@@ -161,7 +162,7 @@ pub(crate) enum TopicRef<'a> {
 
 /// Returns the time in milliseconds since 1970.
 pub(crate) fn now_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
+    clock::unix_ms()
 }
 
 impl ReplicaManager {
@@ -508,7 +509,7 @@ const FLUSH_THREADS: usize = 12;
 
 /// Returns the number of threads for work that is limited by the processor.
 fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
+    kraftig_host::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Maximum number of threads that open the partitions of a log directory.

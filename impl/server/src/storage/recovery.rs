@@ -1,12 +1,13 @@
 //! Opens the partitions on the disk when the node starts.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use kraftig_host::hash::HashMap;
 use kraftig_log::checkpoint::{
     self, CLEANER, CheckpointError, LOG_START, PARTITION_METADATA, RECOVERY_POINT, REPLICATION,
 };
@@ -209,7 +210,7 @@ impl Contents {
 /// Marks replicas that exist in two log directories. They are not opened, because that would
 /// truncate damaged logs. A replica of an earlier topic with the same name is not a duplicate.
 pub(super) fn mark_duplicates(all: &mut [Contents]) {
-    let mut seen: HashMap<(String, i32), &mut Replica> = HashMap::new();
+    let mut seen: HashMap<(String, i32), &mut Replica> = HashMap::default();
     for replica in all.iter_mut().flat_map(|contents| &mut contents.replicas) {
         let key = (replica.topic.clone(), replica.index);
         let Some(first) = seen.get_mut(&key) else {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kraftig_host::clock::Instant;
 use kraftig_wire::messages::consumer_protocol_assignment::{
     ConsumerProtocolAssignment, TopicPartition,
 };
@@ -16,7 +17,7 @@ use kraftig_wire::messages::join_group_request::{JoinGroupRequest, JoinGroupRequ
 use kraftig_wire::messages::join_group_response::JoinGroupResponse;
 use kraftig_wire::messages::sync_group_request::{SyncGroupRequest, SyncGroupRequestAssignment};
 use kraftig_wire::{ErrorCode, Message, Reader, Str};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::coordinator::Coordinator;
 use super::range::{Subscriber, assign};

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use kraftig_wire::messages::leave_group_request::{LeaveGroupRequest, MemberIdentity};
 use kraftig_wire::messages::offset_commit_request::{
@@ -16,7 +17,7 @@ use kraftig_wire::messages::offset_fetch_request::{
 };
 use kraftig_wire::messages::offset_fetch_response::OffsetFetchResponse;
 use kraftig_wire::{ErrorCode, Request, Str, Uuid};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{sleep, timeout_at};
 
 use crate::consumer::position::EpochOffset;
 use crate::consumer::{GroupOptions, GroupProtocol, by_topic, is_retriable, is_unknown_topic};

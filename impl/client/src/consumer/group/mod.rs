@@ -12,6 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::task::spawn;
 use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinHandle;
@@ -59,7 +60,7 @@ impl Group {
             metadata_max_age,
             changes: sender,
         };
-        Self { coordinator, is_assigned: false, changes, task: tokio::spawn(membership.run()) }
+        Self { coordinator, is_assigned: false, changes, task: spawn(membership.run()) }
     }
 
     pub(super) async fn next_change(&mut self) -> Result<Change, Error> {

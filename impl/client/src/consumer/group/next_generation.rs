@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_wire::messages::consumer_group_heartbeat_request::{
     ConsumerGroupHeartbeatRequest, TopicPartitions,
 };
 use kraftig_wire::messages::consumer_group_heartbeat_response::ConsumerGroupHeartbeatResponse;
 use kraftig_wire::{ErrorCode, Str, Uuid};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 
 use super::coordinator::Coordinator;
 use super::{Membership, unless_retriable};

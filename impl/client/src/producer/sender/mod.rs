@@ -11,13 +11,14 @@ use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_host::clock::Instant;
 use kraftig_spec::sender::{self, Config, Effect, Event, Failure, Mode, Position};
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
 use kraftig_wire::{ErrorCode, Uuid};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 
 use super::batch::{Batch, Identity};
 use super::link::Link;

@@ -1,7 +1,6 @@
 //! Committed offsets of groups.
 
-use std::collections::{HashMap, HashSet};
-
+use kraftig_host::hash::{HashMap, HashSet};
 use kraftig_spec::authorizer::Operation::{Delete, Describe, Read, Write};
 use kraftig_spec::authorizer::ResourceType::Topic;
 use kraftig_wire::messages::offset_commit_request::{
@@ -182,8 +181,8 @@ fn groups(request: &mut OffsetFetchRequest, access: &Access<'_>) -> Verdict<Offs
         },
     );
     // The groups of which all topics are requested.
-    let mut complete = HashSet::new();
-    let mut refused_topics = HashMap::new();
+    let mut complete = HashSet::default();
+    let mut refused_topics = HashMap::default();
     for OffsetFetchRequestGroup { group_id, topics, .. } in &mut request.groups {
         let Some(topics) = topics else {
             complete.insert(group_id.clone());

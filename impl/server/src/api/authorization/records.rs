@@ -1,8 +1,8 @@
 //! Records and their offsets.
 
-use std::collections::HashSet;
 use std::sync::Arc;
 
+use kraftig_host::hash::HashSet;
 use kraftig_spec::authorizer::Operation::{ClusterAction, Delete, Describe, Read, Write};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::BatchHeader;
@@ -107,7 +107,7 @@ impl Access<'_> {
         is_follower: bool,
     ) -> HashSet<Arc<str>> {
         let may_replicate = is_follower && self.cluster(ClusterAction).is_ok();
-        let mut unreadable = HashSet::new();
+        let mut unreadable = HashSet::default();
         for topic in topics {
             let may_read =
                 if is_follower { may_replicate } else { self.topic(Read, topic).is_ok() };

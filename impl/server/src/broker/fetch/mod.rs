@@ -3,16 +3,17 @@
 mod read;
 mod response;
 
-use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::HashSet;
 use kraftig_log::ReadSlice;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::fetch_response::FetchResponse;
 use tokio::sync::Notify;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 
 use super::fetch_sessions::{Context, FetchSessions};
 use super::leaders::Leaders;

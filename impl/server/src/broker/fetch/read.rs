@@ -1,9 +1,9 @@
 //! Finds the records that a fetch can return, within its limits.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::hash::HashMap;
 use kraftig_log::ReadSlice;
 use kraftig_mutable::mutable;
 use kraftig_spec::types::{NodeId, Uuid};

@@ -1,6 +1,8 @@
 //! The cache of fetch sessions and its eviction policy (KIP-227).
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
+
+use kraftig_host::hash::HashMap;
 
 /// A session that was not used for this time is evicted first. The session of a consumer never
 /// replaces a younger one.
@@ -52,7 +54,7 @@ impl<T> Cache<T> {
             slots,
             max_memory,
             memory: 0,
-            sessions: HashMap::new(),
+            sessions: HashMap::default(),
             used: BTreeSet::new(),
             replaceable: BTreeSet::new(),
             replaceable_by_replicas: BTreeSet::new(),

@@ -5,8 +5,9 @@ mod cache;
 mod session;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::random;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 
@@ -133,5 +134,5 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// Ends when the system returns no random number.
 fn random_numbers() -> impl Iterator<Item = i32> {
-    std::iter::from_fn(|| getrandom::u32().ok().map(|number| (number >> 1) as i32))
+    std::iter::from_fn(|| random::u32().ok().map(|number| (number >> 1) as i32))
 }

@@ -1,10 +1,12 @@
 //! The connection to a transaction coordinator.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::hash::HashSet;
+use kraftig_host::task::spawn;
 use kraftig_spec::controller::Image;
 use kraftig_spec::transaction::trace::Line;
 use kraftig_spec::types::NodeId;
@@ -60,7 +62,7 @@ impl CoordinatorConnection {
         trace: BrokerTrace,
     ) -> Self {
         let (sender, queue) = mpsc::channel(MAX_SIZE);
-        tokio::spawn(Peer { to, config, metadata, trace, connection: None }.serve(queue));
+        spawn(Peer { to, config, metadata, trace, connection: None }.serve(queue));
         Self { sender }
     }
 
@@ -96,7 +98,7 @@ impl Peer {
             }
             // A response has one result per transaction, so further requests for the same one wait
             // for the next batch.
-            let mut ids = HashSet::new();
+            let mut ids = HashSet::default();
             waiting.retain(|queued: &Queued| !queued.reply.is_closed());
             let (now, later): (Vec<_>, _) = waiting
                 .drain(..)

@@ -1,7 +1,6 @@
 //! The error codes of a verification: those of the coordinator, and those for the producer.
 
-use std::collections::HashMap;
-
+use kraftig_host::hash::HashMap;
 use kraftig_spec::transaction::Error;
 use kraftig_spec::transaction::verification::{Response, Support, is_reported_as_lack_of_replicas};
 use kraftig_wire::messages::add_partitions_to_txn_response::AddPartitionsToTxnTopicResult;

@@ -10,13 +10,15 @@ mod connection;
 mod errors;
 pub(crate) mod observed;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::HashMap;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::Image;
 use kraftig_spec::producer::{Guard, Marker};
@@ -156,7 +158,7 @@ impl Transactions {
             if topics.is_empty() {
                 return guards;
             }
-            let next = tokio::time::Instant::now() + ms(config.broker.add_partitions_retry_ms);
+            let next = Instant::now() + ms(config.broker.add_partitions_retry_ms);
             let errors = self.send_to_coordinator(transaction, request, topics).await;
             let may_wait = begun.elapsed() < patience;
             let mut retries = false;

@@ -3,8 +3,7 @@
 //!
 //! The handlers convert the same messages with their own code, so replay detects their mistakes.
 
-use std::collections::HashMap;
-
+use kraftig_host::hash::HashMap;
 use kraftig_spec::controller::Image;
 use kraftig_spec::group::Text;
 use kraftig_spec::trace;
@@ -108,7 +107,7 @@ pub(crate) fn partition_errors(
     transaction: &AddPartitionsToTxnTransaction,
     topics: &[AddPartitionsToTxnTopicResult],
 ) -> Vec<i16> {
-    let mut errors = HashMap::new();
+    let mut errors = HashMap::default();
     for topic in topics {
         for result in &topic.results_by_partition {
             errors.insert((&*topic.name, result.partition_index), result.partition_error_code);
@@ -160,7 +159,7 @@ pub(crate) fn markers_acknowledged(
         ErrorCode::UNSUPPORTED_VERSION,
     ];
     write(trace, || {
-        let mut errors = HashMap::new();
+        let mut errors = HashMap::default();
         for marker in &response.markers {
             for topic in &marker.topics {
                 for result in &topic.partitions {

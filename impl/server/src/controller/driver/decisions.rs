@@ -1,7 +1,6 @@
 //! The decisions of an active controller on requests and timers.
 
-use std::collections::HashSet;
-
+use kraftig_host::hash::HashSet;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::trace::TraceRecord;
 use kraftig_spec::controller::{self, ApiError, Context, Decision, Event, Now, Response};
@@ -42,7 +41,7 @@ impl Controller {
 
     /// Decides on an event of this controller. Returns its response.
     pub(super) fn decide_own(&mut self, event: &Event) -> Option<Response> {
-        let decision = self.step(event, &HashSet::new())?;
+        let decision = self.step(event, &HashSet::default())?;
         let appended = decision.map_err(ControllerError::from).and_then(|decision| {
             // The trace needs no timers without an effect.
             if !decision.records.is_empty() {
@@ -77,7 +76,7 @@ impl Controller {
                 // The upgrade to `kraft.version` 1 may have happened since the node started.
                 let kraft_version = self.quorum.voters().kraft_version;
                 let event = Event::RegisterBroker { registration, kraft_version };
-                self.decide(&event, &HashSet::new(), reply);
+                self.decide(&event, &HashSet::default(), reply);
             }
             Request::Probed(report) => self.probed(&report),
             Request::ChangeVoters(change, when, reply) => {

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Instant;
 
+use kraftig_host::clock::Instant;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::trace::TraceRecord;
 use kraftig_spec::controller::{self, Context, Decision, Event, Now, Response, Sessions};

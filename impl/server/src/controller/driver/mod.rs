@@ -7,9 +7,11 @@ mod periodic;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_host::clock::Instant;
+use kraftig_host::task::{block_in_place, spawn};
 use kraftig_log::bootstrap;
 use kraftig_log::snapshot::SnapshotError;
 use kraftig_mutable::mutable;
@@ -19,7 +21,7 @@ use kraftig_spec::coordinator::{self, Access};
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::DecodeError;
 use tokio::sync::{Notify, mpsc, watch};
-use tokio::task::{JoinHandle, block_in_place};
+use tokio::task::JoinHandle;
 
 use super::contacts::Contacts;
 use super::loader::{Begins, Loader};
@@ -116,7 +118,7 @@ pub fn start(
         processes: processes.clone(),
         tracer,
     };
-    let task = tokio::spawn(controller.run(events, requests, stop.clone()));
+    let task = spawn(controller.run(events, requests, stop.clone()));
     let registered = Arc::new(registered);
     let handle = ControllerHandle {
         requests: sender,
@@ -303,7 +305,7 @@ fn ms_since(started: Instant, now: Instant) -> i64 {
 
 async fn sleep_until(deadline: Option<Instant>) {
     match deadline {
-        Some(deadline) => tokio::time::sleep_until(deadline.into()).await,
+        Some(deadline) => tokio::time::sleep_until(deadline).await,
         None => std::future::pending().await,
     }
 }

@@ -1,7 +1,8 @@
 //! The periodic tasks of an active controller.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::controller::trace::TraceRecord;
 use kraftig_spec::controller::{Event, Probe, Response};
 

@@ -10,9 +10,11 @@ mod connect;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn_in;
 use kraftig_spec::controller::record::Endpoint;
 use kraftig_spec::controller::{Broker, Image, LastHeard, ProbeOutcome, ProbedAddresses};
 use kraftig_spec::types::NodeId;
@@ -139,7 +141,7 @@ impl Prober {
                 let brokers = self.metadata.load().brokers.clone();
                 for broker in brokers.values().filter(|broker| self.is_missing(broker)) {
                     if in_progress.insert(broker.id) {
-                        probes.spawn(self.clone().probe(broker.id));
+                        spawn_in(&mut probes, self.clone().probe(broker.id));
                     }
                 }
                 tokio::select! {

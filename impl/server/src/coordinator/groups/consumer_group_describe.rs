@@ -1,8 +1,7 @@
 //! `ConsumerGroupDescribe` (key 69): describes groups of the consumer protocol and their members
 //! (KIP-848).
 
-use std::collections::HashSet;
-
+use kraftig_host::hash::HashSet;
 use kraftig_spec::group::consumer::{Description, MemberDescription};
 use kraftig_spec::group::{Kind, Partitions, Topics};
 use kraftig_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
@@ -58,7 +57,7 @@ pub fn handle(
             Err(error) => refused(error, None),
         }
     };
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::default();
     ConsumerGroupDescribeResponse {
         groups: request
             .group_ids

@@ -1,7 +1,6 @@
 //! `DescribeGroups` (key 15): describes groups of the classic protocol and their members.
 
-use std::collections::HashSet;
-
+use kraftig_host::hash::HashSet;
 use kraftig_spec::group::Group;
 use kraftig_spec::group::classic::Description;
 use kraftig_wire::messages::describe_groups_request::DescribeGroupsRequest;
@@ -52,7 +51,7 @@ pub fn handle(
             }
         }
     };
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::default();
     DescribeGroupsResponse {
         groups: request.groups.iter().filter(|id| seen.insert(id.as_str())).map(describe).collect(),
         ..DescribeGroupsResponse::default()

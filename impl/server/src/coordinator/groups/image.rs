@@ -1,9 +1,10 @@
 //! The cluster metadata that groups depend on.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
+use kraftig_host::hash::HashMap;
 use kraftig_spec::controller::record::GROUP_RESOURCE;
 use kraftig_spec::controller::{self, Image};
 use kraftig_spec::group::{Config, Context, Event, Record, Text, Topic, Topics};

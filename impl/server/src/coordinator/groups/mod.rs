@@ -34,6 +34,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::ArcSwap;
+use kraftig_host::clock::Instant;
 use kraftig_mutable::mutable;
 use kraftig_spec::group::trace::Line;
 use kraftig_spec::group::{self, Answer, Caller, Commit, Event, Group, Text};
@@ -42,7 +43,6 @@ use kraftig_spec::trace;
 use kraftig_spec::types::TopicId;
 use kraftig_wire::ErrorCode;
 use tokio::sync::Semaphore;
-use tokio::time::Instant;
 
 use super::runtime::{EndedTransaction, Partitions, Settings, of_log, with_deadline};
 use crate::broker::Broker;

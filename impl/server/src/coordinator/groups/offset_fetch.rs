@@ -1,7 +1,6 @@
 //! `OffsetFetch` (key 9): returns the committed offsets of groups.
 
-use std::collections::HashSet;
-
+use kraftig_host::hash::HashSet;
 use kraftig_spec::controller::{Image, Topic};
 use kraftig_spec::group::{Committed, Event, Group, Offsets, Text, Unstable};
 use kraftig_spec::types::TopicId;
@@ -32,7 +31,7 @@ pub async fn handle(
 ) -> OffsetFetchResponse {
     let stable = request.require_stable;
     if version >= BATCHED_SINCE {
-        let mut seen = HashSet::new();
+        let mut seen = HashSet::default();
         let groups = request.groups.into_iter().filter(|one| seen.insert(one.group_id.clone()));
         let groups =
             concurrently(groups.map(|group| fetch(coordinator, version, group, stable))).await;
@@ -77,7 +76,7 @@ async fn fetch(
     mut request: OffsetFetchRequestGroup,
     stable: bool,
 ) -> OffsetFetchResponseGroup {
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::default();
     for topic in request.topics.iter_mut().flatten() {
         let (name, id) = (topic.name.clone(), topic.topic_id);
         topic.partition_indexes.retain(|index| seen.insert((name.clone(), id, *index)));

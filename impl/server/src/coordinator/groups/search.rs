@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use kraftig_host::task::spawn_blocking;
 use kraftig_spec::authorizer::{Operation, ResourceType, authorize};
 use kraftig_spec::controller::Image;
 use kraftig_spec::group::{Event, Kind, Text, Topics as _};
@@ -56,7 +57,7 @@ pub(super) async fn search(
     let _permit = shared.searches.acquire().await;
     let image = shared.image.load_full();
     let version = image.version();
-    let found = tokio::task::spawn_blocking(move || {
+    let found = spawn_blocking(move || {
         let topics = |regex: Text| {
             let compiled = compile(&regex).ok();
             let is_visible = |name: &Text| {

@@ -1,10 +1,11 @@
 //! The groups of one partition of `__consumer_offsets`.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use imbl::ordmap::DiffItem;
+use kraftig_host::hash::HashMap;
+use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::{GROUPS_TOPIC, Image};
 use kraftig_spec::coordinator::Kind;
@@ -32,7 +33,8 @@ const MIN_PRUNE_AT: usize = 1024;
 const MAX_BROADCAST_STEPS: usize = 64;
 
 /// Groups by id.
-pub(super) type GroupMap = HashMap<Text, Group>;
+#[allow(clippy::disallowed_types, reason = "the type of the specification")]
+pub(super) type GroupMap = std::collections::HashMap<Text, Group>;
 
 /// The groups of a partition.
 pub(super) struct Groups {
@@ -93,7 +95,7 @@ impl StateMachine for Groups {
             store: Store::default(),
             searcher: None,
             encoder: Encoder::new(),
-            pending_replies: HashMap::new(),
+            pending_replies: HashMap::default(),
             prune_at: MIN_PRUNE_AT,
             broadcast: Vec::new(),
             current_broadcast: Broadcast::default(),
@@ -277,7 +279,7 @@ impl Groups {
                 Effect::ResolveRegexes(regexes) => {
                     let steps = output.steps.clone();
                     let searcher = self.searcher.take();
-                    tokio::spawn(search(self.shared.clone(), searcher, id.clone(), regexes, steps));
+                    spawn(search(self.shared.clone(), searcher, id.clone(), regexes, steps));
                 }
                 Effect::Note(Refusal::Removed { member, why }) => {
                     tracing::info!("Group {id}: removed member {member}: {why}");

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_spec::producer::Guard;
 use kraftig_wire::ErrorCode;
@@ -130,7 +131,7 @@ impl Journal {
             self.flush_to = Some(appended.end_offset);
         } else if appended.rolled {
             // Flushes the completed segment in the background.
-            tokio::spawn(flush(self.partition.clone(), appended.end_offset));
+            spawn(flush(self.partition.clone(), appended.end_offset));
         }
         // Commits complete in log order, so the last one covers the others.
         self.uncommitted = appended.commit.or(self.uncommitted.take());

@@ -1,9 +1,9 @@
 //! What the steps of a state machine produce.
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::coordinator::{Event, Kind};
 use kraftig_wire::ErrorCode;
 use tokio::sync::mpsc;
-use tokio::time::Instant;
 
 use super::StateMachine;
 use super::cell::StateCell;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
+use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_spec::coordinator::trace::Line;
 use kraftig_spec::trace;
@@ -190,7 +191,7 @@ impl<C: StateMachine> Partitions<C> {
         }
         let steps = task.output.steps.clone();
         let directory = partition.directory.clone();
-        let task = tokio::spawn(async move { directory.access(task.run()).await }).abort_handle();
+        let task = spawn(async move { directory.access(task.run()).await }).abort_handle();
         Shard { partition, leader_epoch, state, requests, steps, task }
     }
 }

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use kraftig_host::clock::Instant;
 use kraftig_wire::ErrorCode;
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::AbortHandle;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::timeout_at;
 
 use super::cell::StateCell;
 use super::{Output, StateMachine, Step};

@@ -4,13 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn_blocking;
 use kraftig_mutable::mutable;
 use kraftig_spec::coordinator::trace::Line;
 use kraftig_spec::coordinator::{Access, Event};
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::ErrorCode;
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{sleep, sleep_until};
 
 use super::cell::StateCell;
 use super::journal::Journal;
@@ -139,8 +141,7 @@ impl<C: StateMachine> Task<C> {
         let state = C::new(&self.shared, self.leader_epoch);
         let (partition, bytes) = (self.partition.clone(), self.settings.load_buffer_bytes);
         let trace = self.output.trace.clone();
-        let loaded =
-            tokio::task::spawn_blocking(move || load(state, &partition, bytes, end, &trace));
+        let loaded = spawn_blocking(move || load(state, &partition, bytes, end, &trace));
         loaded.await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
     }
 

@@ -1,8 +1,10 @@
 //! The timers of a task.
 
 use std::cmp::Reverse;
-use std::collections::{BinaryHeap, HashMap};
+use std::collections::BinaryHeap;
 use std::hash::Hash;
+
+use kraftig_host::hash::HashMap;
 
 /// Timers that are usually reset before they expire. A heartbeat only updates the entry in the map.
 /// The queue has one entry for each timer, which is moved to the current expiry time when the old
@@ -15,7 +17,7 @@ pub(crate) struct Timers<K> {
 
 impl<K: Ord> Default for Timers<K> {
     fn default() -> Self {
-        Self { due: HashMap::new(), queue: BinaryHeap::new() }
+        Self { due: HashMap::default(), queue: BinaryHeap::new() }
     }
 }
 

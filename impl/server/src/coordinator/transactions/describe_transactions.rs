@@ -1,7 +1,8 @@
 //! `DescribeTransactions` (key 65): describes transactional ids.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 
+use kraftig_host::hash::HashSet;
 use kraftig_spec::group::Text;
 use kraftig_spec::transaction::Transaction;
 use kraftig_wire::messages::describe_transactions_request::DescribeTransactionsRequest;
@@ -30,7 +31,7 @@ pub async fn handle(
         });
         TransactionState { transactional_id: id, ..state }
     };
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::default();
     let ids = request.transactional_ids.into_iter().filter(|id| seen.insert(id.clone()));
     DescribeTransactionsResponse {
         transaction_states: concurrently(ids.map(describe)).await,

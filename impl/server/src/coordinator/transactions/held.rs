@@ -5,9 +5,9 @@
 
 use std::collections::BTreeMap;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::group::Text;
 use kraftig_spec::transaction::{Answer, Error};
-use tokio::time::Instant;
 
 use super::state::{Request, Timer};
 

@@ -1,10 +1,12 @@
 //! Sends transaction markers to the partition leaders until all partitions of the transaction have
 //! written them. [`Markers::end_round`] decides what their responses mean.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 
+use kraftig_host::hash::{HashMap, HashSet};
+use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_spec::group::Text;
 use kraftig_spec::transaction::{MarkerResult, Markers, Round, TopicPartition};
@@ -188,7 +190,7 @@ impl Senders {
         let mut queues = self.queues.lock().unwrap_or_else(PoisonError::into_inner);
         let open = || {
             let (sender, queue) = mpsc::channel(MAX_BATCH);
-            tokio::spawn(Leader { to, broker: self.broker.clone(), connection: None }.serve(queue));
+            spawn(Leader { to, broker: self.broker.clone(), connection: None }.serve(queue));
             sender
         };
         queues.entry(to).or_insert_with(open).clone()
@@ -249,7 +251,7 @@ impl Leader {
             }
             // A response identifies markers by producer id only, so further markers of a producer
             // wait for the next request.
-            let mut producers = HashSet::new();
+            let mut producers = HashSet::default();
             let (mut now, later): (Vec<QueuedMarker>, _) = waiting
                 .drain(..)
                 .partition(|queued: &QueuedMarker| producers.insert(queued.marker.producer_id));

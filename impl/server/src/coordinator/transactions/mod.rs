@@ -19,12 +19,12 @@ mod state;
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::group::Text;
 use kraftig_spec::transaction::trace::Line;
 use kraftig_spec::transaction::{Answer, Caller, Error, Event};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::Compression;
-use tokio::time::Instant;
 
 use super::runtime::{Partitions, RETRY, Settings, Shard, with_deadline};
 use crate::broker::Broker;

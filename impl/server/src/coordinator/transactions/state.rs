@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::TRANSACTIONS_TOPIC;
 use kraftig_spec::group::Text;
@@ -11,7 +13,6 @@ use kraftig_spec::trace;
 use kraftig_spec::transaction::trace::{Line, Step};
 use kraftig_spec::transaction::{self, Answer, Context, Effect, Event, Transaction, Value};
 use kraftig_wire::batch::BatchHeader;
-use tokio::time::Instant;
 
 use super::Shared;
 use super::held::HeldRequests;
@@ -256,7 +257,7 @@ impl Transactions {
                     let (sender, steps) = (Arc::downgrade(&self.alive), output.steps.clone());
                     let delivery = Delivery { sender, steps, id: id.clone(), markers };
                     let delivered = self.shared.senders.clone().deliver(delivery);
-                    output.after_commit(|| drop(tokio::spawn(delivered)));
+                    output.after_commit(|| drop(spawn(delivered)));
                 }
                 Effect::SetTimer { ms } => output.set_timer(Timer::Transaction(id.clone()), ms),
                 Effect::CancelTimer => output.timers.cancel(&Timer::Transaction(id.clone())),

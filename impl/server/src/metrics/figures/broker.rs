@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, PoisonError};
 
+use kraftig_host::task::block_in_place;
 use kraftig_wire::messages::list_groups_request::ListGroupsRequest;
-use tokio::task::block_in_place;
 
 use super::super::Observed;
 use super::super::page::Page;

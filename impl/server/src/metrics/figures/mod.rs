@@ -10,7 +10,7 @@ mod quotas;
 
 use std::io;
 
-use tokio::task::block_in_place;
+use kraftig_host::task::block_in_place;
 
 use super::Observed;
 use super::page::Page;

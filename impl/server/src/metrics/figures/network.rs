@@ -1,8 +1,9 @@
 //! Metrics of requests and connections.
 
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use tokio::runtime::Handle;
 
 use super::super::Observed;

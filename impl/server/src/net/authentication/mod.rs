@@ -6,9 +6,12 @@ mod tests;
 mod token_credentials;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kraftig_host::clock::{self, Instant};
+use kraftig_host::random;
+use kraftig_host::task::spawn_blocking;
 use kraftig_spec::sasl::{
     Action, Event, Found, Lookup, Response, Rules, Secret, State, TokenOwner, User, step,
 };
@@ -22,7 +25,6 @@ use kraftig_wire::{
     encode_response_frame,
 };
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 
 use super::security::SecuredListener;
 use super::{Answer, Principal, RequestContext, Service, TokenAccount};
@@ -190,7 +192,7 @@ impl Authentication {
             Lookup::OauthToken(token) => {
                 let Some(validator) = self.listener.oauth.clone() else { return Found::Nothing };
                 let permit = VALIDATIONS.acquire().await;
-                let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+                let since_1970 = clock::since_1970();
                 let now_ms = since_1970.as_millis() as i64;
                 let validate = move || {
                     let _permit = permit;
@@ -276,6 +278,6 @@ impl Header {
 
 /// Returns random text without commas, or `None` if the system has no random numbers.
 fn nonce() -> Option<String> {
-    let (high, low) = (getrandom::u64().ok()?, getrandom::u64().ok()?);
+    let (high, low) = (random::u64().ok()?, random::u64().ok()?);
     Some(format!("{high:016x}{low:016x}"))
 }

@@ -1,13 +1,14 @@
 //! The SCRAM credentials of delegation tokens. They are derived from the tokens' passwords, which
 //! takes milliseconds, so that each is derived only once.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use kraftig_host::hash::HashMap;
+use kraftig_host::random;
+use kraftig_host::task::spawn_blocking;
 use kraftig_spec::controller::record::ScramCredential;
 use kraftig_spec::sasl::{ScramHash, Secret};
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 
 /// The number of iterations, as in Kafka.
 const ITERATIONS: u32 = 4096;
@@ -55,7 +56,7 @@ impl TokenCredentials {
             return Some(credential);
         }
         let mut salt = vec![0; 16];
-        getrandom::fill(&mut salt).ok()?;
+        random::fill(&mut salt).ok()?;
         let derive = {
             let password = password.clone();
             move || Arc::new(hash.credential(&password.0, salt, ITERATIONS))

@@ -5,9 +5,10 @@ use std::io;
 use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_host::clock::Instant;
 use kraftig_host::net::{self, TcpStream};
 use kraftig_log::disk::DiskError;
 use tokio::time::sleep;

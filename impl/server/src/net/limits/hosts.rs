@@ -1,10 +1,12 @@
 //! The quota `connection_creation_rate`: new connections per second of a host (KIP-612).
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::HashMap;
 use kraftig_host::net;
 use kraftig_spec::quota::{ClientQuotas, connection_rates};
 
@@ -44,7 +46,7 @@ impl HostQuotas {
         if configured == self.configured {
             return None;
         }
-        let mut by_address = HashMap::new();
+        let mut by_address = HashMap::default();
         for (host, rate) in &configured {
             let Some(host) = host else { continue };
             match net::resolve(host, 0) {
@@ -72,7 +74,7 @@ impl HostRates {
     pub(super) fn new(descriptors: usize) -> Self {
         Self {
             quotas: Arc::default(),
-            rates: HashMap::new(),
+            rates: HashMap::default(),
             pruned: None,
             held_until: VecDeque::new(),
             max_held: descriptors / 8,

@@ -9,11 +9,13 @@ mod hosts;
 mod memory;
 mod usage;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::hash::HashMap;
 use kraftig_host::net;
 use rustix::process::{Resource, getrlimit};
 use tokio::sync::Notify;
@@ -153,7 +155,7 @@ impl Limits {
                 connections: BTreeMap::new(),
                 by_listener: vec![0; listeners.len()],
                 accepted: vec![0; listeners.len()],
-                by_ip: HashMap::new(),
+                by_ip: HashMap::default(),
                 leaving: 0,
                 next: 0,
                 rate: CreationRate::new(rate, now),

@@ -3,11 +3,11 @@
 use std::future::ready;
 use std::mem::take;
 
+use kraftig_host::task::{block_in_place, spawn, spawn_blocking};
 use kraftig_mutable::mutable;
 use kraftig_spec::broker::{Effect, Phase, Reason, Registration, Timer};
 use kraftig_spec::controller::Heartbeat;
 use kraftig_spec::types::Offset;
-use tokio::task::{block_in_place, spawn_blocking};
 
 use super::{Lifecycle, clean_shutdown, requests};
 use crate::broker::directories;
@@ -86,10 +86,10 @@ impl Lifecycle {
         self.reports.serves();
         self.broker.replicas.start_housekeeping();
         self.tasks.extend([
-            tokio::spawn(directories::assign(self.broker.clone())),
-            tokio::spawn(replication::run(self.broker.clone())),
-            tokio::spawn(self.services.coordinator.clone().run()),
-            tokio::spawn(self.services.transactions.clone().run()),
+            spawn(directories::assign(self.broker.clone())),
+            spawn(replication::run(self.broker.clone())),
+            spawn(self.services.coordinator.clone().run()),
+            spawn(self.services.transactions.clone().run()),
         ]);
         self.serve_clients()
     }

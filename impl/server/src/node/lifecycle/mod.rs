@@ -16,6 +16,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
+use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_spec::broker::trace::Moment;
 use kraftig_spec::broker::{Effect, Event, Metadata, Phase, State};
@@ -152,7 +153,7 @@ impl Lifecycle {
                 pending::<()>().await;
             }
         };
-        let task = tokio::spawn(async move {
+        let task = spawn(async move {
             self.run_until(Phase::Flushing, interrupted).await;
             self
         });

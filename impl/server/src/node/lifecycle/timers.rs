@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_mutable::mutable;
 use kraftig_spec::broker::{Phase, Timer};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 
 use crate::config::Config;
 

@@ -1,8 +1,9 @@
 //! Traces the lifecycle ([`kraftig_spec::broker::trace`]): the steps of the core, and what the node
 //! really sends, receives and sees. Nothing here takes part in a decision.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_spec::broker::trace::{
     HeartbeatResponse, Line, RegistrationResponse, Settings, Wakeup,
 };

@@ -8,9 +8,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::sync::{Arc, Mutex, MutexGuard, Weak, mpsc};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
+use kraftig_host::clock::Instant;
 use kraftig_spec::quorum::{Error, Request, Response};
 use kraftig_spec::types::{DirectoryId, NodeId};
 use kraftig_wire::ErrorCode;

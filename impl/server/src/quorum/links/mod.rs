@@ -8,6 +8,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, Weak, mpsc};
 use std::time::Duration;
 
+use kraftig_host::task::spawn_on;
 use kraftig_spec::quorum::Request;
 use kraftig_spec::types::{NodeId, ReplicaKey};
 use tokio::runtime::Handle;
@@ -227,7 +228,7 @@ impl Links {
         // Earlier results are about the former address.
         self.shared.forget(id);
         let link = Link::new(peer, self.shared.clone(), pending);
-        self.runtime.spawn(link.run());
+        spawn_on(&self.runtime, link.run());
         // Close the link to the former address.
         if let Some(before) = self.pending.insert(id, to) {
             self.end(id, &before);
@@ -241,7 +242,7 @@ impl Links {
             let (cluster_id, options) = (sender.cluster_id.clone(), options.clone());
             let (retry, commands) = (identity::RETRY, commands.clone());
             let watch = identity::watch(own, self.local, cluster_id, options, retry, commands);
-            self.runtime.spawn(watch);
+            spawn_on(&self.runtime, watch);
         }
     }
 

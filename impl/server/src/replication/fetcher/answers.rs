@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn;
 use kraftig_log::{before_later_epochs, end_of_batches};
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::client_trace::Line;
@@ -12,7 +14,7 @@ use kraftig_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
 };
 use kraftig_wire::{ErrorCode, Str};
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
 use super::super::starts::Start;
 use super::{FIRST_BACKOFF, Fetcher, Followed};
@@ -141,7 +143,7 @@ impl Fetcher {
         }
         if taken.rolled {
             // Flushes the complete segment in the background.
-            tokio::spawn(flush(partition.clone(), answer.offset.0 + 1));
+            spawn(flush(partition.clone(), answer.offset.0 + 1));
         }
         Ok(taken.is_new)
     }

@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn_in;
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::client_trace::Line;
 use kraftig_spec::types::NodeId;
@@ -16,7 +18,7 @@ use kraftig_wire::messages::fetch_response::FetchResponse;
 use kraftig_wire::{Request, Str, Uuid};
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 
 use super::session::Session;
 use super::starts::Starts;
@@ -217,7 +219,7 @@ impl Fetcher {
                 Next::Flush(end) => {
                     let (partition, inbox) = (followed.partition.clone(), self.inbox.clone());
                     let backoff = self.broker.config.replication.fetch_backoff;
-                    flushes.spawn(async move {
+                    spawn_in(&mut flushes, async move {
                         if flush(partition.clone(), end).await.is_err() {
                             // Disk space may be available later.
                             sleep(backoff).await;

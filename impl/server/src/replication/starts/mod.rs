@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use kraftig_host::task::{spawn, spawn_blocking, spawn_in};
 use kraftig_wire::ErrorCode;
 use tokio::sync::Notify;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::fetcher::Inbox;
@@ -79,7 +80,7 @@ impl Starts {
         if std::mem::replace(&mut waiting.is_busy, true) {
             self.more.notify_one();
         } else {
-            tokio::spawn(self.clone().run());
+            spawn(self.clone().run());
         }
     }
 
@@ -115,7 +116,7 @@ impl Starts {
             at_work.clear();
         }
         for (_, start) in starts.extract_if(.., |key, _| at_work.insert(*key)) {
-            tasks.spawn(start.take_effect());
+            spawn_in(&mut tasks, start.take_effect());
         }
         *is_busy = !tasks.is_empty();
         *is_busy
@@ -137,7 +138,7 @@ impl Starts {
 
     /// Retries later, when disk space may be available. The leader does not repeat the offset.
     fn try_later(self: Arc<Self>, start: Start) {
-        tokio::spawn(async move {
+        spawn(async move {
             sleep(self.backoff).await;
             self.add(start);
         });

@@ -8,9 +8,10 @@ mod rules;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use kraftig_host::clock::Instant;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::create_acls_request::{AclCreation, CreateAclsRequest};
 use kraftig_wire::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
