@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use kraftig_host::hash::HashSet;
+use kraftig_host::process::Local;
 use rustix::fs::{FlockOperation, fcntl_lock};
 use rustix::io::Errno;
 
@@ -30,7 +31,7 @@ pub enum LockError {
 /// The directories that this process has locked. POSIX record locks belong to the process, and
 /// closing any descriptor of the file releases them. The lock file of a directory in this set must
 /// therefore not be opened again.
-static HELD: Mutex<Option<HashSet<PathBuf>>> = Mutex::new(None);
+static HELD: Local<Mutex<HashSet<PathBuf>>> = Local::new(Mutex::default);
 
 /// An exclusive lock on a log directory. Dropping it releases the lock and leaves the file behind,
 /// as a killed process does. Use [`release`](DirLock::release) for a clean shutdown.
@@ -48,8 +49,7 @@ impl DirLock {
     pub fn acquire(directory: &Path) -> Result<Self, LockError> {
         let path = directory.join(FILE_NAME);
         let canonical = disk::canonical(directory)?;
-        let mut held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
-        let held = held.get_or_insert_default();
+        let mut held = HELD.get().lock().unwrap_or_else(PoisonError::into_inner);
         if held.contains(&canonical) {
             return Err(LockError::Held(directory.to_path_buf()));
         }
@@ -84,13 +84,11 @@ impl DirLock {
 
 impl Drop for DirLock {
     fn drop(&mut self) {
-        let mut held = HELD.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut held = HELD.get().lock().unwrap_or_else(PoisonError::into_inner);
         // The file must be closed before the directory is removed from the set: closing it releases
         // every lock that the process has on the file.
         self.file = None;
-        if let Some(held) = held.as_mut() {
-            held.remove(&self.directory);
-        }
+        held.remove(&self.directory);
     }
 }
 

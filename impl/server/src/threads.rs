@@ -14,6 +14,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use kraftig_host::task::{block_in_place, spawn};
+use kraftig_host::thread;
 use rustix::thread::gettid;
 use tokio::runtime::{Builder, Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
@@ -35,9 +36,10 @@ const UNBLOCKED_TICKS: usize = 50;
 
 /// Runs `work` on a new runtime for a node. Does not wait for threads that are still blocked at the
 /// end.
+#[allow(clippy::disallowed_methods, reason = "a simulation brings its own runtime")]
 pub(crate) fn run<T>(config: &Config, work: impl Future<Output = T>) -> io::Result<T> {
     // Requests are short, so two threads are sufficient where Kafka uses dozens.
-    let cores = kraftig_host::thread::available_parallelism().map_or(2, usize::from);
+    let cores = thread::available_parallelism().map_or(2, usize::from);
     let configured = usize::try_from(config.sockets.num_network_threads).unwrap_or(2);
     let workers = cores.min(configured).max(2);
     let log_dirs = config.log_dirs.len();
@@ -338,6 +340,7 @@ impl Monitor {
     }
 
     /// Waits until a disk blocks a thread, or until the stop.
+    #[allow(clippy::disallowed_methods, reason = "a simulation has no reserve")]
     fn wait_for_stall(&self, is_stopped: &AtomicBool) {
         let mut before = Vec::new();
         let mut sleep = lock(&self.sleep);

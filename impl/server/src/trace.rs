@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use kraftig_host::process;
 use kraftig_log::disk::DiskError;
 use kraftig_spec::partition::client_trace;
 use kraftig_spec::partition::trace::TraceRecord;
@@ -108,6 +109,9 @@ impl TraceFile {
     /// Writes lines and waits until they are in the file, so that effects become visible only after
     /// their trace. If a write fails, only the trace ends.
     pub(crate) fn write<T: Serialize>(&self, records: impl IntoIterator<Item = T>) {
+        if process::is_killed() {
+            return;
+        }
         let mut guard = self.sink.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(sink) = &mut *guard else { return };
         if let Err(error) = sink.write(records, self.first.not_whole) {

@@ -4,6 +4,7 @@ pub(crate) mod hash;
 pub mod network;
 mod process;
 pub(crate) mod task;
+pub(crate) mod thread;
 
 use std::cell::Cell;
 use std::time::Duration;

@@ -15,6 +15,8 @@ use super::task::Task;
 
 /// The wall clock at the start of a run: 2026-01-01 00:00 UTC.
 const START_MS: i64 = 1_767_225_600_000;
+/// Maximum time for which a thread falls behind the others without a slow disk.
+const MAX_PREEMPTION: Duration = Duration::from_millis(20);
 
 thread_local! {
     static CURRENT: RefCell<Option<Process>> = const { RefCell::new(None) };
@@ -181,6 +183,12 @@ impl Process {
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
+    }
+
+    /// Draws the time for which a thread falls behind the others.
+    pub(crate) fn draw_preemption(&self) -> Duration {
+        let state = &mut *self.state();
+        Duration::from_millis(1) + up_to(&mut state.random, MAX_PREEMPTION + state.blocking_delay)
     }
 
     pub(super) fn draw_turn(&self) -> Turn {

@@ -7,6 +7,7 @@
 //! for, for a long time. `overlapping` allows concurrent requests on one connection. `reading`
 //! marks requests that have no effect but their response.
 
+use kraftig_host::process::Local;
 use kraftig_host::task::block_in_place;
 use kraftig_wire::messages as wire;
 use tokio::sync::Semaphore;
@@ -36,7 +37,7 @@ use crate::quotas;
 
 /// Each request waits for all disks. Only one is processed at a time, because each would block a
 /// thread if a disk stalls.
-static DESCRIBING_LOG_DIRS: Semaphore = Semaphore::const_new(1);
+static DESCRIBING_LOG_DIRS: Local<Semaphore> = Local::new(|| Semaphore::new(1));
 
 const DELEGATION_TOKENS: &str =
     "For clients with a user or certificate, if `delegation.token.secret.key` is set";
@@ -250,7 +251,7 @@ static APIS: &[Row] = &[
         back-references)",
     ),
     node!(Brokers, wire::describe_log_dirs_request::DescribeLogDirsRequest, |call, request| {
-        let _permit = DESCRIBING_LOG_DIRS.acquire().await;
+        let _permit = DESCRIBING_LOG_DIRS.get().acquire().await;
         block_in_place(|| describe_log_dirs::handle(&call.broker.replicas, &request))
     })
     .reading()

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 use std::pin::pin;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
 use kraftig_host::clock::Instant;
 use kraftig_host::hash::HashMap;
+use kraftig_host::process::Local;
 use kraftig_host::task::{block_in_place, spawn};
 use kraftig_mutable::mutable;
 use kraftig_spec::producer::Guard;
@@ -43,7 +44,7 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 const DECOMPRESSED: usize = 4 << 20;
 /// Limits the number of larger batches that are prepared at the same time. Otherwise small requests
 /// could use all processors and a lot of memory.
-static EXPANDING: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(half_of_cores()));
+static EXPANDING: Local<Semaphore> = Local::new(|| Semaphore::new(half_of_cores()));
 
 /// The response to a Produce request.
 #[derive(Debug, PartialEq)]
@@ -349,7 +350,8 @@ async fn append(
     let mut batch = match prepared(DECOMPRESSED) {
         Err(refusal) if refusal.expands => {
             // Limited, and without blocking the connections that share this thread.
-            let _permit = EXPANDING.acquire().await.map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+            let _permit =
+                EXPANDING.get().acquire().await.map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
             block_in_place(|| prepared(MAX_DECOMPRESSED))
         }
         prepared => prepared,

@@ -3,13 +3,15 @@
 use std::any::Any;
 use std::sync::{Mutex, PoisonError};
 
-static KEPT: Mutex<Vec<Box<dyn Any + Send>>> = Mutex::new(Vec::new());
+use kraftig_host::process::Local;
+
+static KEPT: Local<Mutex<Vec<Box<dyn Any + Send>>>> = Local::new(Mutex::default);
 
 /// Keeps a state if `is_kept`. Otherwise returns it.
 pub(crate) fn keep<C: Any + Send>(state: Option<C>, is_kept: bool) -> Option<C> {
     match state {
         Some(state) if is_kept => {
-            KEPT.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(state));
+            KEPT.get().lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(state));
             None
         }
         state => state,
@@ -18,7 +20,7 @@ pub(crate) fn keep<C: Any + Send>(state: Option<C>, is_kept: bool) -> Option<C> 
 
 /// Removes a kept state of this type.
 pub(crate) fn take<C: Any>() -> Option<C> {
-    let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut kept = KEPT.get().lock().unwrap_or_else(PoisonError::into_inner);
     let index = kept.iter().position(|state| state.is::<C>())?;
     kept.remove(index).downcast().ok().map(|state| *state)
 }

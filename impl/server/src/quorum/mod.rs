@@ -25,11 +25,12 @@ mod tracer;
 mod voters;
 
 use std::path::PathBuf;
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_host::task::spawn_blocking;
+use kraftig_host::thread::{JoinHandle, channel};
 use kraftig_log::snapshot::{SealedSnapshot, SnapshotFile};
 use kraftig_spec::controller::record::Endpoint;
 use kraftig_spec::quorum::{Config, FetchSnapshot, Request, Response, Role, VoterChangeError};
@@ -261,7 +262,7 @@ enum Command {
 #[derive(Clone, Debug)]
 pub struct QuorumHandle {
     local: ReplicaKey,
-    commands: Arc<mpsc::SyncSender<Command>>,
+    commands: Arc<channel::Sender<Command>>,
     status: watch::Receiver<QuorumStatus>,
     voters: watch::Receiver<Arc<Voters>>,
     addresses: Addresses,
@@ -270,7 +271,7 @@ pub struct QuorumHandle {
     /// thread has received it.
     places: Arc<Semaphore>,
     /// [`QuorumHandle::stop`] joins the thread.
-    thread: Arc<std::sync::Mutex<Option<std::thread::JoinHandle<()>>>>,
+    thread: Arc<std::sync::Mutex<Option<JoinHandle>>>,
 }
 
 /// Maximum number of queued commands. A sender blocks when the queue is full.

@@ -1,15 +1,17 @@
 //! The thread of the quorum.
 
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
+use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_host::clock::{self, Instant};
-use kraftig_host::random;
+use kraftig_host::thread::channel;
+use kraftig_host::{random, thread};
 use kraftig_log::snapshot::SnapshotFile;
 use kraftig_spec::quorum::{Request, Response};
 use kraftig_spec::types::{NodeId, Offset, SnapshotId};
-use tokio::sync::mpsc::{Receiver, channel};
+use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::driver::{Driver, DriverOptions, Environment};
@@ -63,9 +65,9 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         fetch_bytes: FETCH_BYTES,
         trace,
     };
-    let (commands, queue) = mpsc::sync_channel(QUEUE);
+    let (commands, queue) = channel::to_thread(QUEUE);
     let commands = Arc::new(commands);
-    let (events, event_receiver) = channel(EVENTS);
+    let (events, event_receiver) = channel::to_task(EVENTS);
     let (status, watched) = watch::channel(QuorumStatus::default());
     let fixed = Arc::new(Voters::at(&peers, &listener));
     let (voters, watched_voters) = watch::channel(fixed.clone());
@@ -102,7 +104,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
 /// A quorum whose log is open, but whose thread has not started.
 pub struct Recovered {
     driver: Driver<Node>,
-    queue: mpsc::Receiver<Command>,
+    queue: channel::Receiver<Command>,
     handle: QuorumHandle,
     event_receiver: Receiver<QuorumEvent>,
 }
@@ -127,11 +129,8 @@ impl Recovered {
     /// Starts the thread.
     pub fn start(self) -> Result<(QuorumHandle, Receiver<QuorumEvent>), QuorumError> {
         let Self { driver, queue, handle, event_receiver } = self;
-        let thread = std::thread::Builder::new()
-            .name("quorum".into())
-            .stack_size(512 << 10)
-            .spawn(move || run(driver, &queue))
-            .map_err(QuorumError::Thread)?;
+        let builder = std::thread::Builder::new().name("quorum".into()).stack_size(512 << 10);
+        let thread = thread::spawn(builder, run(driver, queue)).map_err(QuorumError::Thread)?;
         *handle.thread.lock().expect("not poisoned") = Some(thread);
         Ok((handle, event_receiver))
     }
@@ -146,7 +145,7 @@ enum ReplySender {
 /// The real environment of a node's driver.
 struct Node {
     began: Instant,
-    events: tokio::sync::mpsc::Sender<QuorumEvent>,
+    events: channel::BlockingSender<QuorumEvent>,
     status: watch::Sender<QuorumStatus>,
     /// The static voters.
     fixed: Arc<Voters>,
@@ -192,7 +191,7 @@ impl Environment for Node {
     }
 
     fn notify_controller(&mut self, event: QuorumEvent) {
-        let _ = self.events.blocking_send(event);
+        let _ = self.events.send(event);
     }
 
     fn status(&mut self, status: QuorumStatus) {
@@ -207,8 +206,9 @@ impl Environment for Node {
     }
 }
 
-fn run(mut driver: Driver<Node>, queue: &mpsc::Receiver<Command>) {
-    match driver.begin().and_then(|()| serve(&mut driver, queue)) {
+/// The body of the thread.
+async fn run(mut driver: Driver<Node>, mut queue: channel::Receiver<Command>) {
+    match serve(&mut driver, &mut queue).await {
         Ok(reply) => {
             if let Err(error) = driver.close() {
                 tracing::error!("Cannot close the metadata log: {error}");
@@ -225,10 +225,11 @@ fn run(mut driver: Driver<Node>, queue: &mpsc::Receiver<Command>) {
 }
 
 /// Runs until a command stops the thread, or until all handles are dropped.
-fn serve(
+async fn serve(
     driver: &mut Driver<Node>,
-    queue: &mpsc::Receiver<Command>,
+    queue: &mut channel::Receiver<Command>,
 ) -> Result<Option<oneshot::Sender<()>>, QuorumError> {
+    driver.begin()?;
     let mut leaving: Option<(oneshot::Sender<()>, Duration)> = None;
     loop {
         driver.settle()?;
@@ -239,10 +240,8 @@ fn serve(
             let _ = reply.send(());
         }
         let until = leaving.as_ref().map(|(_, until)| *until);
-        let mut next = match driver.deadline().into_iter().chain(until).min() {
-            None => queue.recv().map_err(|_| mpsc::RecvTimeoutError::Disconnected),
-            Some(at) => queue.recv_timeout(at.saturating_sub(now)),
-        };
+        let deadline = driver.deadline().into_iter().chain(until).min();
+        let mut next = queue.recv(deadline.map(|at| at.saturating_sub(now))).await;
         // All queued commands share one flush.
         for left in (0..MAX_BATCH_COMMANDS).rev() {
             match next {
@@ -289,17 +288,14 @@ fn serve(
                     driver.settle()?;
                     return Ok(Some(reply));
                 }
-                Err(mpsc::RecvTimeoutError::Timeout) => break,
-                Err(mpsc::RecvTimeoutError::Disconnected) => return Ok(None),
+                Err(RecvTimeoutError::Timeout) => break,
+                Err(RecvTimeoutError::Disconnected) => return Ok(None),
             }
             if left == 0 {
                 // The next command stays in the queue.
                 break;
             }
-            next = queue.try_recv().map_err(|error| match error {
-                mpsc::TryRecvError::Empty => mpsc::RecvTimeoutError::Timeout,
-                mpsc::TryRecvError::Disconnected => mpsc::RecvTimeoutError::Disconnected,
-            });
+            next = queue.try_recv();
         }
         driver.fire()?;
     }

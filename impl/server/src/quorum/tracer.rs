@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader, Error, ErrorKind, Read, Seek, SeekFrom, Write}
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use kraftig_host::process;
 use kraftig_log::disk::DiskError;
 use kraftig_spec::quorum::trace::TraceRecord;
 use kraftig_spec::quorum::{Config, Effect, Event, Restored};
@@ -100,7 +101,7 @@ impl Tracer {
 
     /// Writes the pending lines. Must be called before their effects are visible to others.
     pub(super) fn write(&mut self) -> Result<(), QuorumError> {
-        if !self.lines.is_empty() {
+        if !self.lines.is_empty() && !process::is_killed() {
             match self.sink.write_all(&self.lines) {
                 Err(error) if self.is_file => self.end(&error),
                 written => written.map_err(|error| failed(&self.name, error))?,

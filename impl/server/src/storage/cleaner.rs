@@ -2,14 +2,15 @@
 //! log.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex, PoisonError, Weak};
-use std::thread::JoinHandle;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use kraftig_host::clock::Instant;
 use kraftig_host::hash::{HashMap, HashSet};
+use kraftig_host::process;
+use kraftig_host::thread::{self, JoinHandle, Latch};
 use kraftig_log::{Compaction, CompactionError, LogError, Resources};
 use kraftig_spec::types::TopicId;
 
@@ -32,7 +33,7 @@ struct Threads {
     /// Whether threads should run.
     started: bool,
     running: i32,
-    handles: Vec<JoinHandle<()>>,
+    handles: Vec<JoinHandle>,
 }
 
 /// The logs that no thread may select.
@@ -83,8 +84,8 @@ struct Brake {
     rate: AtomicU64,
     /// The time at which the bytes so far comply with the rate.
     allowed: Mutex<Instant>,
-    ends: AtomicBool,
-    ending: Condvar,
+    /// Set when the threads have to end.
+    ends: Latch,
 }
 
 /// Minimum wait. Shorter ones are accumulated.
@@ -93,29 +94,14 @@ const SHORTEST_WAIT: Duration = Duration::from_millis(20);
 const LONGEST_WAIT: Duration = Duration::from_hours(1);
 
 impl Brake {
-    /// Waits for `time`. Returns `false` if the thread has to end.
-    fn wait(&self, time: Duration) -> bool {
-        let until = Instant::now() + time;
-        let mut allowed = lock(&self.allowed);
-        while !self.ends.load(Ordering::Acquire) {
-            let left = until.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return true;
-            }
-            let woken = self.ending.wait_timeout(allowed, left);
-            allowed = woken.unwrap_or_else(PoisonError::into_inner).0;
-        }
-        false
-    }
-
     /// Waits until `bytes` more may be read or written. Returns `false` if the thread has to end.
     fn slow_down(&self, bytes: usize) -> bool {
-        if self.ends.load(Ordering::Acquire) {
+        if self.ends.is_set() {
             return false;
         }
         let rate = f64::from_bits(self.rate.load(Ordering::Relaxed));
-        // Kafka's default is higher than the rate of any disk.
-        if rate >= 1e15 {
+        // Kafka's default is higher than the rate of any disk. A simulated thread cannot wait here.
+        if rate >= 1e15 || process::is_simulated() {
             return true;
         }
         let seconds = f64::from(u32::try_from(bytes).unwrap_or(u32::MAX)) / rate;
@@ -126,13 +112,7 @@ impl Brake {
             *allowed = now.max(*allowed) + time;
             *allowed - now
         };
-        wait < SHORTEST_WAIT || self.wait(wait)
-    }
-
-    fn end(&self) {
-        let _allowed = lock(&self.allowed);
-        self.ends.store(true, Ordering::Release);
-        self.ending.notify_all();
+        wait < SHORTEST_WAIT || !thread::block_on(self.ends.wait(wait))
     }
 }
 
@@ -145,8 +125,7 @@ impl Cleaner {
             brake: Arc::new(Brake {
                 rate: AtomicU64::new(config.io_max_bytes_per_second.to_bits()),
                 allowed: Mutex::new(Instant::now()),
-                ends: AtomicBool::new(false),
-                ending: Condvar::new(),
+                ends: Latch::default(),
             }),
         }
     }
@@ -168,9 +147,9 @@ impl Cleaner {
         let mut threads = lock(&self.threads);
         threads.handles.retain(|thread| !thread.is_finished());
         while threads.started && threads.running < self.config.load().threads {
-            let (manager, brake) = (Arc::downgrade(manager), self.brake.clone());
-            let work = move || keep_compacting(&manager, &brake);
-            match std::thread::Builder::new().name("compaction".to_owned()).spawn(work) {
+            let builder = std::thread::Builder::new().name("compaction".to_owned());
+            let body = keep_compacting(Arc::downgrade(manager), self.brake.clone());
+            match thread::spawn(builder, body) {
                 Ok(thread) => threads.handles.push(thread),
                 Err(error) => {
                     tracing::warn!("Cannot start a compaction thread: {error}");
@@ -197,16 +176,13 @@ impl Cleaner {
 
     /// Stops the threads and waits until they have ended.
     pub(super) fn stop(&self) {
-        self.brake.end();
+        self.brake.ends.set();
         let handles = {
             let mut threads = lock(&self.threads);
             threads.started = false;
             std::mem::take(&mut threads.handles)
         };
-        for thread in handles {
-            // A panic has been logged.
-            let _ = thread.join();
-        }
+        handles.into_iter().for_each(JoinHandle::join);
     }
 
     /// Returns the memory limits of each thread.
@@ -223,19 +199,20 @@ impl Cleaner {
     }
 }
 
-fn keep_compacting(manager: &Weak<ReplicaManager>, brake: &Brake) {
+/// The body of a thread.
+async fn keep_compacting(manager: Weak<ReplicaManager>, brake: Arc<Brake>) {
     while let Some(manager) = manager.upgrade() {
         if manager.cleaner.is_surplus() {
             return;
         }
-        let pause = if manager.compact_dirtiest() {
+        let pause = if manager.compact_dirtiest().await {
             Duration::ZERO
         } else {
             let backoff = manager.cleaner.config.load().backoff_ms;
             Duration::from_millis(u64::try_from(backoff).unwrap_or_default().max(1))
         };
         drop(manager);
-        if !brake.wait(pause) {
+        if brake.ends.wait(pause).await {
             return;
         }
     }
@@ -253,11 +230,14 @@ pub(crate) struct Due {
 impl ReplicaManager {
     /// Compacts the log with the highest dirty ratio. Returns `false` if no log is due, or on
     /// failure. Blocks.
-    pub(crate) fn compact_dirtiest(&self) -> bool {
+    pub(crate) async fn compact_dirtiest(&self) -> bool {
         let Some(due) = self.take_dirtiest() else {
             return false;
         };
-        let result = self.begin(&due).and_then(|begun| self.compact(&due, begun));
+        let result = match self.begin(&due) {
+            Ok(begun) => self.compact(&due, begun).await,
+            Err(error) => Err(error),
+        };
         self.put_back(&due, result)
     }
 
@@ -334,14 +314,18 @@ impl ReplicaManager {
         begun.unwrap_or(Err(CompactionError::Ended))
     }
 
-    pub(crate) fn compact(
+    pub(crate) async fn compact(
         &self,
         due: &Due,
         (size, mut compaction): (u64, Compaction),
     ) -> Result<(), CompactionError> {
         let (partition, since) = (&due.partition, Instant::now());
-        let mut pace = |bytes| self.cleaner.brake.slow_down(bytes);
+        let brake = &self.cleaner.brake;
+        let mut pace = |bytes| brake.slow_down(bytes);
+        // The log is not locked between the steps, so it may be truncated or deleted meanwhile.
+        brake.ends.let_others_run().await;
         while let Some(new) = compaction.next_segment(&mut pace)? {
+            brake.ends.let_others_run().await;
             let mut new = Some(new);
             let replaced = if partition.config().compacted {
                 partition.with_log(|log, _| new.take().map(|new| log.replace(new)))
@@ -354,6 +338,7 @@ impl ReplicaManager {
             }
             let replaced = replaced.flatten().transpose()?.flatten();
             let replaced = replaced.ok_or(CompactionError::Ended)?;
+            brake.ends.let_others_run().await;
             let settle = || partition.with_log(|log, _| log.settle()).transpose();
             if let Err(error) = replaced.finish().and_then(|()| settle()) {
                 // The new segment is already visible to readers. If only disk space was lacking,

@@ -30,6 +30,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use arc_swap::ArcSwap;
 use kraftig_host::clock::{self, Instant};
 use kraftig_host::hash::{HashMap, HashSet};
+use kraftig_host::thread;
 use kraftig_log::disk::{self, DiskError};
 use kraftig_spec::broker::trace::Moment;
 use kraftig_spec::controller::{Image, Settings, Topic};
@@ -509,7 +510,7 @@ const FLUSH_THREADS: usize = 12;
 
 /// Returns the number of threads for work that is limited by the processor.
 fn cores() -> usize {
-    kraftig_host::thread::available_parallelism().map_or(1, usize::from)
+    thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// Maximum number of threads that open the partitions of a log directory.
@@ -529,20 +530,8 @@ fn in_parallel<T: Sync, R: Send>(
     threads: usize,
     work: impl Fn(&T) -> R + Sync,
 ) -> Vec<R> {
-    if items.len() < MIN_PARALLEL_ITEMS || threads == 1 {
-        return items.iter().map(work).collect();
-    }
-    let chunks = items.chunks(items.len().div_ceil(threads));
-    std::thread::scope(|scope| {
-        let work = &work;
-        let running: Vec<_> = chunks
-            .map(|chunk| scope.spawn(move || chunk.iter().map(work).collect::<Vec<R>>()))
-            .collect();
-        let results = running
-            .into_iter()
-            .map(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-        results.flatten().collect()
-    })
+    let threads = if items.len() < MIN_PARALLEL_ITEMS { 1 } else { threads };
+    thread::map(items, threads, work)
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use kraftig_host::hash::HashMap;
+use kraftig_host::{process, thread};
 use kraftig_log::checkpoint::{
     self, CLEANER, CheckpointError, LOG_START, PARTITION_METADATA, RECOVERY_POINT, REPLICATION,
 };
@@ -110,6 +111,7 @@ impl<'a> Opening<'a> {
         while !directory.is_offline()
             && !self.stops.load(Ordering::Acquire)
             && !self.is_out_of_descriptors()
+            && !process::is_killed()
         {
             match work() {
                 Err(error) if !concerns_only_files(&error) => {
@@ -121,7 +123,7 @@ impl<'a> Opening<'a> {
             if waits > MAX_DESCRIPTOR_WAITS {
                 self.out_of_descriptors.store(true, Ordering::Release);
             } else if !directory.is_offline() {
-                std::thread::sleep(RETRY);
+                thread::sleep_for_remedy(RETRY);
             }
         }
         None

@@ -62,9 +62,9 @@ async fn the_dirtiest_log_comes_first() {
     assert!(offsets(&node, 0).await.into_iter().eq(0..24));
     let file = node.directory.path().join("cleaner-offset-checkpoint");
     let checkpoint = || std::fs::read_to_string(&file).unwrap();
-    assert!(node.replicas.compact_dirtiest());
-    assert!(node.replicas.compact_dirtiest());
-    assert!(!node.replicas.compact_dirtiest(), "nothing is dirty any more");
+    assert!(node.replicas.compact_dirtiest().await);
+    assert!(node.replicas.compact_dirtiest().await);
+    assert!(!node.replicas.compact_dirtiest().await, "nothing is dirty any more");
     let text = checkpoint();
     let lines: Vec<_> = text.lines().collect();
     assert_eq!((lines.len(), lines[2], lines[3]), (4, "t 0 21", "t 1 21"));
@@ -77,7 +77,7 @@ async fn the_dirtiest_log_comes_first() {
     node.produce_to(0, keyed("a", &"long".repeat(40))).await;
     node.produce_to(0, keyed("a", &"long".repeat(40))).await;
     node.produce_to(0, keyed("a", "short")).await;
-    assert!(node.replicas.compact_dirtiest());
+    assert!(node.replicas.compact_dirtiest().await);
     assert!(checkpoint().starts_with("0\n2\nt 0 21\nt 1 4"), "{}", checkpoint());
 
     // The compaction offsets are preserved by a restart, and removed with the topic.
@@ -100,7 +100,10 @@ async fn a_damaged_log_does_not_delay_other_compactions() {
     let mut bytes = std::fs::read(&log).unwrap();
     bytes[70] ^= 1;
     std::fs::write(&log, bytes).unwrap();
-    let compacted: Vec<_> = (0..3).map(|_| node.replicas.compact_dirtiest()).collect();
+    let mut compacted = Vec::new();
+    for _ in 0..3 {
+        compacted.push(node.replicas.compact_dirtiest().await);
+    }
     assert_eq!(compacted.iter().filter(|done| **done).count(), 1, "{compacted:?}");
     assert!(offsets(&node, 1).await.into_iter().eq(18..24));
     assert!(node.replicas.directories.iter().all(|directory| !directory.is_offline()));
@@ -116,8 +119,8 @@ async fn a_lack_of_disk_space_does_not_delay_other_compactions() {
     let source = std::io::ErrorKind::StorageFull.into();
     let error = DiskError { action: "write", path: node.directory.path().to_owned(), source };
     assert!(!node.replicas.put_back(&due, Err(error.into())));
-    assert!(node.replicas.compact_dirtiest(), "the other one");
-    assert!(!node.replicas.compact_dirtiest(), "there may be room later");
+    assert!(node.replicas.compact_dirtiest().await, "the other one");
+    assert!(!node.replicas.compact_dirtiest().await, "there may be room later");
     assert!(node.replicas.directories.iter().all(|directory| !directory.is_offline()));
 }
 
@@ -144,9 +147,9 @@ async fn compaction_ends_with_the_policy() {
     let due = node.replicas.take_dirtiest().unwrap();
     let begun = node.replicas.begin(&due).unwrap();
     node.config("t", &[("cleanup.policy", "delete")]);
-    let result = node.replicas.compact(&due, begun);
+    let result = node.replicas.compact(&due, begun).await;
     assert!(matches!(result, Err(CompactionError::Ended)), "{result:?}");
-    assert!(!node.replicas.put_back(&due, result) && !node.replicas.compact_dirtiest());
+    assert!(!node.replicas.put_back(&due, result) && !node.replicas.compact_dirtiest().await);
     assert!(offsets(&node, 0).await.into_iter().eq(0..24));
 }
 
@@ -187,7 +190,7 @@ async fn compaction_is_not_repeated_immediately_if_its_checkpoint_fails() {
     let node = node();
     fill(&node, 0).await;
     std::fs::create_dir(node.directory.path().join("cleaner-offset-checkpoint.tmp")).unwrap();
-    assert!(!node.replicas.compact_dirtiest());
+    assert!(!node.replicas.compact_dirtiest().await);
 }
 
 #[tokio::test]

@@ -91,7 +91,7 @@ fn errors<'a>(
     response: &'a AddPartitionsToTxnResponse,
 ) -> impl Iterator<Item = (&'a AddPartitionsToTxnTransaction, Vec<i16>)> {
     // Reversed, so that `pop` returns the results of a repeated id in order.
-    let mut results = HashMap::<&str, Vec<_>>::new();
+    let mut results = HashMap::<&str, Vec<_>>::default();
     for result in response.results_by_transaction.iter().rev() {
         results.entry(&*result.transactional_id).or_default().push(&result.topic_results[..]);
     }

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
+use kraftig_host::process::Local;
 use kraftig_spec::coordinator::trace::{Batch, Created, Line, Record};
 use kraftig_spec::trace;
 use kraftig_spec::types::{Epoch, Offset};
@@ -12,7 +13,7 @@ use crate::storage::{MAX_DECOMPRESSED, Partition};
 use crate::trace::BrokerTrace;
 
 /// The number of the next coordinator, of groups or of transactions.
-static NEXT_NUMBER: AtomicU64 = AtomicU64::new(0);
+static NEXT_NUMBER: Local<AtomicU64> = Local::new(AtomicU64::default);
 
 /// The trace of a broker with the number of one of its coordinators. The default writes nothing.
 #[derive(Clone, Debug, Default)]
@@ -29,7 +30,7 @@ impl CoordinatorTrace {
         partition_count: usize,
         leader_epoch: i32,
     ) -> Self {
-        let coordinator = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
+        let coordinator = NEXT_NUMBER.get().fetch_add(1, Ordering::Relaxed);
         let new = Self { trace: trace.clone(), coordinator };
         new.write_own(|coordinator| {
             Line::Created(Created {

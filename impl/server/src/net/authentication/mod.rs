@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kraftig_host::clock::{self, Instant};
+use kraftig_host::process::Local;
 use kraftig_host::random;
 use kraftig_host::task::spawn_blocking;
 use kraftig_spec::sasl::{
@@ -31,7 +32,7 @@ use super::{Answer, Principal, RequestContext, Service, TokenAccount};
 pub(super) use token_credentials::TokenCredentials;
 
 /// Limits the threads that validate OAuth tokens. They may block on a file with keys.
-static VALIDATIONS: Semaphore = Semaphore::const_new(2);
+static VALIDATIONS: Local<Semaphore> = Local::new(|| Semaphore::new(2));
 
 /// The authentication of one connection on a listener with SASL.
 #[derive(Debug)]
@@ -191,7 +192,7 @@ impl Authentication {
             }
             Lookup::OauthToken(token) => {
                 let Some(validator) = self.listener.oauth.clone() else { return Found::Nothing };
-                let permit = VALIDATIONS.acquire().await;
+                let permit = VALIDATIONS.get().acquire().await;
                 let since_1970 = clock::since_1970();
                 let now_ms = since_1970.as_millis() as i64;
                 let validate = move || {

@@ -1,8 +1,9 @@
 //! Determines which node responds at the address of a voter.
 
-use std::sync::{Weak, mpsc};
+use std::sync::Weak;
 use std::time::Duration;
 
+use kraftig_host::thread::channel;
 use kraftig_spec::types::{DirectoryId, NodeId, ReplicaKey};
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_quorum_request::{
@@ -74,7 +75,7 @@ pub(super) async fn watch(
     cluster_id: Str,
     options: ClientOptions,
     retry: Duration,
-    commands: Weak<mpsc::SyncSender<Command>>,
+    commands: Weak<channel::Sender<Command>>,
 ) {
     let options = ClientOptions { client_id: format!("{CLIENT_ID}{}", local.directory), ..options };
     let mut met = None;

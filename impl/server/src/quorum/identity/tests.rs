@@ -85,7 +85,7 @@ async fn stops_for(directories: &[u8], cluster_id: &str) -> Option<DirectoryId> 
         resets: false,
         security: SharedSecurity::default(),
     };
-    let (commands, received) = mpsc::sync_channel(1);
+    let (commands, mut received) = channel::to_thread(1);
     let commands = Arc::new(commands);
     let local = ReplicaKey { id: NodeId(1), directory: directory(OWN) };
     let retry = Duration::from_millis(1);

@@ -7,11 +7,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
-use std::sync::{Arc, Mutex, MutexGuard, Weak, mpsc};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_host::clock::Instant;
+use kraftig_host::thread::channel;
 use kraftig_spec::quorum::{Error, Request, Response};
 use kraftig_spec::types::{DirectoryId, NodeId};
 use kraftig_wire::ErrorCode;
@@ -38,7 +39,7 @@ pub(super) struct Shared {
     pub(super) sender: Sender,
     pub(super) options: ClientOptions,
     /// The queue of the quorum's thread, which ends when all handles are dropped.
-    pub(super) commands: Weak<mpsc::SyncSender<Command>>,
+    pub(super) commands: Weak<channel::Sender<Command>>,
     /// The voters.
     pub(super) voters: Mutex<Arc<Voters>>,
     /// The number of bootstrap servers.

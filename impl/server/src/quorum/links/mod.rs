@@ -5,10 +5,11 @@ mod link;
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex, Weak, mpsc};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use kraftig_host::task::spawn_on;
+use kraftig_host::thread::channel;
 use kraftig_spec::quorum::Request;
 use kraftig_spec::types::{NodeId, ReplicaKey};
 use tokio::runtime::Handle;
@@ -59,7 +60,7 @@ pub(super) struct LinksOptions {
     /// The security of the listener.
     pub(super) security: SharedSecurity,
     /// The receiver of responses.
-    pub(super) commands: Weak<mpsc::SyncSender<Command>>,
+    pub(super) commands: Weak<channel::Sender<Command>>,
     /// Shared with the handle.
     pub(super) addresses: Addresses,
     /// Shared with the handle.
@@ -294,7 +295,7 @@ mod tests {
     }
 
     /// Node 1 without any links.
-    fn links(commands: &Arc<mpsc::SyncSender<Command>>) -> Links {
+    fn links(commands: &Arc<channel::Sender<Command>>) -> Links {
         let options = LinksOptions {
             local: LOCAL,
             listener: LISTENER.to_owned(),
@@ -321,7 +322,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_leader_that_moved_is_found_by_the_addresses_in_responses() {
-        let (commands, received) = mpsc::sync_channel(16);
+        let (commands, mut received) = channel::to_thread(16);
         let commands = Arc::new(commands);
         let mut links = links(&commands);
         links.voters(&logged([(2, CLOSED)]));
@@ -332,10 +333,11 @@ mod tests {
 
         links.send(NodeId(2), 7, Request::Fetch(fetch()));
         let first_two = tokio::task::spawn_blocking(move || {
-            let first_two = (received.recv().unwrap(), received.recv().unwrap());
+            let mut next = || kraftig_host::thread::block_on(received.recv(None)).unwrap();
+            let first_two = (next(), next());
             (received, first_two)
         });
-        let (received, first_two) = first_two.await.unwrap();
+        let (mut received, first_two) = first_two.await.unwrap();
         assert!(matches!(first_two.0, Command::Unreachable { node: NodeId(2) }));
         assert!(matches!(first_two.1, Command::Failed { to: NodeId(2), correlation: 7 }));
         links.located(peer(9002), false);
@@ -357,7 +359,7 @@ mod tests {
 
     #[tokio::test]
     async fn links_to_former_voters_are_closed() {
-        let (commands, received) = mpsc::sync_channel(16);
+        let (commands, mut received) = channel::to_thread(16);
         let commands = Arc::new(commands);
         let mut links = links(&commands);
         links.reach(Peer { id: NodeId(-2), ..peer(9000) });

@@ -116,7 +116,7 @@ impl Starts {
             at_work.clear();
         }
         for (_, start) in starts.extract_if(.., |key, _| at_work.insert(*key)) {
-            spawn_in(&mut tasks, start.take_effect());
+            spawn_in(tasks, start.take_effect());
         }
         *is_busy = !tasks.is_empty();
         *is_busy
