@@ -301,7 +301,7 @@ async fn verify(
     options: &ProduceOptions,
     topics: &[TopicProduceData],
 ) -> Verified {
-    let Some(id) = &options.transaction else { return Verified::new() };
+    let Some(id) = &options.transaction else { return Verified::default() };
     let (mut positions, mut batches) = (Vec::new(), Vec::new());
     let mut producers = BTreeSet::new();
     for (at, topic) in topics.iter().enumerate() {
@@ -321,7 +321,7 @@ async fn verify(
             }
         }
     }
-    let Some((producer_id, epoch)) = producers.pop_first() else { return Verified::new() };
+    let Some((producer_id, epoch)) = producers.pop_first() else { return Verified::default() };
     if !producers.is_empty() {
         let refuse = |position| (position, Err(ErrorCode::INVALID_PRODUCER_ID_MAPPING.into()));
         return positions.into_iter().map(refuse).collect();

@@ -307,7 +307,7 @@ pub(super) fn open(
     for name in [RECOVERY_POINT, LOG_START, CLEANER] {
         correct(directory, name, &ends);
     }
-    let mut found = Replicas::new();
+    let mut found = Replicas::default();
     let mut is_complete = true;
     for (replica, opened) in contents.replicas.iter().zip(opened) {
         is_complete &= matches!(opened, Some(None | Some(Ok(_))));
