@@ -5,6 +5,7 @@
     allow(clippy::unused_async, reason = "only simulated threads await")
 )]
 
+use std::fmt;
 #[cfg(feature = "simulated")]
 use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError, SendError, TryRecvError, TrySendError};
@@ -35,7 +36,6 @@ pub fn to_thread<T>(capacity: usize) -> (Sender<T>, Receiver<T>) {
 }
 
 /// The sender of [`to_thread`].
-#[derive(Debug)]
 pub struct Sender<T> {
     queue: mpsc::SyncSender<T>,
     #[cfg(feature = "simulated")]
@@ -63,6 +63,12 @@ impl<T> Sender<T> {
         #[cfg(feature = "simulated")]
         self.changed.notify_one();
         self.queue.try_send(message)
+    }
+}
+
+impl<T> fmt::Debug for Sender<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.queue.fmt(f)
     }
 }
 
