@@ -111,9 +111,24 @@ impl Client {
         request: &R,
         error_code: impl Fn(&R::Response) -> i16,
     ) -> Result<R::Response, Error> {
+        self.send_observed(to, request, error_code, &|| ()).await
+    }
+
+    /// The same as [`Self::send`]. Calls `on_no_response` after each attempt that the node may
+    /// still receive.
+    pub(crate) async fn send_observed<R: Request>(
+        &self,
+        to: To<'_>,
+        request: &R,
+        error_code: impl Fn(&R::Response) -> i16,
+        on_no_response: &(dyn Fn() + Sync),
+    ) -> Result<R::Response, Error> {
         let mut attempts = Attempts::new(&self.options);
         loop {
             let mut result = self.attempt(to, request, &attempts).await;
+            if matches!(result, Err(Error::Timeout { .. } | Error::Connection { .. })) {
+                on_no_response();
+            }
             let is_transient = match &mut result {
                 Ok(response) => {
                     let code = ErrorCode(error_code(response));

@@ -31,7 +31,8 @@ mod topic;
 
 pub use client::{Bootstrap, Client, To};
 pub use consumer::{
-    Consumer, ConsumerOptions, Event, Fetched, GroupOptions, GroupProtocol, Source, Start,
+    Consumer, ConsumerOptions, Event, Fetched, GroupMetadata, GroupOptions, GroupProtocol, Source,
+    Start,
 };
 pub use delays::report_delays;
 pub use duration::parse_duration;

@@ -27,6 +27,7 @@ use tokio::time::{sleep_until, timeout};
 use crate::{Bootstrap, Client, Error, InvalidOption, Options, Partition, Properties};
 use commits::Commits;
 pub use fetch::Fetched;
+pub use group::GroupMetadata;
 use group::{Change, Group};
 pub use metadata::Source;
 use metadata::{Metadata, Subscription};
@@ -171,6 +172,13 @@ impl Consumer {
     /// Returns the partitions that the consumer reads.
     pub fn partitions(&self) -> Vec<Partition> {
         self.partitions.keys().cloned().collect()
+    }
+
+    /// Returns the membership for [`Producer::send_offsets`](crate::Producer::send_offsets), or
+    /// `None` while the consumer is not a member of a group. It is valid for the records that were
+    /// returned since the last [`Event::Revoked`].
+    pub fn group_metadata(&self) -> Option<GroupMetadata> {
+        self.group.as_ref().filter(|group| group.is_assigned)?.coordinator.metadata()
     }
 
     /// Commits the positions if the consumer does so automatically, and leaves the group.

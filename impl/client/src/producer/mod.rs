@@ -9,17 +9,18 @@ mod request;
 mod sender;
 mod transaction;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use kraftig_host::clock::{self, Instant};
 use kraftig_host::task::spawn;
-use kraftig_wire::Str;
+use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout_at;
 
-use crate::{Client, Error, Properties};
+use crate::{Client, Error, GroupMetadata, Partition, Properties};
 use buffers::Buffers;
 pub use options::ProducerOptions;
 use sender::Sender;
@@ -227,14 +228,46 @@ impl<T: Send + 'static> Producer<T> {
     /// Delivers all records, and commits their transaction if the producer has a transactional id.
     /// The next record begins a new one.
     ///
-    /// If a record is not delivered, the transaction is aborted, and the producer commits no
-    /// further ones.
+    /// If a record is not delivered, the transaction is aborted, and the producer accepts no
+    /// further records until [`Producer::abort`] has succeeded. If the coordinator does not confirm
+    /// the commit, its outcome is unknown, and the producer cannot be used any more.
     pub async fn commit(&self) -> Result<(), ProduceError> {
         self.flush().await;
         match &self.shared.transactions {
             Some(transactions) => transactions.commit().await,
             None => Ok(()),
         }
+    }
+
+    /// Waits until all records are delivered or have failed, and aborts their transaction. The next
+    /// record begins a new one, also if records of this one have failed.
+    ///
+    /// After an error, the transaction is not committed unless [`Producer::commit`] was called for
+    /// it. A new producer with the same transactional id ends it.
+    pub async fn abort(&self) -> Result<(), ProduceError> {
+        let transactions = self.transactions()?;
+        self.flush().await;
+        transactions.abort().await
+    }
+
+    /// Adds offsets of a consumer group to the transaction. They are committed with its records, or
+    /// not at all. Each offset is that of the next record to read.
+    ///
+    /// After an error, the transaction can only be aborted. The group's coordinator refuses the
+    /// offsets of a member that it has removed, since another one may read the same records.
+    pub async fn send_offsets(
+        &self,
+        offsets: &BTreeMap<Partition, i64>,
+        group: &GroupMetadata,
+    ) -> Result<(), ProduceError> {
+        self.transactions()?.send_offsets(offsets, group).await
+    }
+
+    fn transactions(&self) -> Result<&Transactions, Error> {
+        self.shared.transactions.as_ref().ok_or(Error::Response {
+            code: ErrorCode::INVALID_TXN_STATE,
+            message: Some(Str::from_static("The producer has no transactional.id.")),
+        })
     }
 }
 

@@ -42,7 +42,8 @@ pub struct ProducerOptions {
     /// Interval at which the producer looks for new partitions: `metadata.max.age.ms`.
     pub metadata_max_age: Duration,
     /// `transactional.id`. With it, all records belong to transactions, which
-    /// [`Producer::commit`](super::Producer::commit) ends.
+    /// [`Producer::commit`](super::Producer::commit) or [`Producer::abort`](super::Producer::abort)
+    /// ends.
     pub transactional_id: Option<String>,
     /// Time after which the coordinator aborts a transaction: `transaction.timeout.ms`.
     pub transaction_timeout: Duration,

@@ -42,7 +42,11 @@ pub(super) async fn produce(
         }
     }
     let request: TransactionalProduce = UpTo(request);
-    link.send(client, &request).await
+    let outcome = link.send(client, &request).await;
+    if matches!(outcome, Outcome::NoResponse(_)) {
+        transactions.expect_late_request();
+    }
+    outcome
 }
 
 impl Outcome {
@@ -95,16 +99,18 @@ fn classify_error(code: ErrorCode) -> Response {
 }
 
 /// Sends a request to a coordinator until it succeeds, its error is final, or the time is used up.
+/// Calls `on_no_response` after each attempt that the coordinator may still receive.
 pub(super) async fn send_until_final<R: Request>(
     client: &Client,
     to: To<'_>,
     request: &R,
     error_code: fn(&R::Response) -> i16,
+    on_no_response: &(dyn Fn() + Sync),
 ) -> Result<R::Response, Error> {
     let options = Options { backoff: COORDINATOR_BACKOFF, ..client.options().clone() };
     let mut attempts = Attempts::new(&options);
     loop {
-        let response = client.send(to, request, error_code).await?;
+        let response = client.send_observed(to, request, error_code, on_no_response).await?;
         let code = error_code(&response);
         if !is_retriable_code(ErrorCode(code)) || !attempts.next(None).await {
             return check(code, None).map(|()| response);

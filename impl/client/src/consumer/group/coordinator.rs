@@ -19,6 +19,7 @@ use kraftig_wire::messages::offset_fetch_response::OffsetFetchResponse;
 use kraftig_wire::{ErrorCode, Request, Str, Uuid};
 use tokio::time::{sleep, timeout_at};
 
+use super::GroupMetadata;
 use crate::consumer::position::EpochOffset;
 use crate::consumer::{GroupOptions, GroupProtocol, by_topic, is_retriable, is_unknown_topic};
 use crate::{Bootstrap, Client, Error, Options, Partition, To, check};
@@ -90,6 +91,17 @@ impl Coordinator {
 
     pub(in crate::consumer) fn problem(&self) -> Option<Error> {
         self.member().problem.clone()
+    }
+
+    /// Returns the membership, unless the group has removed the member.
+    pub(in crate::consumer) fn metadata(&self) -> Option<GroupMetadata> {
+        let member = self.member();
+        Some(GroupMetadata {
+            group_id: self.group_id(),
+            member_id: member.id.clone(),
+            instance_id: self.instance_id(),
+            epoch: member.epoch?,
+        })
     }
 
     pub(super) fn group_id(&self) -> Str {

@@ -34,6 +34,24 @@ pub(super) struct Change {
     pub(super) adopted: oneshot::Sender<()>,
 }
 
+/// The consumer for which a producer commits offsets in a transaction (KIP-447).
+#[derive(Clone, Debug)]
+pub struct GroupMetadata {
+    pub(crate) group_id: Str,
+    pub(crate) member_id: Str,
+    pub(crate) instance_id: Option<Str>,
+    /// The generation or the member epoch.
+    pub(crate) epoch: i32,
+}
+
+impl GroupMetadata {
+    /// Returns the metadata of a consumer that selects its partitions itself, and only stores its
+    /// offsets in the group.
+    pub fn without_member(group_id: &str) -> Self {
+        Self { group_id: group_id.into(), member_id: Str::default(), instance_id: None, epoch: -1 }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Group {
     pub(super) coordinator: Arc<Coordinator>,

@@ -3,11 +3,10 @@
 //! [`kraftig_spec::sender`] decides which batch is sent, with which number, and when it is given
 //! up. This module has the records, the clock and the requests.
 
+mod requests;
+
 use std::collections::BTreeMap;
-use std::future::poll_fn;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,6 +27,7 @@ use crate::attempts::Attempts;
 use crate::delays::{self, REPORT_AFTER};
 use crate::topic::{Topic, Topics};
 use crate::{Client, Error, Options, To, check};
+use requests::Requests;
 
 pub(super) struct Sender<T> {
     client: Arc<Client>,
@@ -54,7 +54,9 @@ struct Partition<T> {
     leader: Option<i32>,
     /// The last leader that the metadata has named.
     former_leader: Option<i32>,
-    producer_id: i64,
+    /// The producer for which `state` numbers the batches. Without a transactional id, `state` has
+    /// the epoch.
+    identity: Identity,
     /// The reason why batches wait, if there was no delivery since.
     last_error: Option<Error>,
 }
@@ -88,7 +90,7 @@ impl<T: Send + 'static> Sender<T> {
         let options = &shared.options;
         let topic = wait_for_topic(&client, &shared).await?;
         let (mode, identity) = if let Some(transactions) = &shared.transactions {
-            (Mode::Transactional, transactions.identity)
+            (Mode::Transactional, transactions.identity())
         } else if options.is_idempotent {
             let id = request_producer_id(&client).await?;
             (Mode::Idempotent, Identity { id, epoch: 0, is_transactional: false })
@@ -102,7 +104,7 @@ impl<T: Send + 'static> Sender<T> {
             partitions: Vec::new(),
             identity,
             links: BTreeMap::new(),
-            requests: Requests(Vec::new()),
+            requests: Requests::new(),
             is_refreshing: false,
             refresh_at: Instant::now() + options.metadata_max_age,
             failures: 0,
@@ -178,6 +180,14 @@ impl<T: Send + 'static> Sender<T> {
         }
         let batch = self.shared.buffers().take(index, now, &self.shared.options, due);
         let Some(batch) = batch else { return false };
+        if let Some(transactions) = &self.shared.transactions
+            && partition.batches.is_empty()
+            && partition.identity != transactions.identity()
+        {
+            // The sequence numbers of a new epoch start at 0.
+            partition.identity = transactions.identity();
+            partition.state = sender::State::default();
+        }
         let records = batch.tags.len() as u32;
         partition.batches.insert(partition.state.next_position(), Pending { batch, error: None });
         self.step(index, Event::Added { records });
@@ -191,11 +201,10 @@ impl<T: Send + 'static> Sender<T> {
             let partition = &mut self.partitions[index];
             match effect {
                 Effect::Send { position, epoch, sequence, .. } => {
-                    let id = partition.producer_id;
                     let number = match self.config.mode {
                         Mode::Plain => (Identity::NONE, -1),
-                        Mode::Idempotent => (Identity { id, epoch, ..self.identity }, sequence),
-                        Mode::Transactional => (self.identity, sequence),
+                        Mode::Idempotent => (Identity { epoch, ..partition.identity }, sequence),
+                        Mode::Transactional => (partition.identity, sequence),
                     };
                     let batch = &mut partition.pending(position).batch;
                     let bytes = batch.encode(number, self.shared.options.compression);
@@ -296,7 +305,7 @@ impl<T: Send + 'static> Sender<T> {
                 self.report_delays();
             }
             Completion::ProducerId(index, Ok(id)) => {
-                self.partitions[index].producer_id = id;
+                self.partitions[index].identity.id = id;
                 self.step(index, Event::NewProducerId);
             }
             Completion::ProducerId(index, Err(error)) => {
@@ -383,9 +392,9 @@ impl<T: Send + 'static> Sender<T> {
     fn update(&mut self, topic: &Topic) {
         self.topic_id = topic.id;
         self.shared.buffers().set_leaders(&topic.leaders);
-        let producer_id = self.identity.id;
+        let identity = self.identity;
         let count = topic.leaders.len().max(self.partitions.len());
-        self.partitions.resize_with(count, || Partition::new(producer_id));
+        self.partitions.resize_with(count, || Partition::new(identity));
         for (index, partition) in self.partitions.iter_mut().enumerate() {
             // A topic that was created again may have fewer partitions.
             let leader = topic.leaders.get(index);
@@ -406,13 +415,13 @@ impl<T: Send + 'static> Sender<T> {
 }
 
 impl<T> Partition<T> {
-    fn new(producer_id: i64) -> Self {
+    fn new(identity: Identity) -> Self {
         Self {
             state: sender::State::default(),
             batches: BTreeMap::new(),
             leader: None,
             former_leader: None,
-            producer_id,
+            identity,
             last_error: None,
         }
     }
@@ -462,32 +471,8 @@ async fn request_producer_id(client: &Client) -> Result<i64, Error> {
         producer_id: -1,
         producer_epoch: -1,
     };
-    let response = send_until_final(client, To::Any, &request, |it| it.error_code).await?;
+    let response = send_until_final(client, To::Any, &request, |it| it.error_code, &|| ()).await?;
     Ok(response.producer_id)
-}
-
-/// Requests in progress. They are polled in order, so requests to the same node are also sent in
-/// order.
-struct Requests<R>(Vec<Pin<Box<dyn Future<Output = R> + Send>>>);
-
-impl<R> Requests<R> {
-    fn push(&mut self, request: impl Future<Output = R> + Send + 'static) {
-        self.0.push(Box::pin(request));
-    }
-
-    /// Waits for any response.
-    async fn next(&mut self) -> R {
-        poll_fn(|context| {
-            for index in 0..self.0.len() {
-                if let Poll::Ready(response) = self.0[index].as_mut().poll(context) {
-                    drop(self.0.remove(index));
-                    return Poll::Ready(response);
-                }
-            }
-            Poll::Pending
-        })
-        .await
-    }
 }
 
 #[cfg(test)]
