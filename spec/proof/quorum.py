@@ -300,6 +300,12 @@ class Quorum(Protocol):
             "a voter was active in an ignored epoch only if that is dead", "ignored epochs with near voters committed nothing",
             "ignored epochs had near voters", "later epochs that ignore this one had near voters",
             "the first record of an ignored epoch is dead", "then all its records are dead")
+        voters_left, near_left = "the voters of a later leader have left the epoch", "if there is a later leader, near voters have left the epoch"
+        has_successor = And(s.elected(that), earlier(epoch, that))
+
+        def has_left(of: ExprRef) -> BoolRef:
+            return by_majority(of, And(s.left(n, epoch), Not(s.active(n, epoch))))
+
         return [
             Lemma(alive, [that, at], Implies(s.committed(that, at), Not(s.dead(that, at)))),
             Lemma(theirs_too, [that, next_epoch, at], Implies(
@@ -319,9 +325,10 @@ class Quorum(Protocol):
                 And(s.dead(that, at), s.first(that, at), s.leader_log(that, later, that)), And(s.dead(that, later), s.blocked(that)))),
             Lemma("earlier epochs are blocked", [that], Implies(And(s.elected(that), earlier(that, epoch)), t.blocked(that)),
                   after=True, uses=[first_dead, all_dead], given=[own_change], cases=where),
-            Lemma("the epoch is blocked if there is a later one", [that], Implies(And(s.elected(that), earlier(epoch, that)), t.blocked(epoch)),
-                  after=True, uses=[near_after],
+            Lemma(voters_left, [that, theirs], Implies(And(s.elected_by(that, theirs), earlier(epoch, that)), has_left(theirs))),
+            Lemma(near_left, [that], Implies(has_successor, Exists([w], And(near(voters, w), has_left(w)))), uses=[near_after, voters_left],
                   given=[first_epoch_with(next_epoch, lambda it: And(s.elected(it), earlier(epoch, it))), had_log.of([next_epoch], [at, last])]),
+            Lemma("the epoch is blocked if there is a later one", [that], Implies(has_successor, t.blocked(epoch)), after=True, uses=[near_left]),
             Lemma("it has all records that are not dead", [that, at], Implies(
                 And(earlier(that, epoch), t.leader_log(that, at, that)), Or(t.leader_log(epoch, at, that), t.dead(that, at))),
                 after=True, uses=[first_dead, all_dead], given=[own_change], cases=where),

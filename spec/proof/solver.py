@@ -1,38 +1,38 @@
 """Z3, and formulas about a fixed number of nodes, epochs and offsets."""
-import time
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import count, product
+from itertools import product
 
 from z3 import (
-    Z3_OP_UNINTERPRETED, And, BoolRef, Const, Distinct, ExprRef, ModelRef, Or, Solver, SortRef, is_app, is_quantifier, sat, substitute, substitute_vars, unknown,
+    Z3_OP_UNINTERPRETED, And, BoolRef, Const, Context, Distinct, ExprRef, ModelRef, Or, Solver, SortRef, is_app, is_quantifier, main_ctx, sat, substitute,
+    substitute_vars, unknown,
 )
 
-LIMIT_S = 600  # on a busy machine, seconds may become minutes
-FIRST_LIMIT_S = 0.5
+# Z3 counts its work. Unlike time, that does not depend on the machine.
+FIRST_WORK = 1_000_000
+ATTEMPTS = 40
 
 
 class Undecided(Exception):
-    """Z3 reached its time limit. This shows nothing."""
+    """Z3 reached its limit. This shows nothing."""
 
 
 def solve(formulas: Iterable[BoolRef]) -> ModelRef | None:
     """Returns a model of the formulas, or `None` if they contradict each other.
 
-    The time that Z3 needs depends on chance: most formulas take some milliseconds, but sometimes it gets lost. So it starts again, with more time.
+    Most formulas take some milliseconds, but with some seeds Z3 gets lost. So it starts again, with another seed and more work. Each attempt has a
+    context of its own, because the numbering of earlier formulas would influence the search. The same formulas therefore always take the same attempts.
     """
-    formulas, started = list(formulas), time.monotonic()
-    for attempt in count():
-        left_s = LIMIT_S - (time.monotonic() - started)
-        if left_s <= 0:
-            raise Undecided(f"undecided within {LIMIT_S} s")
-        solver = Solver()
+    formulas = list(formulas)
+    for attempt in range(ATTEMPTS):
+        context = Context()
+        solver = Solver(ctx=context)
         solver.set("random_seed", attempt)
-        solver.set("timeout", int(1000 * min(left_s, FIRST_LIMIT_S * 2 ** (attempt // 4))))
-        solver.add(*formulas)
+        solver.set("rlimit", FIRST_WORK * 2 ** (attempt // 4))
+        solver.add(*(formula.translate(context) for formula in formulas))
         found = solver.check()
         if found != unknown:
-            return solver.model() if found == sat else None
-    raise AssertionError("count() has no end")
+            return solver.model().translate(main_ctx()) if found == sat else None
+    raise Undecided(f"undecided after {ATTEMPTS} attempts")
 
 
 class Elements:
