@@ -10,7 +10,6 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
 
 #[cfg(not(feature = "simulated-disk"))]
 use real as device;
@@ -173,8 +172,7 @@ pub fn len(path: &Path) -> Result<u64> {
 
 /// Returns the modification time of a file in ms since 1970.
 pub fn modified_ms(path: &Path) -> Result<i64> {
-    let modified = at("look at", path, device::metadata(path).and_then(|m| m.modified()))?;
-    Ok(modified.duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64))
+    at("look at", path, device::modified_ms(path))
 }
 
 /// Returns the free space in bytes of the file system that contains `path`: 0 if it cannot store

@@ -5,6 +5,7 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
 use rustix::fs::{CWD, RenameFlags};
 
@@ -73,6 +74,11 @@ pub(super) fn read(path: &Path) -> io::Result<Vec<u8>> {
 
 pub(super) fn metadata(path: &Path) -> io::Result<fs::Metadata> {
     fs::metadata(path)
+}
+
+pub(super) fn modified_ms(path: &Path) -> io::Result<i64> {
+    let modified = fs::metadata(path)?.modified()?;
+    Ok(modified.duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64))
 }
 
 pub(super) fn exists(path: &Path) -> io::Result<bool> {

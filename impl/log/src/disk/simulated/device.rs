@@ -5,12 +5,12 @@ use std::ffi::OsString;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 
 use super::super::real::{self, Opening};
 use super::directory::Directory;
 use super::file::Content;
-use super::{Fault, Node, SECTOR, Shared, State, disk_of, lock, power_is_off};
+use super::{Access, Fault, Node, SECTOR, Shared, State, disk_of, power_is_off};
 
 /// An open file.
 #[derive(Debug)]
@@ -28,26 +28,35 @@ struct Simulated {
 }
 
 impl Simulated {
-    /// Calls `act` with the disk's state. Fails if the disk has no power or lost it since the file
-    /// was opened.
-    fn with<T>(&self, act: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
-        let mut state = lock(&self.disk.state);
-        if state.on && state.boot == self.boot { act(&mut state) } else { Err(power_is_off()) }
+    /// Locks the disk's state for an access. Fails if the disk has lost power since the file was
+    /// opened.
+    fn access(&self, access: Access) -> io::Result<MutexGuard<'_, State>> {
+        let state = self.disk.access(access, &self.path)?;
+        if state.boot == self.boot { Ok(state) } else { Err(power_is_off()) }
     }
 
-    fn change(
-        &self,
-        action: &str,
-        make: impl FnOnce(&mut Content) -> io::Result<()>,
-    ) -> io::Result<()> {
-        self.with(|state| state.change(action, &self.path, |_| make(&mut *self.node.file()?)))
+    fn write(&self, bytes: &[u8], position: u64) -> io::Result<()> {
+        let mut state = self.access(Access::Write)?;
+        let mut content = self.node.file()?;
+        let (allocated, end) = (content.allocated(), position + bytes.len() as u64);
+        let needed = end.next_multiple_of(SECTOR as u64).saturating_sub(allocated);
+        let was_full = state.room == 0;
+        let available = state.allocate(needed);
+        if available == needed {
+            return state.change("write", &self.path, |_| content.write(bytes, position));
+        }
+        if !was_full {
+            let part = &bytes[..(allocated + available).saturating_sub(position) as usize];
+            state.change("write", &self.path, |_| content.write(part, position))?;
+        }
+        Err(io::ErrorKind::StorageFull.into())
     }
 }
 
 impl Handle {
     fn check(&self) -> io::Result<&real::Handle> {
         if let Some(simulated) = &self.simulated {
-            simulated.with(|_| Ok(()))?;
+            drop(simulated.access(Access::Read)?);
         }
         Ok(&self.file)
     }
@@ -71,23 +80,14 @@ impl Handle {
     pub(in super::super) fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         match &self.simulated {
             None => self.file.write_all_at(bytes, position),
-            Some(simulated) => {
-                let end = position + bytes.len() as u64;
-                let grows = end > self.file.metadata()?.len().next_multiple_of(SECTOR as u64);
-                simulated.with(|state| match state.room {
-                    0 if grows => Err(io::ErrorKind::StorageFull.into()),
-                    _ => Ok(()),
-                })?;
-                simulated.change("write", |content| content.write(bytes, position))
-            }
+            Some(simulated) => simulated.write(bytes, position),
         }
     }
 
     pub(in super::super) fn set_len(&self, length: u64) -> io::Result<()> {
-        match &self.simulated {
-            None => self.file.set_len(length),
-            Some(simulated) => simulated.change("truncate", |content| content.set_len(length)),
-        }
+        let Some(simulated) = &self.simulated else { return self.file.set_len(length) };
+        let mut state = simulated.access(Access::Truncate)?;
+        state.change("truncate", &simulated.path, |_| simulated.node.file()?.set_len(length))
     }
 
     /// Permissions are not simulated: every file can be opened for reading and writing.
@@ -98,13 +98,11 @@ impl Handle {
 
     pub(in super::super) fn sync(&self) -> io::Result<()> {
         let Some(simulated) = &self.simulated else { return self.file.sync() };
-        simulated.with(|state| {
-            state.change("flush", &simulated.path, |state| {
-                if state.flushes(Fault::FlushDoesNothing) {
-                    simulated.node.file()?.flush();
-                }
-                Ok(())
-            })
+        simulated.access(Access::Flush)?.change("flush", &simulated.path, |state| {
+            if state.flushes(Fault::FlushDoesNothing) {
+                simulated.node.file()?.flush();
+            }
+            Ok(())
         })
     }
 
@@ -117,10 +115,11 @@ pub(in super::super) fn open(path: &Path, opening: Opening) -> io::Result<Handle
     let Some(disk) = disk_of(path) else {
         return Ok(Handle { file: real::open(path, opening)?, simulated: None });
     };
-    let mut state = lock(&disk.state);
-    if !state.on {
-        return Err(power_is_off());
-    }
+    let access = match opening {
+        Opening::Reading | Opening::Existing => Access::Read,
+        Opening::OrCreate | Opening::Empty => Access::Create,
+    };
+    let mut state = disk.access(access, path)?;
     let (parent, name) = disk.find_parent(&state, path)?;
     let there = parent.directory()?.get(&name);
     let node = match (there, opening) {
@@ -159,22 +158,29 @@ pub(in super::super) fn read(path: &Path) -> io::Result<Vec<u8>> {
 pub(in super::super) fn metadata(path: &Path) -> io::Result<fs::Metadata> {
     match disk_of(path) {
         None => real::metadata(path),
-        Some(disk) => disk.read(|state| disk.find(state, path)?.file()?.seen().metadata()),
+        Some(disk) => disk.read(path)?.file()?.seen().metadata(),
+    }
+}
+
+pub(in super::super) fn modified_ms(path: &Path) -> io::Result<i64> {
+    match disk_of(path) {
+        None => real::modified_ms(path),
+        Some(disk) => Ok(disk.read(path)?.file()?.modified_ms()),
     }
 }
 
 pub(in super::super) fn exists(path: &Path) -> io::Result<bool> {
     let Some(disk) = disk_of(path) else { return real::exists(path) };
-    disk.read(|state| match disk.find(state, path) {
+    match disk.read(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(false),
         found => found.map(|_| true),
-    })
+    }
 }
 
 pub(in super::super) fn room(path: &Path) -> io::Result<u64> {
     match disk_of(path) {
         None => real::room(path),
-        Some(disk) => disk.read(|state| Ok(state.room)),
+        Some(disk) => Ok(disk.access(Access::Read, path)?.room),
     }
 }
 
@@ -182,9 +188,7 @@ pub(in super::super) fn canonical(path: &Path) -> io::Result<PathBuf> {
     match disk_of(path) {
         None => real::canonical(path),
         // There are no links.
-        Some(disk) => {
-            disk.read(|state| disk.find(state, path).map(|_| path.components().collect()))
-        }
+        Some(disk) => disk.read(path).map(|_| path.components().collect()),
     }
 }
 
@@ -194,7 +198,7 @@ pub(in super::super) fn rename(from: &Path, to: &Path) -> io::Result<()> {
         (Some(disk), Some(other)) if Arc::ptr_eq(&disk, &other) => disk,
         _ => return Err(io::ErrorKind::CrossesDevices.into()),
     };
-    let mut state = lock(&disk.state);
+    let mut state = disk.access(Access::Rename, from)?;
     state.change("rename", from, |state| {
         let (old_parent, old_name) = disk.find_parent(state, from)?;
         let (new_parent, new_name) = disk.find_parent(state, to)?;
@@ -222,7 +226,7 @@ pub(in super::super) fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// Both paths must be in the same directory.
 pub(in super::super) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
     let Some(disk) = disk_of(one) else { return real::exchange(one, other) };
-    let mut state = lock(&disk.state);
+    let mut state = disk.access(Access::Rename, one)?;
     state.change("rename", one, |state| {
         let (parent, name) = disk.find_parent(state, one)?;
         let (_, other) = disk.find_parent(state, other)?;
@@ -232,7 +236,7 @@ pub(in super::super) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
 
 pub(in super::super) fn remove(path: &Path) -> io::Result<()> {
     let Some(disk) = disk_of(path) else { return real::remove(path) };
-    let mut state = lock(&disk.state);
+    let mut state = disk.access(Access::Remove, path)?;
     state.change("remove", path, |state| {
         let node = disk.find(state, path)?;
         // Fails for a directory.
@@ -245,10 +249,7 @@ pub(in super::super) fn remove(path: &Path) -> io::Result<()> {
 
 pub(in super::super) fn create_dir(path: &Path) -> io::Result<()> {
     let Some(disk) = disk_of(path) else { return real::create_dir(path) };
-    let mut state = lock(&disk.state);
-    if !state.on {
-        return Err(power_is_off());
-    }
+    let mut state = disk.access(Access::Create, path)?;
     let mut path_so_far = disk.at.clone();
     let mut directory = state.root.clone();
     for name in disk.names(path)? {
@@ -271,10 +272,10 @@ pub(in super::super) fn remove_dir(path: &Path) -> io::Result<()> {
     let Some(disk) = disk_of(path) else { return real::remove_dir(path) };
     for name in list(path)? {
         let entry = path.join(name);
-        let is_directory = disk.read(|state| Ok(disk.find(state, &entry)?.is_directory()))?;
+        let is_directory = disk.read(&entry)?.is_directory();
         if is_directory { remove_dir(&entry)? } else { remove(&entry)? }
     }
-    let mut state = lock(&disk.state);
+    let mut state = disk.access(Access::Remove, path)?;
     state.change("remove", path, |state| {
         let (parent, name) = disk.find_parent(state, path)?;
         if !disk.find(state, path)?.directory()?.is_empty() {
@@ -287,7 +288,7 @@ pub(in super::super) fn remove_dir(path: &Path) -> io::Result<()> {
 
 pub(in super::super) fn sync_dir(path: &Path) -> io::Result<()> {
     let Some(disk) = disk_of(path) else { return real::sync_dir(path) };
-    let mut state = lock(&disk.state);
+    let mut state = disk.access(Access::Flush, path)?;
     state.change("flush", path, |state| {
         let node = disk.find(state, path)?;
         let mut directory = node.directory()?;
@@ -301,6 +302,6 @@ pub(in super::super) fn sync_dir(path: &Path) -> io::Result<()> {
 pub(in super::super) fn list(path: &Path) -> io::Result<Vec<OsString>> {
     match disk_of(path) {
         None => real::list(path),
-        Some(disk) => disk.read(|state| Ok(disk.find(state, path)?.directory()?.names())),
+        Some(disk) => Ok(disk.read(path)?.directory()?.names()),
     }
 }

@@ -6,6 +6,7 @@ use std::fs;
 use std::io;
 use std::os::unix::fs::FileExt;
 
+use kraftig_host::clock;
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use super::SECTOR;
@@ -17,6 +18,9 @@ type Sector = Box<[u8; SECTOR]>;
 pub(super) struct Content {
     /// The content visible to processes.
     seen: fs::File,
+    /// The length of `seen`.
+    length: u64,
+    modified_ms: i64,
     safe: Safe,
     /// The changes since the last flush, oldest first.
     unflushed: Vec<Change>,
@@ -38,7 +42,8 @@ struct Safe {
 impl Content {
     pub(super) fn empty() -> io::Result<Self> {
         let seen = memfd_create("simulated file", MemfdFlags::CLOEXEC)?.into();
-        Ok(Self { seen, safe: Safe::default(), unflushed: Vec::new() })
+        let modified_ms = clock::unix_ms();
+        Ok(Self { seen, length: 0, modified_ms, safe: Safe::default(), unflushed: Vec::new() })
     }
 
     /// Returns the file that processes read.
@@ -46,10 +51,23 @@ impl Content {
         &self.seen
     }
 
+    pub(super) fn modified_ms(&self) -> i64 {
+        self.modified_ms
+    }
+
+    /// Returns the end of the last sector.
+    pub(super) fn allocated(&self) -> u64 {
+        self.length.next_multiple_of(SECTOR as u64)
+    }
+
     pub(super) fn write(&mut self, bytes: &[u8], position: u64) -> io::Result<()> {
-        let before = self.seen.metadata()?.len();
+        if bytes.is_empty() {
+            return Ok(());
+        }
         self.seen.write_all_at(bytes, position)?;
-        let end = position + bytes.len() as u64;
+        let (before, end) = (self.length, position + bytes.len() as u64);
+        self.length = before.max(end);
+        self.modified_ms = clock::unix_ms();
         for index in position / SECTOR as u64..end.div_ceil(SECTOR as u64) {
             self.changed(index)?;
             let length = end.min((index + 1) * SECTOR as u64);
@@ -62,6 +80,8 @@ impl Content {
 
     pub(super) fn set_len(&mut self, length: u64) -> io::Result<()> {
         self.seen.set_len(length)?;
+        self.length = length;
+        self.modified_ms = clock::unix_ms();
         self.unflushed.push(Change::Length(length));
         Ok(())
     }
@@ -69,14 +89,9 @@ impl Content {
     /// Records the current content of a sector as an unflushed change.
     fn changed(&mut self, index: u64) -> io::Result<()> {
         let mut sector = Box::new([0; SECTOR]);
-        let mut read = 0;
-        while read < SECTOR {
-            let position = index * SECTOR as u64 + read as u64;
-            match self.seen.read_at(&mut sector[read..], position)? {
-                0 => break,
-                more => read += more,
-            }
-        }
+        let position = index * SECTOR as u64;
+        let used = (self.length - position).min(SECTOR as u64) as usize;
+        self.seen.read_exact_at(&mut sector[..used], position)?;
         self.unflushed.push(Change::Sector(index, sector));
         Ok(())
     }
@@ -91,7 +106,8 @@ impl Content {
 
     /// Returns the file after a power loss.
     pub(super) fn survivor(&self, random: &mut Random) -> io::Result<Self> {
-        let mut left = Self { safe: self.safe.clone(), ..Self::empty()? };
+        let mut left =
+            Self { safe: self.safe.clone(), modified_ms: self.modified_ms, ..Self::empty()? };
         for change in random.survivors(&self.unflushed) {
             left.safe.apply(change);
         }
@@ -99,7 +115,8 @@ impl Content {
         for (index, sector) in &left.safe.sectors {
             left.seen.write_all_at(&sector[..], index * SECTOR as u64)?;
         }
-        left.seen.set_len(left.safe.length)?;
+        left.length = left.safe.length;
+        left.seen.set_len(left.length)?;
         Ok(left)
     }
 }

@@ -17,9 +17,8 @@
 //! Changes of different files and directories are only ordered by flushes. Journaling file systems
 //! guarantee more than that.
 //!
-//! The disk is deterministic: the same calls and seeds result in the same bytes. It uses no clock
-//! (except for [`modified_ms`](super::modified_ms), which returns the host's times), no hash order
-//! and no threads.
+//! The disk is deterministic: the same calls and seeds result in the same bytes. It uses no hash
+//! order and no threads, and takes modification times from [`kraftig_host::clock`].
 //!
 //! The visible content of a file is stored in a `memfd`, so that
 //! [`File::as_std`](super::File::as_std) returns an ordinary file of the operating system.
@@ -27,16 +26,21 @@
 pub(super) mod device;
 mod directory;
 mod file;
+mod observer;
 mod random;
 
 use std::ffi::OsString;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
+
+use kraftig_host::process::is_killed;
 
 use directory::{Directory, Survivors};
 use file::Content;
+pub use observer::Access;
+use observer::Observer;
 
 /// The unit of atomic writes in bytes.
 pub const SECTOR: usize = 512;
@@ -70,6 +74,7 @@ static MOUNTED: RwLock<Vec<Arc<Shared>>> = RwLock::new(Vec::new());
 struct Shared {
     at: PathBuf,
     state: Mutex<State>,
+    observer: OnceLock<Observer>,
 }
 
 #[derive(Debug)]
@@ -78,6 +83,8 @@ struct State {
     fault: Option<Fault>,
     /// The reported free space in bytes.
     room: u64,
+    /// The number of bytes that files can still grow by, if the disk is filling up.
+    fills_after: Option<u64>,
     on: bool,
     /// The number of changes until the power loss.
     left: Option<u64>,
@@ -162,13 +169,18 @@ impl Disk {
             root,
             fault,
             room: u64::MAX,
+            fills_after: None,
             on: true,
             left: None,
             changes: 0,
             boot: 0,
             last: None,
         };
-        let shared = Arc::new(Shared { at: path.to_path_buf(), state: Mutex::new(state) });
+        let shared = Arc::new(Shared {
+            at: path.to_path_buf(),
+            state: Mutex::new(state),
+            observer: OnceLock::new(),
+        });
         let mut mounted = MOUNTED.write().unwrap_or_else(PoisonError::into_inner);
         let overlaps =
             |other: &Arc<Shared>| path.starts_with(&other.at) || other.at.starts_with(path);
@@ -241,7 +253,31 @@ impl Disk {
     /// Sets the free space to report. At 0 the disk rejects new files and new sectors. Otherwise it
     /// accepts all writes.
     pub fn set_room(&self, bytes: u64) {
-        lock(&self.shared.state).room = bytes;
+        let mut state = lock(&self.shared.state);
+        state.room = bytes;
+        state.fills_after = None;
+    }
+
+    /// Makes the disk full once its files have grown by `bytes`, in whole sectors. The write that
+    /// exceeds this limit stores the part that fits, and fails. Until then the reported free space
+    /// is unchanged, as if another program took the rest at that moment.
+    pub fn fill_up_after(&self, bytes: u64) {
+        lock(&self.shared.state).fills_after = Some(bytes - bytes % SECTOR as u64);
+    }
+
+    /// Calls `observer` before each access, on the thread of the caller. If it returns an error,
+    /// the access fails with it and has no effect. No lock of the disk is held meanwhile, so the
+    /// observer may cut the power, fill the disk or kill the process at exactly this point.
+    ///
+    /// # Panics
+    ///
+    /// If the disk has an observer.
+    pub fn observe(
+        &self,
+        observer: impl Fn(Access, &Path) -> io::Result<()> + Send + Sync + 'static,
+    ) {
+        let is_first = self.shared.observer.set(Observer::new(observer)).is_ok();
+        assert!(is_first, "{} has an observer", self.path().display());
     }
 
     /// Blocks every call until the result is dropped.
@@ -306,10 +342,22 @@ impl Shared {
         Ok((parent, name.to_owned()))
     }
 
-    /// Calls `look` with the state, for reading.
-    fn read<T>(&self, look: impl FnOnce(&State) -> io::Result<T>) -> io::Result<T> {
+    /// Notifies the observer of an access, and locks the state. Fails without power, and in a
+    /// simulated process that has been killed, also by the observer.
+    fn access(&self, access: Access, path: &Path) -> io::Result<MutexGuard<'_, State>> {
+        if let Some(observer) = self.observer.get().filter(|_| !is_killed()) {
+            observer.notify(access, path)?;
+        }
+        if is_killed() {
+            return Err(io::Error::other("the process has been killed"));
+        }
         let state = lock(&self.state);
-        if state.on { look(&state) } else { Err(power_is_off()) }
+        if state.on { Ok(state) } else { Err(power_is_off()) }
+    }
+
+    /// Returns the node at `path`, for reading.
+    fn read(&self, path: &Path) -> io::Result<Arc<Node>> {
+        self.find(&*self.access(Access::Read, path)?, path)
     }
 }
 
@@ -322,9 +370,6 @@ impl State {
         path: &Path,
         make: impl FnOnce(&State) -> io::Result<T>,
     ) -> io::Result<T> {
-        if !self.on {
-            return Err(power_is_off());
-        }
         let done = make(self)?;
         self.changes += 1;
         if !self.goes_next() {
@@ -334,6 +379,20 @@ impl State {
         self.on = false;
         self.last = Some(format!("{action} {}", path.display()));
         Err(power_is_off())
+    }
+
+    /// Allocates up to `bytes` for a file that grows. Returns how many are available.
+    fn allocate(&mut self, bytes: u64) -> u64 {
+        if self.room == 0 {
+            return 0;
+        }
+        let Some(free) = &mut self.fills_after else { return bytes };
+        let allocated = bytes.min(*free);
+        *free -= allocated;
+        if allocated < bytes {
+            self.room = 0;
+        }
+        allocated
     }
 
     /// Returns whether the next change is interrupted by the power loss.

@@ -340,3 +340,36 @@ fn a_seed_has_one_outcome() {
     }
     assert!(found.len() > 15, "{} outcomes of 20 seeds", found.len());
 }
+
+#[test]
+fn a_write_that_fills_the_disk_is_stored_in_part() {
+    let (disk, root) = mount("fills");
+    let file = write(&root.join("file"), &[1; 100]);
+    disk.fill_up_after(2 * SECTOR as u64);
+    file.write_at(&[2; SECTOR], 100).unwrap();
+    assert!(file.write_at(&[3; 4 * SECTOR], 612).unwrap_err().is_out_of_room());
+    assert_eq!((file.len().unwrap(), disk::room(&root).unwrap()), (3 * SECTOR as u64, 0));
+    file.write_at(b"allocated", 0).unwrap();
+    disk.set_room(u64::MAX);
+    file.write_at(&[3; 4 * SECTOR], 612).unwrap();
+}
+
+#[test]
+fn an_observer_fails_an_access_or_cuts_the_power_before_it() {
+    let (disk, root) = mount("observed");
+    let disk = Arc::new(disk);
+    let weak = Arc::downgrade(&disk);
+    disk.observe(move |access, path| {
+        if access == Access::Rename {
+            weak.upgrade().unwrap().power_off();
+        }
+        let is_broken = access == Access::Write && path.ends_with("broken");
+        if is_broken { Err(io::Error::other("bad sector")) } else { Ok(()) }
+    });
+    let broken = disk::create(&root.join("broken")).unwrap();
+    assert!(broken.write_at(b"lost", 0).is_err());
+    assert_eq!(broken.len().unwrap(), 0);
+    assert!(disk::replace(&root.join("file"), b"new").is_err() && !disk.is_on());
+    disk.power_on(0);
+    assert!(!disk::exists(&root.join("file")).unwrap());
+}

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use kraftig_log::checkpoint::{self, RECOVERY_POINT};
+use kraftig_log::disk;
 use kraftig_log::partition_dir::replica_name;
 use kraftig_mutable::mutable;
 use kraftig_spec::broker::trace::Line;
@@ -45,7 +46,8 @@ fn are_replicas_removed(log_dirs: &[LogDir]) -> bool {
         let had_records = listed.into_iter().filter(|(_, offset)| *offset > 0);
         let mut names = had_records.map(|((topic, index), _)| replica_name(&topic, index));
         // The partition may have been moved to another log directory.
-        let removed = names.find(|name| !readable.clone().any(|dir| dir.path.join(name).exists()));
+        let has = |dir: &LogDir, name: &str| disk::exists(&dir.path.join(name)).unwrap_or(false);
+        let removed = names.find(|name| !readable.clone().any(|dir| has(dir, name)));
         if let Some(name) = &removed {
             tracing::warn!(
                 "{name} had records in {}, but was removed. All replicas are recovered as after a crash",
