@@ -181,6 +181,12 @@ pub fn room(path: &Path) -> Result<u64> {
     at("look for the room left at", path, device::room(path))
 }
 
+/// Returns the size and the available space in bytes of the file system that contains `path`, as it
+/// reports them.
+pub fn size_and_available(path: &Path) -> Result<(u64, u64)> {
+    at("look at the file system of", path, device::size_and_available(path))
+}
+
 /// Returns whether `path` exists.
 pub fn exists(path: &Path) -> Result<bool> {
     at("look for", path, device::exists(path))

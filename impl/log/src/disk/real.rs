@@ -95,6 +95,12 @@ pub(super) fn room(path: &Path) -> io::Result<u64> {
     Ok(if takes_files { found.f_bavail.saturating_mul(found.f_frsize) } else { 0 })
 }
 
+pub(super) fn size_and_available(path: &Path) -> io::Result<(u64, u64)> {
+    let found = rustix::fs::statvfs(path)?;
+    let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
+    Ok((bytes(found.f_blocks), bytes(found.f_bavail)))
+}
+
 pub(super) fn canonical(path: &Path) -> io::Result<PathBuf> {
     path.canonicalize()
 }

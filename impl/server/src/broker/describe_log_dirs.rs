@@ -80,23 +80,22 @@ fn describe(
     let warn = |error: &dyn std::fmt::Display| {
         tracing::warn!("Cannot describe log directory {}: {error}", path.display());
     };
-    let volume = rustix::fs::statvfs(path).inspect_err(|error| warn(error)).ok()?;
+    let (size, available) = disk::size_and_available(path).inspect_err(|error| warn(error)).ok()?;
     let futures = futures(path).inspect_err(|error| warn(error)).ok()?;
     for (topic, future) in futures {
         if is_requested(&topic, future.partition_index) {
             topics.entry(topic.into()).or_default().push(future);
         }
     }
-    let bytes =
-        |blocks: u64| blocks.saturating_mul(volume.f_frsize).min(i64::MAX as u64).cast_signed();
+    let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
     let topic = |(name, mut partitions): (Arc<str>, Vec<DescribeLogDirsPartition>)| {
         partitions.sort_unstable_by_key(|one| (one.partition_index, one.is_future_key));
         DescribeLogDirsTopic { name: Str::from(&*name), partitions }
     };
     Some(DescribeLogDirsResult {
         topics: topics.into_iter().map(topic).collect(),
-        total_bytes: bytes(volume.f_blocks),
-        usable_bytes: bytes(volume.f_bavail),
+        total_bytes: signed(size),
+        usable_bytes: signed(available),
         ..DescribeLogDirsResult::default()
     })
 }

@@ -184,6 +184,13 @@ pub(in super::super) fn room(path: &Path) -> io::Result<u64> {
     }
 }
 
+pub(in super::super) fn size_and_available(path: &Path) -> io::Result<(u64, u64)> {
+    match disk_of(path) {
+        None => real::size_and_available(path),
+        Some(_) => Ok((u64::MAX, room(path)?)),
+    }
+}
+
 pub(in super::super) fn canonical(path: &Path) -> io::Result<PathBuf> {
     match disk_of(path) {
         None => real::canonical(path),
