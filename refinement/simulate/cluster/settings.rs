@@ -87,6 +87,7 @@ impl Settings {
             replication(choices.mode, random),
             files(random),
             coordinators(random),
+            producer_expiration(&workloads, random),
             security(random),
         ];
         let properties = properties.into_iter().flatten();
@@ -268,8 +269,16 @@ fn coordinators(random: &mut Rng) -> Keys {
         "group.consumer.heartbeat.interval.ms" = 400,
         "transaction.state.log.num.partitions" = pick(random, &[1, 1, 2]),
         "transaction.state.log.segment.bytes" = pick(random, &[2048, 1 << 20]),
-        "transaction.abort.timed.out.transaction.cleanup.interval.ms" = 500,
+        "transaction.state.log.load.buffer.size" = pick(random, &[200, 1 << 16]),
+        "transactional.id.expiration.ms" = pick(random, &[3000, i32::MAX]),
+        "transaction.remove.expired.transaction.cleanup.interval.ms" = 1000,
     }
+}
+
+fn producer_expiration(workloads: &[Workload], random: &mut Rng) -> Keys {
+    // An idempotent producer that has expired may write a record twice.
+    let expires = random.u8(..3) == 0 && !workloads.contains(&Workload::Records);
+    keys! { "producer.id.expiration.ms" = if expires { 1000 } else { i32::MAX }, }
 }
 
 fn security(random: &mut Rng) -> Keys {

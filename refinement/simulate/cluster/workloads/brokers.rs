@@ -57,6 +57,11 @@ impl Brokers {
         None
     }
 
+    /// Closes the connection to a broker. The next request opens a new one.
+    pub(super) fn disconnect(&mut self, node: i32) {
+        self.connections.remove(&node);
+    }
+
     /// Returns the connection to a broker, unless it cannot be opened.
     pub(super) async fn connect(&mut self, node: i32) -> Option<&Connection> {
         self.connections.retain(|_, connection| !connection.is_closed());

@@ -156,7 +156,8 @@ pub(super) fn position(partition: i32, fetch_offset: i64) -> FetchPartition {
     FetchPartition { partition, fetch_offset, partition_max_bytes, ..FetchPartition::default() }
 }
 
-async fn metadata(
+/// Returns the id and the partitions of a topic, as a broker describes them.
+pub(super) async fn metadata(
     brokers: &mut Brokers,
     node: i32,
     name: Str,

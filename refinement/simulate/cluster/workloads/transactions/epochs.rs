@@ -1,0 +1,134 @@
+//! The producer ids and epochs that any client receives.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use kraftig_host::simulated::now;
+use kraftig_spec::transaction::Producer;
+use kraftig_wire::Str;
+use kraftig_wire::messages::end_txn_request::EndTxnRequest;
+use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
+
+use super::Rule;
+use super::requests::END_WITH_EPOCH;
+use crate::cluster::anomaly::Anomaly;
+use crate::cluster::wire::Message;
+
+/// A response with a producer id and an epoch.
+#[derive(Clone, Debug)]
+pub(super) struct Grant {
+    /// `None` for an idempotent producer.
+    transactional_id: Option<Str>,
+    producer: Producer,
+    /// The producer in the request. The same request may then get the same response again.
+    former: Option<Producer>,
+    requested_at: Duration,
+    responded_at: Duration,
+}
+
+impl Grant {
+    /// Returns the grant in a response to `InitProducerId` or `EndTxn`.
+    pub(super) fn of(message: &Message) -> Option<Self> {
+        let (transactional_id, former, producer) = if message.is::<InitProducerIdRequest>() {
+            let response = message.response::<InitProducerIdRequest>();
+            let response = response.filter(|it| it.error_code == 0)?;
+            let request = message.request::<InitProducerIdRequest>()?;
+            let former = Producer { id: request.producer_id, epoch: request.producer_epoch };
+            let producer = Producer { id: response.producer_id, epoch: response.producer_epoch };
+            (request.transactional_id, former, producer)
+        } else {
+            let response = message.response::<EndTxnRequest>();
+            let response =
+                response.filter(|it| it.error_code == 0 && message.version >= END_WITH_EPOCH)?;
+            let request = message.request::<EndTxnRequest>()?;
+            let former = Producer { id: request.producer_id, epoch: request.producer_epoch };
+            let producer = Producer { id: response.producer_id, epoch: response.producer_epoch };
+            (Some(request.transactional_id), former, producer)
+        };
+        Some(Self {
+            transactional_id,
+            producer,
+            former: Some(former).filter(|former| former.id >= 0),
+            requested_at: message.requested_at,
+            responded_at: now(),
+        })
+    }
+}
+
+/// The grants by producer id.
+#[derive(Debug, Default)]
+pub(super) struct Grants(BTreeMap<i64, Vec<Grant>>);
+
+impl Grants {
+    /// Checks that the producer id has had no other owner.
+    pub(super) fn check_id(&self, grant: &Grant) -> Result<(), Anomaly> {
+        let Some(first) = self.of_same_id(grant).first() else { return Ok(()) };
+        let owner = &grant.transactional_id;
+        Rule::ProducerIdHasOneOwner.require(
+            owner.is_some() && first.transactional_id == *owner,
+            || {
+                format!(
+                    "producer id {} is assigned to {owner:?}, and was assigned to {:?} at {:.3?}",
+                    grant.producer.id, first.transactional_id, first.responded_at
+                )
+            },
+        )
+    }
+
+    /// Checks that the epoch is above that of the request, and that a new producer gets an unused
+    /// one, above all earlier ones.
+    pub(super) fn check_epoch(&self, grant: &Grant) -> Result<(), Anomaly> {
+        let Producer { id, epoch } = grant.producer;
+        let given = || format!("{:?} gets epoch {epoch} of producer {id}", grant.transactional_id);
+        if let Some(former) = grant.former {
+            return Rule::EpochsIncrease.require(former.id != id || former.epoch < epoch, || {
+                format!("{}, but has sent epoch {}", given(), former.epoch)
+            });
+        }
+        let conflict = self.of_same_id(grant).iter().find(|other| {
+            other.producer.epoch == epoch && other.former.is_none()
+                || other.producer.epoch >= epoch && other.responded_at < grant.requested_at
+        });
+        conflict.map_or(Ok(()), |other| {
+            let (epoch, at) = (other.producer.epoch, other.responded_at);
+            let why = format!("{}, but epoch {epoch} was assigned at {at:.3?}", given());
+            Err(Rule::EpochsIncrease.broken(why))
+        })
+    }
+
+    pub(super) fn add(&mut self, grant: Grant) {
+        self.0.entry(grant.producer.id).or_default().push(grant);
+    }
+
+    fn of_same_id(&self, grant: &Grant) -> &[Grant] {
+        self.0.get(&grant.producer.id).map_or(&[], Vec::as_slice)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn grant(id: &str, epoch: i16, requested_at_s: u64) -> Grant {
+        let requested_at = Duration::from_secs(requested_at_s);
+        Grant {
+            transactional_id: Some(id.into()),
+            producer: Producer { id: 7, epoch },
+            former: None,
+            requested_at,
+            responded_at: requested_at + Duration::from_secs(2),
+        }
+    }
+
+    #[test]
+    fn only_concurrent_requests_get_their_epochs_in_any_order() {
+        let mut grants = Grants::default();
+        grants.add(grant("a", 5, 0));
+        assert!(grants.check_epoch(&grant("a", 4, 1)).is_ok());
+        assert!(grants.check_epoch(&grant("a", 5, 1)).is_err());
+        assert!(grants.check_epoch(&grant("a", 4, 3)).is_err());
+        assert!(grants.check_epoch(&grant("a", 6, 3)).is_ok());
+        assert!(grants.check_id(&grant("a", 6, 3)).is_ok());
+        assert!(grants.check_id(&grant("b", 6, 3)).is_err());
+    }
+}

@@ -1,0 +1,284 @@
+//! Compares what the clients have received with the complete logs, after all transactions have
+//! ended.
+
+use std::collections::BTreeMap;
+
+use kraftig_wire::Str;
+
+use super::Rule;
+use super::history::{History, Outcome, RecordId, Transaction};
+use super::logs::{Content, Log};
+use crate::cluster::anomaly::Anomaly;
+
+/// The transactions, and what the logs contain of them.
+pub(super) struct Outcomes<'a> {
+    history: &'a History,
+    logs: &'a BTreeMap<i32, Log>,
+    /// The offset of each record in its partition, and the outcome in its marker.
+    stored: BTreeMap<RecordId, (i64, Outcome)>,
+}
+
+impl<'a> Outcomes<'a> {
+    /// Finds each record and its marker.
+    pub(super) fn new(history: &'a History, logs: &'a BTreeMap<i32, Log>) -> Result<Self, Anomaly> {
+        let mut stored = BTreeMap::new();
+        for (partition, log) in logs {
+            for (offset, id) in log.records() {
+                let at = || format!("record {id} is at offset {offset} of partition {partition}");
+                let Some((_, outcome)) = log.marker_of(offset) else {
+                    return Err(Rule::NoHangingTransaction.broken(at() + ", without a marker"));
+                };
+                if let Some((first, _)) = stored.insert(id, (offset, outcome)) {
+                    let why = format!("{}, and also at {first}", at());
+                    return Err(Rule::TransactionalRecordIsUnique.broken(why));
+                }
+            }
+        }
+        Ok(Self { history, logs, stored })
+    }
+
+    /// Checks the transactions, the copies, and the final `offsets` of the groups.
+    pub(super) fn check(&self, offsets: &BTreeMap<Str, Option<i64>>) -> Result<(), Anomaly> {
+        for (number, transaction) in self.history.transactions.iter().enumerate() {
+            self.check_acknowledged(number, transaction)?;
+            if !transaction.is_ambiguous {
+                self.check_outcome(number, transaction)?;
+            }
+        }
+        for (partition, log) in self.logs {
+            self.check_order(*partition, log)?;
+        }
+        self.check_copies()?;
+        self.check_fetched_offsets()?;
+        offsets.iter().try_for_each(|(group, offset)| self.check_final_offset(group, *offset))
+    }
+
+    /// Returns the first record of a transaction that is committed, or that is not.
+    fn find_record(&self, number: usize, is_committed: bool) -> Option<RecordId> {
+        let count = self.history.transactions[number].records.len();
+        let mut ids = (0..count).map(|index| RecordId { transaction: number, index });
+        ids.find(|id| matches!(self.stored.get(id), Some((_, Outcome::Committed))) == is_committed)
+    }
+
+    fn is_committed(&self, number: usize) -> bool {
+        self.find_record(number, true).is_some()
+    }
+
+    fn check_acknowledged(&self, number: usize, transaction: &Transaction) -> Result<(), Anomaly> {
+        for (index, record) in transaction.records.iter().enumerate() {
+            let Some(offset) = record.offset else { continue };
+            let id = RecordId { transaction: number, index };
+            let found = self.stored.get(&id).map(|(offset, _)| *offset);
+            Rule::TransactionalRecordSurvives.require(found == Some(offset), || {
+                format!(
+                    "record {id} of {transaction} was acknowledged at offset {offset} of partition \
+                     {}, but is at {found:?}",
+                    record.partition
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    fn check_outcome(&self, number: usize, transaction: &Transaction) -> Result<(), Anomaly> {
+        let place = |id: RecordId| {
+            format!("record {id} in partition {}", transaction.records[id.index].partition)
+        };
+        match (self.find_record(number, true), self.find_record(number, false)) {
+            (Some(committed), Some(other)) => Err(Rule::NoTornTransaction.broken(format!(
+                "{transaction} has committed {}, but not {}",
+                place(committed),
+                place(other)
+            ))),
+            (Some(committed), None) => {
+                let is_wanted = transaction.commit_requested_at.is_some()
+                    && transaction.outcome != Some(Outcome::Aborted);
+                Rule::OutcomeIsAsAcknowledged.require(is_wanted, || {
+                    format!("{transaction} has committed {}", place(committed))
+                })?;
+                transaction.passed_by.as_ref().map_or(Ok(()), |read| {
+                    let why = format!("{read}, beyond a record of the open {transaction}");
+                    Err(Rule::ReadEndsAtStableOffset.broken(why))
+                })
+            }
+            (None, Some(other)) => Rule::OutcomeIsAsAcknowledged
+                .require(transaction.outcome != Some(Outcome::Committed), || {
+                    format!("{transaction} has not committed {}", place(other))
+                }),
+            (None, None) => Ok(()),
+        }
+    }
+
+    /// Checks that the records of each producer are in order, with a marker between transactions.
+    fn check_order(&self, partition: i32, log: &Log) -> Result<(), Anomaly> {
+        let is_ambiguous = |id: RecordId| self.history.transactions[id.transaction].is_ambiguous;
+        // The last record of each producer, and whether a marker has followed it.
+        let mut latest: BTreeMap<i64, (RecordId, bool)> = BTreeMap::new();
+        for (offset, entry) in &log.0 {
+            let Content::Record { id, .. } = entry.content else {
+                latest.entry(entry.producer.id).and_modify(|(_, has_ended)| *has_ended = true);
+                continue;
+            };
+            let Some((before, has_ended)) = latest.insert(entry.producer.id, (id, false)) else {
+                continue;
+            };
+            let is_same = before.transaction == id.transaction;
+            let is_right = if is_same { before < id && !has_ended } else { has_ended };
+            Rule::MarkersSeparateTransactions.require(
+                is_right || is_ambiguous(before) || is_ambiguous(id),
+                || {
+                    format!(
+                        "record {id} at offset {offset} of partition {partition} follows {before} \
+                         {} a marker. It belongs to {}",
+                        if has_ended { "after" } else { "without" },
+                        self.history.transactions[id.transaction]
+                    )
+                },
+            )?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the committed copies are those of the inputs 0, 1, 2 and so on, and that each
+    /// partition has them in this order.
+    fn check_copies(&self) -> Result<(), Anomaly> {
+        // `None` after an ambiguous transaction.
+        let mut expected = Some(0);
+        let mut last_offsets = BTreeMap::new();
+        for (number, transaction) in self.history.transactions.iter().enumerate() {
+            for (index, record) in transaction.records.iter().enumerate() {
+                let Some(input) = record.input else { continue };
+                if transaction.is_ambiguous {
+                    expected = None;
+                    continue;
+                }
+                let id = RecordId { transaction: number, index };
+                let Some((offset, Outcome::Committed)) = self.stored.get(&id) else { continue };
+                let is_next = expected.is_none_or(|expected| input == expected);
+                let last_offset = last_offsets.insert(record.partition, *offset);
+                Rule::CopiedExactlyOnce.require(is_next && last_offset < Some(*offset), || {
+                    format!(
+                        "{transaction} has copied input {input} to offset {offset} of partition \
+                         {}. The next input was {expected:?}, and the previous copy is at \
+                         {last_offset:?}",
+                        record.partition
+                    )
+                })?;
+                expected = Some(input + 1);
+            }
+        }
+        Ok(())
+    }
+
+    fn check_fetched_offsets(&self) -> Result<(), Anomaly> {
+        for (offset, at) in &self.history.fetched_offsets {
+            let mut transactions = self.history.transactions.iter().enumerate();
+            let is_committed = transactions.any(|(number, it)| {
+                it.offset.as_ref() == Some(offset) && (it.is_ambiguous || self.is_committed(number))
+            });
+            Rule::OffsetsMatchRecords.require(is_committed, || {
+                let (group, offset) = offset;
+                format!("at {at:.3?}, group {group} had the offset {offset}, which was aborted")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn check_final_offset(&self, group: &Str, offset: Option<i64>) -> Result<(), Anomaly> {
+        let last = self.history.transactions.iter().enumerate().rfind(|(number, it)| {
+            it.offset.as_ref().is_some_and(|(of, _)| of == group)
+                && (it.is_ambiguous || self.is_committed(*number))
+        });
+        // Without such a transaction, `check_fetched_offsets` has refused any offset.
+        let Some((_, last)) = last.filter(|(_, it)| !it.is_ambiguous) else { return Ok(()) };
+        let expected = last.offset.as_ref().map(|(_, offset)| *offset);
+        Rule::OffsetsMatchRecords.require(offset == expected, || {
+            format!(
+                "group {group} has the offset {offset:?}, but {last} has committed {expected:?}"
+            )
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use kraftig_spec::transaction::Producer;
+
+    use super::Outcome::{Aborted, Committed};
+    use super::*;
+    use crate::cluster::workloads::transactions::logs::Entry;
+
+    /// The transactions of a copier, and two partitions.
+    #[derive(Default)]
+    struct Example {
+        history: History,
+        logs: BTreeMap<i32, Log>,
+    }
+
+    impl Example {
+        /// Adds an acknowledged commit that copies one input to each partition. These get the
+        /// `markers`.
+        fn copy(mut self, first_input: i64, markers: [Option<Outcome>; 2]) -> Self {
+            let index = self.history.add_producer(&"id".into(), Duration::ZERO);
+            let number = self.history.begin("copier", index);
+            let producer = Producer { id: 7, epoch: 0 };
+            for (partition, marker) in (0..).zip(markers) {
+                let input = Some(first_input + i64::from(partition));
+                let id = self.history.write(number, partition, input);
+                let log = self.logs.entry(partition).or_default();
+                self.history.acknowledge(id, log.end()).unwrap();
+                let record = Content::Record { id, sequence: 0 };
+                for content in [record].into_iter().chain(marker.map(Content::Marker)) {
+                    log.0.insert(log.end(), Entry { producer, content });
+                }
+            }
+            self.history.send_offset(number, ("group".into(), first_input + 2));
+            self.history.request_commit(number);
+            self.history.end(number, Committed).unwrap();
+            self
+        }
+
+        /// Returns the rule that is broken if the group ends with this offset.
+        fn broken_rule(&self, offset: i64) -> Option<String> {
+            let offsets = BTreeMap::from([("group".into(), Some(offset))]);
+            let outcomes = Outcomes::new(&self.history, &self.logs);
+            Some(outcomes.and_then(|it| it.check(&offsets)).err()?.rule)
+        }
+    }
+
+    const BOTH: [Option<Outcome>; 2] = [Some(Committed); 2];
+
+    #[test]
+    fn each_partition_needs_the_acknowledged_marker() {
+        for (markers, rule) in [
+            (BOTH, None),
+            ([Some(Committed), Some(Aborted)], Some("NoTornTransaction")),
+            ([Some(Aborted); 2], Some("OutcomeIsAsAcknowledged")),
+            ([Some(Committed), None], Some("NoHangingTransaction")),
+        ] {
+            assert_eq!(Example::default().copy(0, markers).broken_rule(2).as_deref(), rule);
+        }
+        let merged = Example::default().copy(0, [Some(Committed), None]).copy(2, BOTH);
+        assert_eq!(merged.broken_rule(4).unwrap(), "MarkersSeparateTransactions");
+    }
+
+    #[test]
+    fn copies_and_offsets_continue_each_other() {
+        let twice = |second| Example::default().copy(0, BOTH).copy(second, BOTH);
+        assert_eq!(twice(2).broken_rule(4), None);
+        assert_eq!(twice(2).broken_rule(2).unwrap(), "OffsetsMatchRecords");
+        assert_eq!(twice(1).broken_rule(3).unwrap(), "CopiedExactlyOnce");
+        assert_eq!(twice(3).broken_rule(5).unwrap(), "CopiedExactlyOnce");
+    }
+
+    #[test]
+    fn an_ambiguous_transaction_excuses_only_itself() {
+        let mut torn = Example::default().copy(0, [Some(Committed), Some(Aborted)]);
+        torn.history.mark_ambiguous("copier", "a late request");
+        let continued = torn.copy(0, BOTH);
+        assert_eq!(continued.broken_rule(2), None);
+        assert_eq!(continued.copy(0, BOTH).broken_rule(2).unwrap(), "CopiedExactlyOnce");
+    }
+}

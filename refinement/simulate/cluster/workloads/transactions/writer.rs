@@ -1,0 +1,297 @@
+//! A transactional producer that sends its own requests, also late and repeated ones.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use fastrand::Rng;
+use kraftig_host::simulated::now;
+use kraftig_spec::transaction::Producer;
+use kraftig_spec::transaction::verification::Support;
+use kraftig_wire::messages::end_txn_request::EndTxnRequest;
+use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
+use kraftig_wire::messages::produce_request::ProduceRequest;
+use kraftig_wire::{ErrorCode, Str};
+use tokio::time::sleep;
+
+use super::history::{Outcome, ProducerIndex, RecordId};
+use super::requests::{Identity, describe};
+use super::router::{Call, MAX_BACKOFF, Router, Target, is_retriable};
+use super::{Rule, Shared};
+use crate::cluster::settings::pick;
+
+/// What a writer does with a transaction after it has written its records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Ending {
+    Commit,
+    Abort,
+    /// It commits after the timeout.
+    Stall,
+    /// It starts a successor, and then tries to write and to commit as a zombie.
+    Replace,
+    /// It continues with another transactional id. The transaction times out, and the id may
+    /// expire.
+    Abandon,
+}
+
+/// A producer from its `InitProducerId` request to the next one.
+pub(super) struct Session {
+    pub(super) identity: Identity,
+    pub(super) index: ProducerIndex,
+    /// The next sequence number for each partition.
+    sequences: BTreeMap<i32, i32>,
+}
+
+impl Session {
+    /// Requests the next epoch for a producer until it has one. If the coordinator refuses, starts
+    /// as a new producer.
+    pub(super) async fn start(shared: &Shared, router: &mut Router, mut of: Identity) -> Self {
+        let requested_at = now();
+        loop {
+            match router.call(&of.init(shared.timeout), 5).await {
+                Ok(it) => {
+                    let producer = Producer { id: it.producer_id, epoch: it.producer_epoch };
+                    tracing::debug!("{} is {producer:?}", of.transactional_id);
+                    let index = shared.history().add_producer(&of.transactional_id, requested_at);
+                    let identity = Identity { producer, ..of };
+                    router.expects_late_request = false;
+                    return Self { identity, index, sequences: BTreeMap::new() };
+                }
+                Err(error) if is_retriable(error) || of.producer.id < 0 => sleep(MAX_BACKOFF).await,
+                Err(_) => of = Identity::new(of.transactional_id, of.support),
+            }
+        }
+    }
+}
+
+/// Writes transactions while there are faults, and until one is committed after them.
+pub(super) async fn run(shared: Rc<Shared>, name: String) {
+    let mut random = shared.context.random(&name);
+    let mut router = Router::new(&shared.context, &name);
+    let identity = Identity::new(Str::from(&name), shared.support(&mut random));
+    let session = Session::start(&shared, &mut router, identity).await;
+    let mut writer = Writer {
+        shared,
+        name,
+        random,
+        router,
+        session,
+        attempts: 1,
+        last_batches: BTreeMap::new(),
+        last_end: None,
+        last_renewal: None,
+    };
+    while writer.shared.context.has_faults() {
+        let ending = match writer.random.u8(..20) {
+            0..=10 => Ending::Commit,
+            11..=15 => Ending::Abort,
+            16 => Ending::Stall,
+            17 | 18 => Ending::Replace,
+            _ => Ending::Abandon,
+        };
+        writer.attempts = pick(&mut writer.random, &[1, 4, 8, 8]);
+        writer.transact(ending).await;
+        writer.shared.pause(&mut writer.random, &[0, 0, 300, 1000, 1500]).await;
+        if writer.random.u8(..3) == 0 {
+            writer.repeat_end().await;
+        }
+    }
+    writer.attempts = 8;
+    while writer.transact(Ending::Commit).await != Some(Outcome::Committed) {
+        sleep(MAX_BACKOFF).await;
+    }
+}
+
+struct Writer {
+    shared: Rc<Shared>,
+    /// Also the name of its group, and of its first transactional id.
+    name: String,
+    random: Rng,
+    router: Router,
+    session: Session,
+    /// Maximum number of attempts for each request of the current transaction.
+    attempts: u32,
+    /// Earlier requests, of which it sends late copies.
+    last_batches: BTreeMap<i32, Call<ProduceRequest>>,
+    last_end: Option<Call<EndTxnRequest>>,
+    last_renewal: Option<Call<InitProducerIdRequest>>,
+}
+
+impl Writer {
+    /// Whether each transaction has its own epoch, and its first batches add their partitions.
+    fn has_version_2(&self) -> bool {
+        self.session.identity.support == Support::Adds
+    }
+
+    /// Runs a transaction, and prepares the producer for the next one. Returns the acknowledged
+    /// outcome.
+    async fn transact(&mut self, ending: Ending) -> Option<Outcome> {
+        let number = self.shared.history().begin(&self.name, self.session.index);
+        let is_filled = self.fill(number).await.is_ok();
+        let Identity { transactional_id, support, .. } = self.session.identity.clone();
+        let outcome = match ending {
+            _ if !is_filled => self.end(number, Outcome::Aborted).await,
+            Ending::Abort => self.end(number, Outcome::Aborted).await,
+            Ending::Commit => self.commit(number).await,
+            Ending::Stall => {
+                sleep(self.shared.timeout).await;
+                self.commit(number).await
+            }
+            Ending::Replace => {
+                let successor = self.start(Identity::new(transactional_id, support)).await;
+                let partition = self.random.i32(0..self.shared.partitions);
+                // The history reports a success of either request.
+                let _ = self.write(number, partition).await;
+                self.end(number, Outcome::Committed).await;
+                self.session = successor;
+                return None;
+            }
+            Ending::Abandon => {
+                let id = Str::from(format!("{}-after-{number}", self.name));
+                self.session = self.start(Identity::new(id, support)).await;
+                return None;
+            }
+        };
+        // Without an epoch for each transaction, only a new one repairs a gap in the sequence, and
+        // keeps late requests from the next transaction.
+        let is_clean = is_filled && !self.router.expects_late_request;
+        if outcome.is_none() || !(is_clean || self.has_version_2()) {
+            let identity = self.session.identity.clone();
+            self.last_renewal = Some(identity.init(self.shared.timeout));
+            self.session = self.start(identity).await;
+        }
+        outcome
+    }
+
+    async fn start(&mut self, identity: Identity) -> Session {
+        Session::start(&self.shared, &mut self.router, identity).await
+    }
+
+    /// Writes the records of a transaction, and sometimes an offset.
+    async fn fill(&mut self, number: usize) -> Result<(), ErrorCode> {
+        let mut added = Vec::new();
+        for _ in 0..self.random.u8(2..=3) {
+            let partition = self.random.i32(0..self.shared.partitions);
+            if !self.has_version_2() && !added.contains(&partition) {
+                let call = self.session.identity.add_partition(partition);
+                self.router.call(&call, self.attempts).await?;
+                added.push(partition);
+            }
+            self.write(number, partition).await?;
+            self.shared.pause(&mut self.random, &[0, 0, 0, 100, 300]).await;
+        }
+        if self.random.u8(..3) == 0 {
+            self.commit_offset(number).await?;
+        }
+        if self.random.u8(..4) == 0 {
+            self.send_late_request().await;
+        }
+        self.shared.pause(&mut self.random, &[0, 0, 100, 400]).await;
+        Ok(())
+    }
+
+    /// Writes a batch. Sometimes sends it again, or the previous one of the partition.
+    async fn write(&mut self, number: usize, partition: i32) -> Result<(), ErrorCode> {
+        let count = self.random.i32(1..=2);
+        let write = |_| self.shared.history().write(number, partition, None);
+        let records: Vec<RecordId> = (0..count).map(write).collect();
+        let sequence = self.session.sequences.entry(partition).or_default();
+        let call = self.session.identity.produce(partition, *sequence, &records);
+        *sequence += count;
+        let response = self.router.call(&call, self.attempts).await?;
+        self.shared.acknowledge(&records, response.responses[0].partition_responses[0].base_offset);
+        // The open transaction keeps the leader from forgetting the sequence numbers.
+        match (self.random.u8(..8), self.last_batches.insert(partition, call.clone())) {
+            (0, _) => {
+                if let Ok(again) = self.router.call_late(&call).await {
+                    let offset = again.responses[0].partition_responses[0].base_offset;
+                    self.shared.acknowledge(&records, offset);
+                }
+            }
+            (1, Some(previous)) => drop(self.router.call_late(&previous).await),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    /// Sends the number of the transaction as the offset of the writer's group.
+    async fn commit_offset(&mut self, number: usize) -> Result<(), ErrorCode> {
+        let offset = (Str::from(&self.name), number as i64);
+        let identity = &self.session.identity;
+        if !self.has_version_2() {
+            self.router.call(&identity.add_offsets(&offset.0), self.attempts).await?;
+        }
+        let call = identity.commit_offset(&offset);
+        self.shared.history().send_offset(number, offset);
+        self.router.call(&call, self.attempts).await.map(drop)
+    }
+
+    /// Sends a copy of an earlier request to the coordinator. The outcome of the open transaction
+    /// shows whether it has had an effect.
+    async fn send_late_request(&mut self) {
+        if let Some(renewal) = self.last_renewal.take() {
+            drop(self.router.call_late(&renewal).await);
+        } else if let Some(end) = self.last_end.take() {
+            let (id, epoch) = (end.request.producer_id, end.request.producer_epoch);
+            if self.session.identity.producer == (Producer { id, epoch }) {
+                self.shared.history().mark_ambiguous(&self.name, "a late EndTxn has its epoch");
+                self.router.expects_late_request = true;
+            }
+            drop(self.router.call_late(&end).await);
+        }
+    }
+
+    /// With version 2, an abort shows whether a commit without a response has taken effect.
+    async fn commit(&mut self, number: usize) -> Option<Outcome> {
+        let outcome = self.end(number, Outcome::Committed).await;
+        if outcome.is_some() || !self.has_version_2() {
+            return outcome;
+        }
+        self.attempts = 8;
+        self.end(number, Outcome::Aborted).await
+    }
+
+    /// Returns the outcome if the coordinator acknowledges it.
+    async fn end(&mut self, number: usize, outcome: Outcome) -> Option<Outcome> {
+        if outcome == Outcome::Committed {
+            self.shared.history().request_commit(number);
+        }
+        let call = self.session.identity.end(outcome == Outcome::Committed);
+        self.last_end = None;
+        let response = self.router.call(&call, self.attempts).await.ok()?;
+        self.shared.end(number, outcome);
+        self.last_end = Some(call);
+        if self.has_version_2() {
+            let (id, epoch) = (response.producer_id, response.producer_epoch);
+            self.session.identity.producer = Producer { id, epoch };
+            self.session.sequences.clear();
+        }
+        Some(outcome)
+    }
+
+    /// Repeats the last `EndTxn` request of version 2, as if its response had been lost. It must
+    /// not fence the producer while the coordinator has the state that this request has left.
+    async fn repeat_end(&mut self) {
+        let Some(end) = self.last_end.clone().filter(|_| self.has_version_2()) else { return };
+        if self.router.call(&end, 3).await.err() != Some(ErrorCode::PRODUCER_FENCED) {
+            return;
+        }
+        let Some(broker) = self.router.route(&end.to).await else { return };
+        let end = Call { to: Target::Broker(broker), ..end };
+        let is_refused = self.has_state_after(&end).await
+            && self.router.call_once(&end).await.err() == Some(ErrorCode::PRODUCER_FENCED)
+            && self.has_state_after(&end).await;
+        self.shared.check(Rule::RepeatedEndSucceeds.require(!is_refused, || {
+            format!("broker {broker} has completed {:?}, but fences a copy of it", end.request)
+        }));
+    }
+
+    async fn has_state_after(&mut self, end: &Call<EndTxnRequest>) -> bool {
+        let request = &end.request;
+        let call = describe(end.to.clone(), &request.transactional_id);
+        let Ok(response) = self.router.call_once(&call).await else { return false };
+        let state = &response.transaction_states[0];
+        state.transaction_state.starts_with("Complete")
+            && state.producer_id == request.producer_id
+            && state.producer_epoch == request.producer_epoch + 1
+    }
+}
