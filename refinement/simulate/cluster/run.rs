@@ -49,9 +49,9 @@ pub(crate) fn run(plan: &Plan, traces: Option<&Path>, disk_bug: Option<Fault>) -
     }
     let mut faults = Vec::new();
     let result = start(&mut world).and_then(|()| {
-        let workloads = start_workloads(&context, &mut world);
-        let mut nemesis = Nemesis::new(plan, &context, &world);
-        let result = inject_faults(&context, &mut world, &mut nemesis);
+        let workloads = start_workloads(&context, &world);
+        let nemesis = Nemesis::new(plan, &context, &world);
+        let result = inject_faults(&context, &mut world, &nemesis);
         faults = nemesis.struck();
         result.and_then(|()| await_progress(&context, &mut world, &workloads))
     });
@@ -74,27 +74,23 @@ fn start(world: &mut World) -> Result<(), Anomaly> {
 /// The processes of the workloads, from the next step on.
 type Workloads = Rc<RefCell<Vec<Process>>>;
 
-fn start_workloads(context: &Context, world: &mut World) -> Workloads {
+fn start_workloads(context: &Context, world: &World) -> Workloads {
     let processes = Workloads::default();
     let (context, started) = (context.clone(), processes.clone());
-    world.start_clients(move || *started.borrow_mut() = workloads::start(&context));
+    world.clients_host().spawn(async move { *started.borrow_mut() = workloads::start(&context) });
     processes
 }
 
-fn inject_faults(
-    context: &Context,
-    world: &mut World,
-    nemesis: &mut Nemesis,
-) -> Result<(), Anomaly> {
+fn inject_faults(context: &Context, world: &mut World, nemesis: &Nemesis) -> Result<(), Anomaly> {
     let end = world.now() + Duration::from_millis(context.settings().faults_ms);
     loop {
         world.step()?;
         if world.now() >= end {
             break;
         }
-        nemesis.step(world);
+        nemesis.step();
     }
-    nemesis.end(world);
+    nemesis.end();
     tracing::info!("The faults have ended");
     context.end_faults();
     Ok(())

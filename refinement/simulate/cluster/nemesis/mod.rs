@@ -1,20 +1,148 @@
+//! The faults of a run.
+//!
+//! A [planned](plan) fault is an `async` function, its [script](scripts). It waits for a
+//! [moment](moment), acts on [links] and [machines](machine), and repairs them when it returns or
+//! is dropped. The nemesis polls the scripts itself: after each step, and inside the write of a
+//! message or the disk access that a script waits for. The code after such a wait therefore runs
+//! before the node executes its next statement.
+//!
+//! Scripts see only what is outside a node: its messages, its files, and the responses to an
+//! [operator]. The [guarantee] decides how many brokers may crash or lose records at a time.
+
+mod cluster;
+mod fault;
+mod guarantee;
+mod links;
+mod machine;
+mod moment;
+mod operator;
+mod plan;
+mod scripts;
+
+use std::cell::RefCell;
+use std::io;
+use std::path::Path;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{self, Waker};
 use std::time::Duration;
 
-use super::{context::Context, plan::Plan, settings::Settings, world::World};
+use kraftig_host::simulated::Process;
+use kraftig_log::disk::simulated::Access;
 
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub(crate) struct Planned;
-pub(crate) fn plan(_: &Settings, _: &mut fastrand::Rng) -> Vec<Planned> {
-    Vec::new()
+use super::context::Context;
+use super::plan::Plan;
+use super::wire::{self, Message, Verdict};
+use super::world::{World, node_named};
+use cluster::Cluster;
+use fault::Fault;
+use moment::{Change, Event};
+pub(crate) use plan::{KINDS, Planned, plan};
+
+/// The name of the process that runs the scripts and sends their requests.
+const NAME: &str = "nemesis";
+
+thread_local! {
+    /// The nemesis while there are faults. The observer of a disk cannot own it, because it has to
+    /// be `Send`.
+    static RUNNING: RefCell<Option<Rc<Running>>> = const { RefCell::new(None) };
 }
-pub(crate) struct Nemesis;
+
+/// Injects the faults of a plan.
+pub(crate) struct Nemesis(Rc<Cluster>);
+
+struct Running {
+    cluster: Rc<Cluster>,
+    scripts: Vec<Script>,
+}
+
+struct Script {
+    /// `None` for a script that only watches.
+    fault: Option<Rc<Fault>>,
+    /// `None` after its end.
+    future: RefCell<Option<Pin<Box<dyn Future<Output = ()>>>>>,
+}
+
 impl Nemesis {
-    pub(crate) fn new(_: &Plan, _: &Context, _: &World) -> Self {
-        Self
+    /// Starts the scripts. Their times count from now.
+    pub(crate) fn new(plan: &Plan, context: &Context, world: &World) -> Self {
+        let cluster = Rc::new(Cluster::new(context, world));
+        let script = |planned: &Planned| {
+            let fault = Rc::new(Fault::new(cluster.clone(), *planned));
+            Script::new(Some(fault.clone()), scripts::run(fault))
+        };
+        let mut scripts: Vec<Script> = plan.faults.iter().map(script).collect();
+        scripts.push(Script::new(None, guarantee::watch_recoveries(cluster.clone())));
+        RUNNING.set(Some(Rc::new(Running { cluster: cluster.clone(), scripts })));
+
+        wire::observe(|message| running().map_or(Verdict::Deliver, |it| it.on_message(message)));
+        for disk in world.ids().flat_map(|id| world.node(id).disks()) {
+            disk.observe(|access, path| running().map_or(Ok(()), |it| it.on_access(access, path)));
+        }
+        Self(cluster)
     }
-    pub(crate) fn step(&mut self, _: &mut World) {}
-    pub(crate) fn end(&mut self, _: &mut World) {}
+
+    /// Continues the scripts, and starts the nodes that none of them keeps down.
+    pub(crate) fn step(&self) {
+        if let Some(running) = running() {
+            self.0.process.enter(|| running.scripts.iter().for_each(Script::poll));
+        }
+        self.0.start_unclaimed();
+    }
+
+    /// Ends all faults. Nodes that are not down yet have to be started later.
+    pub(crate) fn end(&self) {
+        self.0.process.enter(|| drop(RUNNING.take()));
+        self.0.start_unclaimed();
+    }
+
+    /// Returns what has happened, and when.
     pub(crate) fn struck(&self) -> Vec<(Duration, String)> {
-        Vec::new()
+        self.0.struck.borrow().clone()
+    }
+}
+
+fn running() -> Option<Rc<Running>> {
+    RUNNING.with_borrow(Clone::clone)
+}
+
+impl Running {
+    fn on_message(&self, message: &Message) -> Verdict {
+        self.cluster.learn(message);
+        if ![&message.from, &message.to].iter().any(|name| &***name == NAME) {
+            self.notify(&Event::Message(message));
+        }
+        // A script may just have decided on this message.
+        self.cluster.links.verdict(message)
+    }
+
+    fn on_access(&self, access: Access, path: &Path) -> io::Result<()> {
+        // Scripts and checks access the disks, too.
+        let Some(node) = Process::current().and_then(|it| node_named(it.name())) else {
+            return Ok(());
+        };
+        if access != Access::Read {
+            self.notify(&Event::Change(Change { node, access, path }));
+        }
+        self.cluster.disk_error(access, path).map_or(Ok(()), Err)
+    }
+
+    fn notify(&self, event: &Event<'_>) {
+        for script in &self.scripts {
+            if script.fault.as_ref().is_some_and(|fault| fault.offer(event)) {
+                self.cluster.process.enter(|| script.poll());
+            }
+        }
+    }
+}
+
+impl Script {
+    fn new(fault: Option<Rc<Fault>>, future: impl Future<Output = ()> + 'static) -> Self {
+        Self { fault, future: RefCell::new(Some(Box::pin(future))) }
+    }
+
+    fn poll(&self) {
+        let context = &mut task::Context::from_waker(Waker::noop());
+        self.future.borrow_mut().take_if(|future| future.as_mut().poll(context).is_ready());
     }
 }

@@ -5,10 +5,13 @@ mod lifetime;
 mod node;
 
 use std::path::Path;
+use std::pin::Pin;
 use std::time::{Duration, UNIX_EPOCH};
 
 use kraftig_client::HostPort;
 use kraftig_host::simulated;
+use tokio::sync::mpsc;
+use tokio::task::spawn_local;
 use turmoil::{Builder, Sim};
 
 use super::anomaly::Anomaly;
@@ -42,12 +45,36 @@ pub(crate) fn controller_address(id: i32) -> HostPort {
     HostPort { host: name(id), port: CONTROLLER_PORT }
 }
 
+/// The host that all clients share.
+#[derive(Clone)]
+pub(crate) struct ClientsHost(mpsc::UnboundedSender<Pin<Box<dyn Future<Output = ()>>>>);
+
+impl ClientsHost {
+    fn new(sim: &mut Sim<'static>) -> Self {
+        let (sender, mut tasks) = mpsc::unbounded_channel();
+        sim.client("clients", async move {
+            while let Some(task) = tasks.recv().await {
+                spawn_local(task);
+            }
+            Ok(())
+        });
+        Self(sender)
+    }
+
+    /// Starts a task when the host runs next.
+    pub(crate) fn spawn(&self, task: impl Future + 'static) {
+        // The host runs as long as there is a sender.
+        let _ = self.0.send(Box::pin(async { drop(task.await) }));
+    }
+}
+
 /// The simulation, and the nodes in it.
 pub(crate) struct World {
     sim: Sim<'static>,
     context: Context,
     /// In the order of their ids.
     nodes: Vec<Node>,
+    clients_host: ClientsHost,
 }
 
 impl World {
@@ -68,15 +95,12 @@ impl World {
         let nodes = settings.nodes.iter().map(|node| Node::new(context, *node, traces, &mut sim));
         let nodes: Vec<Node> = nodes.collect();
         format::format(context, &nodes);
-        Self { sim, context: context.clone(), nodes }
+        let clients_host = ClientsHost::new(&mut sim);
+        Self { sim, context: context.clone(), nodes, clients_host }
     }
 
-    /// Calls `start` on the host of the clients, in the next step.
-    pub(crate) fn start_clients(&mut self, start: impl FnOnce() + 'static) {
-        self.sim.client("clients", async move {
-            start();
-            std::future::pending().await
-        });
+    pub(crate) fn clients_host(&self) -> ClientsHost {
+        self.clients_host.clone()
     }
 
     pub(crate) fn now(&self) -> Duration {

@@ -1,14 +1,17 @@
 //! A node: its disks, and one process after the other.
 
 use std::cell::{Cell, RefCell};
+use std::io::ErrorKind;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use kraftig_host::simulated::{Process, now};
+use kraftig_host::simulated::{Process, network, now};
 use kraftig_log::disk::simulated::Disk;
+use kraftig_log::disk::{self, DiskError};
+use kraftig_log::meta_properties::METADATA_DIR_NAME;
 use kraftig_server::config::Config;
 use kraftig_server::{NodeError, ServerOptions};
 use tokio::sync::{Notify, oneshot};
@@ -19,7 +22,8 @@ use crate::cluster::context::Context;
 use crate::cluster::settings::NodeSettings;
 
 anomalies! {
-    /// A node starts and runs without a fatal error, unless one of its disks fails.
+    /// A node starts and runs without a fatal error, unless the disk of its metadata log is full
+    /// or fails.
     NoFatalError,
 }
 
@@ -49,6 +53,9 @@ struct Shared {
     process: RefCell<Option<Process>>,
     /// Whether a fault of a disk may end the current process.
     may_fail: Cell<bool>,
+    /// How far its wall clock is ahead. Like the speed of its disks, this outlasts a process.
+    clock_offset_ms: Cell<i64>,
+    disk_delay: Cell<Duration>,
     started: Notify,
     /// Tells the current process to shut down.
     stop: RefCell<Option<oneshot::Sender<()>>>,
@@ -72,6 +79,8 @@ impl Node {
             stage: Cell::new(Stage::Down),
             process: RefCell::default(),
             may_fail: Cell::new(false),
+            clock_offset_ms: Cell::default(),
+            disk_delay: Cell::default(),
             started: Notify::new(),
             stop: RefCell::default(),
         }));
@@ -99,6 +108,11 @@ impl Node {
         self.0.process.borrow().clone()
     }
 
+    /// Returns the current process if it is ready, and has not been killed.
+    pub(crate) fn serving(&self) -> Option<Process> {
+        self.process().filter(|process| self.stage() == Stage::Ready && process.is_alive())
+    }
+
     /// Starts a process, if the node is down.
     pub(crate) fn start(&self) {
         if self.stage() != Stage::Down {
@@ -107,6 +121,8 @@ impl Node {
         let (context, name) = (&self.0.context, name(self.0.settings.id));
         let process = Process::new(&name, context.random(&name).u64(..));
         process.set_scheduling_delay(Duration::from_millis(context.settings().scheduling_delay_ms));
+        process.set_clock_offset_ms(self.0.clock_offset_ms.get());
+        process.set_blocking_delay(self.0.disk_delay.get());
         self.0.process.replace(Some(process));
         self.0.stage.set(Stage::Starting);
         self.0.may_fail.set(false);
@@ -124,9 +140,44 @@ impl Node {
         }
     }
 
-    /// Accepts that the current process ends with an error.
-    pub(crate) fn may_fail(&self) {
-        self.0.may_fail.set(true);
+    /// Cuts the power. `seed` selects the unflushed changes of its disks that survive.
+    pub(crate) fn cut_power(&self, seed: u64) {
+        network::vanish(&name(self.0.settings.id));
+        if let Some(process) = self.process() {
+            process.kill();
+        }
+        for (disk, index) in self.disks().iter().zip(0..) {
+            disk.power_on(seed ^ index);
+        }
+    }
+
+    /// Flushes all files except for the metadata log, as an operating system may do at any time.
+    pub(crate) fn write_back_partitions(&self) {
+        for disk in self.disks() {
+            write_back(disk.path()).expect("only the accesses of a node fail");
+        }
+    }
+
+    /// Lets its wall clock jump.
+    pub(crate) fn move_clock(&self, by_ms: i64) {
+        self.0.clock_offset_ms.set(self.0.clock_offset_ms.get() + by_ms);
+        if let Some(process) = self.process() {
+            process.set_clock_offset_ms(self.0.clock_offset_ms.get());
+        }
+    }
+
+    /// Sets the maximum time that its disks need for an operation.
+    pub(crate) fn set_disk_delay(&self, delay: Duration) {
+        self.0.disk_delay.set(delay);
+        if let Some(process) = self.process() {
+            process.set_blocking_delay(delay);
+        }
+    }
+
+    /// Notes that a disk of the current process is full or fails. If it is the first one, the
+    /// process may end with an error.
+    pub(crate) fn note_disk_fault(&self, index: usize) {
+        self.0.may_fail.set(self.0.may_fail.get() || index == 0);
         self.note(|lifetime| lifetime.has_disk_fault = true);
     }
 
@@ -186,4 +237,16 @@ impl Node {
         }
         Ok(())
     }
+}
+
+/// Flushes a directory with all its content, except for the metadata log.
+fn write_back(directory: &Path) -> Result<(), DiskError> {
+    for name in disk::list(directory)?.iter().filter(|name| *name != METADATA_DIR_NAME) {
+        let path = directory.join(name);
+        match disk::open(&path) {
+            Err(error) if error.source.kind() == ErrorKind::IsADirectory => write_back(&path)?,
+            file => file?.sync()?,
+        }
+    }
+    disk::sync_dir(directory)
 }

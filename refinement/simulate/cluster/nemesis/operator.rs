@@ -1,0 +1,117 @@
+//! The requests of scripts: they read and move the leaders of partitions, as an operator would.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use kraftig_client::{Bootstrap, Client, Options, To};
+use kraftig_host::simulated::Process;
+use kraftig_wire::messages::alter_partition_reassignments_request::{
+    AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
+};
+use kraftig_wire::messages::elect_leaders_request::{ElectLeadersRequest, TopicPartitions};
+use kraftig_wire::messages::metadata_request::MetadataRequest;
+use kraftig_wire::{Request, Str};
+
+use super::NAME;
+use super::cluster::until;
+use crate::cluster::context::options;
+use crate::cluster::settings::Settings;
+use crate::cluster::world::{ClientsHost, broker_address};
+
+/// The time after which a script continues without a response.
+const TIMEOUT: Duration = Duration::from_millis(600);
+/// The beginning of the names of topics whose leaders the administrator predicts.
+const RESERVED: &str = "admin";
+
+/// A client of each broker.
+pub(super) struct Operator {
+    clients: BTreeMap<i32, Rc<Client>>,
+    process: Process,
+    host: ClientsHost,
+}
+
+/// A partition in the metadata of a broker.
+#[derive(Clone, Debug)]
+pub(super) struct Partition {
+    topic: Str,
+    index: i32,
+    pub(super) leader: i32,
+    pub(super) replicas: Vec<i32>,
+    pub(super) isr: Vec<i32>,
+}
+
+impl Operator {
+    pub(super) fn new(settings: &Settings, process: Process, host: ClientsHost) -> Self {
+        let client = |id: i32| {
+            let options = Options { timeout: TIMEOUT, request_timeout: TIMEOUT, ..options(NAME) };
+            (id, Rc::new(Client::new(Bootstrap::Brokers(vec![broker_address(id)]), options)))
+        };
+        Self { clients: settings.brokers().into_iter().map(client).collect(), process, host }
+    }
+
+    /// Returns all partitions in the metadata of a broker, if it responds.
+    pub(super) async fn partitions(&self, broker: i32) -> Option<Vec<Partition>> {
+        let request = MetadataRequest { topics: None, ..MetadataRequest::default() };
+        let mut partitions = Vec::new();
+        for topic in self.send(broker, request).await?.topics {
+            let name = topic.name?;
+            partitions.extend(topic.partitions.into_iter().map(|partition| Partition {
+                topic: name.clone(),
+                index: partition.partition_index,
+                leader: partition.leader_id,
+                replicas: partition.replica_nodes,
+                isr: partition.isr_nodes,
+            }));
+        }
+        Some(partitions)
+    }
+
+    /// Makes `leader` the preferred replica of these partitions, and elects it where it is in the
+    /// ISR. Returns the number of elections that `broker` confirms.
+    pub(super) async fn elect(&self, broker: i32, partitions: &[Partition], leader: i32) -> usize {
+        let (mut topics, mut elections) = (Vec::new(), Vec::new());
+        let movable =
+            |it: &&Partition| it.replicas.contains(&leader) && !it.topic.starts_with(RESERVED);
+        let movable: Vec<&Partition> = partitions.iter().filter(movable).collect();
+        for of_topic in movable.chunk_by(|one, other| one.topic == other.topic) {
+            let reordered = of_topic.iter().map(|partition| {
+                let mut replicas = partition.replicas.clone();
+                replicas.sort_by_key(|id| *id != leader);
+                ReassignablePartition { partition_index: partition.index, replicas: Some(replicas) }
+            });
+            let topic = of_topic[0].topic.clone();
+            topics.push(ReassignableTopic { name: topic.clone(), partitions: reordered.collect() });
+            let partitions = of_topic.iter().map(|partition| partition.index).collect();
+            elections.push(TopicPartitions { topic, partitions });
+        }
+        let timeout_ms = TIMEOUT.as_millis() as i32;
+        let reorder = AlterPartitionReassignmentsRequest {
+            timeout_ms,
+            // The replicas in the metadata may be those of an unfinished reassignment.
+            allow_replication_factor_change: false,
+            topics,
+        };
+        if elections.is_empty() || self.send(broker, reorder).await.is_none() {
+            return 0;
+        }
+        let topic_partitions = Some(elections);
+        let elect = ElectLeadersRequest { topic_partitions, timeout_ms, ..Default::default() };
+        let results = self.send(broker, elect).await.unwrap_or_default().replica_election_results;
+        let results = results.iter().flat_map(|topic| &topic.partition_result);
+        results.filter(|result| result.error_code == 0).count()
+    }
+
+    /// Sends a request from the host of the clients, which has the runtime that scripts lack.
+    async fn send<R: Request + 'static>(&self, broker: i32, request: R) -> Option<R::Response> {
+        let result = Rc::new(RefCell::new(None));
+        let (client, slot) = (self.clients[&broker].clone(), result.clone());
+        self.host.spawn(self.process.run(async move {
+            let response = client.send(To::Any, &request, |_| 0).await;
+            slot.replace(Some(response.ok()));
+        }));
+        until(2 * TIMEOUT, || result.borrow().is_some()).await;
+        result.take().flatten()
+    }
+}

@@ -1,0 +1,93 @@
+//! Full, slow and failing disks.
+
+use std::time::Duration;
+
+use kraftig_log::disk::simulated::Access::{
+    self, Create, Flush, Read, Remove, Rename, Truncate, Write,
+};
+
+use super::Repair;
+use crate::cluster::nemesis::cluster::sleep;
+use crate::cluster::nemesis::fault::{Fault, seconds};
+use crate::cluster::nemesis::guarantee::Harm;
+use crate::cluster::nemesis::machine::Machine;
+
+/// Free space at which a node stops writing its metadata log, while partitions still accept writes.
+const LITTLE_SPACE: u64 = 2 << 20;
+
+/// The accesses that a failing disk refuses.
+const FAILURES: [(&str, &[Access]); 4] = [
+    ("reads", &[Read]),
+    ("writes", &[Create, Write, Truncate, Rename, Remove]),
+    ("flushes", &[Flush]),
+    ("accesses", &[Read, Create, Write, Truncate, Rename, Remove, Flush]),
+];
+
+pub(super) async fn full_disk(fault: &Fault) -> Option<()> {
+    let (machine, index) = claim_disk(fault).await?;
+    let disk = &machine.node.disks()[index];
+    let state = match fault.number(0..4) {
+        0 => {
+            disk.set_room(LITTLE_SPACE);
+            "has only 2 MiB of free space".to_owned()
+        }
+        1 => {
+            disk.set_room(0);
+            "is full".to_owned()
+        }
+        _ => {
+            let bytes = 512 * fault.number(0..3);
+            disk.fill_up_after(bytes);
+            format!("is full after {bytes} more bytes")
+        }
+    };
+    machine.node.note_disk_fault(index);
+    fault.note(format!("{} {state}, for {}", disk.path().display(), seconds(fault.length())));
+    sleep(fault.length() / 2).await;
+    if fault.one_in(3) {
+        if fault.one_in(2) { machine.stop() } else { machine.crash() }?;
+        machine.restart().await?;
+        machine.node.note_disk_fault(index);
+    }
+    sleep(fault.length() / 2).await;
+    Some(())
+}
+
+pub(super) async fn slow_disk(fault: &Fault) -> Option<()> {
+    let id = fault.aim().await?;
+    let (node, delay) = (fault.cluster.node(id), fault.millis(10..300));
+    node.set_disk_delay(delay);
+    let _repair = Repair(|| node.set_disk_delay(Duration::ZERO));
+    let (delay, length) = (seconds(delay), seconds(fault.length()));
+    fault.note(format!("the disks of node {id} take up to {delay}, for {length}"));
+    sleep(fault.length()).await;
+    Some(())
+}
+
+pub(super) async fn failing_disk(fault: &Fault) -> Option<()> {
+    let (machine, index) = claim_disk(fault).await?;
+    let (what, accesses) = FAILURES[fault.number(0..FAILURES.len() as u64) as usize];
+    let path = machine.node.disks()[index].path().display();
+    let (count, text) = if fault.one_in(3) {
+        (1, format!("the next of the {what} of {path} fails"))
+    } else {
+        (u64::MAX, format!("all {what} of {path} fail for {}", seconds(fault.length())))
+    };
+    let _errors = machine.fail_disk(index, accesses, count);
+    fault.note(text);
+    sleep(fault.length()).await;
+    Some(())
+}
+
+/// Claims the node of the planned moment, and selects one of its disks.
+async fn claim_disk(fault: &Fault) -> Option<(Machine<'_>, usize)> {
+    let mut ids = fault.cluster.ids();
+    // A node survives only the failure of a disk without its metadata log.
+    let has_second = |id: &i32| fault.cluster.node(*id).disks().len() > 1;
+    let is_second = ids.iter().any(has_second) && !fault.one_in(3);
+    ids.retain(|id| !is_second || has_second(id));
+    let machine = fault.claim(fault.aim_among(ids).await?)?;
+    // The node may end, or fail to write the file of a clean shutdown.
+    machine.admit(Harm::Crash)?;
+    Some((machine, usize::from(is_second)))
+}

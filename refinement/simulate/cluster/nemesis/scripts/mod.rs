@@ -1,0 +1,61 @@
+//! What each kind of fault does. A script returns `None` if it ends early: its node belongs to
+//! another script, its moment does not come, or the guarantees do not admit its next action.
+
+mod disks;
+mod network;
+mod processes;
+mod quorum;
+mod replication;
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use super::cluster::sleep;
+use super::fault::Fault;
+use super::plan::Kind;
+
+/// Runs a fault, from the start of all faults to its repair.
+pub(super) async fn run(fault: Rc<Fault>) {
+    sleep(Duration::from_millis(fault.planned.at_ms)).await;
+    let fault = &*fault;
+    let _ = match fault.planned.kind {
+        Kind::SlowLinks => network::slow_links(fault).await,
+        Kind::BrokenConnections => network::broken_connections(fault).await,
+        Kind::LostMessage => network::lost_message(fault).await,
+        Kind::LateMessage => network::late_message(fault).await,
+        Kind::Partition => network::partition(fault).await,
+        Kind::Pause => processes::pause(fault).await,
+        Kind::ClockJump => processes::clock_jump(fault).await,
+        Kind::Crash => processes::crash(fault).await,
+        Kind::PowerLoss => processes::power_loss(fault).await,
+        Kind::Blackout => processes::blackout(fault).await,
+        Kind::Restart => processes::restart(fault).await,
+        Kind::InterruptedShutdown => processes::interrupted_shutdown(fault).await,
+        Kind::InterruptedStart => processes::interrupted_start(fault).await,
+        Kind::FullDisk => disks::full_disk(fault).await,
+        Kind::SlowDisk => disks::slow_disk(fault).await,
+        Kind::FailingDisk => disks::failing_disk(fault).await,
+        Kind::LostLeader => replication::lost_leader(fault).await,
+        Kind::ShrunkIsr => replication::shrunk_isr(fault).await,
+        Kind::Elections => replication::elections(fault).await,
+        Kind::LastReplica => replication::last_replica(fault).await,
+        Kind::LateIsrChange => replication::late_isr_change(fault).await,
+        Kind::IsolatedController => quorum::isolated_controller(fault).await,
+        Kind::ContestedElection => quorum::contested_election(fault).await,
+    };
+}
+
+/// Returns the nodes except for one.
+fn without(mut ids: Vec<i32>, id: i32) -> Vec<i32> {
+    ids.retain(|other| *other != id);
+    ids
+}
+
+/// Runs a repair when it is dropped, also if the faults end first.
+struct Repair<F: FnMut()>(F);
+
+impl<F: FnMut()> Drop for Repair<F> {
+    fn drop(&mut self) {
+        self.0();
+    }
+}
