@@ -148,6 +148,11 @@ kinds! {
     IsolatedController "isolated_controller": 6, Decision, 200..2800, 2500;
     /// A voter crashes after it has granted its vote, and the winner is cut off from the others.
     ContestedElection "contested_election": 2, None, 1000..2000, 3000;
+    /// The active controller crashes, and two voters become candidates in the same epoch. One of
+    /// them crashes and restarts at once.
+    SplitVote "split_vote": 2, None, 100..800, 2200;
+    /// The active controller shuts down, and the disk of a voter fails when it stores its vote.
+    FailedVote "failed_vote": 2, None, 100..500, 2200;
 }
 
 /// Returns the faults of a seed, in the order of their times.
@@ -160,8 +165,10 @@ pub(crate) fn plan(settings: &Settings, random: &mut Rng) -> Vec<Planned> {
         return Vec::new();
     }
     let voters = settings.nodes.iter().filter(|node| node.is_voter).count();
-    let needs_voters =
-        |kind: &Kind| matches!(kind, Kind::IsolatedController | Kind::ContestedElection);
+    let needs_voters = |kind: &Kind| {
+        use Kind::{ContestedElection, FailedVote, IsolatedController, SplitVote};
+        matches!(kind, IsolatedController | ContestedElection | SplitVote | FailedVote)
+    };
     let possible = Kind::ALL.iter().copied().filter(|kind| voters >= 3 || !needs_voters(kind));
     let weighted: Vec<Kind> = possible.flat_map(|it| vec![it; it.profile().weight]).collect();
     let kinds: Vec<Kind> = (0..random.usize(2..=10)).map(|_| pick(random, &weighted)).collect();

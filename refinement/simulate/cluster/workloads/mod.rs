@@ -3,6 +3,7 @@
 
 mod admin;
 mod brokers;
+mod elections;
 mod groups;
 mod health;
 mod records;
@@ -54,6 +55,7 @@ impl Workload {
 
 /// Starts the workloads of a run, and the check of the cluster's health. Returns their processes.
 pub(crate) fn start(context: &Context) -> Vec<Process> {
+    elections::observe(context.clone());
     let own = context.clone();
     let health = context.spawn("health", async move {
         own.faults_ended().await;

@@ -42,6 +42,8 @@ pub(super) async fn run(fault: Rc<Fault>) {
         Kind::LateIsrChange => replication::late_isr_change(fault).await,
         Kind::IsolatedController => quorum::isolated_controller(fault).await,
         Kind::ContestedElection => quorum::contested_election(fault).await,
+        Kind::SplitVote => quorum::split_vote(fault).await,
+        Kind::FailedVote => quorum::failed_vote(fault).await,
     };
 }
 

@@ -3,11 +3,16 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use kraftig_log::disk::simulated::Access;
+use kraftig_wire::messages::vote_request::VoteRequest;
+
 use super::without;
 use crate::cluster::nemesis::cluster::{sleep, until};
 use crate::cluster::nemesis::fault::{Fault, nodes, seconds};
+use crate::cluster::nemesis::guarantee::Harm;
 use crate::cluster::nemesis::links::{Hold, between_nodes, quorum};
-use crate::cluster::nemesis::moment::{Event, Moment, Traffic};
+use crate::cluster::nemesis::moment::{Event, File, Moment, Traffic};
+use crate::cluster::wire::Message;
 
 pub(super) async fn isolated_controller(fault: &Fault) -> Option<()> {
     fault.aim().await?;
@@ -68,6 +73,52 @@ pub(super) async fn contested_election(fault: &Fault) -> Option<()> {
     ));
     sleep(fault.length()).await;
     Some(())
+}
+
+pub(super) async fn split_vote(fault: &Fault) -> Option<()> {
+    let timeout = fault.cluster.settings().duration("controller.quorum.election.timeout.ms");
+    let leader = fault.claim(fault.cluster.active_controller()?)?;
+    leader.crash()?;
+    fault.moment_of(fault.cluster.ids(), Moment::Request(Traffic::Vote)).await?;
+    // Further voters request pre-votes meanwhile. All receive them at once, and become candidates
+    // before they learn of each other.
+    let links = &fault.cluster.links;
+    let _pre_votes = links.hold(timeout / 2, |it| it.is::<VoteRequest>() && it.is_response());
+    let _requests = links.hold(2 * timeout / 3, |message| candidacy(message).is_some());
+    fault.note(format!("the votes of the next election are {} late", seconds(timeout / 2)));
+
+    let (candidate, _) = fault.event(timeout, |event| candidacy(event.message()?)).await?;
+    let machine = fault.claim(candidate)?;
+    fault.set_occasion("as it requested votes".to_owned());
+    machine.crash()?;
+    machine.restart().await?;
+    sleep(fault.length()).await;
+    Some(())
+}
+
+pub(super) async fn failed_vote(fault: &Fault) -> Option<()> {
+    let timeout = fault.cluster.settings().duration("controller.quorum.fetch.timeout.ms");
+    let leader = fault.claim(fault.cluster.active_controller()?)?;
+    leader.stop()?;
+    let leader_id = leader.id;
+    let request = move |event: &Event<'_>| {
+        candidacy(event.message()?).filter(|(_, voter)| *voter != leader_id)
+    };
+    let (_, voter) = fault.event(3 * timeout, request).await?;
+    let machine = fault.claim(voter)?;
+    machine.admit(Harm::Crash)?;
+    fault.moment_of(vec![voter], Moment::File(File::QuorumState)).await?;
+    let _errors = machine.fail_disk(0, &[Access::Create, Access::Write, Access::Flush], 1);
+    fault.note(format!("a write of node {voter} fails"));
+    sleep(fault.length()).await;
+    Some(())
+}
+
+/// Returns the candidate and the voter, if the message requests a vote, and not a pre-vote.
+fn candidacy(message: &Message) -> Option<(i32, i32)> {
+    let request = message.request::<VoteRequest>().filter(|_| message.is_request())?;
+    let is_pre_vote = request.topics.first()?.partitions.first()?.pre_vote;
+    between_nodes(message).filter(|_| !is_pre_vote)
 }
 
 /// Holds the messages of the quorum between two groups of controllers. Requests of brokers and of
