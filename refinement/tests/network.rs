@@ -1,0 +1,153 @@
+//! The simulated network behaves like TCP on Linux in the cases that a node depends on.
+
+use std::io::{self, ErrorKind};
+use std::net::Ipv4Addr;
+use std::time::Duration;
+
+use kraftig_host::net::{self, ListenOptions, TcpListener, TcpStream};
+use kraftig_host::simulated::Process;
+use kraftig_host::simulated::network::{self, Verdict};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::time::{sleep, timeout};
+
+const PORT: u16 = 9092;
+/// Much longer than any latency.
+const LONG: Duration = Duration::from_secs(1);
+
+/// Runs a test on the host `server`, which the process `client` shares.
+fn simulate(test: impl Future<Output = ()> + 'static) {
+    let mut builder = turmoil::Builder::new();
+    network::configure(&mut builder);
+    let mut sim = builder.simulation_duration(Duration::from_mins(1)).build();
+    sim.client("server", async {
+        test.await;
+        Ok(())
+    });
+    sim.run().unwrap();
+}
+
+fn listen() -> (Process, TcpListener) {
+    let process = Process::new("server", 1);
+    let options = ListenOptions { backlog: 1, receive_buffer_bytes: None };
+    let bound = process.enter(|| net::listen((Ipv4Addr::UNSPECIFIED, PORT).into(), options));
+    (process, TcpListener::from_std(bound.unwrap()).unwrap())
+}
+
+async fn connect() -> io::Result<TcpStream> {
+    let connect = async { TcpStream::connect(net::resolve("server", PORT)?[0]).await };
+    Process::new("client", 2).run(connect).await.unwrap()
+}
+
+/// Returns the server's process, the client's socket and the server's socket.
+async fn connection() -> (Process, TcpStream, TcpStream) {
+    let (process, listener) = listen();
+    let client = connect().await.unwrap();
+    (process, client, listener.accept().await.unwrap().0)
+}
+
+/// Returns the remaining bytes of a stream, and the error that has ended it.
+async fn rest(stream: &mut TcpStream) -> (String, Option<ErrorKind>) {
+    let mut bytes = Vec::new();
+    let error = stream.read_to_end(&mut bytes).await.err();
+    (String::from_utf8(bytes).unwrap(), error.map(|error| error.kind()))
+}
+
+async fn is_silent(stream: &mut TcpStream) -> bool {
+    timeout(LONG, stream.read_u8()).await.is_err()
+}
+
+#[test]
+fn only_a_machine_without_a_listener_refuses() {
+    simulate(async {
+        let (server, _listener) = listen();
+        server.pause();
+        connect().await.unwrap();
+        server.kill();
+        assert_eq!(connect().await.unwrap_err().kind(), ErrorKind::ConnectionRefused);
+        network::cut("server", "client");
+        assert!(timeout(LONG, connect()).await.is_err());
+        network::heal_all();
+        network::vanish("server");
+        assert!(timeout(LONG, connect()).await.is_err());
+    });
+}
+
+#[test]
+fn bytes_outlast_a_cut_and_their_socket_unless_it_resets() {
+    simulate(async {
+        let (_, listener) = listen();
+        for expected in [("late", None), ("", Some(ErrorKind::ConnectionReset))] {
+            let mut client = connect().await.unwrap();
+            let (mut server, _) = listener.accept().await.unwrap();
+            if expected.1.is_some() {
+                client.set_zero_linger().unwrap();
+            }
+            network::cut("client", "server");
+            client.write_all(b"late").await.unwrap();
+            drop(client);
+            assert!(is_silent(&mut server).await);
+            network::heal("client", "server");
+            assert_eq!(rest(&mut server).await, (expected.0.to_owned(), expected.1));
+        }
+    });
+}
+
+#[test]
+fn held_bytes_are_not_overtaken() {
+    simulate(async {
+        let (_, mut client, mut server) = connection().await;
+        network::set_tap(|write| {
+            (1, if write.bytes[0] == b'a' { Verdict::Hold(2 * LONG) } else { Verdict::Deliver })
+        });
+        client.write_all(b"abc").await.unwrap();
+        drop(client);
+        assert!(is_silent(&mut server).await);
+        assert_eq!(rest(&mut server).await, ("abc".to_owned(), None));
+    });
+}
+
+#[test]
+fn lost_bytes_reset_both_ends() {
+    simulate(async {
+        let (_, mut client, mut server) = connection().await;
+        network::set_tap(|write| {
+            (1, if write.bytes[0] == b'b' { Verdict::Lose } else { Verdict::Deliver })
+        });
+        client.write_all(b"abc").await.unwrap();
+        assert_eq!(rest(&mut server).await, ("a".to_owned(), Some(ErrorKind::ConnectionReset)));
+        assert_eq!(rest(&mut client).await, (String::new(), Some(ErrorKind::ConnectionReset)));
+    });
+}
+
+#[test]
+fn a_power_loss_in_the_tap_spares_its_bytes_and_is_silent_until_the_restart() {
+    simulate(async {
+        let (process, mut client, mut server) = connection().await;
+        network::set_tap(move |_| {
+            network::vanish("server");
+            process.kill();
+            (1, Verdict::Deliver)
+        });
+        server.write_all(b"ab").await.unwrap_err();
+        drop(server);
+        assert_eq!(client.read_u8().await.unwrap(), b'a');
+        assert!(is_silent(&mut client).await);
+        let _restarted = listen();
+        assert_eq!(rest(&mut client).await, (String::new(), Some(ErrorKind::ConnectionReset)));
+    });
+}
+
+#[test]
+fn probes_distinguish_a_closed_socket_from_one_that_has_finished_sending() {
+    simulate(async {
+        let (_, mut client, server) = connection().await;
+        client.write_all(b"a").await.unwrap();
+        client.shutdown().await.unwrap();
+        net::finished_sending(&server).await;
+        assert_eq!(net::unread_bytes(&server).unwrap(), 1);
+        assert!(timeout(3 * LONG, net::disconnected(&server, LONG)).await.is_err());
+        drop(client);
+        sleep(LONG).await;
+        net::disconnected(&server, LONG).await;
+    });
+}
