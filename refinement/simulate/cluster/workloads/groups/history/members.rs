@@ -1,0 +1,315 @@
+//! The members of a group: their epochs, their partitions, and when they may be removed.
+//!
+//! An *epoch* is a member epoch or a classic generation. A generation counts only from its
+//! `SyncGroup` responses on: until then it is not in the log, and the next coordinator may repeat
+//! it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use kraftig_client::GroupProtocol;
+use kraftig_wire::Str;
+
+use super::super::Rule;
+use super::Partition;
+use super::view::{Evidence, View};
+use crate::cluster::anomaly::Anomaly;
+
+/// Coordinators round their clocks, and the hosts of a step have different times.
+const CLOCK_ERROR: Duration = Duration::from_millis(20);
+
+pub(super) type Partitions = BTreeSet<Partition>;
+
+/// The member that a request names.
+#[derive(Clone, Debug)]
+pub(super) struct Identity {
+    pub(super) id: Str,
+    pub(super) instance: Option<Str>,
+}
+
+impl Identity {
+    /// Returns whether they have the same id, or one may replace the other.
+    fn overlaps(&self, other: &Self) -> bool {
+        self.id == other.id || self.instance.is_some() && self.instance == other.instance
+    }
+}
+
+/// A request with which a member gives up partitions.
+#[derive(Debug)]
+pub(super) struct Release {
+    pub(super) member: Identity,
+    /// The partitions that it keeps. `None` if it joins or leaves, and so starts again.
+    pub(super) kept: Option<Partitions>,
+}
+
+/// What a member has received since it last joined or left.
+#[derive(Debug, Default)]
+struct Membership {
+    /// The highest epoch.
+    epoch: Option<(i32, Evidence)>,
+    /// Its partitions, with the responses that have assigned them.
+    owned: BTreeMap<Partition, Evidence>,
+    /// The response that has assigned one of them to another member.
+    displaced: Option<(Partition, Evidence)>,
+    /// The time before which no coordinator may remove it, and the heartbeat that shows this.
+    safe_until: Option<(Duration, Evidence)>,
+}
+
+#[derive(Debug)]
+struct Member {
+    identity: Identity,
+    /// The time of its last request to join or leave, or of the last response to one.
+    restarted: Duration,
+    membership: Membership,
+    /// Each epoch and partition that it has ever received.
+    received: BTreeSet<(i32, Partition)>,
+}
+
+/// The history of the members of a group.
+#[derive(Debug)]
+pub(super) struct Members {
+    group: Str,
+    /// The session timeout of all members. No rebalance timeout is shorter.
+    session: Duration,
+    members: BTreeMap<Str, Member>,
+    /// Requests without a response. A coordinator may still receive them.
+    pending: BTreeMap<(u64, Duration), Release>,
+    protocols: Vec<GroupProtocol>,
+    /// When the group got its first offset. Until then, it is deleted whenever it is empty.
+    has_offsets_since: Option<Duration>,
+    /// The owner of each partition in each epoch.
+    owners: BTreeMap<(i32, Partition), Identity>,
+    /// The first response with each epoch.
+    epochs: BTreeMap<i32, Evidence>,
+}
+
+impl Members {
+    pub(super) fn new(group: Str, session: Duration) -> Self {
+        Self {
+            group,
+            session,
+            members: BTreeMap::new(),
+            pending: BTreeMap::new(),
+            protocols: Vec::new(),
+            has_offsets_since: None,
+            owners: BTreeMap::new(),
+            epochs: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn uses(&mut self, protocol: GroupProtocol) {
+        if !self.protocols.contains(&protocol) {
+            self.protocols.push(protocol);
+        }
+    }
+
+    /// Notes a request that gives up partitions.
+    pub(super) fn release_requested(&mut self, view: &View, release: Release) {
+        self.release(view, &release);
+        self.pending.insert(view.request(), release);
+    }
+
+    /// Notes the response to such a request, whatever it is. Returns whether the member has neither
+    /// joined nor left with another request in the meantime.
+    pub(super) fn release_answered(&mut self, view: &View, identity: &Identity) -> bool {
+        let release = self.pending.remove(&view.request());
+        let is_undisturbed = self.is_undisturbed(view, identity);
+        if let Some(release) = release {
+            // A delayed request also gives up what the member has received after it.
+            self.release(view, &release);
+        }
+        is_undisturbed
+    }
+
+    fn release(&mut self, view: &View, release: &Release) {
+        self.member(&release.member);
+        for member in self.members.values_mut() {
+            match &release.kept {
+                Some(kept) if member.identity.id == release.member.id => {
+                    member.membership.owned.retain(|partition, _| kept.contains(partition));
+                }
+                None if member.identity.overlaps(&release.member) => {
+                    (member.restarted, member.membership) = (view.now, Membership::default());
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Returns whether no request to join or leave can have overlapped with this one.
+    pub(super) fn is_undisturbed(&self, view: &View, identity: &Identity) -> bool {
+        let restarts = |it: &Release| it.kept.is_none() && it.member.overlaps(identity);
+        !self.pending.values().any(restarts)
+            && self.members.get(&identity.id).is_none_or(|member| member.restarted <= view.sent)
+    }
+
+    /// Checks a successful heartbeat or commit of an undisturbed member. `epoch` is the one that
+    /// the member has afterwards.
+    pub(super) fn accepted(
+        &self,
+        view: &View,
+        what: &str,
+        identity: &Identity,
+        epoch: i32,
+    ) -> Result<(), Anomaly> {
+        let Some(Member { membership, .. }) = self.members.get(&identity.id) else { return Ok(()) };
+        let what = || {
+            let (id, group) = (&identity.id, &self.group);
+            format!("the {what} of {view} for {id} in {group} succeeds with the epoch {epoch}")
+        };
+        if let Some((highest, evidence)) = &membership.epoch {
+            Rule::FencedMemberFails
+                .require(epoch >= *highest || !view.includes(evidence), || {
+                    format!("{}, although {evidence} has returned the epoch {highest}", what())
+                })?;
+        }
+        if let Some(((topic, index), evidence)) = &membership.displaced {
+            Rule::FencedMemberFails.require(!view.includes(evidence), || {
+                format!("{}, although {evidence} has reassigned its {topic}-{index}", what())
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn committed(&mut self, view: &View) {
+        self.has_offsets_since.get_or_insert(view.now);
+    }
+
+    /// Notes a successful heartbeat of an undisturbed member that has nothing to revoke and need
+    /// not rejoin. Its session restarts, and any later coordinator starts after the horizon.
+    pub(super) fn confirmed(&mut self, view: &View, identity: &Identity, epoch: i32) {
+        let until = (view.horizon + self.session).saturating_sub(CLOCK_ERROR);
+        let membership = &mut self.member(identity).membership;
+        if membership.epoch.as_ref().is_some_and(|(highest, _)| *highest == epoch)
+            && membership.safe_until.as_ref().is_none_or(|(before, _)| *before < until)
+        {
+            membership.safe_until = Some((until, view.evidence()));
+        }
+    }
+
+    /// Checks the response that an undisturbed member is unknown.
+    pub(super) fn unknown(&self, view: &View, identity: &Identity) -> Result<(), Anomaly> {
+        let member = self.members.get(&identity.id);
+        let Some((until, evidence)) = member.and_then(|it| it.membership.safe_until.as_ref())
+        else {
+            return Ok(());
+        };
+        Rule::LiveMemberStays.require(view.now >= *until || !view.includes(evidence), || {
+            format!(
+                "{} is unknown in {} for {view}, although {evidence} has extended its session \
+                 beyond {until:.3?}",
+                identity.id, self.group
+            )
+        })
+    }
+
+    /// Checks the epoch with which a member joins.
+    pub(super) fn joined(&self, view: &View, epoch: i32) -> Result<(), Anomaly> {
+        let mut higher = self.epochs.iter().filter(|(earlier, _)| **earlier > epoch);
+        match higher.find(|(_, evidence)| view.includes(evidence)) {
+            Some((higher, evidence)) if self.has_one_protocol() => Err(Rule::EpochsIncrease
+                .broken(format!(
+                    "{view} joins {} with the epoch {epoch}, although {evidence} has returned the \
+                     epoch {higher}",
+                    self.group
+                ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Checks the assignment of an undisturbed member.
+    pub(super) fn assigned(
+        &mut self,
+        view: &View,
+        identity: &Identity,
+        epoch: i32,
+        partitions: &Partitions,
+    ) -> Result<(), Anomaly> {
+        if self.has_one_protocol() && self.has_offsets_since.is_some_and(|at| at < view.sent) {
+            self.check_owners(view, identity, epoch, partitions)?;
+        }
+        let member = self.member(identity);
+        match &member.membership.epoch {
+            // A former coordinator repeats an old assignment.
+            Some((highest, _)) if *highest > epoch => return Ok(()),
+            Some((highest, _)) if *highest == epoch => {}
+            _ => member.membership.epoch = Some((epoch, view.evidence())),
+        }
+        let mut new = partitions.clone();
+        new.retain(|partition| member.received.insert((epoch, partition.clone())));
+        for partition in &new {
+            member.membership.owned.entry(partition.clone()).or_insert_with(|| view.evidence());
+        }
+        new.iter().try_for_each(|partition| self.displace(view, identity, partition))
+    }
+
+    fn check_owners(
+        &mut self,
+        view: &View,
+        identity: &Identity,
+        epoch: i32,
+        partitions: &Partitions,
+    ) -> Result<(), Anomaly> {
+        self.epochs.entry(epoch).or_insert_with(|| view.evidence());
+        for partition @ (topic, index) in partitions {
+            let owner = self.owners.entry((epoch, partition.clone()));
+            let owner = owner.or_insert_with(|| identity.clone());
+            Rule::OneOwner.require(owner.overlaps(identity), || {
+                format!(
+                    "{view} receives {topic}-{index} for {} in the epoch {epoch} of {}, in which \
+                     {} has received it",
+                    identity.id, self.group, owner.id
+                )
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Notes that the other owners of a partition must have been removed, and checks that they may
+    /// have been.
+    fn displace(
+        &mut self,
+        view: &View,
+        new_owner: &Identity,
+        partition: &Partition,
+    ) -> Result<(), Anomaly> {
+        let has_one_protocol = self.has_one_protocol();
+        for (id, Member { identity, membership, .. }) in &mut self.members {
+            let may_release = |release: &Release| {
+                release.member.overlaps(identity)
+                    && release.kept.as_ref().is_none_or(|kept| !kept.contains(partition))
+            };
+            let is_owner = membership.owned.get(partition).is_some_and(|it| view.includes(it));
+            if *id == new_owner.id || !is_owner || self.pending.values().any(may_release) {
+                continue;
+            }
+            if let Some((until, evidence)) = &membership.safe_until {
+                Rule::OneOwner.require(view.now >= *until || !has_one_protocol, || {
+                    format!(
+                        "{view} receives {}-{} in {}, although {id} owns it and {evidence} has \
+                         extended its session beyond {until:.3?}",
+                        partition.0, partition.1, self.group
+                    )
+                })?;
+            }
+            membership.displaced.get_or_insert_with(|| (partition.clone(), view.evidence()));
+        }
+        Ok(())
+    }
+
+    /// An empty group that changes its protocol begins with the first epoch again. One that becomes
+    /// a classic group has its target assignment at once, and only the generation fences the former
+    /// owners.
+    fn has_one_protocol(&self) -> bool {
+        self.protocols.len() == 1
+    }
+
+    fn member(&mut self, identity: &Identity) -> &mut Member {
+        self.members.entry(identity.id.clone()).or_insert_with(|| Member {
+            identity: identity.clone(),
+            restarted: Duration::ZERO,
+            membership: Membership::default(),
+            received: BTreeSet::new(),
+        })
+    }
+}

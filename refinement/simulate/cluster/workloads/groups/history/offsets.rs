@@ -1,0 +1,278 @@
+//! Committed offsets as registers: a read returns a value that was written and not replaced.
+//!
+//! A write without a definite response may take effect at any later time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::time::Duration;
+
+use kraftig_wire::Str;
+
+use super::super::Rule;
+use super::Partition;
+use super::view::{Evidence, View};
+use crate::cluster::anomaly::Anomaly;
+
+/// How long a new coordinator waits for missing replicas. Then it loads its whole log, and may
+/// return offsets that are lost later (`docs/groups.md`).
+const WAIT_FOR_REPLICAS: Duration = Duration::from_secs(1);
+
+/// A producer id and an epoch. The workload uses each for only one transaction.
+pub(super) type Transaction = (i64, i16);
+
+/// A committed offset.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Value {
+    pub(super) offset: i64,
+    pub(super) leader_epoch: i32,
+    pub(super) metadata: Str,
+}
+
+/// What a cluster guarantees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in super::super) enum Durability {
+    /// Acknowledged records may be lost.
+    None,
+    /// They survive, but a log may have fewer replicas than `min.insync.replicas`.
+    MayLackReplicas,
+    /// They survive, and the leader alone is enough.
+    NeverLacksReplicas,
+}
+
+/// A commit or a deletion of one offset.
+#[derive(Debug, Default)]
+struct Write {
+    /// `None` for the absence of the offset at the start.
+    request: Option<View>,
+    value: Option<Value>,
+    transaction: Option<Transaction>,
+    is_refused: bool,
+    /// Responses after which it cannot enter the log any more.
+    settled: Vec<Evidence>,
+    /// Responses after which it is not the value any more.
+    replaced: Vec<Evidence>,
+    /// The same for stable reads only: a later transaction has an offset, and commits.
+    replaced_if_stable: Vec<Evidence>,
+}
+
+impl Write {
+    fn sent(&self) -> Duration {
+        self.request.as_ref().map_or(Duration::ZERO, |request| request.sent)
+    }
+
+    fn is_replaced(&self, read: &Read) -> Option<&Evidence> {
+        let if_stable = self.replaced_if_stable.iter().filter(|_| read.is_stable);
+        self.replaced.iter().chain(if_stable).find(|evidence| read.view.includes(evidence))
+    }
+}
+
+#[derive(Debug)]
+struct Read {
+    view: View,
+    value: Option<Value>,
+    is_stable: bool,
+}
+
+/// The history of one partition's offset in one group.
+#[derive(Debug)]
+struct Register {
+    name: String,
+    writes: Vec<Write>,
+    reads: Vec<Read>,
+}
+
+impl Register {
+    /// Returns the indexes of the writes whose value the read may have returned. Fails if there are
+    /// none.
+    fn sources(&self, read: &Read, rules: &Rules) -> Result<Vec<usize>, Anomaly> {
+        let what = || format!("{} reads {} of {}", read.view, Shown(&read.value), self.name);
+        let mut sources: Vec<usize> = (0..self.writes.len()).collect();
+        sources.retain(|index| {
+            let write = &self.writes[*index];
+            write.value == read.value && write.sent() <= read.view.now
+        });
+        Rule::OffsetWasWritten.require(!sources.is_empty(), || {
+            format!("{}, which no client has committed", what())
+        })?;
+        sources.retain(|index| !self.writes[*index].is_refused);
+        Rule::RefusedOffsetIsInvisible
+            .require(!sources.is_empty(), || format!("{}, whose commit was refused", what()))?;
+        if rules.durability == Durability::None {
+            return Ok(sources);
+        }
+        let is_visible = |transaction| rules.committing.contains(&transaction);
+        sources.retain(|index| self.writes[*index].transaction.is_none_or(is_visible));
+        Rule::RefusedOffsetIsInvisible.require(!sources.is_empty(), || {
+            format!("{}, whose transaction is open or aborted", what())
+        })?;
+        let replaced = sources.iter().filter_map(|index| self.writes[*index].is_replaced(read));
+        let latest = replaced.max_by_key(|evidence| evidence.at);
+        sources.retain(|index| self.writes[*index].is_replaced(read).is_none());
+        match latest {
+            Some(evidence) if sources.is_empty() => Err(Rule::OffsetsAreDurable.broken(format!(
+                "{}, although a response of {evidence} has shown that it is replaced",
+                what()
+            ))),
+            _ => Ok(sources),
+        }
+    }
+
+    /// Notes that a committed state has `value`, and so none of the other values before it.
+    fn replace_others(&mut self, view: &View, value: Option<&Value>, ends_transactions: bool) {
+        for write in &mut self.writes {
+            let is_new = !write.replaced.iter().any(|evidence| evidence.node == view.node);
+            if is_new
+                && write.value.as_ref() != value
+                && (ends_transactions || write.transaction.is_none())
+                && write.settled.iter().any(|evidence| view.includes(evidence))
+            {
+                write.replaced.push(view.evidence());
+            }
+        }
+    }
+
+    fn check_reads(&self, rules: &Rules) -> Result<(), Anomaly> {
+        self.reads.iter().try_for_each(|read| self.sources(read, rules).map(drop))
+    }
+}
+
+struct Rules {
+    durability: Durability,
+    /// The transactions whose commit was requested.
+    committing: BTreeSet<Transaction>,
+}
+
+/// The history of the offsets of all groups.
+pub(super) struct Offsets {
+    registers: BTreeMap<(Str, Partition), Register>,
+    rules: Rules,
+}
+
+impl Offsets {
+    pub(super) fn new(durability: Durability) -> Self {
+        let rules = Rules { durability, committing: BTreeSet::new() };
+        Self { registers: BTreeMap::new(), rules }
+    }
+
+    /// Returns the partitions of a group that have been written or read.
+    pub(super) fn partitions(&self, group: &Str) -> Vec<Partition> {
+        let keys = self.registers.keys().filter(|(of, _)| of == group);
+        keys.map(|(_, partition)| partition.clone()).collect()
+    }
+
+    /// Notes the request to commit an offset, or with `None` to delete it.
+    pub(super) fn requested(
+        &mut self,
+        view: &View,
+        key: (Str, Partition),
+        value: Option<Value>,
+        transaction: Option<Transaction>,
+    ) {
+        let write = Write { request: Some(view.clone()), value, transaction, ..Write::default() };
+        register(&mut self.registers, key).writes.push(write);
+    }
+
+    pub(super) fn acknowledged(&mut self, view: &View, key: (Str, Partition)) {
+        let register = register(&mut self.registers, key);
+        let Some(write) = requested_by(&mut register.writes, view) else { return };
+        write.settled.push(view.evidence());
+        match (write.value.clone(), write.transaction) {
+            (_, Some(_)) => {}
+            (Some(value), None) => {
+                register.replace_others(&view.after_record(view.sent), Some(&value), true);
+            }
+            // The deletion of an absent offset needs no record, so even a former coordinator
+            // acknowledges it.
+            (None, None) => register.replace_others(view, None, true),
+        }
+    }
+
+    pub(super) fn refused(&mut self, view: &View, key: (Str, Partition)) -> Result<(), Anomaly> {
+        let register = register(&mut self.registers, key);
+        if let Some(write) = requested_by(&mut register.writes, view) {
+            write.is_refused = true;
+        }
+        register.check_reads(&self.rules)
+    }
+
+    pub(super) fn commit_requested(&mut self, transaction: Transaction) {
+        self.rules.committing.insert(transaction);
+    }
+
+    /// Notes the commit of a transaction. Stable reads must not have returned the values that it
+    /// replaces since its offsets were acknowledged.
+    pub(super) fn committed(&mut self, transaction: Transaction) -> Result<(), Anomaly> {
+        for register in self.registers.values_mut() {
+            let own = register.writes.iter().filter(|it| it.transaction == Some(transaction));
+            let mut acknowledged =
+                own.filter_map(|write| Some((write.sent(), write.settled.first()?.clone())));
+            let Some((sent, evidence)) = acknowledged.next() else { continue };
+            for write in &mut register.writes {
+                if write.settled.iter().any(|settled| settled.at < sent) {
+                    write.replaced_if_stable.push(evidence.clone());
+                }
+            }
+            register.check_reads(&self.rules)?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn read(
+        &mut self,
+        view: &View,
+        key: (Str, Partition),
+        value: Option<Value>,
+        is_stable: bool,
+    ) -> Result<(), Anomaly> {
+        let register = register(&mut self.registers, key);
+        let read = Read { view: view.clone(), value, is_stable };
+        let only_source = match register.sources(&read, &self.rules)?[..] {
+            [index] => Some(&mut register.writes[index]),
+            _ => None,
+        };
+        let view = view.after_record(only_source.as_ref().map_or(Duration::ZERO, |it| it.sent()));
+        // The state was loaded before the horizon, or after it without a long wait.
+        let is_committed = self.rules.durability == Durability::NeverLacksReplicas
+            || view.now < view.horizon + WAIT_FOR_REPLICAS;
+        if is_committed {
+            if let Some(source) = only_source
+                && !source.settled.iter().any(|evidence| evidence.node == view.node)
+            {
+                source.settled.push(view.evidence());
+            }
+            register.replace_others(&view, read.value.as_ref(), is_stable);
+        }
+        register.reads.push(read);
+        Ok(())
+    }
+}
+
+fn register(
+    registers: &mut BTreeMap<(Str, Partition), Register>,
+    key: (Str, Partition),
+) -> &mut Register {
+    registers.entry(key).or_insert_with_key(|(group, (topic, index))| Register {
+        name: format!("{topic}-{index} in {group}"),
+        writes: vec![Write { settled: vec![Evidence::default()], ..Write::default() }],
+        reads: Vec::new(),
+    })
+}
+
+/// Returns the first write of a request. An offset that expires has its deletion as a second one.
+fn requested_by<'a>(writes: &'a mut [Write], view: &View) -> Option<&'a mut Write> {
+    writes.iter_mut().find(|it| it.request.as_ref().map(View::request) == Some(view.request()))
+}
+
+struct Shown<'a>(&'a Option<Value>);
+
+impl fmt::Display for Shown<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Some(Value { offset, leader_epoch, metadata }) => write!(
+                formatter,
+                "the offset {offset} (leader epoch {leader_epoch}, metadata {metadata:?})"
+            ),
+            None => formatter.write_str("no offset"),
+        }
+    }
+}

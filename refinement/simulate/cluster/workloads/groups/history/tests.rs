@@ -1,0 +1,128 @@
+//! The checks on histories that are written by hand. Times are in milliseconds.
+
+use std::time::Duration;
+
+use kraftig_client::{GroupProtocol, Partition};
+use kraftig_wire::Str;
+
+use super::members::{Identity, Members, Partitions, Release};
+use super::offsets::{Durability, Offsets, Value};
+use super::view::View;
+use crate::cluster::anomaly::Anomaly;
+
+/// Returns a request that takes 1 ms, to a node whose last commit was sent at `horizon`.
+fn view(node: &str, sent: u64, horizon: u64) -> View {
+    let [sent, now, horizon] = [sent, sent + 1, horizon].map(Duration::from_millis);
+    View { client: "client".into(), node: node.into(), connection: 0, sent, now, horizon }
+}
+
+fn rule(result: Result<(), Anomaly>) -> String {
+    result.err().map(|anomaly| anomaly.rule).unwrap_or_default()
+}
+
+fn key() -> (Str, Partition) {
+    ("group".into(), ("topic".into(), 0))
+}
+
+fn value(offset: i64) -> Value {
+    Value { offset, leader_epoch: -1, metadata: Str::default() }
+}
+
+/// Returns a history in which node a has acknowledged the offset 1 at 11 ms.
+fn with_offset(durability: Durability) -> Offsets {
+    let mut offsets = Offsets::new(durability);
+    offsets.requested(&view("a", 10, 1), key(), Some(value(1)), None);
+    offsets.acknowledged(&view("a", 10, 1), key());
+    offsets
+}
+
+#[test]
+fn only_a_former_coordinator_may_lack_an_acknowledged_offset() {
+    let mut offsets = with_offset(Durability::NeverLacksReplicas);
+    let mut read = |view, value| rule(offsets.read(&view, key(), value, false));
+    assert_eq!(read(view("b", 20, 5), None), "");
+    assert_eq!(read(view("b", 20, 15), None), "OffsetsAreDurable");
+    assert_eq!(read(view("a", 20, 1), None), "OffsetsAreDurable");
+    assert_eq!(read(view("a", 20, 1), Some(value(2))), "OffsetWasWritten");
+}
+
+#[test]
+fn a_fetched_offset_is_lost_only_after_a_load_without_replicas() {
+    for (fetched_at, expected) in [(30, "OffsetsAreDurable"), (2000, "")] {
+        let mut offsets = with_offset(Durability::MayLackReplicas);
+        offsets.requested(&view("a", 20, 10), key(), Some(value(2)), None);
+        offsets.read(&view("a", fetched_at, 10), key(), Some(value(2)), false).unwrap();
+        let later = offsets.read(&view("b", 3000, 2500), key(), Some(value(1)), false);
+        assert_eq!(rule(later), expected);
+    }
+}
+
+#[test]
+fn a_former_coordinator_deletes_nothing() {
+    let mut offsets = with_offset(Durability::NeverLacksReplicas);
+    for (node, at, expected) in [("b", 20, ""), ("a", 40, "OffsetsAreDurable")] {
+        offsets.requested(&view(node, at, 1), key(), None, None);
+        offsets.acknowledged(&view(node, at, 1), key());
+        let later = offsets.read(&view("a", at + 10, at + 5), key(), Some(value(1)), false);
+        assert_eq!(rule(later), expected);
+    }
+}
+
+#[test]
+fn a_transaction_hides_its_offset_and_makes_the_previous_one_unstable() {
+    let mut offsets = with_offset(Durability::NeverLacksReplicas);
+    offsets.requested(&view("a", 20, 10), key(), Some(value(2)), Some((7, 0)));
+    offsets.acknowledged(&view("a", 20, 10), key());
+    let early = offsets.read(&view("a", 30, 20), key(), Some(value(2)), false);
+    assert_eq!(rule(early), "RefusedOffsetIsInvisible");
+    // This is right only if the transaction has been aborted.
+    offsets.read(&view("a", 30, 20), key(), Some(value(1)), true).unwrap();
+    offsets.commit_requested((7, 0));
+    assert_eq!(rule(offsets.committed((7, 0))), "OffsetsAreDurable");
+}
+
+fn member(id: &str) -> Identity {
+    Identity { id: id.into(), instance: None }
+}
+
+fn partitions() -> Partitions {
+    [key().1].into()
+}
+
+/// Returns a group with a session of 1 s, in which x has the partition at 101 ms, in the epoch 3.
+fn with_owner() -> Members {
+    let mut members = Members::new("group".into(), Duration::from_secs(1));
+    members.uses(GroupProtocol::Consumer);
+    members.committed(&view("a", 10, 1));
+    members.assigned(&view("a", 100, 90), &member("x"), 3, &partitions()).unwrap();
+    members.confirmed(&view("a", 100, 90), &member("x"), 3);
+    members
+}
+
+#[test]
+fn a_partition_moves_when_it_is_given_up_or_the_session_has_ended() {
+    let assign = |members: &mut Members, at, epoch| {
+        rule(members.assigned(&view("a", at, 90), &member("y"), epoch, &partitions()))
+    };
+    assert_eq!(assign(&mut with_owner(), 500, 4), "OneOwner");
+    assert_eq!(assign(&mut with_owner(), 2000, 3), "OneOwner");
+
+    let mut members = with_owner();
+    let release = Release { member: member("x"), kept: Some(Partitions::new()) };
+    members.release_requested(&view("a", 400, 90), release);
+    assert_eq!(assign(&mut members, 500, 4), "");
+
+    let mut members = with_owner();
+    assert_eq!(assign(&mut members, 2000, 4), "");
+    let accepted = |node| rule(members.accepted(&view(node, 2100, 90), "commit", &member("x"), 3));
+    assert_eq!([accepted("a"), accepted("b")], ["FencedMemberFails", ""]);
+}
+
+#[test]
+fn sessions_last_and_epochs_increase() {
+    let members = with_owner();
+    let unknown = |at| rule(members.unknown(&view("a", at, 90), &member("x")));
+    assert_eq!([unknown(500), unknown(1200)], ["LiveMemberStays", ""]);
+    let joined = |epoch| rule(members.joined(&view("a", 200, 90), epoch));
+    assert_eq!([joined(2), joined(3)], ["EpochsIncrease", ""]);
+}
