@@ -6,6 +6,7 @@ mod brokers;
 mod elections;
 mod groups;
 mod health;
+mod metadata;
 mod records;
 mod topics;
 mod transactions;

@@ -1,1 +1,148 @@
-pub(crate) async fn run(_: crate::cluster::context::Context) {}
+//! Two administrators change everything that the metadata contains, one through the brokers and one
+//! directly at the controllers. Observers read the metadata from every listener. In the end, all
+//! responses are compared with the committed metadata log.
+
+mod access;
+mod administrator;
+mod cluster;
+mod configs;
+mod history;
+mod lifecycle;
+mod observer;
+mod quorum;
+#[cfg(test)]
+mod tests;
+mod topics;
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::health;
+use super::metadata::{Listener, MetadataLog, Role, State};
+use crate::cluster::context::Context;
+use administrator::Administrator;
+use history::History;
+
+/// The interval at which the metadata log is read. Its records may be deleted after a second.
+const READ_INTERVAL: Duration = Duration::from_millis(500);
+
+anomalies! {
+    /// The response to a change is true of the committed metadata, at a point after all changes
+    /// that were acknowledged before its request. Only a deposed controller that changes nothing may
+    /// respond with the last metadata of its epoch.
+    ChangesAreLinearizable,
+    /// A controller responds to a change only when it is below its high watermark.
+    ChangeIsCommitted,
+    /// A change that was refused or only validated never takes effect.
+    RefusedChangeHasNoEffect,
+    /// What a node shows of topics, brokers, configurations, quotas, credentials, ACLs, features
+    /// and reassignments equals the metadata after some committed batch.
+    ShownMetadataIsCommitted,
+    /// A process never shows older metadata than before. A broker shows none from before the record
+    /// that unfences it.
+    ShownMetadataAdvances,
+    /// All controllers name the same leader for an epoch of the quorum.
+    OneQuorumLeaderPerEpoch,
+    /// A controller never returns to an earlier epoch and never forgets a vote, not even after a
+    /// power loss.
+    ElectionStateSurvives,
+    /// The high watermark of the quorum's leader is at least any that a controller has shown before
+    /// in that epoch or an earlier one.
+    QuorumHighWatermarkAdvances,
+    /// A controller that has lost the leadership decides nothing.
+    OnlyLeaderDecides,
+    /// Before a broker completes its shutdown, the controller has fenced it, unless its heartbeat
+    /// has timed out.
+    HandsOverBeforeExit,
+    /// A broker that has shut down cleanly remains eligible when it registers again.
+    CleanShutdownCounts,
+    /// A broker that has crashed is no longer eligible when it registers again.
+    CrashedIsNotEligible,
+    /// A broker that shows a log directory as offline reports it with its next heartbeat.
+    FailedDirectoryIsReported,
+}
+
+/// What the administrators and the observers share.
+struct Shared {
+    context: Context,
+    history: RefCell<History>,
+    /// The latest known metadata, from which changes are chosen.
+    known: RefCell<State>,
+    last_number: Cell<i32>,
+}
+
+pub(crate) async fn run(context: Context) {
+    let shared = Rc::new(Shared {
+        context: context.clone(),
+        history: RefCell::default(),
+        known: RefCell::default(),
+        last_number: Cell::new(0),
+    });
+    let roles = [Role::Broker, Role::Controller];
+    let listeners = roles.map(|role| Listener::all(context.settings(), role, observer::TIMEOUT));
+    let observe = |listener: Listener| {
+        let name = format!("observer-{}-{}", listener.role, listener.node);
+        context.spawn(&name, observer::observe(shared.clone(), listener))
+    };
+    let observers: Vec<_> = listeners.into_iter().flatten().map(observe).collect();
+    let administrators = roles.map(|role| {
+        context.spawn(&format!("admin-{role}"), Administrator::new(&shared, role).run())
+    });
+
+    let mut log = MetadataLog::new(&context);
+    while context.has_faults() {
+        log.catch_up().await;
+        shared.known.replace(log.latest().clone());
+        sleep(READ_INTERVAL).await;
+    }
+    health::recovered(&context, &mut log).await;
+    observers.iter().for_each(|observer| observer.process.kill());
+    keeps_sessions(&context, &mut log).await;
+
+    context.waits_for("its administrators");
+    for administrator in administrators {
+        administrator.join().await;
+    }
+    make_last_changes(&shared).await;
+    health::recovered(&context, &mut log).await;
+
+    if log.is_complete() {
+        let lifetimes = context.lifetimes().borrow().clone();
+        let session = context.settings().duration("broker.session.timeout.ms");
+        context.check(shared.history.borrow().check(log.states(), &lifetimes, session));
+        context.count("checked_metadata_logs", 1);
+    }
+}
+
+/// Returns when no broker was fenced for longer than a session lasts.
+async fn keeps_sessions(context: &Context, log: &mut MetadataLog) {
+    let session = context.settings().duration("broker.session.timeout.ms");
+    loop {
+        let begin = log.states().len();
+        context.waits_for(format!("all brokers to stay unfenced for {session:?}"));
+        sleep(session + session / 10).await;
+        health::recovered(context, log).await;
+        let has_fenced = |state: &State| state.image.brokers.values().any(|broker| broker.fenced);
+        if !log.states()[begin..].iter().any(has_fenced) {
+            return;
+        }
+    }
+}
+
+/// Makes changes that must succeed in a cluster without faults.
+async fn make_last_changes(shared: &Rc<Shared>) {
+    const RETRY: Duration = Duration::from_millis(50);
+    shared.context.waits_for("the creation of a topic");
+    let mut administrator = Administrator::new(shared, Role::Broker);
+    while topics::create_last(&mut administrator).await.is_none() {
+        sleep(RETRY).await;
+    }
+    shared.context.waits_for("the registration and the removal of a broker");
+    let mut administrator = Administrator::new(shared, Role::Controller);
+    while cluster::register_and_remove_broker(&mut administrator).await.is_none() {
+        sleep(RETRY).await;
+    }
+}

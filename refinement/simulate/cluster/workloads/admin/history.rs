@@ -1,0 +1,151 @@
+//! What the administrators and the observers have seen, and its comparison with the committed log.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use kraftig_wire::ErrorCode;
+
+use super::Rule;
+use super::lifecycle::{self, OfflineDirectory, Registration};
+use super::quorum::Samples;
+use crate::cluster::anomaly::Anomaly;
+use crate::cluster::workloads::metadata::{Lines, Role, State, View, difference};
+use crate::cluster::world::Lifetime;
+
+/// A request of an administrator with its response.
+#[derive(Clone, Debug)]
+pub(super) struct Call {
+    /// The request and its receiver.
+    pub(super) description: String,
+    pub(super) began: Duration,
+    pub(super) ended: Duration,
+    pub(super) error: ErrorCode,
+    /// The high watermark of the controller right after its response, if it is known.
+    pub(super) high_watermark: Option<i64>,
+}
+
+/// A condition on the states before and after a batch.
+type StepCondition = Box<dyn Fn(&State, &State) -> bool>;
+
+/// A call whose response is true at the batches for which `holds` returns true.
+pub(super) struct Change {
+    pub(super) call: Call,
+    pub(super) holds: StepCondition,
+}
+
+/// A call that must not have an effect.
+pub(super) struct Refusal {
+    pub(super) call: Call,
+    pub(super) has_effect: Box<dyn Fn(&State) -> bool>,
+}
+
+/// What a listener has shown.
+pub(super) struct Reading {
+    pub(super) node: i32,
+    pub(super) role: Role,
+    /// Readings of a listener with the same number are from the same process.
+    pub(super) connection: u32,
+    pub(super) began: Duration,
+    pub(super) view: View,
+    pub(super) lines: Lines,
+}
+
+/// Each list is in the order of the responses.
+#[derive(Default)]
+pub(super) struct History {
+    pub(super) changes: Vec<Change>,
+    pub(super) refusals: Vec<Refusal>,
+    pub(super) readings: Vec<Reading>,
+    pub(super) offline_directories: Vec<OfflineDirectory>,
+    pub(super) quorum: Samples,
+}
+
+impl fmt::Display for Call {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { description, began, ended, error, .. } = self;
+        write!(formatter, "{description}, from {began:.3?} to {ended:.3?}, has the result {error}")
+    }
+}
+
+impl History {
+    /// Compares the history with all states of the committed log. `session` is the timeout of a
+    /// broker's session.
+    pub(super) fn check(
+        &self,
+        states: &[State],
+        lifetimes: &[Lifetime],
+        session: Duration,
+    ) -> Result<(), Anomaly> {
+        self.check_changes(states)?;
+        for Refusal { call, has_effect } in &self.refusals {
+            if let Some(state) = states.iter().find(|state| has_effect(state)) {
+                let why = format!("{call}, but has an effect at offset {}", state.end - 1);
+                return Err(Rule::RefusedChangeHasNoEffect.broken(why));
+            }
+        }
+        let registrations = lifecycle::registrations(states, lifetimes);
+        self.check_readings(states, &registrations)?;
+        lifecycle::check(self, states, &registrations, session)
+    }
+
+    /// Places each change at the earliest possible state, which leaves the most for later ones.
+    fn check_changes(&self, states: &[State]) -> Result<(), Anomaly> {
+        let is_end_of_epoch =
+            |index: usize| states.get(index + 1).is_some_and(|it| it.epoch > states[index].epoch);
+        let mut placed: Vec<(Duration, usize)> = Vec::new();
+        for Change { call, holds } in &self.changes {
+            let earlier = placed.iter().filter(|(ended, _)| *ended < call.began);
+            let first = earlier.map(|(_, index)| *index).max().unwrap_or_default();
+            let mut possible = (1..states.len()).filter(|it| *it >= first || is_end_of_epoch(*it));
+            let Some(index) = possible.find(|it| holds(&states[it - 1], &states[*it])) else {
+                let from = states[first].end;
+                let why = format!("{call}, which no metadata from offset {from} on justifies");
+                return Err(Rule::ChangesAreLinearizable.broken(why));
+            };
+            let (end, committed) = (states[index].end, call.high_watermark.unwrap_or(i64::MAX));
+            Rule::ChangeIsCommitted.require(end <= committed, || {
+                format!("{call} at the high watermark {committed}, but its records end at {end}")
+            })?;
+            placed.push((call.ended, index));
+        }
+        Ok(())
+    }
+
+    fn check_readings(
+        &self,
+        states: &[State],
+        registrations: &[Registration],
+    ) -> Result<(), Anomaly> {
+        let mut positions = BTreeMap::new();
+        for Reading { node, role, connection, began, view, lines } in &self.readings {
+            // A controller that restarts shows older metadata at first. A broker does not.
+            let process = (*node, *role, (*role == Role::Controller).then_some(*connection));
+            let position: &mut usize = positions.entry(process).or_default();
+            if *role == Role::Broker {
+                let started = registrations
+                    .iter()
+                    .filter(|it| it.lifetime.node == *node && it.lifetime.started < *began);
+                let unfenced = started.filter_map(|it| it.unfenced_at(states)).max();
+                *position = unfenced.unwrap_or_default().max(*position);
+            }
+            let is_shown = |state: &State| view.of(&state.image) == *lines;
+            if let Some(steps) = states[*position..].iter().position(is_shown) {
+                *position += steps;
+                continue;
+            }
+            let expected = &states[*position];
+            let why = format!(
+                "at {began:.3?} {role} {node} had at least the metadata before offset {}, but has \
+                 shown {}",
+                expected.end,
+                difference(lines, &view.of(&expected.image))
+            );
+            let is_old = states[..*position].iter().any(is_shown);
+            let rule =
+                if is_old { Rule::ShownMetadataAdvances } else { Rule::ShownMetadataIsCommitted };
+            return Err(rule.broken(why));
+        }
+        Ok(())
+    }
+}

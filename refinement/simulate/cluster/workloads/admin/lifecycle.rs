@@ -1,0 +1,172 @@
+//! Compares the registrations of brokers with what has happened to their processes.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use kraftig_spec::controller::{Broker, Partition};
+use kraftig_spec::types::NodeId;
+
+use super::Rule;
+use super::history::History;
+use super::topics::CANARY;
+use crate::cluster::anomaly::Anomaly;
+use crate::cluster::workloads::metadata::State;
+use crate::cluster::world::{Lifetime, directory_id};
+
+/// A log directory that a broker has shown as offline between two times.
+pub(super) struct OfflineDirectory {
+    pub(super) node: i32,
+    pub(super) index: usize,
+    pub(super) began: Duration,
+    pub(super) ended: Duration,
+}
+
+/// The registration of a process.
+pub(super) struct Registration {
+    pub(super) lifetime: Lifetime,
+    /// The registered process before it, and whether no other one has run in between.
+    predecessor: Option<(Lifetime, bool)>,
+    /// The indexes of the states that contain it.
+    states: Range<usize>,
+}
+
+impl Registration {
+    /// Returns the index of the first state in which it is unfenced.
+    pub(super) fn unfenced_at(&self, states: &[State]) -> Option<usize> {
+        self.states.clone().find(|index| self.broker(&states[*index]).is_some_and(|it| !it.fenced))
+    }
+
+    fn broker<'a>(&self, state: &'a State) -> Option<&'a Broker> {
+        state.broker(self.lifetime.node)
+    }
+
+    /// Returns the times of the signal and of the exit, if the controller has allowed the shutdown:
+    /// without that, a broker exits only after a heartbeat has timed out.
+    fn controlled_shutdown(&self, session: Duration) -> Option<(Duration, Duration)> {
+        let (signalled, exited) = (self.lifetime.signalled?, self.lifetime.exited?);
+        (self.lifetime.was_ready && exited < signalled + session).then_some((signalled, exited))
+    }
+}
+
+/// Assigns the registrations in the log to processes. A process that has ended during its start may
+/// be registered or not, so a broker is left out if that is ambiguous.
+pub(super) fn registrations(states: &[State], lifetimes: &[Lifetime]) -> Vec<Registration> {
+    let mut found = Vec::new();
+    for node in lifetimes.iter().map(|it| it.node).collect::<BTreeSet<_>>() {
+        let epoch = |index: usize| states[index].broker(node).map(|broker| broker.epoch);
+        let begins: Vec<_> = (1..states.len()).filter(|it| epoch(*it) != epoch(it - 1)).collect();
+        let mut processes: Vec<_> =
+            lifetimes.iter().filter(|it| it.node == node).zip(0..).collect();
+        if processes.len() != begins.len() {
+            processes.retain(|(lifetime, _)| lifetime.was_ready);
+        }
+        if processes.len() != begins.len() {
+            continue;
+        }
+        for (index, (lifetime, number)) in processes.iter().enumerate() {
+            let before = index.checked_sub(1).map(|before| processes[before]);
+            found.push(Registration {
+                lifetime: **lifetime,
+                predecessor: before.map(|(it, its_number)| (*it, its_number + 1 == *number)),
+                states: begins[index]..begins.get(index + 1).copied().unwrap_or(states.len()),
+            });
+        }
+    }
+    found
+}
+
+pub(super) fn check(
+    history: &History,
+    states: &[State],
+    registrations: &[Registration],
+    session: Duration,
+) -> Result<(), Anomaly> {
+    for registration in registrations {
+        check_eligibility(states, registration)?;
+        if let Some((signalled, exited)) = registration.controlled_shutdown(session) {
+            check_handover(history, states, registration, (signalled, exited))?;
+            check_directories(history, states, registration, signalled)?;
+        }
+    }
+    Ok(())
+}
+
+fn check_eligibility(states: &[State], registration: &Registration) -> Result<(), Anomaly> {
+    let Some((predecessor, is_direct)) = registration.predecessor else { return Ok(()) };
+    let (before, after) =
+        (&states[registration.states.start - 1], &states[registration.states.start]);
+    if !after.image.elr_enabled() {
+        return Ok(());
+    }
+    let node = NodeId(predecessor.node);
+    let is_eligible = |it: &Partition| it.isr.contains(&node) || it.elr.contains(&node);
+    let has_crashed = predecessor.signalled.is_none();
+    let is_clean = predecessor.exited.is_some()
+        && is_direct
+        && !predecessor.has_disk_fault
+        && !registration.lifetime.has_disk_fault;
+    for (topic, index, partition) in after.image.partitions() {
+        let why = |how: &str| {
+            let (name, offset) = (&topic.name, after.end - 1);
+            format!(
+                "broker {node} {how}, but after its next registration at offset {offset}, \
+                 {name}-{index} is {partition:?}"
+            )
+        };
+        if has_crashed {
+            Rule::CrashedIsNotEligible.require(!is_eligible(partition), || why("has crashed"))?;
+        } else if is_clean && before.partition(&topic.name, index).is_some_and(is_eligible) {
+            // Other partitions need no ELR if their ISR is large enough.
+            let stays = is_eligible(partition) || *topic.name != *CANARY;
+            Rule::CleanShutdownCounts.require(stays, || why("has shut down cleanly"))?;
+        }
+    }
+    Ok(())
+}
+
+fn check_handover(
+    history: &History,
+    states: &[State],
+    registration: &Registration,
+    (signalled, exited): (Duration, Duration),
+) -> Result<(), Anomaly> {
+    let first = registration.unfenced_at(states).unwrap_or(registration.states.start);
+    let committed = history.quorum.committed_before(signalled);
+    let mut possible = states[first..registration.states.end]
+        .iter()
+        .filter(|state| state.end >= committed)
+        .take_while(|state| !history.quorum.is_appended_after(state, exited));
+    let is_fenced = possible.any(|state| registration.broker(state).is_some_and(|it| it.fenced));
+    Rule::HandsOverBeforeExit.require(is_fenced, || {
+        let node = registration.lifetime.node;
+        format!(
+            "broker {node} was signalled at {signalled:.3?}, and exited unfenced at {exited:.3?}"
+        )
+    })
+}
+
+/// The heartbeats of a controlled shutdown contain all directories that have failed before it.
+fn check_directories(
+    history: &History,
+    states: &[State],
+    registration: &Registration,
+    signalled: Duration,
+) -> Result<(), Anomaly> {
+    let Lifetime { node, started, .. } = registration.lifetime;
+    let Some(last) = registration.broker(&states[registration.states.end - 1]) else {
+        return Ok(());
+    };
+    let mut shown = history.offline_directories.iter();
+    let unreported = shown.find(|offline| {
+        let is_of_process = offline.node == node && started < offline.began;
+        let is_online = last.directories.contains(&directory_id(node, offline.index));
+        is_of_process && offline.ended < signalled && is_online
+    });
+    let Some(OfflineDirectory { index, ended, .. }) = unreported else { return Ok(()) };
+    Err(Rule::FailedDirectoryIsReported.broken(format!(
+        "broker {node} has shown its log directory {} as offline at {ended:.3?}, but the \
+         controller has it online after its shutdown at {signalled:.3?}",
+        index + 1
+    )))
+}
