@@ -81,13 +81,14 @@ nothing_else_in_server() { # a build of the workspace gives the same server as `
         fi
     }
     for name in stateright kraftig_spec_instrumented; do absent "$name" "$KRAFTIG_CHECK"; done
+    for name in turmoil kraftig_host_instrumented; do absent "$name" "$KRAFTIG_SIMULATE"; done # simulated machines
     mapfile -t bugs < <(for name in quorum group; do "$KRAFTIG_CHECK" mutants $name --list; done | grep -v '^ ')
     [ "${#bugs[@]}" -gt 20 ]
     for name in "${bugs[@]}"; do absent "$name" "$KRAFTIG_CHECK"; done
     for name in stores-election-late clean-shutdown-before-flush; do absent "$name" "$(dirname "$KRAFTIG")/kraftig-node"; done # known bugs of drivers
     absent 'the power of the simulated disk is off' "$KRAFTIG_SIMULATE" # the simulated disk
     ls -l "$KRAFTIG"
-    echo "$((${#bugs[@]} + 7)) passed, 0 failed"
+    echo "$((${#bugs[@]} + 9)) passed, 0 failed"
 }
 
 public_items() { # compares the public items of the libraries with those of the earlier releases whose programs must keep working

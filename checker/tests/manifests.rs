@@ -38,8 +38,9 @@ fn describe(dependency: &Value, name: &str) -> String {
 fn instrumented_crates_agree_with_their_originals() {
     let packages = packages();
     let named = |name: &str| packages.iter().find(|package| package["name"] == name);
-    for directory in Path::new("instrumented").read_dir().unwrap() {
-        let manifest = directory.unwrap().path().canonicalize().unwrap().join("Cargo.toml");
+    let entries = Path::new("instrumented").read_dir().unwrap().map(|entry| entry.unwrap().path());
+    for directory in entries.filter(|path| path.is_dir()) {
+        let manifest = directory.canonicalize().unwrap().join("Cargo.toml");
         let path = |value: &Value| Path::new(value.as_str().unwrap()).canonicalize().unwrap();
         let copy = packages.iter().find(|it| path(&it["manifest_path"]) == manifest).unwrap();
         let name = copy["name"].as_str().unwrap();
