@@ -34,6 +34,7 @@ pub mod simulation;
 
 pub use checked::Checked;
 pub use deviation::Deviation;
+pub use partitions::Durability;
 pub use traces::Traces;
 
 /// The name and the sentence of each rule of the replay, by subject.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::replay::{ReplayError, Together, Trace, group, replay_together};
-use crate::{Checked, brokers, decisions};
+use crate::{Checked, Durability, brokers, decisions};
 
 /// The files that `kraftig server start --trace-dir` writes.
 pub(crate) const NAMES: [&str; 3] = ["quorum.jsonl", "controller.jsonl", "partitions.jsonl"];
@@ -48,13 +48,18 @@ impl Traces {
     /// Replays the traces of all nodes of a cluster. Returns the first error of each kind of trace:
     /// one fault may cause several.
     pub fn replay(&self) -> Result<Checked, Vec<ReplayError>> {
+        self.replay_with(Durability::Guaranteed)
+    }
+
+    /// As [`replay`](Self::replay), for a run that may have had faults beyond the guarantees.
+    pub fn replay_with(&self, durability: Durability) -> Result<Checked, Vec<ReplayError>> {
         // In this order, the traces of running nodes have all commits that the controllers have.
         let (controllers, quorum) = (decisions::replay(&self.controllers), self.of_quorum());
         let controllers = controllers.and_then(|controllers| {
             quorum.iter().try_for_each(|it| controllers.confirm_commits(it.committed))?;
             Ok(controllers)
         });
-        match (quorum, controllers, brokers::replay(&self.brokers)) {
+        match (quorum, controllers, brokers::replay_with(&self.brokers, durability)) {
             (Ok(quorum), Ok(controllers), Ok(brokers)) => Ok(Checked {
                 quorum: quorum.events(),
                 controller: controllers.checked(),

@@ -20,7 +20,7 @@ use crate::clients::Clients;
 use crate::coordinators::Coordinators;
 use crate::groups::Groups;
 use crate::lifecycle::Lifecycles;
-use crate::partitions::{Partitions, Replicas};
+use crate::partitions::{Durability, Partitions, Replicas};
 use crate::replay::{ReplayError, Trace};
 use crate::transactions::Transactions;
 use crate::{Checked, Deviation};
@@ -112,6 +112,13 @@ pub fn is_trace(path: &Path) -> Result<bool, ReplayError> {
 
 /// Replays traces of brokers. The traces of a node must be in order, the oldest first.
 pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
+    replay_with(files, Durability::Guaranteed)
+}
+
+pub(crate) fn replay_with(
+    files: &[PathBuf],
+    durability: Durability,
+) -> Result<Replayed, ReplayError> {
     let mut by_node = BTreeMap::<NodeId, Vec<PathBuf>>::new();
     // Nodes with gaps in their traces, which may have sent messages in them.
     let mut gaps = BTreeSet::new();
@@ -125,7 +132,8 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     if by_node.is_empty() {
         return Err(ReplayError::Empty(files.to_vec()));
     }
-    let nodes = by_node.into_iter().map(|(id, files)| Node::new(id, Trace::files(&files)?));
+    let nodes =
+        by_node.into_iter().map(|(id, files)| Node::new(id, Trace::files(&files)?, durability));
     let mut nodes = nodes.collect::<Result<Vec<_>, _>>()?;
     let traced: BTreeSet<_> =
         nodes.iter().map(|node| node.id).filter(|id| !gaps.contains(id)).collect();

@@ -6,7 +6,7 @@ use kraftig_spec::types::NodeId;
 
 use super::Rule;
 use crate::Deviation;
-use crate::partitions::{Partitions, Replicas};
+use crate::partitions::{Durability, Partitions, Replicas};
 use crate::replay::{Lines, ReplayError, Trace};
 
 pub(super) struct Node {
@@ -31,8 +31,12 @@ pub(super) fn parse(text: &[u8]) -> Result<Line, serde_json::Error> {
 }
 
 impl Node {
-    pub(super) fn new(id: NodeId, traces: Vec<Trace>) -> Result<Self, ReplayError> {
-        let (lines, replicas) = (Lines::new(traces), Replicas::new(id));
+    pub(super) fn new(
+        id: NodeId,
+        traces: Vec<Trace>,
+        durability: Durability,
+    ) -> Result<Self, ReplayError> {
+        let (lines, replicas) = (Lines::new(traces), Replicas::new(id, durability));
         let mut node = Self { id, lines, next: None, torn: None, format: 1, replicas };
         node.read()?;
         Ok(node)

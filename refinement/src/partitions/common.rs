@@ -8,6 +8,7 @@ use kraftig_spec::partition::trace::{Step, StoredBatch};
 use kraftig_spec::partition::{Answer, Effect, EpochEnd, Event, Fetched, Known, Role};
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 
+use super::Durability;
 use super::log::ReplicaLog;
 use super::replica::{Change, Running};
 
@@ -27,6 +28,8 @@ pub(crate) struct Common {
     batches: HashMap<(Epoch, Offset), (Offset, u32)>,
     /// Whether a replica is compacted, so that a follower may receive changed batches.
     is_compacted: bool,
+    /// Whether an election may have lost committed records, and the run allows that.
+    may_have_lost: bool,
     /// All records that were ever committed.
     pub(crate) committed: ReplicaLog,
 }
@@ -109,6 +112,7 @@ impl Common {
         node: NodeId,
         running: &Running,
         step: Option<&Step>,
+        durability: Durability,
     ) -> Result<(), String> {
         if let Some(Step { event: Event::Known(known), .. }) = step {
             self.learn(known)?;
@@ -120,11 +124,13 @@ impl Common {
         if replica.is_leader() {
             let effects = step.map_or(&[][..], |step| &step.effects);
             if effects.contains(&Effect::Leads) || !self.terms.contains_key(&epoch) {
+                let is_alone = replica.known().isr.len() == 1;
+                self.may_have_lost |= is_alone && durability == Durability::UnlessUnclean;
                 self.begin(node, epoch, log)?;
             }
             let later = self.terms.range(Epoch(epoch.0.saturating_add(1))..);
             let lacks = later.into_iter().find(|(_, term)| term.start < high_watermark);
-            if let Some((later, term)) = lacks {
+            if let Some((later, term)) = lacks.filter(|_| !self.may_have_lost) {
                 return Err(broken(
                     Property::LeaderHasAllCommitted,
                     &format!(
@@ -147,6 +153,7 @@ impl Common {
             }
         }
         match running.pending {
+            _ if self.may_have_lost => {}
             None => self.commit(log, high_watermark.min(log.end))?,
             Some(Change::Truncate(to) | Change::Restart(to)) => self.cut(log, to)?,
             // The new records are checked once they are in the log.
@@ -197,8 +204,8 @@ impl Common {
     fn begin(&mut self, node: NodeId, epoch: Epoch, log: &ReplicaLog) -> Result<(), String> {
         let former = self.terms.range(..epoch).map(|(_, term)| term.high_watermark).max();
         let committed = former.unwrap_or_default();
-        let lacks = log.end < committed;
-        if lacks || self.committed.differs(log, committed).is_some() {
+        let lacks = log.end < committed || self.committed.differs(log, committed).is_some();
+        if lacks && !self.may_have_lost {
             let why = format!(
                 "node {node} leads in epoch {epoch} with a log that ends at {}, and a former leader committed up to {committed}",
                 log.end

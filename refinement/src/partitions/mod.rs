@@ -42,6 +42,16 @@ deviations! {
     EpochsEqualRebuild,
 }
 
+/// What replay expects of committed records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Durability {
+    /// They all survive.
+    Guaranteed,
+    /// The run had faults beyond the guarantees. A partition may have lost some once a leader has
+    /// begun as the only member of its ISR, as after an unclean election.
+    UnlessUnclean,
+}
+
 /// A partition: the topic id and the partition index.
 pub(crate) type Key = (TopicId, i32);
 pub(crate) type Partitions = HashMap<Key, Common>;
@@ -49,6 +59,7 @@ pub(crate) type Partitions = HashMap<Key, Common>;
 /// The replicas of a node.
 pub(crate) struct Replicas {
     id: NodeId,
+    durability: Durability,
     /// The replicas since the last start, by number.
     open: HashMap<u64, (Key, Running)>,
     /// The number of the replica that owns the partition's log.
@@ -60,9 +71,10 @@ pub(crate) struct Replicas {
 }
 
 impl Replicas {
-    pub(crate) fn new(id: NodeId) -> Self {
+    pub(crate) fn new(id: NodeId, durability: Durability) -> Self {
         Self {
             id,
+            durability,
             open: HashMap::new(),
             log_owners: HashMap::new(),
             disks: HashMap::new(),
@@ -216,7 +228,7 @@ impl Replicas {
         }
         let common = partitions.entry(*key).or_default();
         common
-            .check(self.id, running, step)
+            .check(self.id, running, step, self.durability)
             .map_err(|why| Rule::ReplicasAgree.broken(why).of(&running.name))
     }
 }

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use kraftig_refinement::Durability;
 use kraftig_refinement::replay::ReplayError;
 
 use super::failure::{Check, Failure};
-use crate::cluster::settings::Settings;
+use crate::cluster::settings::{Mode, Settings};
 use crate::cluster::world;
 
 /// The traces that a node can have.
@@ -21,6 +22,7 @@ const WELL_FORMED: &str = "WellFormed";
 /// The trace files of all nodes.
 pub(super) struct Traces {
     directory: PathBuf,
+    durability: Durability,
     /// For each file, the times at which it had a greater length than before, and these lengths.
     lengths: Mutex<BTreeMap<PathBuf, Vec<(Duration, u64)>>>,
     last_noted: Mutex<Option<Duration>>,
@@ -31,7 +33,11 @@ impl Traces {
         let nodes = settings.nodes.iter().map(|node| directory.join(world::name(node.id)));
         let files = nodes.flat_map(|node| NAMES.map(|name| (node.join(name), Vec::new())));
         let (lengths, last_noted) = (Mutex::new(files.collect()), Mutex::default());
-        Self { directory: directory.to_owned(), lengths, last_noted }
+        let durability = match settings.mode {
+            Mode::Within => Durability::Guaranteed,
+            Mode::Beyond => Durability::UnlessUnclean,
+        };
+        Self { directory: directory.to_owned(), durability, lengths, last_noted }
     }
 
     /// Makes the paths of traces in a text relative, because their directory differs between runs.
@@ -59,7 +65,7 @@ impl Traces {
         let files: Vec<PathBuf> = lengths.keys().filter(|file| file.exists()).cloned().collect();
         drop(lengths);
         let traces = kraftig_refinement::Traces::find(&files).map_err(|error| vec![error]);
-        match traces.and_then(|traces| traces.replay()) {
+        match traces.and_then(|traces| traces.replay_with(self.durability)) {
             Ok(checked) => {
                 Ok(checked.counts().map(|(name, count)| (name.to_owned(), count)).into())
             }
