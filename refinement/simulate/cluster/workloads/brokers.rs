@@ -17,6 +17,7 @@ pub(super) struct Brokers {
     /// The time for which a request waits for its response.
     pub(super) request_timeout: Duration,
     connections: BTreeMap<i32, Connection>,
+    opened: u64,
 }
 
 impl Brokers {
@@ -29,7 +30,17 @@ impl Brokers {
             resets: false,
             security: SharedSecurity::default(),
         };
-        Self { options, request_timeout: client.request_timeout, connections: BTreeMap::new() }
+        Self {
+            options,
+            request_timeout: client.request_timeout,
+            connections: BTreeMap::new(),
+            opened: 0,
+        }
+    }
+
+    /// Returns how often it has tried to open a connection.
+    pub(super) fn opened(&self) -> u64 {
+        self.opened
     }
 
     /// Sends a request once. Without a response, it may still take effect at any later time.
@@ -68,6 +79,7 @@ impl Brokers {
         match self.connections.entry(node) {
             Entry::Occupied(entry) => Some(entry.into_mut()),
             Entry::Vacant(entry) => {
+                self.opened += 1;
                 let address = broker_address(node);
                 let opened = Connection::open(&address.host, address.port, &self.options).await;
                 Some(entry.insert(opened.ok()?))
