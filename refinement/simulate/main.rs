@@ -104,3 +104,18 @@ fn simulate(cli: &Cli) -> Result<ExitCode, String> {
         None => quorum::simulate(cli),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use kraftig_spec::quorum::mutant::Mutant;
+
+    use super::*;
+
+    /// Otherwise `--fault` could not imply `--cluster`.
+    #[test]
+    fn no_known_bug_of_the_quorum_has_the_name_of_one_of_the_drivers() {
+        for mutant in Mutant::ALL {
+            assert_eq!(Bug::named(mutant.name()), None);
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! Tests of `kraftig-simulate --cluster`, through its command line.
+//!
+//! What a seed does changes with the code. So these tests use only bugs that nearly every seed
+//! shows, and give each search several seeds.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output};
+
+use serde_json::Value;
+
+/// A bug that a producer notices without any fault.
+const VISIBLE_BUG: &str = "acknowledges-last-offset";
+/// A bug that the trace of every broker shows.
+const TRACED_BUG: &str = "heartbeat-overstates-offset";
+
+/// Runs the simulator in a directory. The flags are separated by spaces.
+fn output(directory: &Path, flags: &str) -> Output {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_kraftig-simulate"));
+    command.current_dir(directory).args(flags.split(' ')).output().unwrap()
+}
+
+/// The result of a simulation.
+struct Simulated {
+    text: String,
+    json: Value,
+}
+
+/// Runs a simulation that must end with one of these exit codes.
+fn simulate(directory: &Path, flags: &str, codes: &[i32]) -> Simulated {
+    let Output { status, stdout, stderr } = output(directory, &format!("{flags} --json"));
+    let text = String::from_utf8(stdout).unwrap();
+    let is_expected = status.code().is_some_and(|code| codes.contains(&code));
+    assert!(is_expected, "{flags}: {status}\n{text}{}", String::from_utf8_lossy(&stderr));
+    Simulated { json: serde_json::from_str(text.lines().last().unwrap()).unwrap(), text }
+}
+
+/// Returns the contents of all files below a directory, by their relative paths.
+fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for entry in directory.read_dir().unwrap().map(Result::unwrap) {
+        let name = PathBuf::from(entry.file_name());
+        if entry.path().is_dir() {
+            let below = files(&entry.path()).into_iter();
+            found.extend(below.map(|(path, bytes)| (name.join(path), bytes)));
+        } else {
+            found.insert(name, fs::read(entry.path()).unwrap());
+        }
+    }
+    found
+}
+
+#[test]
+fn a_few_seeds_are_clean() {
+    let directory = tempfile::tempdir().unwrap();
+    // So few seeds may be vacuous.
+    let Simulated { json, text } = simulate(directory.path(), "--cluster --seeds 3", &[0, 4]);
+    assert_eq!(json["seeds"], 3, "{text}");
+    for subject in ["quorum", "controller", "lifecycle"] {
+        assert!(json["checked"][subject].as_u64().unwrap() > 0, "{text}");
+    }
+    assert!(!json["faults"].as_object().unwrap().is_empty(), "{text}");
+}
+
+#[test]
+fn a_seed_writes_the_same_files_each_time() {
+    let directory = tempfile::tempdir().unwrap();
+    let (first, second) = (directory.path().join("first"), directory.path().join("the-second"));
+    let seed = "--cluster --first-seed 4 --seeds 1 --workloads records,transactions,groups,admin";
+    simulate(directory.path(), &format!("{seed} --traces first"), &[0]);
+    let expected = files(&first);
+    for name in ["plan.json", "simulation.log", "node-1/quorum.jsonl", "node-3/partitions.jsonl"] {
+        assert!(expected.contains_key(Path::new(name)), "{name} is missing");
+    }
+
+    // The second directory has an earlier run, and a foreign file.
+    fs::create_dir_all(second.join("node-9")).unwrap();
+    fs::copy(first.join("plan.json"), second.join("plan.json")).unwrap();
+    fs::write(second.join("node-9/quorum.jsonl"), "earlier").unwrap();
+    fs::write(second.join("node-9/notes"), "foreign").unwrap();
+    simulate(directory.path(), &format!("{seed} --traces the-second"), &[0]);
+    let mut actual = files(&second);
+    assert_eq!(actual.remove(Path::new("node-9/notes")).unwrap(), b"foreign");
+    assert_eq!(actual.keys().collect::<Vec<_>>(), expected.keys().collect::<Vec<_>>());
+    for (path, bytes) in &expected {
+        assert!(actual[path] == *bytes, "{} differs", path.display());
+    }
+}
+
+#[test]
+fn replay_finds_a_known_bug() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = format!("--known-bugs {TRACED_BUG} --workloads admin --seeds 10 --threads 1");
+    let Simulated { json, text } = simulate(directory.path(), &flags, &[0]);
+    assert_eq!(json["bugs"][0]["found_by"], "replay", "{text}");
+    assert_eq!(json["bugs"][0]["rule"], "BrokerRequestMatches", "{text}");
+}
+
+#[test]
+fn a_history_finds_a_known_bug_and_shrinking_removes_the_faults() {
+    let directory = tempfile::tempdir().unwrap();
+    let bug = format!("--fault {VISIBLE_BUG} --no-replay --threads 1");
+    let flags = format!("{bug} --workloads records --seeds 10 --shrink --traces run");
+    let Simulated { json, text } = simulate(directory.path(), &flags, &[1]);
+    assert_eq!(json["found_by"], "history", "{text}");
+    let shrunk = &json["shrunk"];
+    assert!(
+        shrunk["faults"].as_u64().unwrap() < shrunk["faults_before"].as_u64().unwrap(),
+        "{text}"
+    );
+    assert!(text.contains("--plan run/plan.json"), "{text}");
+
+    let flags = format!("{bug} --plan run/plan.json --traces again");
+    let again = simulate(directory.path(), &flags, &[1]);
+    assert_eq!((&again.json["why"], &again.json["at"]), (&json["why"], &json["at"]));
+}
+
+#[test]
+fn wrong_usage_is_explained() {
+    let directory = tempfile::tempdir().unwrap();
+    let foreign = directory.path().join("real/node-1/quorum.jsonl");
+    fs::create_dir_all(foreign.parent().unwrap()).unwrap();
+    fs::write(&foreign, "{}").unwrap();
+    for (flags, expected) in [
+        ("--fault nothing", "--list-known-bugs"),
+        ("--cluster --fault forged-messages", "is for the simulation of the quorum"),
+        ("--cluster --nodes 2", "3 to 5 nodes"),
+        ("--cluster --workloads nothing", "possible values: records"),
+        ("--cluster --first-seed 18446744073709551615 --seeds 2", "exceed the last seed"),
+        ("--shrink", "--shrink needs --cluster"),
+        ("--known-bugs nothing", "no known bug matches"),
+        ("--known-bugs --shrink", "cannot be used with"),
+        ("--plan missing.json", "cannot read missing.json"),
+        ("--plan real/node-1/quorum.jsonl", "is not a plan"),
+        ("--plan plan.json --seeds 2", "cannot be used with"),
+        ("--cluster --seeds 1 --traces real", "is not from a simulated cluster"),
+    ] {
+        let Output { status, stderr, .. } = output(directory.path(), flags);
+        let message = String::from_utf8(stderr).unwrap();
+        assert_eq!(status.code(), Some(2), "{flags}: {message}");
+        assert!(message.contains(expected), "{flags}: {message}");
+    }
+    assert!(foreign.exists());
+}
