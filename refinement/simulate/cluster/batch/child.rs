@@ -1,7 +1,7 @@
 //! The process that runs one job: it runs the plan, watches for panics, and replays the traces.
 
 use std::io::{self, Write as _};
-use std::panic::{self, PanicHookInfo};
+use std::panic::{self, Location, PanicHookInfo};
 use std::process::{self, ExitCode};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, OnceLock};
@@ -72,7 +72,7 @@ fn note_panic(info: &PanicHookInfo<'_>) {
     let why = format!("{name} has panicked: {}", info.payload_as_str().unwrap_or_default());
     let failure = Failure {
         at: Some(simulated::now()),
-        panicked_at: info.location().map(|place| format!("{}:{}", place.file(), place.line())),
+        panicked_at: info.location().map(place),
         ..Failure::of_process(Rule::NoPanic, why)
     };
     // If the process aborts during the unwinding, this line is all that its parent receives.
@@ -81,6 +81,11 @@ fn note_panic(info: &PanicHookInfo<'_>) {
         let _ = writeln!(io::stderr(), "{}", std::backtrace::Backtrace::force_capture());
     }
     let _ = FIRST_PANIC.set(failure);
+}
+
+/// Returns a place in the source. The instrumented crates name their files by paths with `..`.
+fn place(location: &Location<'_>) -> String {
+    format!("{}:{}", location.file().rsplit("../").next().unwrap_or_default(), location.line())
 }
 
 /// Runs the plan and all checks.
