@@ -101,9 +101,11 @@ impl Prober {
             probes.retain(|id, (broker, _)| brokers.get(id) == Some(broker));
             for broker in brokers.values().filter(|broker| broker.id != self.own.id) {
                 probes.entry(broker.id).or_insert_with(|| {
-                    let discover =
-                        |it: &Endpoint| self.clone().discover(broker.clone(), it.clone());
-                    (broker.clone(), broker.end_points.iter().map(discover).collect())
+                    let mut tasks = JoinSet::new();
+                    for end_point in broker.end_points.iter().cloned() {
+                        spawn_in(&mut tasks, self.clone().discover(broker.clone(), end_point));
+                    }
+                    (broker.clone(), tasks)
                 });
             }
             if shown.changed().await.is_err() {
@@ -213,8 +215,10 @@ impl Prober {
         broker: &Broker,
         addresses: Vec<SocketAddr>,
     ) -> Vec<(SocketAddr, ProbeOutcome)> {
-        let attempt = |address| async move { (address, connect(address, TIMEOUT).await) };
-        let mut pending: JoinSet<_> = addresses.into_iter().map(attempt).collect();
+        let mut pending = JoinSet::new();
+        for address in addresses {
+            spawn_in(&mut pending, async move { (address, connect(address, TIMEOUT).await) });
+        }
         let mut attempts = Vec::new();
         while let Some(ended) = pending.join_next().await {
             // The runtime shuts down. Incomplete attempts show nothing.
