@@ -18,6 +18,14 @@ use crate::simulated::Process;
 use crate::simulated::network::socket::{self, Listener, Stream};
 use Socket::{Real, Simulated};
 
+/// Returns the simulated process, if there is one. A task of a simulation without one would reach
+/// the real network, for example after it was spawned by collecting futures into a `JoinSet`.
+fn current_process() -> Option<Process> {
+    let process = Process::current();
+    assert!(process.is_some() || !turmoil::in_simulation(), "a task belongs to no process");
+    process
+}
+
 #[derive(Debug)]
 enum Socket<R, S> {
     Real(R),
@@ -67,7 +75,7 @@ impl TcpListener {
 
 impl TcpStream {
     pub async fn connect(address: SocketAddr) -> io::Result<Self> {
-        Ok(Self(match Process::current() {
+        Ok(Self(match current_process() {
             None => Real(system::TcpStream::connect(address).await?),
             Some(process) => Simulated(Stream::connect(process, address).await?),
         }))
@@ -178,14 +186,14 @@ impl AsyncWrite for TcpStream {
 }
 
 pub fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    match Process::current() {
+    match current_process() {
         None => system::resolve(host, port),
         Some(_) => socket::resolve(host, port),
     }
 }
 
 pub fn resolve_text(host_and_port: &str) -> io::Result<Vec<SocketAddr>> {
-    if Process::current().is_none() {
+    if current_process().is_none() {
         return system::resolve_text(host_and_port);
     }
     let (host, port) = host_and_port.rsplit_once(':').ok_or(io::ErrorKind::InvalidInput)?;
@@ -193,28 +201,28 @@ pub fn resolve_text(host_and_port: &str) -> io::Result<Vec<SocketAddr>> {
 }
 
 pub async fn lookup_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    match Process::current() {
+    match current_process() {
         None => system::lookup_host(host, port).await,
         Some(_) => socket::resolve(host, port),
     }
 }
 
 pub fn is_local(ip: IpAddr) -> bool {
-    match Process::current() {
+    match current_process() {
         None => system::is_local(ip),
         Some(process) => socket::machine_at(&process, ip).as_deref() == Some(process.name()),
     }
 }
 
 pub fn listen(address: SocketAddr, options: ListenOptions) -> io::Result<StdTcpListener> {
-    Ok(StdTcpListener(match Process::current() {
+    Ok(StdTcpListener(match current_process() {
         None => Real(system::listen(address, options)?),
         Some(process) => Simulated(Listener::bind(process, address)?),
     }))
 }
 
 pub fn listen_at_first(addresses: &[SocketAddr]) -> io::Result<StdTcpListener> {
-    Ok(StdTcpListener(match Process::current() {
+    Ok(StdTcpListener(match current_process() {
         None => Real(system::listen_at_first(addresses)?),
         Some(process) => {
             let first = addresses.first().ok_or(io::ErrorKind::InvalidInput)?;
