@@ -1,6 +1,6 @@
 //! One run: the start of the cluster, the faults, and the progress after them.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
@@ -48,7 +48,7 @@ pub(crate) fn run(plan: &Plan, traces: Option<&Path>, disk_bug: Option<Fault>) -
         disk.set_fault(disk_bug);
     }
     let mut faults = Vec::new();
-    let result = start(&mut world).and_then(|()| {
+    let result = start(&mut world).and_then(|()| prepare(&context, &mut world)).and_then(|()| {
         let workloads = start_workloads(&context, &world);
         let nemesis = Nemesis::new(plan, &context, &world);
         let result = inject_faults(&context, &mut world, &nemesis);
@@ -69,6 +69,14 @@ fn start(world: &mut World) -> Result<(), Anomaly> {
         world.step_until(PATIENCE, |world| world.others_than(Stage::Ready).is_empty())?;
     Rule::Starts
         .require(is_ready, || format!("nodes {:?} are not ready", world.others_than(Stage::Ready)))
+}
+
+fn prepare(context: &Context, world: &mut World) -> Result<(), Anomaly> {
+    let process = Rc::new(OnceCell::new());
+    let (context, started) = (context.clone(), process.clone());
+    world.clients_host().spawn(async move { _ = started.set(workloads::prepare(&context)) });
+    let is_done = world.step_until(PATIENCE, |_| process.get().is_some_and(|it| !it.is_alive()))?;
+    Rule::Starts.require(is_done, || "the topics of the coordinators are not created".to_owned())
 }
 
 /// The processes of the workloads, from the next step on.

@@ -55,6 +55,9 @@ pub(crate) struct Settings {
     pub(crate) features: BTreeMap<String, i16>,
     /// The keys of `server.properties` that are equal on all nodes.
     pub(crate) properties: BTreeMap<String, String>,
+    /// Whether the topics of the coordinators are created before the faults, with tiny segments.
+    /// Otherwise the brokers create them on first use.
+    pub(crate) compacts_coordinator_logs: bool,
     /// How long there are faults, from the moment when all nodes are ready.
     pub(crate) faults_ms: u64,
     /// The length of a step of the simulation. A message needs at least one step.
@@ -98,6 +101,7 @@ impl Settings {
             is_dynamic_quorum,
             features,
             properties: properties.map(|(key, value)| (key.to_owned(), value)).collect(),
+            compacts_coordinator_logs: random.u8(..3) > 0,
             faults_ms: random.u64(8_000..=12_000),
             step_ms: pick(random, &[2, 4, 4]),
             latency_ms: pick(random, &[4, 10, 25]),
@@ -254,8 +258,7 @@ fn files(random: &mut Rng) -> Keys {
 
 fn coordinators(random: &mut Rng) -> Keys {
     keys! {
-        "offsets.topic.num.partitions" = pick(random, &[1, 1, 2]),
-        "offsets.topic.segment.bytes" = pick(random, &[4096, 1 << 20]),
+        "offsets.topic.num.partitions" = pick(random, &[1, 2]),
         "offsets.topic.compression.codec" = pick(random, &[0, 0, 0, 0, 1, 2, 3, 4]),
         "offsets.commit.timeout.ms" = pick(random, &[300, 3000]),
         "offsets.load.buffer.size" = pick(random, &[200, 1 << 16]),
@@ -268,7 +271,6 @@ fn coordinators(random: &mut Rng) -> Keys {
         "group.consumer.min.heartbeat.interval.ms" = 10,
         "group.consumer.heartbeat.interval.ms" = 400,
         "transaction.state.log.num.partitions" = pick(random, &[1, 1, 2]),
-        "transaction.state.log.segment.bytes" = pick(random, &[2048, 1 << 20]),
         "transaction.state.log.load.buffer.size" = pick(random, &[200, 1 << 16]),
         "transactional.id.expiration.ms" = pick(random, &[3000, i32::MAX]),
         "transaction.remove.expired.transaction.cleanup.interval.ms" = 1000,

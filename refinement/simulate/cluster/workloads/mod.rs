@@ -3,6 +3,7 @@
 
 mod admin;
 mod brokers;
+mod coordinator_topics;
 mod elections;
 mod groups;
 mod health;
@@ -52,6 +53,11 @@ impl Workload {
         }
         .process
     }
+}
+
+/// Starts to create what the workloads of a run find at their start. Returns the process.
+pub(crate) fn prepare(context: &Context) -> Process {
+    context.spawn("preparation", coordinator_topics::create(context.clone())).process
 }
 
 /// Starts the workloads of a run, and the check of the cluster's health. Returns their processes.

@@ -233,8 +233,9 @@ impl Member {
             generation_id: response.generation_id,
             member_id: self.id.clone(),
             group_instance_id: self.instance.clone(),
+            protocol_type: response.protocol_type.clone(),
+            protocol_name: response.protocol_name.clone(),
             assignments: assign(&response),
-            ..SyncGroupRequest::default()
         };
         let response = client.send(To::Groups, 5, &request, |it| it.error_code).await?;
         if response.error_code == 0 {
