@@ -231,6 +231,7 @@ fn replication(mode: Mode, random: &mut Rng) -> Keys {
         "replica.fetch.wait.max.ms" = 500,
         "replica.fetch.backoff.ms" = pick(random, &[100, 300]),
         "replica.fetch.max.bytes" = pick(random, &[200, 1 << 20, 1 << 20]),
+        "replica.selector.class" = "org.apache.kafka.common.replica.RackAwareReplicaSelector",
         "replica.socket.timeout.ms" = 1500,
         "replica.high.watermark.checkpoint.interval.ms" = pick(random, &[500, 5000]),
         "auto.create.topics.enable" = false,
@@ -244,6 +245,9 @@ fn files(random: &mut Rng) -> Keys {
         "metadata.max.retention.bytes" = pick(random, &[1, 1 << 26]),
         "metadata.max.retention.ms" = pick(random, &[1000, -1]),
         "log.flush.interval.messages" = pick(random, &[1, i64::MAX, i64::MAX, i64::MAX]),
+        // Without this, the interval of the scheduler is also `flush.ms` of all topics.
+        "log.flush.interval.ms" = i64::MAX,
+        "log.flush.scheduler.interval.ms" = 1000,
         "log.flush.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
         "log.flush.start.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
         "log.index.interval.bytes" = pick(random, &[0, 200, 4096]),

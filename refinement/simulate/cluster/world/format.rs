@@ -49,6 +49,7 @@ pub(super) fn properties(settings: &Settings, node: &Node) -> Properties {
     };
     let own = [
         ("node.id", own.id.to_string()),
+        ("broker.rack", name(own.id)),
         ("process.roles", join(roles().map(|(_, role, ..)| (*role).to_owned()))),
         ("listeners", listeners("0.0.0.0")),
         ("advertised.listeners", listeners(&name(own.id))),

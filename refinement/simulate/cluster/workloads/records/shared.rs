@@ -12,6 +12,7 @@ use super::record::{Id, Record};
 use crate::cluster::anomaly::Anomaly;
 use crate::cluster::context::Context;
 use crate::cluster::settings::{Mode, pick};
+use crate::cluster::workloads::Workload;
 use crate::cluster::workloads::topics::Topic;
 
 /// The size from which a broker sends records from their file instead of copying them.
@@ -41,8 +42,12 @@ impl Shared {
             2 | 3 => Cleanup::Compaction { removes_tombstones: random.bool() },
             _ => Cleanup::Never,
         };
-        let is_durable = context.settings().mode == Mode::Within;
-        let guarantees = Guarantees { is_durable, cleanup, has_append_time: random.u8(..5) == 0 };
+        let guarantees = Guarantees {
+            is_durable: context.settings().mode == Mode::Within,
+            has_fixed_replicas: !context.settings().workloads.contains(&Workload::Admin),
+            cleanup,
+            has_append_time: random.u8(..5) == 0,
+        };
         let has_large_records = cleanup == Cleanup::Never && random.u8(..8) == 0;
         let segment_bytes = if has_large_records {
             2 * LARGE_RECORD_BYTES

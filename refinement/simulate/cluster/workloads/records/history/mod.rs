@@ -109,9 +109,18 @@ impl Cleanup {
 pub(super) struct Guarantees {
     /// Whether committed records survive the faults.
     pub(super) is_durable: bool,
+    /// Whether replicas stay on their brokers. A reassignment deletes logs.
+    pub(super) has_fixed_replicas: bool,
     pub(super) cleanup: Cleanup,
     /// Whether the leader sets the timestamps.
     pub(super) has_append_time: bool,
+}
+
+impl Guarantees {
+    /// Returns whether a broker that runs keeps the committed part of its log.
+    pub(super) fn keeps_logs(self) -> bool {
+        self.is_durable && self.has_fixed_replicas
+    }
 }
 
 /// A request of a client and its response.

@@ -211,8 +211,9 @@ impl History {
     /// may have missed it while they were fenced.
     pub(super) fn check_not_deleted(&self, offset: i64, at: &Exchange) -> Result<(), Anomaly> {
         for (start, deleted_at) in &self.offsets.deletions {
-            let applies =
-                self.guarantees.is_durable && deleted_at.node == at.node && deleted_at.precedes(at);
+            let applies = self.guarantees.keeps_logs()
+                && deleted_at.node == at.node
+                && deleted_at.precedes(at);
             Rule::DeletedStayDeleted.require(!applies || offset >= *start, || {
                 format!(
                     "offset {offset} is served {at}, after the deletion up to {start} {deleted_at}"

@@ -3,7 +3,12 @@ use bytes::Bytes;
 use super::*;
 
 fn history(cleanup: Cleanup, is_durable: bool) -> History {
-    History::new(Guarantees { is_durable, cleanup, has_append_time: false })
+    History::new(Guarantees {
+        is_durable,
+        has_fixed_replicas: true,
+        cleanup,
+        has_append_time: false,
+    })
 }
 
 /// Returns an exchange with a node that takes the first half of a second.

@@ -20,6 +20,7 @@ use crate::cluster::settings::pick;
 use crate::cluster::workloads::records::history::{Cleanup, MAX_TIMESTAMP};
 use crate::cluster::workloads::records::shared::Shared;
 use crate::cluster::workloads::topics::{EARLIEST, LATEST, position};
+use crate::cluster::world;
 
 /// Sends random requests while there are faults.
 pub(in super::super) async fn run(shared: Rc<Shared>, name: &str) {
@@ -120,6 +121,10 @@ impl RawClient {
             ..position(target.partition, offset)
         }]);
         request.isolation_level = self.random.bool().into();
+        if self.random.u8(..4) == 0 {
+            // Each broker has a rack of its own.
+            request.rack_id = world::name(self.any_broker()).into();
+        }
         self.brokers.send_version(target.node, version, &request).await;
     }
 

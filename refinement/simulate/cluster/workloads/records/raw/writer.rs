@@ -163,7 +163,7 @@ impl Writer<'_> {
             lacking.extend(offset.filter(|offset| *offset < end).map(|offset| (*node, offset)));
         }
         // A new connection may lead to a broker that has lost records with its power.
-        if shared.guarantees.is_durable && brokers.opened() == connections {
+        if shared.guarantees.keeps_logs() && brokers.opened() == connections {
             let required = shared.context.settings().min_insync_replicas();
             let holds = replicas.len() - lacking.len() >= required;
             let why = || {
