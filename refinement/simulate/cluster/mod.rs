@@ -10,6 +10,8 @@ mod anomaly;
 pub(crate) mod batch;
 mod context;
 mod nemesis;
+#[cfg(test)]
+mod page;
 mod plan;
 mod run;
 mod settings;

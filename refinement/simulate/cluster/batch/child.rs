@@ -131,6 +131,7 @@ fn on_new_thread<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<Result<T, Failure>, String> {
     let ((send_watchdog, watchdog), (send_result, result)) = (mpsc::channel(), mpsc::channel());
+    let max_threads = limits::threads() + 1;
     let spawned = thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
         let _ = send_watchdog.send(Watchdog::of_this_thread());
         let _ = send_result.send(work());
@@ -143,6 +144,9 @@ fn on_new_thread<T: Send + 'static>(
     let mut watchdog = watchdog.recv().map_err(|error| error.to_string())?;
     let (rule, why) = loop {
         match result.recv_timeout(WATCHDOG_INTERVAL) {
+            _ if limits::threads() > max_threads => {
+                break (Rule::OneThread, "the run has started a thread without kraftig-host");
+            }
             Ok(result) => return Ok(Ok(result)),
             Err(RecvTimeoutError::Disconnected) => {
                 break (Rule::NoPanic, "the panic of a killed process has ended the run");

@@ -15,6 +15,8 @@ anomalies! {
     NoAbort,
     /// No code loops forever, or blocks forever, without letting simulated time pass.
     TimePasses,
+    /// No code starts a real thread. The run would depend on real time.
+    OneThread,
 }
 
 /// A kind of check.

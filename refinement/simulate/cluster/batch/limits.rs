@@ -37,6 +37,11 @@ pub(super) fn exceeded(signal: i32) -> Option<String> {
     }
 }
 
+/// Returns the number of threads of this process.
+pub(super) fn threads() -> usize {
+    fs::read_dir("/proc/self/task").map_or(0, Iterator::count)
+}
+
 /// Detects that the thread of a run waits for a lock. No other thread would ever release it, and
 /// the wait uses no CPU time.
 pub(super) struct Watchdog {

@@ -27,7 +27,8 @@ pub(super) fn shrink(
     }
 }
 
-/// Removes chunks of items as long as the rest `fails`: first all, then halves, at last single ones.
+/// Removes chunks of items as long as the rest `fails`: first all, then halves, at last single
+/// ones.
 fn minimize<T: Clone + Send + Sync>(
     mut items: Vec<T>,
     threads: u64,

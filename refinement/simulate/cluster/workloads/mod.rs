@@ -19,6 +19,17 @@ use serde::{Deserialize, Serialize};
 
 use super::context::Context;
 
+/// The name and the sentence of each rule of the histories, by subject.
+#[cfg(test)]
+pub(super) const RULES: [(&str, &[(&str, &str)]); 6] = [
+    ("Elections of the quorum", elections::RULES),
+    ("Metadata", metadata::RULES),
+    ("Records", records::RULES),
+    ("Transactions", transactions::RULES),
+    ("Groups", groups::RULES),
+    ("Administration", admin::RULES),
+];
+
 /// A kind of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "camelCase")]
