@@ -174,10 +174,13 @@ impl Observer {
         for (requested, result) in topic.partitions.iter().zip(results) {
             tracing::debug!("{requested:?}: {result:?} {at}");
             let (wanted, current) = (requested.leader_epoch, requested.current_leader_epoch);
-            if result.error_code == 0 && wanted >= 0 && current >= 0 {
+            if result.error_code == 0 && (0..=current).contains(&wanted) {
                 let found = (result.leader_epoch, result.end_offset);
-                let search = Search::Epoch { wanted, current, found };
-                self.shared.check(result.partition, |history| history.searched(search, at));
+                let search = Search::Epoch { wanted, found };
+                self.shared.check(result.partition, |history| {
+                    history.served_as_leader(current, at)?;
+                    history.searched(search, Some(current), at)
+                });
             }
         }
         Some(())
@@ -260,8 +263,7 @@ fn listed(
         EARLIEST => history.log_starts_at(result.offset, at),
         _ => {
             let found = (result.offset >= 0).then_some((result.offset, result.timestamp));
-            let searched = history.required_end(epoch, at);
-            history.searched(Search::Time { wanted, found, searched }, at)
+            history.searched(Search::Time { wanted, found }, epoch, at)
         }
     }
 }

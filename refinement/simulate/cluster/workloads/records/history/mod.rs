@@ -21,6 +21,7 @@ use crate::cluster::anomaly::Anomaly;
 use offsets::Offsets;
 use reads::Skip;
 pub(super) use reads::{Fetch, ReadBatch};
+use searches::PendingSearch;
 pub(super) use searches::{MAX_TIMESTAMP, Search};
 pub(super) use writes::Outcome;
 use writes::Write;
@@ -157,7 +158,7 @@ pub(super) struct History {
     committed: BTreeMap<i64, (Id, Exchange)>,
     skips: Vec<Skip>,
     offsets: Offsets,
-    searches: Vec<(Search, Exchange)>,
+    searches: Vec<PendingSearch>,
 }
 
 impl History {
@@ -176,6 +177,6 @@ impl History {
     /// Runs the remaining checks, after the log was read to its end.
     pub(super) fn finish(&self) -> Result<(), Anomaly> {
         self.skips.iter().try_for_each(|skip| self.check_compacted(skip))?;
-        self.searches.iter().try_for_each(|(search, at)| self.check_search(*search, at))
+        self.searches.iter().try_for_each(|search| self.check_search(search))
     }
 }

@@ -69,7 +69,7 @@ impl History {
     }
 
     /// Returns the end of the records that the leader of `epoch` must have when a request arrives.
-    pub(in super::super) fn required_end(&self, epoch: Option<i32>, at: &Exchange) -> i64 {
+    pub(super) fn required_end(&self, epoch: Option<i32>, at: &Exchange) -> i64 {
         self.required_commit(epoch, at).map_or(0, |commit| commit.end)
     }
 

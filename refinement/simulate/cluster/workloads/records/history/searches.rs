@@ -11,51 +11,50 @@ pub(in super::super) const MAX_TIMESTAMP: i64 = -3;
 /// A successful search.
 #[derive(Clone, Copy, Debug)]
 pub(in super::super) enum Search {
-    /// `ListOffsets`.
-    Time {
-        /// The timestamp in the request.
-        wanted: i64,
-        /// The offset and the timestamp in the response.
-        found: Option<(i64, i64)>,
-        /// The end of the records that the leader must have had.
-        searched: i64,
-    },
-    /// `OffsetForLeaderEpoch` with the current epoch of the leader.
-    Epoch {
-        wanted: i32,
-        current: i32,
-        /// The epoch and its end offset in the response.
-        found: (i32, i64),
-    },
+    /// `ListOffsets` with a timestamp. It has found an offset and its timestamp.
+    Time { wanted: i64, found: Option<(i64, i64)> },
+    /// `OffsetForLeaderEpoch` with an epoch up to the current one. It has found an epoch and its
+    /// end offset.
+    Epoch { wanted: i32, found: (i32, i64) },
+}
+
+/// A search that is compared with the log at the end.
+#[derive(Debug)]
+pub(super) struct PendingSearch {
+    search: Search,
+    /// The end of the records that the leader must have had. Later leaders may have committed other
+    /// records after it, even ones of earlier epochs.
+    committed: i64,
+    at: Exchange,
 }
 
 impl History {
-    /// Adds a search. It is compared with the log at the end.
+    /// Adds a search. `epoch` is the current leader epoch in its request.
     pub(in super::super) fn searched(
         &mut self,
         search: Search,
+        epoch: Option<i32>,
         at: &Exchange,
     ) -> Result<(), Anomaly> {
-        self.searches.push((search, at.clone()));
-        match search {
-            Search::Time { found: Some((offset, _)), .. } => self.check_not_deleted(offset, at),
-            Search::Time { found: None, .. } => Ok(()),
-            Search::Epoch { wanted, current, found: (_, end) } => {
-                if wanted + 1 == current && end >= 0 {
-                    self.epoch_starts_at(current, end);
-                }
-                self.served_as_leader(current, at)
-            }
+        if self.guarantees.is_durable {
+            let committed = self.required_end(epoch, at);
+            self.searches.push(PendingSearch { search, committed, at: at.clone() });
         }
+        match search {
+            Search::Time { found: Some((offset, _)), .. } => self.check_not_deleted(offset, at)?,
+            Search::Epoch { wanted, found: (_, end) } if epoch == Some(wanted + 1) && end >= 0 => {
+                self.epoch_starts_at(wanted + 1, end);
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
-    pub(super) fn check_search(&self, search: Search, at: &Exchange) -> Result<(), Anomaly> {
-        if !self.guarantees.is_durable {
-            return Ok(());
-        }
-        let contradiction = match search {
-            Search::Time { wanted, found, searched } => self.better_time(wanted, found, searched),
-            Search::Epoch { wanted, current, found } => self.other_epoch(wanted, current, found),
+    pub(super) fn check_search(&self, pending: &PendingSearch) -> Result<(), Anomaly> {
+        let PendingSearch { search, committed, at } = pending;
+        let contradiction = match *search {
+            Search::Time { wanted, found } => self.better_time(wanted, found, *committed),
+            Search::Epoch { wanted, found } => self.other_epoch(wanted, found, *committed),
         };
         contradiction.map_or(Ok(()), |log| {
             Err(Rule::SearchMatchesLog.broken(format!("{search:?} {at}, but {log}")))
@@ -63,9 +62,14 @@ impl History {
     }
 
     /// Describes the record that a search by time should have found, if it has found another one.
-    fn better_time(&self, wanted: i64, found: Option<(i64, i64)>, searched: i64) -> Option<String> {
+    fn better_time(
+        &self,
+        wanted: i64,
+        found: Option<(i64, i64)>,
+        committed: i64,
+    ) -> Option<String> {
         let records = self.reads.iter().map(|((offset, _), (it, _))| (*offset, it.timestamp));
-        let end = found.map_or(searched, |(offset, _)| searched.max(offset + 1));
+        let end = found.map_or(committed, |(offset, _)| committed.max(offset + 1));
         let mut records = records.filter(|(offset, _)| *offset < end);
         let expected = if self.guarantees.cleanup != Cleanup::Never {
             // Any better record may have been removed.
@@ -82,16 +86,15 @@ impl History {
     }
 
     /// Describes a record that contradicts the end of an epoch.
-    fn other_epoch(&self, wanted: i32, current: i32, (found, end): (i32, i64)) -> Option<String> {
+    fn other_epoch(&self, wanted: i32, (found, end): (i32, i64), committed: i64) -> Option<String> {
         // Replicas that have missed removed records may not know their epochs.
-        if self.guarantees.cleanup != Cleanup::Never || wanted >= current {
+        if self.guarantees.cleanup != Cleanup::Never {
             return None;
         }
         let is_wrong = |(offset, epoch): &&(i64, i32)| {
             if *epoch <= wanted { *offset >= end || *epoch > found } else { *offset < end }
         };
-        // Later leaders may have replaced the uncommitted records of this one.
-        let mut records = self.reads.keys().filter(|(_, epoch)| *epoch <= current);
+        let mut records = self.reads.keys().filter(|(offset, _)| *offset < committed);
         records.find(is_wrong).map(|(offset, epoch)| format!("offset {offset} has epoch {epoch}"))
     }
 }

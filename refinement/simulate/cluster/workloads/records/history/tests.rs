@@ -109,7 +109,7 @@ fn a_search_by_time_finds_the_first_record() {
             write(&mut history, number, Outcome::Committed(offset))?;
             read(&mut history, offset, offset, number)?;
         }
-        history.searched(Search::Time { wanted: 2, found, searched: 3 }, &at(1, 3))?;
+        history.searched(Search::Time { wanted: 2, found }, Some(0), &at(1, 3))?;
         history.finish()
     };
     assert_eq!(search(Some((1, 2))), Ok(()));
