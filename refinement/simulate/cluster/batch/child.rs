@@ -1,5 +1,6 @@
 //! The process that runs one job: it runs the plan, watches for panics, and replays the traces.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io::{self, Write as _};
 use std::panic::{self, Location, PanicHookInfo};
 use std::process::{self, ExitCode};
@@ -9,13 +10,14 @@ use std::time::Duration;
 use std::{fs, thread};
 
 use kraftig_host::simulated::{self, Process};
+use tracing::Level;
 
 use super::bug::Bug;
 use super::entropy;
 use super::failure::{Failure, Rule};
 use super::job::{Job, Run, TraceDirectory};
 use super::limits::{self, Watchdog};
-use super::logs::Logger;
+use super::logs::{self, Logger};
 use super::traces::Traces;
 use crate::cluster::run::Outcome;
 use crate::cluster::{plan, run};
@@ -37,7 +39,8 @@ pub(super) fn run_job() -> Result<ExitCode, String> {
     }
     end_with_parent(job.traces.clone());
     limits::apply();
-    panic::set_hook(Box::new(note_panic));
+    let has_log = job.log_level.is_some();
+    panic::set_hook(Box::new(move |info| note_panic(info, has_log)));
     job.bug.iter().for_each(Bug::enable_in_drivers);
     entropy::take_from(plan::random(job.plan.seed, "entropy"));
 
@@ -62,24 +65,27 @@ fn end_with_parent(traces: Option<TraceDirectory>) {
 }
 
 /// tokio catches the panic of a task, and the server may never await its handle.
-fn note_panic(info: &PanicHookInfo<'_>) {
+fn note_panic(info: &PanicHookInfo<'_>, has_log: bool) {
     let process = Process::current();
     // After its kill, a process runs until the end of the poll, with a disk that has no power.
     if process.as_ref().is_some_and(|process| !process.is_alive()) || FIRST_PANIC.get().is_some() {
         return;
     }
-    let name = process.as_ref().map_or("the simulator", |process| process.name());
+    let (name, now) = (process.as_ref().map_or(logs::NO_PROCESS, Process::name), simulated::now());
     let why = format!("{name} has panicked: {}", info.payload_as_str().unwrap_or_default());
     let failure = Failure {
-        at: Some(simulated::now()),
+        at: Some(now),
         panicked_at: info.location().map(place),
         ..Failure::of_process(Rule::NoPanic, why)
     };
     // If the process aborts during the unwinding, this line is all that its parent receives.
-    let _ = writeln!(io::stderr(), "{failure}");
-    if std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0") {
-        let _ = writeln!(io::stderr(), "{}", std::backtrace::Backtrace::force_capture());
+    let mut text = logs::line(now, name, Level::ERROR, &failure.to_string());
+    if let Some(backtrace) = has_log.then(Backtrace::capture)
+        && backtrace.status() == BacktraceStatus::Captured
+    {
+        text += &backtrace.to_string();
     }
+    let _ = io::stderr().write_all(text.as_bytes());
     let _ = FIRST_PANIC.set(failure);
 }
 

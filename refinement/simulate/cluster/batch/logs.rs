@@ -20,6 +20,9 @@ use super::traces::Traces;
 pub(super) const COUNTED: [(&str, &str); 3] =
     [("truncation", "truncations"), ("duplicate", "duplicates"), ("reload", "reloads")];
 
+/// The name in the messages of code outside any simulated process.
+pub(super) const NO_PROCESS: &str = "simulator";
+
 /// An endless loop must not fill the memory of the parent.
 const MAX_BYTES: usize = 64 << 20;
 
@@ -85,13 +88,12 @@ impl Logger {
         let now = simulated::now();
         let mut message = Message::default();
         event.record(&mut message);
-        let mut message = message.0.replace('\n', " ");
+        let mut message = message.0;
         if let Some(traces) = &self.traces {
             traces.note_lengths(now);
             message = traces.without_directory(&message);
         }
-        let level = event.metadata().level().as_str();
-        let line = format!("{} {process:<14} {level:<5} {message}\n", timestamp(now));
+        let line = line(now, process, *event.metadata().level(), &message);
         if self.written_bytes.fetch_add(line.len(), Relaxed) < MAX_BYTES {
             self.is_writing.store(true, Relaxed);
             let _ = std::io::stderr().write_all(line.as_bytes());
@@ -105,10 +107,17 @@ pub(super) fn timestamp(time: Duration) -> String {
     format!("{:>3}.{:03}", time.as_secs(), time.subsec_millis())
 }
 
-/// Returns the time of a line of a log.
-pub(super) fn time_of(line: &str) -> Option<Duration> {
-    let (seconds, ms) = line.split_whitespace().next()?.split_once('.')?;
-    Some(Duration::from_secs(seconds.parse().ok()?) + Duration::from_millis(ms.parse().ok()?))
+/// Returns a line of a log, with its line break.
+pub(super) fn line(time: Duration, process: &str, level: Level, message: &str) -> String {
+    let (level, message) = (level.as_str(), message.replace('\n', " "));
+    format!("{} {level:<5} {process:<10} {message}\n", timestamp(time))
+}
+
+/// Returns the time and the level of a [`line()`]. A log also has what the runtime prints.
+pub(super) fn parse(line: &str) -> Option<(Duration, Level)> {
+    let mut words = line.split_whitespace();
+    let ms = words.next()?.replace('.', "").parse().ok()?;
+    Some((Duration::from_millis(ms), words.next()?.parse().ok()?))
 }
 
 fn counted(metadata: &Metadata<'_>) -> Option<usize> {
@@ -132,7 +141,7 @@ impl Subscriber for Logger {
             self.counts[index].fetch_add(1, Relaxed);
         }
         if self.logs(event.metadata()) {
-            self.write(event, process.as_ref().map_or("simulator", |process| process.name()));
+            self.write(event, process.as_ref().map_or(NO_PROCESS, Process::name));
         }
     }
 

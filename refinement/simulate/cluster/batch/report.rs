@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use serde_json::{Value, json};
+use tracing::Level;
 
 use super::failure::Failure;
 use super::flags::{Options, names};
@@ -20,8 +21,10 @@ use crate::output::Verdict;
 
 /// The count of the records that were acknowledged to producers.
 const ACKNOWLEDGED: &str = "acknowledged_records";
-/// The number of lines of the log that a report shows.
-const LOG_LINES: usize = 30;
+/// The number of lines of any level that a report shows from the end of a log.
+const LAST_LINES: usize = 12;
+/// The number of lines before those, from the level `INFO` on. They reach back much further.
+const EARLIER_LINES: usize = 24;
 /// The maximum length of a quoted line, in characters.
 const MAX_LINE: usize = 400;
 /// The configuration that most failures depend on. The plan has the rest.
@@ -316,13 +319,12 @@ fn write_history(text: &mut String, study: &Study) -> fmt::Result {
             }
         }
     }
-    let is_before = |line: &&str| logs::time_of(line).is_none_or(|it| study.is_before_failure(it));
-    let lines: Vec<&str> = study.run.log.lines().take_while(is_before).collect();
-    if !lines.is_empty() {
-        writeln!(text, "\nThe end of the log until then:")?;
+    let lines = study.run.log.lines().filter_map(|line| Some((logs::parse(line)?, line)));
+    let mut lines = lines.rev().skip_while(|((time, _), _)| !study.is_before_failure(*time));
+    let mut shown: Vec<_> = lines.by_ref().take(LAST_LINES).collect();
+    shown.extend(lines.filter(|((_, level), _)| *level <= Level::INFO).take(EARLIER_LINES));
+    if !shown.is_empty() {
+        writeln!(text, "\nThe log until then, with debug messages only at its end:")?;
     }
-    for line in &lines[lines.len().saturating_sub(LOG_LINES)..] {
-        writeln!(text, "  {}", shortened(line))?;
-    }
-    Ok(())
+    shown.iter().rev().try_for_each(|(_, line)| writeln!(text, "  {}", shortened(line)))
 }
