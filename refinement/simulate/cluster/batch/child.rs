@@ -115,7 +115,7 @@ fn check(job: &Job) -> Result<Run, String> {
         run.failures.push(panic.clone());
         return Ok(run);
     }
-    if let Some(traces) = traces.filter(|_| job.replays) {
+    if let Some(traces) = traces {
         if job.log_level.is_some() {
             traces.note_lengths(simulated);
         }

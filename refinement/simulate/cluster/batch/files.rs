@@ -77,8 +77,8 @@ pub(super) fn run_into(directory: &Path, job: Job) -> Result<Run, String> {
     }
     fs::write(directory.join(PLAN), text_of(&job.plan)).map_err(failed)?;
     // A relative path could be part of any message.
-    let traces = TraceDirectory::Kept(directory.canonicalize().map_err(failed)?);
-    let run = Job { traces: Some(traces), ..job }.run()?;
+    let kept = TraceDirectory::Kept(directory.canonicalize().map_err(failed)?);
+    let run = Job { traces: job.traces.and(Some(kept)), ..job }.run()?;
     fs::write(directory.join(LOG), &run.log).map_err(failed)?;
     Ok(run)
 }

@@ -21,7 +21,8 @@ pub(crate) struct Flags {
     /// Remove the faults and workloads that a failure does not need, and report the rest.
     #[arg(long)]
     shrink: bool,
-    /// Do not replay the traces. Only histories, panics and progress are checked.
+    /// Neither write nor replay traces. Only histories, panics and progress are checked. A seed
+    /// results in another run than with traces.
     #[arg(long)]
     no_replay: bool,
     /// Inject faults beyond the guarantees of replication, such as a power loss of all replicas.
@@ -147,9 +148,8 @@ impl Options {
 
     /// Returns a job without logs that keeps no files.
     pub(super) fn job(&self, plan: Plan) -> Job {
-        let needs_traces = self.replays || self.traces.is_some();
-        let traces = needs_traces.then(TraceDirectory::temporary);
-        Job { plan, bug: self.bug.clone(), traces, replays: self.replays, log_level: None }
+        let traces = self.replays.then(TraceDirectory::temporary);
+        Job { plan, bug: self.bug.clone(), traces, log_level: None }
     }
 
     /// Returns the command that repeats a seed, or the plan in a file.

@@ -29,8 +29,9 @@ const MIN_SHARED_MEMORY_BYTES: u64 = 1 << 30;
 pub(super) struct Job {
     pub(super) plan: Plan,
     pub(super) bug: Option<Bug>,
+    /// Traces are always replayed. A node that writes them takes other steps, so the same plan
+    /// results in another run without them.
     pub(super) traces: Option<TraceDirectory>,
-    pub(super) replays: bool,
     /// Without a level, no message is formatted.
     pub(super) log_level: Option<LogLevel>,
 }

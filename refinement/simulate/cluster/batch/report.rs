@@ -97,7 +97,7 @@ impl<'a> Report<'a> {
             write_failure(text, study)?;
             write_history(text, study)?;
             let command = self.options.command(study.plan.seed, study.plan_file.as_deref());
-            writeln!(text, "\nThe same run again, with its traces and its log:")?;
+            writeln!(text, "\nThe same run again, with its files:")?;
             writeln!(text, "  {command} --traces DIR")?;
         }
         if self.options.prints_json {
@@ -134,7 +134,11 @@ impl<'a> Report<'a> {
         };
         row(text, "verdict", &format!("{}: {meaning}", self.verdict.name()))?;
         let seconds = self.elapsed.as_secs_f64();
-        row(text, "time", &format!("{seconds:.1} s on {} threads", options.threads))?;
+        row(
+            text,
+            "time",
+            &format!("{seconds:.1} s on {} threads", options.threads.min(options.seeds)),
+        )?;
         row(text, "clean seeds", &batch.clean_seeds.to_string())?;
         // The figures of the other seeds would only hide a failure.
         if self.study.is_none() || (options.keeps_going && batch.clean_seeds > 0) {
@@ -146,7 +150,8 @@ impl<'a> Report<'a> {
         if let Some(directory) = &options.traces {
             let files = if options.seeds == 1 || self.study.is_some() {
                 let (plan, log) = (files::PLAN, files::LOG);
-                format!("{} has {plan}, {log} and the traces", directory.display())
+                let traces = if options.replays { ", and the traces" } else { "" };
+                format!("{} has {plan} and {log}{traces}", directory.display())
             } else {
                 "none, because no seed has failed".to_owned()
             };
