@@ -261,13 +261,14 @@ impl Controllers {
 fn handovers(terms: &BTreeMap<Epoch, Term>) -> Result<u64, ReplayError> {
     let mut count = 0;
     for ((former, before), (epoch, term)) in terms.iter().zip(terms.iter().skip(1)) {
-        let Some((end, metadata)) = before.after.range(..=term.begins).next_back() else {
-            continue;
-        };
-        if term.begins.0.saturating_sub(end.0) >= i64::from(epoch.0) - i64::from(former.0) {
-            continue;
-        }
-        if stored(metadata.image()) != term.image {
+        let end_up_to = |offset| before.after.range(..=offset).next_back().map(|(end, _)| *end);
+        // Each epoch in between may have a leader that never became active. Its first record can
+        // have replaced a decision.
+        let between = i64::from(epoch.0) - i64::from(former.0) - 1;
+        let earliest = Offset(term.begins.0.saturating_sub(between));
+        let Some(end) = end_up_to(term.begins).filter(|end| *end >= earliest) else { continue };
+        let mut possible = before.after.range(end_up_to(earliest).unwrap_or(earliest)..=end);
+        if !possible.any(|(_, metadata)| stored(metadata.image()) == term.image) {
             let node = before.place.node;
             let why = format!("it begins with other metadata than node {node} had at offset {end}");
             return Err(term.place.error(Rule::ImageIsCommittedLog.broken(why)));

@@ -13,8 +13,8 @@ use kraftig_spec::controller::trace::{
     Active, FORMAT, Question, Request, Stored, Taken, TraceRecord,
 };
 use kraftig_spec::controller::{
-    BrokerRegistration, CreatableTopic, CreateTopics, FEATURES, Feature, Heartbeat, Metadata,
-    MetadataVersion, Record, Sessions, Settings, bootstrap_records,
+    BrokerRegistration, CreatableTopic, CreateTopics, ELR_VERSION, FEATURES, Feature, Heartbeat,
+    Metadata, MetadataVersion, Record, Sessions, Settings, bootstrap_records,
 };
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, TopicId, Uuid};
 use kraftig_wire::messages::{
@@ -216,6 +216,18 @@ fn a_transaction_that_is_left_open_is_aborted() {
     let [first, second] = traces;
     let transaction = r#""transaction":"#;
     refused(&[first, with(&second, transaction, r#""nothing":"#)], "the model writes None here");
+}
+
+#[test]
+fn a_leader_that_never_becomes_active_may_replace_a_decision() {
+    let mut first = Controller::begin(1, 1, Metadata::default(), Offset::ZERO);
+    first.append(&bootstrap_records(MetadataVersion::LATEST), None);
+    let committed = first.metadata.clone();
+    let name = ELR_VERSION.to_owned();
+    first.append(&[Record::FeatureLevel { name, feature_level: 0 }], None);
+    let next = |epoch| Controller::begin(2, epoch, committed.clone(), first.next_offset).text();
+    assert_eq!(check(&[first.text(), next(3)]).unwrap().handovers, 1);
+    refused(&[first.text(), next(2)], "begins with other metadata");
 }
 
 fn golden() -> PathBuf {
