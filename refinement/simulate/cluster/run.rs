@@ -55,6 +55,7 @@ pub(crate) fn run(plan: &Plan, traces: Option<&Path>, disk_bug: Option<Fault>) -
         faults = nemesis.struck();
         result.and_then(|()| await_progress(&context, &mut world, &workloads))
     });
+    tracing::debug!("Requests of the run: {:?}", wire::request_counts());
     context.check(result);
     let (simulated, anomaly) = (world.now(), context.anomaly());
     world.abandon();

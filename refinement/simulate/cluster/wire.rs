@@ -125,7 +125,10 @@ fn notify(message: &Message) -> Verdict {
     OBSERVERS.set(observers);
     tracing::debug!(
         "{} {} from {} to {} on connection {}, {} bytes: {verdict:?}",
-        api_name(message.api_key),
+        message.enveloped().map_or_else(
+            || api_name(message.api_key).to_owned(),
+            |inner| format!("Envelope with {}", api_name(inner.api_key))
+        ),
         if message.is_request() { "request" } else { "response" },
         message.from,
         message.to,
