@@ -234,9 +234,9 @@ async fn a_client_that_stops_sending_is_probed() {
     let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
     let (server, _) = listener.accept().await.unwrap();
     set_options(&server, &combined(&[]).sockets).unwrap();
-    let mut disconnected = pin!(disconnected(&server));
+    let mut disconnected = pin!(net::disconnected(&server, PROBE_INTERVAL));
     client.shutdown().await.unwrap();
-    finished_sending(&server).await;
+    net::finished_sending(&server).await;
     while sockopt::tcp_keepidle(&server).unwrap() != PROBE_INTERVAL {
         tokio::select! {
             biased;
