@@ -170,6 +170,7 @@ pub struct DevNode {
 impl DevNode {
     /// Starts a node and returns when it serves requests. This takes milliseconds, so asynchronous
     /// tests can call it, too. `properties` are those of `server.properties`.
+    #[allow(clippy::disallowed_methods, reason = "a simulation starts a `Node` instead")]
     pub fn start(properties: &[(&str, &str)]) -> Result<Self, NodeError> {
         let (directory, config) = DevDirectory::create(properties)?;
         let (stop, stopped) = oneshot::channel();

@@ -15,6 +15,7 @@ struct Resolver {
     interfaces: fn() -> Vec<IpAddr>,
 }
 
+#[allow(clippy::disallowed_methods, reason = "simulated nodes advertise configured names")]
 const SYSTEM: Resolver = Resolver {
     addresses: |name| {
         let addresses = net::resolve(name, 0).into_iter().flatten();
