@@ -68,6 +68,7 @@ fn try_lock_dir(path: &Path) -> Option<File> {
 }
 
 /// Deletes the directories of killed processes. In memory they would exist until the next reboot.
+#[allow(clippy::disallowed_methods, reason = "a simulation has no such directories")]
 fn remove_abandoned(place: &Path, min_age: Duration) {
     let Ok(entries) = fs::read_dir(place) else { return };
     let is_old = |about: fs::Metadata| {

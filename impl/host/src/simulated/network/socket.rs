@@ -68,7 +68,7 @@ impl Listener {
 impl Drop for Listener {
     fn drop(&mut self) {
         with_network_if_exists(|network| {
-            network.close_listener(&self.process, self.address.port())
+            network.close_listener(&self.process, self.address.port());
         });
     }
 }
