@@ -122,3 +122,10 @@ async fn a_thread_behaves_alike_on_a_real_and_on_a_simulated_machine() {
     converse_with_a_thread().await;
     Process::new("a", 1).run(converse_with_a_thread()).await.unwrap();
 }
+
+#[tokio::test]
+#[should_panic = "a task belongs to no process"]
+async fn code_outside_of_processes_does_not_get_the_real_machine() {
+    kraftig_host::simulated::set_now(SECOND);
+    spawn(async {});
+}

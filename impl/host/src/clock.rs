@@ -9,8 +9,8 @@ pub use tokio::time::Instant;
 #[inline]
 pub fn since_1970() -> Duration {
     #[cfg(feature = "simulated")]
-    if let Some(process) = crate::simulated::Process::current() {
-        return process.wall_clock();
+    if let Some(time) = crate::simulated::wall_clock() {
+        return time;
     }
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }

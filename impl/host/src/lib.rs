@@ -3,7 +3,7 @@
 //!
 //! A server build gets the operating system and tokio, without anything in between. With the
 //! feature `simulated`, code that runs in a `simulated::Process` gets a machine whose behaviour
-//! depends only on a seed. All other code still gets the real one.
+//! depends only on a seed. Code on threads without a simulation still gets the real one.
 
 pub mod clock;
 pub mod hash;

@@ -9,7 +9,7 @@ use crate::simulated::Process;
 #[inline]
 pub fn fill(bytes: &mut [u8]) -> Result<(), Error> {
     #[cfg(feature = "simulated")]
-    if let Some(process) = Process::current() {
+    if let Some(process) = Process::of_caller() {
         process.random(|random| random.fill(bytes));
         return Ok(());
     }

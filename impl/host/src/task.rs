@@ -50,7 +50,7 @@ pub fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> JoinHandle<T> {
     #[cfg(feature = "simulated")]
-    if let Some(process) = Process::current() {
+    if let Some(process) = Process::of_caller() {
         return crate::simulated::task::spawn_blocking(process, Box::new(work));
     }
     tokio::task::spawn_blocking(work)

@@ -18,14 +18,6 @@ use crate::simulated::Process;
 use crate::simulated::network::socket::{self, Listener, Stream};
 use Socket::{Real, Simulated};
 
-/// Returns the simulated process, if there is one. A task of a simulation without one would reach
-/// the real network, for example after it was spawned by collecting futures into a `JoinSet`.
-fn current_process() -> Option<Process> {
-    let process = Process::current();
-    assert!(process.is_some() || !turmoil::in_simulation(), "a task belongs to no process");
-    process
-}
-
 #[derive(Debug)]
 enum Socket<R, S> {
     Real(R),
@@ -75,7 +67,7 @@ impl TcpListener {
 
 impl TcpStream {
     pub async fn connect(address: SocketAddr) -> io::Result<Self> {
-        Ok(Self(match current_process() {
+        Ok(Self(match Process::of_caller() {
             None => Real(system::TcpStream::connect(address).await?),
             Some(process) => Simulated(Stream::connect(process, address).await?),
         }))
@@ -186,14 +178,14 @@ impl AsyncWrite for TcpStream {
 }
 
 pub fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    match current_process() {
+    match Process::of_caller() {
         None => system::resolve(host, port),
         Some(_) => socket::resolve(host, port),
     }
 }
 
 pub fn resolve_text(host_and_port: &str) -> io::Result<Vec<SocketAddr>> {
-    if current_process().is_none() {
+    if Process::of_caller().is_none() {
         return system::resolve_text(host_and_port);
     }
     let (host, port) = host_and_port.rsplit_once(':').ok_or(io::ErrorKind::InvalidInput)?;
@@ -201,28 +193,28 @@ pub fn resolve_text(host_and_port: &str) -> io::Result<Vec<SocketAddr>> {
 }
 
 pub async fn lookup_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    match current_process() {
+    match Process::of_caller() {
         None => system::lookup_host(host, port).await,
         Some(_) => socket::resolve(host, port),
     }
 }
 
 pub fn is_local(ip: IpAddr) -> bool {
-    match current_process() {
+    match Process::of_caller() {
         None => system::is_local(ip),
         Some(process) => socket::machine_at(&process, ip).as_deref() == Some(process.name()),
     }
 }
 
 pub fn listen(address: SocketAddr, options: ListenOptions) -> io::Result<StdTcpListener> {
-    Ok(StdTcpListener(match current_process() {
+    Ok(StdTcpListener(match Process::of_caller() {
         None => Real(system::listen(address, options)?),
         Some(process) => Simulated(Listener::bind(process, address)?),
     }))
 }
 
 pub fn listen_at_first(addresses: &[SocketAddr]) -> io::Result<StdTcpListener> {
-    Ok(StdTcpListener(match current_process() {
+    Ok(StdTcpListener(match Process::of_caller() {
         None => Real(system::listen_at_first(addresses)?),
         Some(process) => {
             let first = addresses.first().ok_or(io::ErrorKind::InvalidInput)?;

@@ -13,8 +13,6 @@ use fastrand::Rng;
 
 use super::task::Task;
 
-/// The wall clock at the start of a run: 2026-01-01 00:00 UTC.
-const START_MS: i64 = 1_767_225_600_000;
 /// Maximum time for which a thread falls behind the others without a slow disk.
 const MAX_PREEMPTION: Duration = Duration::from_millis(20);
 
@@ -79,6 +77,18 @@ impl Process {
     pub fn current() -> Option<Self> {
         // Destructors may call this while a thread ends.
         CURRENT.try_with(|current| current.borrow().clone()).ok().flatten()
+    }
+
+    /// Returns the process whose machine the calling code may use, or `None` for the real machine.
+    ///
+    /// # Panics
+    ///
+    /// If code of a simulation would get the real machine. Its task was spawned around this crate,
+    /// for example by collecting futures into a `JoinSet`, which no lint can forbid.
+    pub(crate) fn of_caller() -> Option<Self> {
+        let process = Self::current();
+        assert!(process.is_some() || !super::has_begun(), "a task belongs to no process");
+        process
     }
 
     /// The name of the process, which is also that of its machine.
@@ -150,9 +160,8 @@ impl Process {
         self.state().scheduling_delay = delay;
     }
 
-    pub(crate) fn wall_clock(&self) -> Duration {
-        let start_ms = START_MS.saturating_add(self.state().clock_offset_ms);
-        Duration::from_millis(start_ms.max(0) as u64) + super::now()
+    pub(super) fn clock_offset_ms(&self) -> i64 {
+        self.state().clock_offset_ms
     }
 
     pub(crate) fn random<T>(&self, draw: impl FnOnce(&mut Rng) -> T) -> T {

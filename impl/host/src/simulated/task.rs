@@ -18,7 +18,7 @@ type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// The result is boxed, so that tokio's code for tasks is compiled once for each type of output.
 pub(crate) fn in_current_process<F: Future + Send + 'static>(future: F) -> Boxed<F::Output> {
     fn wrap<T: 'static>(future: Boxed<T>) -> Boxed<T> {
-        let Some(process) = Process::current() else { return future };
+        let Some(process) = Process::of_caller() else { return future };
         let task = Task::new(process, future);
         Box::pin(async {
             if let Some(output) = task.await {

@@ -15,6 +15,8 @@ use std::thread::Builder;
 use std::time::Duration;
 
 use crate::process;
+#[cfg(feature = "simulated")]
+use crate::simulated::Process;
 pub use latch::Latch;
 
 /// Starts a thread that runs `body`.
@@ -23,7 +25,7 @@ pub fn spawn(
     body: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<JoinHandle> {
     #[cfg(feature = "simulated")]
-    if process::is_simulated() {
+    if Process::of_caller().is_some() {
         let thread = crate::simulated::thread::Thread::spawn(Box::pin(body));
         return Ok(JoinHandle(Thread::Simulated(thread)));
     }
@@ -80,7 +82,7 @@ impl JoinHandle {
 /// instead, as if its operator had lost patience, and the loop must end if [`process::is_killed`].
 pub fn sleep_for_remedy(time: Duration) {
     #[cfg(feature = "simulated")]
-    if let Some(process) = crate::simulated::Process::current() {
+    if let Some(process) = Process::of_caller() {
         return process.kill();
     }
     std::thread::sleep(time);
