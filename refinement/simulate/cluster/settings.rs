@@ -247,7 +247,7 @@ fn files(random: &mut Rng) -> Keys {
         "log.flush.interval.messages" = pick(random, &[1, i64::MAX, i64::MAX, i64::MAX]),
         // Without this, the interval of the scheduler is also `flush.ms` of all topics.
         "log.flush.interval.ms" = i64::MAX,
-        "log.flush.scheduler.interval.ms" = 1000,
+        "log.flush.scheduler.interval.ms" = pick(random, &[1000, i64::MAX]),
         "log.flush.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
         "log.flush.start.offset.checkpoint.interval.ms" = pick(random, &[1000, 60_000]),
         "log.index.interval.bytes" = pick(random, &[0, 200, 4096]),

@@ -187,12 +187,13 @@ impl Observer {
     }
 
     fn delete_records(&self, message: &Message, at: &Exchange) -> Option<()> {
-        let topic = message.response::<DeleteRecordsRequest>()?.topics.pop();
-        for result in topic.filter(|it| it.name == self.shared.topic.name)?.partitions {
-            tracing::debug!("{result:?} {at}");
+        let topic = message.request::<DeleteRecordsRequest>()?.topics.pop();
+        let topic = topic.filter(|it| it.name == self.shared.topic.name)?;
+        let results = message.response::<DeleteRecordsRequest>()?.topics.pop()?.partitions;
+        for (requested, result) in topic.partitions.iter().zip(results) {
+            tracing::debug!("{requested:?}: {result:?} {at}");
             if result.error_code == 0 {
-                self.shared
-                    .check(result.partition_index, |it| it.deleted(result.low_watermark, at));
+                self.shared.check(result.partition_index, |it| it.deleted(requested.offset, at));
             }
         }
         Some(())

@@ -15,6 +15,8 @@ use crate::cluster::settings::{Mode, pick};
 use crate::cluster::workloads::Workload;
 use crate::cluster::workloads::topics::Topic;
 
+/// A day, which is more than any jump of a clock.
+pub(super) const DAY_MS: i64 = 24 * 3600 * 1000;
 /// The size from which a broker sends records from their file instead of copying them.
 const LARGE_RECORD_BYTES: usize = 33 << 10;
 
@@ -36,17 +38,18 @@ impl Shared {
     /// Chooses the configuration of the topic, and creates it.
     pub(super) async fn create(context: Context) -> Self {
         let random = &mut context.random("records topic");
-        let cleanup = match random.u8(..8) {
+        let cleanup = match random.u8(..10) {
             0 => Cleanup::Retention,
-            1 => Cleanup::DeleteRecords,
-            2 | 3 => Cleanup::Compaction { removes_tombstones: random.bool() },
+            1 => Cleanup::Expiry { before: unix_ms() - DAY_MS },
+            2 => Cleanup::DeleteRecords,
+            3..6 => Cleanup::Compaction { removes_tombstones: random.bool() },
             _ => Cleanup::Never,
         };
         let guarantees = Guarantees {
             is_durable: context.settings().mode == Mode::Within,
             has_fixed_replicas: !context.settings().workloads.contains(&Workload::Admin),
             cleanup,
-            has_append_time: random.u8(..5) == 0,
+            has_append_time: random.u8(..5) == 0 && !matches!(cleanup, Cleanup::Expiry { .. }),
         };
         let has_large_records = cleanup == Cleanup::Never && random.u8(..8) == 0;
         let segment_bytes = if has_large_records {
@@ -110,12 +113,17 @@ impl Shared {
         let has_key = self.guarantees.cleanup.compacts() || random.bool();
         // The last records have a key of their own, so that compaction leaves one for each reader.
         let key = if self.is_last(*last) { "last".to_owned() } else { random.u8(..6).to_string() };
+        // The first recent record ends the deletions.
+        let is_expired = matches!(self.guarantees.cleanup, Cleanup::Expiry { .. })
+            && self.context.has_faults()
+            && random.u8(..80) > 0;
+        // Timestamps in a log need not ascend.
+        let age = if is_expired { 2 * DAY_MS } else { pick(random, &[0, 0, 50, 900]) };
         Record {
             id: *last,
             key: has_key.then(|| key.into()),
             value: Some(format!("{:size$}", last.to_string()).into()),
-            // Timestamps in a log need not ascend.
-            timestamp: unix_ms() - pick(random, &[0, 0, 50, 900]),
+            timestamp: unix_ms() - age,
         }
     }
 
@@ -144,6 +152,7 @@ fn configs(guarantees: Guarantees, random: &mut Rng) -> Vec<(&'static str, Strin
     }
     match guarantees.cleanup {
         Cleanup::Never | Cleanup::DeleteRecords => configs.push(("retention.ms", "-1")),
+        Cleanup::Expiry { .. } => configs.push(("retention.ms", "86400000")),
         Cleanup::Retention => {
             configs.push(pick(random, &[("retention.ms", "2000"), ("retention.bytes", "600")]));
         }

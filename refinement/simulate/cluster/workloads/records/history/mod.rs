@@ -69,7 +69,8 @@ anomalies! {
     OneLeaderPerEpoch,
     /// A broker serves only requests of its current leader epoch, which never decreases.
     EpochsAreFenced,
-    /// The log start offset increases only by retention or `DeleteRecords`.
+    /// The log start offset increases only by retention or `DeleteRecords`, and not past a record
+    /// that is younger than `retention.ms`.
     OnlyDeletedAreMissing,
     /// A broker that has acknowledged `DeleteRecords` does not serve these records again.
     DeletedStayDeleted,
@@ -86,8 +87,13 @@ anomalies! {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Cleanup {
     Never,
-    /// `retention.ms` or `retention.bytes`.
+    /// `retention.ms` or `retention.bytes`, with a limit that any record soon exceeds.
     Retention,
+    /// `retention.ms`, with a limit that only records before this timestamp exceed, however the
+    /// clocks jump.
+    Expiry {
+        before: i64,
+    },
     DeleteRecords,
     Compaction {
         removes_tombstones: bool,
@@ -97,7 +103,7 @@ pub(super) enum Cleanup {
 impl Cleanup {
     /// Returns whether the log start offset increases. Replicas may forget producers then.
     pub(super) fn deletes(self) -> bool {
-        matches!(self, Self::Retention | Self::DeleteRecords)
+        matches!(self, Self::Retention | Self::Expiry { .. } | Self::DeleteRecords)
     }
 
     pub(super) fn compacts(self) -> bool {
@@ -176,6 +182,7 @@ impl History {
 
     /// Runs the remaining checks, after the log was read to its end.
     pub(super) fn finish(&self) -> Result<(), Anomaly> {
+        self.check_expired()?;
         self.skips.iter().try_for_each(|skip| self.check_compacted(skip))?;
         self.searches.iter().try_for_each(|search| self.check_search(search))
     }

@@ -20,7 +20,7 @@ pub(super) struct Offsets {
     highest_log_start: i64,
     /// The highest offset in a `DeleteRecords` request.
     may_be_deleted: i64,
-    /// The low watermarks in `DeleteRecords` responses.
+    /// The offsets of the `DeleteRecords` requests that have succeeded.
     deletions: Vec<(i64, Exchange)>,
 }
 
@@ -182,7 +182,7 @@ impl History {
         self.offsets.may_be_deleted = self.offsets.may_be_deleted.max(offset);
     }
 
-    /// Adds the low watermark in a `DeleteRecords` response.
+    /// Adds the offset of a `DeleteRecords` request that has succeeded.
     pub(in super::super) fn deleted(&mut self, offset: i64, at: &Exchange) -> Result<(), Anomaly> {
         self.offsets.deletions.push((offset, at.clone()));
         self.log_starts_at(offset, at)
@@ -197,10 +197,24 @@ impl History {
         self.offsets.highest_log_start = self.offsets.highest_log_start.max(start);
         let limit = self.offsets.may_be_deleted;
         let may_be_higher =
-            self.guarantees.cleanup == Cleanup::Retention || !self.guarantees.is_durable;
+            matches!(self.guarantees.cleanup, Cleanup::Retention | Cleanup::Expiry { .. })
+                || !self.guarantees.is_durable;
         Rule::OnlyDeletedAreMissing.require(may_be_higher || start <= limit, || {
             format!("the log starts at {start} {at}, but records from {limit} on were not deleted")
         })
+    }
+
+    /// Checks that retention has deleted only old records.
+    pub(super) fn check_expired(&self) -> Result<(), Anomaly> {
+        let Cleanup::Expiry { before } = self.guarantees.cleanup else { return Ok(()) };
+        let start = self.offsets.highest_log_start;
+        for (offset, (id, _)) in self.committed.range(..start) {
+            let record = &self.writes[id].record;
+            Rule::OnlyDeletedAreMissing.require(record.timestamp < before, || {
+                format!("a log starts at {start}, but {record} at offset {offset} has not expired")
+            })?;
+        }
+        Ok(())
     }
 
     pub(super) fn highest_log_start(&self) -> i64 {

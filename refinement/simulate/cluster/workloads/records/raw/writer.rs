@@ -4,6 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use kraftig_host::clock::unix_ms;
 use kraftig_wire::batch::{BatchBuilder, HEADER_SIZE, TimestampType, set_max_timestamp};
 use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::produce_request::{
@@ -15,7 +16,7 @@ use super::{RawClient, Target};
 use crate::cluster::settings::pick;
 use crate::cluster::workloads::records::history::Rule;
 use crate::cluster::workloads::records::record::{Id, Record};
-use crate::cluster::workloads::records::shared::Shared;
+use crate::cluster::workloads::records::shared::{DAY_MS, Shared};
 use crate::cluster::workloads::topics::LATEST;
 
 /// A timeout that outlasts the deposition of an isolated leader.
@@ -25,8 +26,6 @@ const CHECKSUM_AT: usize = 17;
 /// The position of the producer's id, epoch and sequence number in the header of a batch. Only the
 /// number of records follows them.
 const PRODUCER_AT: usize = HEADER_SIZE - 18;
-/// More than `message.timestamp.after.max.ms` and any jump of a clock.
-const DAY_MS: i64 = 24 * 3600 * 1000;
 
 /// A producer of one partition.
 struct Writer<'a> {
@@ -130,7 +129,7 @@ impl Writer<'_> {
                 batch
             }
             6 if !shared.guarantees.has_append_time => {
-                record.timestamp += DAY_MS;
+                record.timestamp = unix_ms() + DAY_MS;
                 self.batch(&[record], self.sequence)
             }
             7 if shared.guarantees.cleanup.compacts() => {
