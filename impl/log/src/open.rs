@@ -67,6 +67,22 @@ impl Log {
         config: Arc<LogConfig>,
         now: i64,
     ) -> Result<(Self, Recovery), LogError> {
+        Self::open_with_gaps_below(directory, known, i64::MAX, config, now)
+    }
+
+    /// Like [`open`](Self::open), for a log whose segments may lack their last batches only below
+    /// the offset `gaps_end`, the recovery point or the log start offset. Beyond these, the log is
+    /// also truncated at a gap between two segments.
+    ///
+    /// A power loss may take whole batches from the end of a segment and leave the next one.
+    /// Kafka's compaction causes the same, so the files alone do not show the loss.
+    pub fn open_with_gaps_below(
+        directory: &Path,
+        known: Known,
+        gaps_end: i64,
+        config: Arc<LogConfig>,
+        now: i64,
+    ) -> Result<(Self, Recovery), LogError> {
         let bases = leftovers::settle(directory)?;
         let metadata = directory.join(PARTITION_METADATA);
         let topic_id = none_if_malformed(checkpoint::read_partition_metadata(&metadata))?.flatten();
@@ -74,6 +90,7 @@ impl Log {
         let mut loader = Loader {
             directory,
             known,
+            gaps_end: gaps_end.max(known.recovery_point).max(known.start_offset),
             config: &config,
             stored_epochs: stored_epochs.as_ref(),
             epochs: stored_epochs.clone().unwrap_or_default(),
@@ -138,6 +155,8 @@ impl Log {
 struct Loader<'a> {
     directory: &'a Path,
     known: Known,
+    /// A segment that ends at this offset or later must reach up to the next one.
+    gaps_end: i64,
     config: &'a LogConfig,
     /// The epochs in their file, or `None` if they must be recovered from the batches.
     stored_epochs: Option<&'a Epochs>,
@@ -173,6 +192,11 @@ impl Loader<'_> {
                 self.recover(&mut segment, index == 0, &bases[index + 1..])?
             };
             self.end = self.end.max(end);
+            if let Some(next) = next_base.filter(|next| (self.gaps_end..*next).contains(&self.end))
+            {
+                let gap = || format!("segment {next} cannot follow offset {}", self.end);
+                self.recovery.damage.get_or_insert_with(gap);
+            }
             if next_base.is_some() && self.recovery.damage.is_none() {
                 // If the disk is full, the indexes stay in memory.
                 ignore_full_disk(segment.seal(directory))?;

@@ -273,6 +273,7 @@ pub(super) fn open(
     let recovery_points = offsets(directory, RECOVERY_POINT);
     let starts = offsets(directory, LOG_START);
     let high_watermarks = offsets(directory, REPLICATION);
+    let compacted = compacted_offsets(directory, contents);
     let now = now_ms();
     let opened = in_parallel(&contents.replicas, threads, |replica| {
         let key = (replica.topic.clone(), replica.index);
@@ -282,6 +283,7 @@ pub(super) fn open(
             start_offset: starts.get(&key).copied().unwrap_or_default(),
             contiguous: false,
         };
+        let gaps_end = compacted.as_ref().map_or(i64::MAX, |to| to.get(&key).copied().unwrap_or(0));
         if let Some(other) = &replica.duplicate {
             let (path, other) = (replica.path.clone(), other.clone());
             return Some(Some(Err(Unusable::Duplicate { path, other })));
@@ -290,7 +292,7 @@ pub(super) fn open(
             if !holds_replica(&replica.path)? {
                 return Ok(None);
             }
-            Log::open(&replica.path, known, config.clone(), now).map(Some)
+            Log::open_with_gaps_below(&replica.path, known, gaps_end, config.clone(), now).map(Some)
         })?;
         let unopened = |error| Unusable::Unopened { path: replica.path.clone(), error };
         Some(opened.map_err(unopened).transpose())
@@ -326,6 +328,27 @@ pub(super) fn open(
         found.insert(replica.index, Found { path: replica.path.clone(), log, high_watermark });
     }
     (found, is_complete)
+}
+
+/// Returns the offsets up to which the logs are compacted. Beyond them and the recovery points, a
+/// gap between segments shows a power loss. Returns `None` if the recovery points are lost: then it
+/// may be the result of any earlier compaction by Kafka.
+fn compacted_offsets(
+    directory: &LogDirectory,
+    contents: &Contents,
+) -> Option<BTreeMap<(String, i32), i64>> {
+    let path = directory.path.join(RECOVERY_POINT);
+    if disk::len(&path).is_ok_and(|len| len > 0) {
+        checkpoint::read_offsets(&path).ok()?;
+        return checkpoint::read_offsets(&directory.path.join(CLEANER)).ok();
+    }
+    // Without the file, a power loss before the first checkpoint would look like its loss.
+    if contents.replicas.is_empty()
+        && let Err(error) = checkpoint::write_offsets(&path, std::iter::empty())
+    {
+        tracing::warn!("{error}. The next checkpoint creates the file");
+    }
+    None
 }
 
 /// The log end offset of each open log, by topic and partition.
