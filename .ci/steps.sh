@@ -3,7 +3,7 @@
 # runs in the gate, or with the marker `slow` in a part.
 
 # shellcheck disable=SC2034 # .ci/run goes through them
-parts=(gate code models clients faults directories kafka load) # each is a function part_NAME
+parts=(gate code models simulation clients faults directories kafka load) # each is a function part_NAME
 
 # system_steps MARKERS FOLDER...: for each folder of tests/, a step without Apache Kafka, and one with it.
 system_steps() {
@@ -28,7 +28,7 @@ gate_binaries() { # the gate measures nothing, so it takes programs that are slo
     local -x CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=4
     step 'toolchain' toolchain
     step 'build' cargo build --release --workspace \
-        --config=profile.release.package.kraftig{,-server-instrumented,-security-instrumented,-refinement}.opt-level=0
+        --config=profile.release.package.kraftig{,-security-instrumented}.opt-level=0
 }
 
 gate_system() { # these tests mostly wait
@@ -72,6 +72,7 @@ gate_models() {
     step 'model sender' model sender
     step 'mutants of producers' mutants sender
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
+    step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }
 
 # ---------- steps that several parts need
@@ -168,6 +169,15 @@ part_models() {
     step 'simulation of 1000 seeds' "$KRAFTIG_SIMULATE" --seeds 1000
     step 'a seed is one run' replays_to_the_byte
     step 'simulation can fail' simulation_can_fail
+}
+
+part_simulation() {
+    binaries
+    step 'simulation of 1000 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 1000
+    step 'simulation beyond the guarantees' "$KRAFTIG_SIMULATE" --cluster --seeds 300 --beyond-guarantees
+    step 'simulation finds the known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --seeds 1000
+    step 'histories find most known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --no-replay
+    step 'simulation reaches the server' refinement/coverage
 }
 
 part_clients() {
