@@ -8,7 +8,7 @@ use kraftig_host::simulated::now;
 use kraftig_spec::transaction::Producer;
 use kraftig_wire::batch::batches;
 use kraftig_wire::messages::describe_producers_response::ProducerState;
-use kraftig_wire::messages::fetch_response::PartitionData;
+use kraftig_wire::messages::fetch_response::{AbortedTransaction, PartitionData};
 
 use super::Rule;
 use super::history::{History, Outcome, RecordId};
@@ -107,6 +107,8 @@ pub(super) struct Read {
     pub(super) entries: Log,
     /// With `read_committed`, the offsets of the records that a consumer has to skip.
     pub(super) aborted: Option<BTreeSet<i64>>,
+    /// The list from which they result.
+    listed: Vec<AbortedTransaction>,
 }
 
 impl Read {
@@ -120,14 +122,15 @@ impl Read {
             Rule::TransactionalLogsAgree
                 .broken(format!("{name} has a record at offset {offset} that no client has sent"))
         };
-        let mut listed = data.aborted_transactions.unwrap_or_default();
+        let listed = data.aborted_transactions.unwrap_or_default();
+        let mut later = listed.clone();
         let (mut entries, mut aborted) = (Log::default(), BTreeSet::new());
         let mut aborting = BTreeSet::new();
         // The last batch may be incomplete.
         for batch in batches(data.records.unwrap_or_default()).map_while(Result::ok) {
             let header = *batch.header();
             let producer = Producer { id: header.producer_id, epoch: header.producer_epoch };
-            let begun = listed.extract_if(.., |it| it.first_offset <= header.last_offset());
+            let begun = later.extract_if(.., |it| it.first_offset <= header.last_offset());
             aborting.extend(begun.map(|it| it.producer_id));
             let records = batch.verify_crc().and_then(|()| batch.records(MAX_BATCH_BYTES));
             let records = records.map_err(|_| invalid(header.base_offset))?;
@@ -154,6 +157,7 @@ impl Read {
             stable_offset: data.last_stable_offset,
             entries,
             aborted: read_committed.then_some(aborted),
+            listed,
         })
     }
 
@@ -169,6 +173,22 @@ impl Read {
             )
         })?;
         self.check_aborted(&self.entries)
+    }
+
+    /// Checks that each listed transaction begins at a record of its producer, and is listed once.
+    fn check_listed(&self, log: &Log) -> Result<(), Anomaly> {
+        let mut first_offsets = BTreeSet::new();
+        for listed in self.listed.iter().filter(|it| it.first_offset < self.stable_offset) {
+            let is_record = log.0.get(&listed.first_offset).is_some_and(|entry| {
+                entry.producer.id == listed.producer_id
+                    && matches!(entry.content, Content::Record { .. })
+            });
+            Rule::AbortedAreSkipped
+                .require(is_record && first_offsets.insert(listed.first_offset), || {
+                    format!("{} lists {listed:?} twice, or without such a record", self.name)
+                })?;
+        }
+        Ok(())
     }
 
     /// Checks that a consumer skips exactly the records that are aborted in `log`.
@@ -261,6 +281,7 @@ impl Logs {
             let Read { name, high_watermark, stable_offset, .. } = read;
             let log = &self.partitions[&read.partition];
             read.check_aborted(log)?;
+            read.check_listed(log)?;
             // It may be higher, for the same reason as in `check_aborted`.
             let least = log.stable_offset(*high_watermark);
             Rule::NoHangingTransaction.require(*stable_offset >= least, || {

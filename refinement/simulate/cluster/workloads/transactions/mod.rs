@@ -32,6 +32,9 @@ use std::time::Duration;
 use fastrand::Rng;
 use kraftig_spec::transaction::verification::Support;
 use kraftig_wire::Str;
+use kraftig_wire::messages::write_txn_markers_request::{
+    WritableTxnMarker, WriteTxnMarkersRequest,
+};
 use tokio::time::sleep;
 
 use super::health;
@@ -49,7 +52,8 @@ use logs::Logs;
 anomalies! {
     /// With `read_committed`, no record of an open or an aborted transaction is returned.
     OnlyCommittedIsRead,
-    /// A response with `read_committed` hides exactly the records that their markers abort.
+    /// A response with `read_committed` hides exactly the records that their markers abort, and
+    /// lists each such transaction once.
     AbortedAreSkipped,
     /// A read ends at the high watermark or at the last stable offset, which does not pass an open
     /// transaction.
@@ -111,6 +115,8 @@ struct Shared {
     logs: RefCell<Logs>,
     /// The records that the consumer has returned, by partition.
     consumed: RefCell<BTreeMap<i32, Vec<RecordId>>>,
+    /// The last marker that was sent for each producer id and partition.
+    markers: RefCell<BTreeMap<(i64, i32), WritableTxnMarker>>,
 }
 
 /// Runs the clients, and checks their history.
@@ -123,6 +129,7 @@ pub(crate) async fn run(context: Context) {
         history: RefCell::default(),
         logs: RefCell::default(),
         consumed: RefCell::default(),
+        markers: RefCell::default(),
     });
     observe(shared.clone());
     create_topics(&shared, &mut random).await;
@@ -184,6 +191,11 @@ fn observe(shared: Rc<Shared>) {
     let (mut grants, mut ambiguity) = (Grants::default(), Ambiguity::default());
     wire::observe(move |message| {
         ambiguity.observe(message, &mut shared.history());
+        if message.is_request()
+            && let Some(request) = message.request::<WriteTxnMarkersRequest>()
+        {
+            shared.store_markers(&request.markers);
+        }
         if let Some(grant) = Grant::of(message) {
             // Producer ids come from the metadata log, which loses nothing in either mode.
             shared.context.check(grants.check_id(&grant));
@@ -229,6 +241,15 @@ impl Shared {
         let ms = pick(random, choices_ms);
         if ms > 0 && self.context.has_faults() {
             sleep(Duration::from_millis(random.u64(ms / 2..=ms * 3 / 2))).await;
+        }
+    }
+
+    fn store_markers(&self, markers: &[WritableTxnMarker]) {
+        for marker in markers {
+            let topics = marker.topics.iter().filter(|topic| topic.name == OUTPUT);
+            for partition in topics.flat_map(|topic| &topic.partition_indexes) {
+                self.markers.borrow_mut().insert((marker.producer_id, *partition), marker.clone());
+            }
         }
     }
 

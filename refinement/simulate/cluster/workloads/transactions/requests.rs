@@ -21,6 +21,9 @@ use kraftig_wire::messages::produce_request::{
 use kraftig_wire::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequest, TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
+use kraftig_wire::messages::write_txn_markers_request::{
+    WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
+};
 
 use super::history::{GroupOffset, RecordId};
 use super::router::{Call, Target};
@@ -164,6 +167,20 @@ pub(super) fn produce(topic: &Str, partition: i32, batch: Bytes) -> Call<Produce
             topic_data: vec![data],
         },
         error_code: |it| it.responses[0].partition_responses[0].error_code,
+    }
+}
+
+/// Returns the request with a marker for one partition.
+pub(super) fn write_marker(
+    partition: i32,
+    marker: WritableTxnMarker,
+) -> Call<WriteTxnMarkersRequest> {
+    let topics = vec![WritableTxnMarkerTopic { name: OUTPUT, partition_indexes: vec![partition] }];
+    Call {
+        to: Target::Leader(OUTPUT, partition),
+        version: 2,
+        request: WriteTxnMarkersRequest { markers: vec![WritableTxnMarker { topics, ..marker }] },
+        error_code: |it| it.markers[0].topics[0].partitions[0].error_code,
     }
 }
 

@@ -14,7 +14,7 @@ use kraftig_wire::{ErrorCode, Str};
 use tokio::time::sleep;
 
 use super::history::{Outcome, ProducerIndex, RecordId};
-use super::requests::{Identity, describe};
+use super::requests::{Identity, describe, write_marker};
 use super::router::{Call, MAX_BACKOFF, Router, Target, is_retriable};
 use super::{Rule, Shared};
 use crate::cluster::settings::pick;
@@ -31,6 +31,8 @@ enum Ending {
     /// It continues with another transactional id. The transaction times out, and the id may
     /// expire.
     Abandon,
+    /// The same after a commit, which it repeats when the faults have ended.
+    Retire,
 }
 
 /// A producer from its `InitProducerId` request to the next one.
@@ -79,9 +81,11 @@ pub(super) async fn run(shared: Rc<Shared>, name: String) {
         last_batches: BTreeMap::new(),
         last_end: None,
         last_renewal: None,
+        retired_end: None,
     };
     while writer.shared.context.has_faults() {
         let ending = match writer.random.u8(..20) {
+            0..=5 if writer.has_version_2() && writer.retired_end.is_none() => Ending::Retire,
             0..=10 => Ending::Commit,
             11..=15 => Ending::Abort,
             16 => Ending::Stall,
@@ -91,13 +95,16 @@ pub(super) async fn run(shared: Rc<Shared>, name: String) {
         writer.attempts = pick(&mut writer.random, &[1, 4, 8, 8]);
         writer.transact(ending).await;
         writer.shared.pause(&mut writer.random, &[0, 0, 300, 1000, 1500]).await;
-        if writer.random.u8(..3) == 0 {
-            writer.repeat_end().await;
+        if let Some(end) = writer.last_end.clone().filter(|_| writer.random.u8(..3) == 0) {
+            writer.repeat_end(end).await;
         }
     }
     writer.attempts = 8;
     while writer.transact(Ending::Commit).await != Some(Outcome::Committed) {
         sleep(MAX_BACKOFF).await;
+    }
+    if let Some(end) = writer.retired_end.take() {
+        writer.repeat_end(end).await;
     }
 }
 
@@ -114,6 +121,7 @@ struct Writer {
     last_batches: BTreeMap<i32, Call<ProduceRequest>>,
     last_end: Option<Call<EndTxnRequest>>,
     last_renewal: Option<Call<InitProducerIdRequest>>,
+    retired_end: Option<Call<EndTxnRequest>>,
 }
 
 impl Writer {
@@ -145,7 +153,10 @@ impl Writer {
                 self.session = successor;
                 return None;
             }
-            Ending::Abandon => {
+            Ending::Abandon | Ending::Retire => {
+                if ending == Ending::Retire && self.commit(number).await.is_some() {
+                    self.retired_end = self.last_end.take();
+                }
                 let id = Str::from(format!("{}-after-{number}", self.name));
                 self.session = self.start(Identity::new(id, support)).await;
                 return None;
@@ -189,7 +200,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Writes a batch. Sometimes sends it again, or the previous one of the partition.
+    /// Writes a batch. Sometimes sends it again, or the previous batch or marker of the partition.
     async fn write(&mut self, number: usize, partition: i32) -> Result<(), ErrorCode> {
         let count = self.random.i32(1..=2);
         let write = |_| self.shared.history().write(number, partition, None);
@@ -208,9 +219,20 @@ impl Writer {
                 }
             }
             (1, Some(previous)) => drop(self.router.call_late(&previous).await),
+            (2, _) if self.has_version_2() => self.send_late_marker(partition).await,
             _ => {}
         }
         Ok(())
+    }
+
+    /// Sends a copy of the marker of an earlier transaction, like a request that its coordinator
+    /// has given up. With version 2, it must not end the open transaction.
+    async fn send_late_marker(&mut self, partition: i32) {
+        let key = (self.session.identity.producer.id, partition);
+        let marker = self.shared.markers.borrow().get(&key).cloned();
+        if let Some(marker) = marker {
+            drop(self.router.call_late(&write_marker(partition, marker)).await);
+        }
     }
 
     /// Sends the number of the transaction as the offset of the writer's group.
@@ -268,11 +290,12 @@ impl Writer {
         Some(outcome)
     }
 
-    /// Repeats the last `EndTxn` request of version 2, as if its response had been lost. It must
+    /// Repeats an `EndTxn` request of version 2, as if its response had been lost. It must
     /// not fence the producer while the coordinator has the state that this request has left.
-    async fn repeat_end(&mut self) {
-        let Some(end) = self.last_end.clone().filter(|_| self.has_version_2()) else { return };
-        if self.router.call(&end, 3).await.err() != Some(ErrorCode::PRODUCER_FENCED) {
+    async fn repeat_end(&mut self, end: Call<EndTxnRequest>) {
+        if !self.has_version_2()
+            || self.router.call(&end, 3).await.err() != Some(ErrorCode::PRODUCER_FENCED)
+        {
             return;
         }
         let Some(broker) = self.router.route(&end.to).await else { return };
