@@ -83,6 +83,7 @@ impl Failure {
     pub(super) fn kind(&self) -> String {
         match &self.panicked_at {
             Some(place) => format!("{} at {place}", self.rule),
+            None if self.rule.eq_ignore_ascii_case(self.found_by.name()) => self.rule.clone(),
             None => format!("{} ({})", self.rule, self.found_by.name()),
         }
     }

@@ -1,6 +1,6 @@
 //! The report of a batch, as text and as JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write as _};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -327,9 +327,17 @@ fn write_history(text: &mut String, study: &Study) -> fmt::Result {
     let lines = study.run.log.lines().filter_map(|line| Some((logs::parse(line)?, line)));
     let mut lines = lines.rev().skip_while(|((time, _), _)| !study.is_before_failure(*time));
     let mut shown: Vec<_> = lines.by_ref().take(LAST_LINES).collect();
-    shown.extend(lines.filter(|((_, level), _)| *level <= Level::INFO).take(EARLIER_LINES));
+    // A loop of retries must not hide how it has begun.
+    let mut seen = BTreeSet::new();
+    let earlier = lines.filter(|&((_, level), line)| {
+        level <= Level::INFO && seen.insert(line.trim_start().split_once(' ').map(|it| it.1))
+    });
+    shown.extend(earlier.take(EARLIER_LINES));
     if !shown.is_empty() {
-        writeln!(text, "\nThe log until then, with debug messages only at its end:")?;
+        writeln!(
+            text,
+            "\nThe log until then, with debug messages and repetitions only at its end:"
+        )?;
     }
     shown.iter().rev().try_for_each(|(_, line)| writeln!(text, "  {}", shortened(line)))
 }
