@@ -185,6 +185,9 @@ impl DiskErrors {
         self.remaining.set(self.remaining.get().checked_sub(1)?);
         self.victim.set(Process::current());
         self.node.note_disk_fault(self.index);
+        if access == Access::Read {
+            self.node.note_read_error();
+        }
         Some(io::Error::from_raw_os_error(libc::EIO))
     }
 }

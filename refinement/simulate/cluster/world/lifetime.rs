@@ -15,4 +15,6 @@ pub(crate) struct Lifetime {
     pub(crate) exited: Option<Duration>,
     /// Whether one of its disks was full or has failed.
     pub(crate) has_disk_fault: bool,
+    /// Whether one of its disks has failed to read.
+    pub(crate) has_read_error: bool,
 }

@@ -181,6 +181,10 @@ impl Node {
         self.note(|lifetime| lifetime.has_disk_fault = true);
     }
 
+    pub(crate) fn note_read_error(&self) {
+        self.note(|lifetime| lifetime.has_read_error = true);
+    }
+
     /// Changes the lifetime of the latest process.
     fn note(&self, change: impl FnOnce(&mut Lifetime)) {
         self.0.context.change_lifetimes(|all| {

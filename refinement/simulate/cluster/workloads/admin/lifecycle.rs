@@ -153,10 +153,10 @@ fn check_directories(
     registration: &Registration,
     signalled: Duration,
 ) -> Result<(), Anomaly> {
-    let Lifetime { node, started, .. } = registration.lifetime;
-    let Some(last) = registration.broker(&states[registration.states.end - 1]) else {
-        return Ok(());
-    };
+    let Lifetime { node, started, has_read_error, .. } = registration.lifetime;
+    let last = registration.broker(&states[registration.states.end - 1]);
+    // A directory that cannot be described looks offline, too.
+    let Some(last) = last.filter(|_| !has_read_error) else { return Ok(()) };
     let mut shown = history.offline_directories.iter();
     let unreported = shown.find(|offline| {
         let is_of_process = offline.node == node && started < offline.began;
