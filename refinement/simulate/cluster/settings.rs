@@ -243,7 +243,7 @@ fn files(random: &mut Rng) -> Keys {
         "internal.metadata.log.segment.bytes" = pick(random, &[4096, 1 << 23]),
         "metadata.log.max.record.bytes.between.snapshots" = pick(random, &[1500, 5000, 1 << 24]),
         "metadata.max.retention.bytes" = pick(random, &[1, 1 << 26]),
-        "metadata.max.retention.ms" = pick(random, &[1000, -1]),
+        "metadata.max.retention.ms" = pick(random, &[1000, -1, -1]),
         "log.flush.interval.messages" = pick(random, &[1, i64::MAX, i64::MAX, i64::MAX]),
         // Without this, the interval of the scheduler is also `flush.ms` of all topics.
         "log.flush.interval.ms" = i64::MAX,

@@ -15,7 +15,7 @@ use kraftig_wire::messages::delete_acls_request::{DeleteAclsFilter, DeleteAclsRe
 use kraftig_wire::messages::expire_delegation_token_request::ExpireDelegationTokenRequest;
 use kraftig_wire::messages::renew_delegation_token_request::RenewDelegationTokenRequest;
 
-use super::administrator::{Administrator, Reply, send};
+use super::administrator::{Administrator, RESPONSE_TIMEOUT, Reply, send};
 use crate::cluster::workloads::metadata::{Listener, State};
 
 const USERS: [&str; 2] = ["alice", "bob"];
@@ -114,7 +114,7 @@ pub(super) async fn alter_acl(admin: &mut Administrator) -> Option<()> {
 /// Creates a token, renews it, and lets it expire.
 pub(super) async fn use_token(admin: &mut Administrator) -> Option<()> {
     let brokers = admin.settings().brokers();
-    let listener = Listener::with_sasl(admin.pick(&brokers));
+    let listener = Listener::with_sasl(admin.pick(&brokers), RESPONSE_TIMEOUT);
     let request = CreateDelegationTokenRequest::default();
     let created = send(&listener, &request, |it| Some(it.error_code)).await;
     let Reply { call, response: token } = created.filter(|it| it.call.error == ErrorCode::NONE)?;

@@ -16,7 +16,7 @@ use crate::cluster::workloads::metadata::{Listener, Role, State};
 
 /// The timeout in a request. It outlasts the leadership of an isolated controller.
 pub(super) const TIMEOUT_MS: i32 = 2500;
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The errors after which a change may still take effect.
 const UNKNOWN_OUTCOMES: [ErrorCode; 4] = [
     ErrorCode::NOT_CONTROLLER,

@@ -122,9 +122,11 @@ async fn keeps_sessions(context: &Context, log: &mut MetadataLog) {
     let session = context.settings().duration("broker.session.timeout.ms");
     loop {
         let begin = log.states().len();
-        context.waits_for(format!("all brokers to stay unfenced for {session:?}"));
-        sleep(session + session / 10).await;
-        health::recovered(context, log).await;
+        for _ in 0..=session.as_millis() / READ_INTERVAL.as_millis() {
+            context.waits_for(format!("all brokers to stay unfenced for {session:?}"));
+            sleep(READ_INTERVAL).await;
+            health::recovered(context, log).await;
+        }
         let has_fenced = |state: &State| state.image.brokers.values().any(|broker| broker.fenced);
         if !log.states()[begin..].iter().any(has_fenced) {
             return;

@@ -39,18 +39,18 @@ pub(super) async fn observe(shared: Rc<Shared>, listener: Listener) {
     let has_several_disks = nodes.any(|node| node.id == listener.node && node.disks > 1);
     let mut was_leader = false;
     loop {
-        let failures = listener.failures();
-        if listener.role == Role::Controller {
-            was_leader = read_standing(&shared, &listener, was_leader).await.unwrap_or(was_leader);
-        }
-        if listener.failures() == failures {
-            read_view(&shared, &listener, pick(&mut random, &views)).await;
-        }
-        if listener.failures() == failures && listener.role == Role::Broker && has_several_disks {
-            read_directories(&shared, &listener).await;
+        let view = pick(&mut random, &views);
+        if listener.role == Role::Broker {
+            read_view(&shared, &listener, view).await;
+            if has_several_disks && listener.is_connected() {
+                read_directories(&shared, &listener).await;
+            }
+        } else if let Some(is_leader) = read_standing(&shared, &listener, was_leader).await {
+            was_leader = is_leader;
+            read_view(&shared, &listener, view).await;
         }
         let pause = Duration::from_millis(random.u64(200..1000));
-        if listener.failures() > failures {
+        if !listener.is_connected() {
             sleep(RETRY).await;
         } else if listener.role == Role::Broker {
             sleep(pause).await;
@@ -66,7 +66,7 @@ pub(super) async fn observe(shared: Rc<Shared>, listener: Listener) {
 async fn read_view(shared: &Shared, listener: &Listener, view: View) {
     let began = now();
     if let Some(lines) = view.read(listener).await {
-        let (node, role, connection) = (listener.node, listener.role, listener.failures());
+        let (node, role, connection) = (listener.node, listener.role, listener.opened());
         let reading = Reading { node, role, connection, began, view, lines };
         shared.history.borrow_mut().readings.push(reading);
     }
