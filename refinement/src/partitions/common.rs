@@ -124,8 +124,11 @@ impl Common {
         if replica.is_leader() {
             let effects = step.map_or(&[][..], |step| &step.effects);
             if effects.contains(&Effect::Leads) || !self.terms.contains_key(&epoch) {
-                let is_alone = replica.known().isr.len() == 1;
-                self.may_have_lost |= is_alone && durability == Durability::UnlessUnclean;
+                self.may_have_lost |= match durability {
+                    Durability::Guaranteed => false,
+                    Durability::IfReplicated => replica.known().replicas.len() == 1,
+                    Durability::UnlessUnclean => replica.known().isr.len() == 1,
+                };
                 self.begin(node, epoch, log)?;
             }
             let later = self.terms.range(Epoch(epoch.0.saturating_add(1))..);

@@ -47,6 +47,9 @@ deviations! {
 pub enum Durability {
     /// They all survive.
     Guaranteed,
+    /// The run had power losses within the guarantees. A partition with only one replica may have
+    /// lost some.
+    IfReplicated,
     /// The run had faults beyond the guarantees. A partition may have lost some once a leader has
     /// begun as the only member of its ISR, as after an unclean election.
     UnlessUnclean,

@@ -34,7 +34,7 @@ impl Traces {
         let files = nodes.flat_map(|node| NAMES.map(|name| (node.join(name), Vec::new())));
         let (lengths, last_noted) = (Mutex::new(files.collect()), Mutex::default());
         let durability = match settings.mode {
-            Mode::Within => Durability::Guaranteed,
+            Mode::Within => Durability::IfReplicated,
             Mode::Beyond => Durability::UnlessUnclean,
         };
         Self { directory: directory.to_owned(), durability, lengths, last_noted }

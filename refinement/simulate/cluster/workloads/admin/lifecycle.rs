@@ -8,8 +8,8 @@ use kraftig_spec::controller::{Broker, Partition};
 use kraftig_spec::types::NodeId;
 
 use super::Rule;
+use super::canary::CANARY;
 use super::history::History;
-use super::topics::CANARY;
 use crate::cluster::anomaly::Anomaly;
 use crate::cluster::workloads::metadata::State;
 use crate::cluster::world::{Lifetime, directory_id};

@@ -4,6 +4,7 @@
 
 mod access;
 mod administrator;
+mod canary;
 mod cluster;
 mod configs;
 mod history;
@@ -59,6 +60,9 @@ anomalies! {
     HandsOverBeforeExit,
     /// A broker that has shut down cleanly remains eligible when it registers again.
     CleanShutdownCounts,
+    /// A partition with one replica loses records only together with its leader epoch, and never
+    /// returns a damaged batch.
+    OnlyReplicaIsIntact,
     /// A broker that has crashed is no longer eligible when it registers again.
     CrashedIsNotEligible,
     /// A broker that shows a log directory as offline reports it with its next heartbeat.
@@ -91,6 +95,10 @@ pub(crate) async fn run(context: Context) {
     let administrators = roles.map(|role| {
         context.spawn(&format!("admin-{role}"), Administrator::new(&shared, role).run())
     });
+    let write = |(partition, node)| {
+        context.spawn(&format!("canary-{node}"), canary::run(context.clone(), partition, node))
+    };
+    let canaries: Vec<_> = (0..).zip(context.settings().brokers()).map(write).collect();
 
     let mut log = MetadataLog::new(&context);
     while context.has_faults() {
@@ -102,9 +110,9 @@ pub(crate) async fn run(context: Context) {
     observers.iter().for_each(|observer| observer.process.kill());
     keeps_sessions(&context, &mut log).await;
 
-    context.waits_for("its administrators");
-    for administrator in administrators {
-        administrator.join().await;
+    context.waits_for(format!("its administrators, and the last read of {}", canary::CANARY));
+    for client in administrators.into_iter().chain(canaries) {
+        client.join().await;
     }
     make_last_changes(&shared).await;
     health::recovered(&context, &mut log).await;

@@ -16,14 +16,12 @@ use kraftig_wire::messages::elect_leaders_request::{ElectLeadersRequest, TopicPa
 use kraftig_wire::{ErrorCode, Uuid};
 
 use super::administrator::{Administrator, Reply, TIMEOUT_MS};
+use super::canary::CANARY;
 use crate::cluster::settings::Mode;
 use crate::cluster::workloads::metadata::{State, ids};
 
 /// The topics that are created and deleted again and again. They have no records.
 pub(super) const TOPICS: [&str; 2] = ["admin-a", "admin-b"];
-/// A topic with a partition on each broker, and no other replica. Its ISRs and ELRs show whether
-/// the controller takes the end of a process for a crash.
-pub(super) const CANARY: &str = "admin-canary";
 
 pub(super) async fn create(admin: &mut Administrator) -> Option<()> {
     let topic = CreatableTopic {
