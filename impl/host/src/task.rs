@@ -5,7 +5,9 @@ use tokio::runtime::Handle;
 use tokio::task::{AbortHandle, JoinHandle, JoinSet};
 
 #[cfg(feature = "simulated")]
-use crate::simulated::{Process, task::in_current_process};
+use crate::simulated::Process;
+#[cfg(feature = "simulated")]
+use crate::simulated::task::{in_current_process, spawn_unabortable};
 
 #[cfg(not(feature = "simulated"))]
 #[inline]
@@ -51,9 +53,34 @@ pub fn spawn_blocking<T: Send + 'static>(
 ) -> JoinHandle<T> {
     #[cfg(feature = "simulated")]
     if let Some(process) = Process::of_caller() {
-        return crate::simulated::task::spawn_blocking(process, Box::new(work));
+        return spawn_unabortable(Box::pin(async move {
+            process.wait_for_disk().await;
+            let output = work();
+            process.wait_for_disk().await;
+            output
+        }));
     }
     tokio::task::spawn_blocking(work)
+}
+
+/// Like [`spawn_blocking`], for work that other threads may overtake between its two steps. Only
+/// this function lets that happen in a simulation, too.
+#[inline]
+#[track_caller]
+pub fn spawn_blocking_steps<S: Send + 'static, T: Send + 'static>(
+    first: impl FnOnce() -> S + Send + 'static,
+    second: impl FnOnce(S) -> T + Send + 'static,
+) -> JoinHandle<T> {
+    #[cfg(feature = "simulated")]
+    if let Some(process) = Process::of_caller() {
+        return spawn_unabortable(Box::pin(async move {
+            process.wait_for_disk().await;
+            let state = first();
+            tokio::time::sleep(process.draw_preemption()).await;
+            second(state)
+        }));
+    }
+    tokio::task::spawn_blocking(|| second(first()))
 }
 
 /// Runs `work`, which may block, and passes the other tasks of this thread to another one, like

@@ -197,7 +197,8 @@ impl Process {
     /// Draws the time for which a thread falls behind the others.
     pub(crate) fn draw_preemption(&self) -> Duration {
         let state = &mut *self.state();
-        Duration::from_millis(1) + up_to(&mut state.random, MAX_PREEMPTION + state.blocking_delay)
+        let limit = if state.random.u8(..4) == 0 { MAX_PREEMPTION } else { Duration::ZERO };
+        Duration::from_millis(1) + up_to(&mut state.random, limit + state.blocking_delay)
     }
 
     pub(super) fn draw_turn(&self) -> Turn {

@@ -31,16 +31,8 @@ pub(crate) fn in_current_process<F: Future + Send + 'static>(future: F) -> Boxed
 }
 
 /// Runs `work` in a task that stands for a blocking thread.
-pub(crate) fn spawn_blocking<T: Send + 'static>(
-    process: Process,
-    work: Box<dyn FnOnce() -> T + Send>,
-) -> JoinHandle<T> {
-    let thread = crate::task::spawn(async move {
-        process.wait_for_disk().await;
-        let output = work();
-        process.wait_for_disk().await;
-        output
-    });
+pub(crate) fn spawn_unabortable<T: Send + 'static>(work: Boxed<T>) -> JoinHandle<T> {
+    let thread = crate::task::spawn(work);
     // The caller gets the handle of a second task, because an abort does not stop a thread.
     crate::task::spawn(async {
         match thread.await.map_err(tokio::task::JoinError::try_into_panic) {

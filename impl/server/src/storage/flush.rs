@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kraftig_host::task::spawn_blocking;
+use kraftig_host::task::spawn_blocking_steps;
 use kraftig_wire::ErrorCode;
 
 use super::{Partition, now_ms};
@@ -16,10 +16,13 @@ pub(crate) async fn flush(partition: Arc<Partition>, end: i64) -> Result<(), Err
     if directory.access(async { partition.is_flushed(end) }).await {
         return Ok(());
     }
-    let flush = move || {
-        partition.flush(now_ms())?;
+    let sync = move || (now_ms(), partition.sync(), partition);
+    let register = |(now, synced, partition): (i64, Result<_, ErrorCode>, Arc<Partition>)| {
+        if let Some(flush) = synced? {
+            partition.register_flush(&flush, now)?;
+        }
         // A log that is being closed or deleted was not flushed here.
         partition.offsets().map(drop).ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)
     };
-    spawn_blocking(flush).await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
+    spawn_blocking_steps(sync, register).await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
 }

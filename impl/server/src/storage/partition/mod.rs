@@ -295,18 +295,28 @@ impl Partition {
 
     /// Flushes all current records. Blocks, but the log can be used meanwhile.
     pub(crate) fn flush(&self, now: i64) -> Result<(), ErrorCode> {
-        let flush: FlushHandle = {
+        self.sync()?.map_or(Ok(()), |flush| self.register_flush(&flush, now))
+    }
+
+    /// The first step of a flush: waits for the disk without the lock. `None` if there is no log.
+    pub(super) fn sync(&self) -> Result<Option<FlushHandle>, ErrorCode> {
+        let flush = {
             let mut state = self.lock();
             let Some(log) = &mut state.log else {
-                return Ok(());
+                return Ok(None);
             };
             log.flush_handle().map_err(|e| self.failed(e))?
         };
         match flush.sync() {
             // The partition was deleted meanwhile, and its directory renamed.
-            Err(e) if e.is_not_found() && self.lock().log.is_none() => return Ok(()),
-            synced => synced.map_err(|e| self.disk_failed(&e))?,
+            Err(e) if e.is_not_found() && self.lock().log.is_none() => Ok(None),
+            Err(e) => Err(self.disk_failed(&e)),
+            Ok(()) => Ok(Some(flush)),
         }
+    }
+
+    /// The second step of a flush. The log may have grown or been truncated since the first one.
+    pub(super) fn register_flush(&self, flush: &FlushHandle, now: i64) -> Result<(), ErrorCode> {
         if self.directory.is_offline() {
             // After a failed flush, the next one may succeed without having written the data.
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);
@@ -315,7 +325,7 @@ impl Partition {
         let Some(log) = &mut state.log else {
             return Ok(());
         };
-        log.flushed(&flush, now);
+        log.flushed(flush, now);
         state.take(&self.cluster, Event::Grown);
         Ok(())
     }
