@@ -120,7 +120,7 @@ kinds! {
     /// A node loses power. Each unflushed sector and directory entry may be lost.
     PowerLoss "power_loss": 4, Any, 0..2000, 1800;
     /// All nodes, all brokers or all controllers lose power after an acknowledgement.
-    Blackout "blackout": 3, Acknowledgement, 0..500, 2800;
+    Blackout "blackout": 3, Acknowledgement, 0..1200, 2800;
     /// A node shuts down cleanly and starts again, sometimes with late metadata.
     Restart "restart": 4, Any, 0..1500, 1500;
     /// One broker or all of them lose power during their shutdown, or right after it.
@@ -143,7 +143,7 @@ kinds! {
     LastReplica "last_replica": 2, Write, 100..500, 3500;
     /// The request that adds a replica to an ISR, or its response, is late. The replica falls
     /// behind meanwhile, and is then elected if possible.
-    LateIsrChange "late_isr_change": 3, Write, 300..2800, 3000;
+    LateIsrChange "late_isr_change": 3, Write, 300..1200, 3000;
     /// The active controller continues to decide, but cannot replicate. Then it may be lost.
     IsolatedController "isolated_controller": 6, Decision, 200..2800, 2500;
     /// A voter crashes after it has granted its vote, and the winner is cut off from the others.

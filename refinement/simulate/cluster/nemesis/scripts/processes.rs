@@ -54,22 +54,28 @@ fn downtime(fault: &Fault) -> Duration {
 }
 
 pub(super) async fn blackout(fault: &Fault) -> Option<()> {
-    fault.aim().await?;
+    let aimed_at = fault.aim().await?;
     let settings = fault.cluster.settings();
-    let machines = fault.claim_all(match fault.number(0..4) {
+    let mut machines = fault.claim_all(match fault.number(0..4) {
         0 => settings.controllers(),
         1 => settings.brokers(),
         _ => fault.cluster.ids(),
     });
     fault.cut_power(&machines)?;
+    // The broker that returns last remains in the ISRs. A follower is likelier to lack records.
+    if !fault.one_in(3) {
+        machines.sort_by_key(|machine| machine.id != aimed_at);
+    }
     restart_one_by_one(fault, machines).await;
     Some(())
 }
 
 /// Lets the nodes start in their order, which decides on the leaders.
 pub(super) async fn restart_one_by_one(fault: &Fault, machines: Vec<Machine<'_>>) {
+    let mut machines = machines.into_iter();
+    drop(machines.next());
     for machine in machines {
-        sleep(fault.millis(0..1 + fault.planned.length_ms)).await;
+        fault.sleep_ms(0..1 + fault.planned.length_ms).await;
         drop(machine);
     }
 }
@@ -110,7 +116,7 @@ pub(super) async fn interrupted_shutdown(fault: &Fault) -> Option<()> {
 /// Cuts the power of each node that shuts down as soon as it claims that its logs are flushed, or
 /// after its exit.
 async fn cut_power_once_clean(fault: &Fault, machines: &[Machine<'_>]) {
-    let waits_for_exit = fault.one_in(3);
+    let waits_for_exit = fault.one_in(4);
     let mut remaining: Vec<&Machine<'_>> = machines.iter().collect();
     let end = now() + Duration::from_secs(3);
     while !remaining.is_empty() && now() < end {
@@ -139,20 +145,21 @@ async fn cut_power_once_clean(fault: &Fault, machines: &[Machine<'_>]) {
 
 pub(super) async fn interrupted_start(fault: &Fault) -> Option<()> {
     let machine = fault.claim(fault.aim().await?)?;
-    if fault.one_in(2) { machine.stop() } else { machine.crash_or_cut_power() }?;
+    let is_clean = fault.one_in(2);
+    if is_clean { machine.stop() } else { machine.crash_or_cut_power() }?;
     sleep(fault.length()).await;
     machine.restart().await?;
-    match fault.number(0..4) {
-        0 => fault.sleep_ms(0..300).await,
-        // What the previous process has left must not be taken for the state of this one.
-        1 => {
-            machine.ready().await?;
-            fault.sleep_ms(200..1000).await;
-        }
-        _ => {
-            let count = 1 + fault.of_any_magnitude(6);
-            fault.changes_of(machine.id, count, Duration::from_secs(1)).await;
-        }
+    if is_clean && fault.one_in(2) {
+        // The clean shutdown of the previous process must not count for this one.
+        machine.ready().await?;
+        fault.sleep_ms(400..1200).await;
+        return machine.cut_power();
+    }
+    if fault.one_in(3) {
+        fault.sleep_ms(0..300).await;
+    } else {
+        let count = 1 + fault.of_any_magnitude(6);
+        fault.changes_of(machine.id, count, Duration::from_secs(1)).await;
     }
     match fault.number(0..4) {
         0 => machine.stop(),

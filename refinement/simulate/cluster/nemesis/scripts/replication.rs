@@ -13,7 +13,7 @@ use super::processes::restart_one_by_one;
 use super::without;
 use crate::cluster::nemesis::cluster::sleep;
 use crate::cluster::nemesis::fault::{Fault, seconds};
-use crate::cluster::nemesis::links::{Hold, between_nodes, both_ways, names, replication};
+use crate::cluster::nemesis::links::{Hold, between_nodes, both_ways, names, quorum, replication};
 use crate::cluster::nemesis::moment::{Event, File, Moment};
 use crate::cluster::nemesis::operator::Partition;
 
@@ -148,23 +148,29 @@ pub(super) async fn late_isr_change(fault: &Fault) -> Option<()> {
         with_follower.map(Vec::len).min().filter(|_| request.broker_id == leader)
     };
     let members = fault.event(Duration::from_secs(2), expansion).await?;
+    let delay = fault.cluster.settings().duration("request.timeout.ms") + fault.length();
+    let end = now() + delay;
     // A leader that is alone in its ISR relies on the timeout of its request.
-    let timeout = fault.cluster.settings().duration("request.timeout.ms");
-    let holds_requests = (members > 2 || fault.length() < timeout / 2) && !fault.one_in(4);
-    let _late = fault.cluster.links.hold(fault.length(), move |message| {
+    let holds_requests = members > 2 && !fault.one_in(4);
+    let _late = fault.cluster.links.hold(delay, move |message| {
         let Some((from, to)) = between_nodes(message) else { return false };
-        let is_held = if holds_requests { from == leader } else { to == leader };
-        is_held && message.is::<AlterPartitionRequest>() && message.is_request() == holds_requests
+        let is_isr_change = message.is::<AlterPartitionRequest>();
+        if holds_requests {
+            is_isr_change && message.is_request() && from == leader
+        } else {
+            // The metadata would report the change, too.
+            (is_isr_change || quorum(message).is_some()) && message.is_response() && to == leader
+        }
     });
-    let (what, end) = (if holds_requests { "request" } else { "response" }, now() + fault.length());
+    let what = if holds_requests { "request" } else { "confirmation" };
     fault.note(format!(
         "the {what} with which node {leader} adds node {id} to an ISR is {} late",
-        seconds(fault.length())
+        seconds(delay)
     ));
-    let _held = hold_records(fault, fault.length() + 2 * ELECTION, Some(leader), Some(id));
+    let _held = hold_records(fault, delay + 2 * ELECTION, Some(leader), Some(id));
     let partitions = led_by(fault, leader).await?;
     // The request then names a process that has ended (KIP-903).
-    if fault.one_in(2) && follower.cut_power().is_some() {
+    if fault.one_in(3) && follower.cut_power().is_some() {
         follower.restart().await?;
     }
     sleep(end.saturating_sub(now()) + ELECTION / 4).await;
@@ -177,10 +183,10 @@ async fn aim_at_leader(fault: &Fault) -> Option<i32> {
     fault.aim_among(fault.cluster.settings().brokers()).await
 }
 
-/// Returns the partitions that a broker leads and that have a follower in their ISR.
+/// Returns the partitions that a broker leads.
 async fn led_by(fault: &Fault, leader: i32) -> Option<Vec<Partition>> {
     let mut partitions = fault.cluster.operator.partitions(leader).await?;
-    partitions.retain(|partition| partition.leader == leader && partition.isr.len() > 1);
+    partitions.retain(|partition| partition.leader == leader);
     Some(partitions)
 }
 
