@@ -47,9 +47,9 @@ impl Log {
         // The log start offset may be inside of a batch (`DeleteRecords`). The log end offset must
         // not be lower.
         self.end = end.max(self.start);
+        self.flushed = self.flushed.min(self.end);
         segment.cut(&self.directory, position, &self.config)?;
         disk::sync_dir(&self.directory)?;
-        self.flushed = self.flushed.min(self.end);
         if self.epochs.truncate_from_end(self.end) {
             self.epochs_dropped()?;
         }

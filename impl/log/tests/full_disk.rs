@@ -2,11 +2,12 @@
 
 mod common;
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use common::{TOPIC, batch, content, small};
-use kraftig_log::disk::simulated::Disk;
+use kraftig_log::disk::simulated::{Access, Disk};
 use kraftig_log::{Known, Log, LogConfig, LogError, disk};
 
 /// Creates a log of several segments in a directory of `disk`, with the epochs 0, 1 and 2 starting
@@ -90,6 +91,19 @@ fn a_failed_append_does_not_change_the_epochs_of_earlier_records() {
     log.assign_epoch(3).unwrap();
     log.append_as_follower(&batch(30, 1, 2, 5), 0).unwrap();
     assert_eq!(epochs_in_file(&directory), "0\n3\n0 0\n1 10\n2 20\n");
+}
+
+#[test]
+fn a_failed_truncation_leaves_nothing_flushed_beyond_the_end() {
+    let disk = Disk::mount(Path::new("/simulated/full-truncation"));
+    let mut log = open(&left_by_a_crash(&disk), Known::default());
+    log.flush(0).unwrap();
+    disk.observe(|access, _| match access {
+        Access::Truncate => Err(io::ErrorKind::StorageFull.into()),
+        _ => Ok(()),
+    });
+    assert!(is_out_of_room(&log.truncate_to(29, 0)));
+    assert!(log.flushed_offset() <= log.end_offset());
 }
 
 #[test]
