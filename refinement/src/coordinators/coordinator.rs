@@ -249,8 +249,10 @@ impl Coordinator {
                 format!("its batch at {offset} has the leader epoch {}", stored.leader_epoch)
             })?;
         } else {
-            // In a later epoch, the log may have been truncated since.
-            Rule::CoordinatorKnowsLog.require(self.replica(at).is_none(), || {
+            // In a later epoch, the log may have been truncated since. The trace also lacks a batch
+            // that a failing disk has not returned.
+            let is_known = self.replica(at).is_some_and(|it| offset >= it.batches.known_from());
+            Rule::CoordinatorKnowsLog.require(!is_known, || {
                 format!("the batch that it has appended at {offset} is not in the log")
             })?;
         }
