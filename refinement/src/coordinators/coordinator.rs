@@ -185,9 +185,9 @@ impl Coordinator {
                     format!("it reports a commit up to {end}, but the high watermark is {known}")
                 })
             }
-            Event::Loaded { end } => self
-                .replica(at)
-                .map_or(Ok(()), |running| self.load.check(self.key(), running, end, &shared.keys)),
+            Event::Loaded { end } => self.replica(at).map_or(Ok(()), |running| {
+                self.load.check(self.key(), running, end, &shared.keys, at.replicas.durability)
+            }),
             Event::LacksReplicas => self.require_lack_of_replicas(leaderships),
             _ => Ok(()),
         }

@@ -13,7 +13,7 @@ use kraftig_spec::types::Offset;
 
 use super::Rule;
 use crate::Deviation;
-use crate::partitions::{Key, Running};
+use crate::partitions::{Durability, Key, Running};
 
 /// A record without its value.
 #[derive(Clone, Copy)]
@@ -40,6 +40,13 @@ impl AppendedKeys {
     pub(super) fn add(&mut self, partition: Key, batch: &Batch) {
         let changes = batch.records.iter().map(Change::of).collect();
         self.0.insert((partition, batch.offset, batch.crc), changes);
+    }
+
+    /// Returns whether any leader has appended a later record with the same key.
+    fn has_later(&self, partition: Key, change: &Change) -> bool {
+        let batches = self.0.iter().filter(|((key, ..), _)| *key == partition);
+        let mut changes = batches.flat_map(|(_, changes)| changes);
+        changes.any(|later| later.key == change.key && later.offset > change.offset)
     }
 }
 
@@ -74,6 +81,7 @@ impl Load {
         running: &Running,
         end: Offset,
         appended: &AppendedKeys,
+        durability: Durability,
     ) -> Result<(), Deviation> {
         let start = running.log.as_ref().map_or(end, |log| log.start).min(end);
         let mut effective = Vec::new();
@@ -109,10 +117,15 @@ impl Load {
         effective.sort_unstable_by_key(|change| change.offset);
         let mut seen = HashSet::new();
         let mut last_of_each = effective.into_iter().rev().filter(|change| seen.insert(change.key));
-        let missing = last_of_each.find(|change| match self.keys.get(&change.key) {
+        let is_missing = |change: &Change| match self.keys.get(&change.key) {
             Some(loaded) => *loaded < change.offset,
             None => !change.is_tombstone && change.offset >= unknown_until,
-        });
+        };
+        // Compaction may have removed a record for a later one that an unclean election has lost.
+        let may_be_replaced = |change: &Change| {
+            durability == Durability::UnlessUnclean && appended.has_later(partition, change)
+        };
+        let missing = last_of_each.find(|change| is_missing(change) && !may_be_replaced(change));
         missing.map_or(Ok(()), |Change { offset, .. }| {
             let why =
                 format!("its load up to {end} lacks the record at {offset}, the last of its key");

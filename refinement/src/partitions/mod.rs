@@ -62,7 +62,7 @@ pub(crate) type Partitions = HashMap<Key, Common>;
 /// The replicas of a node.
 pub(crate) struct Replicas {
     id: NodeId,
-    durability: Durability,
+    pub(crate) durability: Durability,
     /// The replicas since the last start, by number.
     open: HashMap<u64, (Key, Running)>,
     /// The number of the replica that owns the partition's log.
