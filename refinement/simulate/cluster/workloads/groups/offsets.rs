@@ -46,20 +46,24 @@ pub(super) async fn run(shared: &Rc<Shared>) {
 
 async fn write(mut client: Client, turns: Rc<Cell<usize>>) {
     let shared = client.shared.clone();
+    // Of 20 writes.
+    let deletions = pick(&mut client.random, &[3, 10]);
     while shared.context.has_faults() {
         let turn = turns.replace(turns.get() + 1);
         let group = shared.group(REGISTERS[turn % REGISTERS.len()]);
         let partition = (turn / REGISTERS.len()) as i32 % PARTITIONS;
         let has_response = match client.random.u8(..20) {
             // The offset before this one most likely exists.
-            0..=4 => delete_offset(&mut client, group, (partition + 2) % PARTITIONS).await,
-            5 => delete_group(&mut client, group).await,
+            kind if kind >= 20 - deletions && turn >= REGISTERS.len() => {
+                delete_offset(&mut client, group, (partition + 2) % PARTITIONS).await
+            }
+            0 => delete_group(&mut client, group).await,
             kind => {
                 let mut request = commit_request(&shared, &group, &shared.offsets_topic, partition);
                 match kind {
                     // Both are refused.
-                    6 => request.generation_id_or_member_epoch = 1,
-                    7 if turn.is_multiple_of(4) => {
+                    1 => request.generation_id_or_member_epoch = 1,
+                    2 if turn.is_multiple_of(4) => {
                         let metadata = Some("m".repeat(TOO_MANY_BYTES).into());
                         request.topics[0].partitions[0].committed_metadata = metadata;
                     }
@@ -85,7 +89,7 @@ async fn delete_offset(client: &mut Client, group_id: Str, partition_index: i32)
         group_id,
         topics: vec![OffsetDeleteRequestTopic { name, partitions }],
     };
-    for _ in 0..3 {
+    while client.shared.context.has_faults() {
         if client.send(To::Groups, 0, &request, |it| it.error_code).await.is_some() {
             return true;
         }
