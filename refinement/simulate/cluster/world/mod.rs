@@ -88,8 +88,10 @@ impl World {
             .epoch(UNIX_EPOCH)
             .simulation_duration(Duration::from_hours(24))
             .tick_duration(Duration::from_millis(settings.step_ms))
-            .min_message_latency(Duration::ZERO)
-            .max_message_latency(Duration::from_millis(settings.latency_ms))
+            // The hosts run one after the other through the same interval. A message that arrived
+            // within its step could arrive before it was sent.
+            .min_message_latency(Duration::from_millis(1))
+            .max_message_latency(Duration::from_millis(settings.latency_ms.max(1)))
             .enable_random_order()
             .build();
         let nodes = settings.nodes.iter().map(|node| Node::new(context, *node, traces, &mut sim));
