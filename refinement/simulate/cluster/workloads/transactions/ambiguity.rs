@@ -32,6 +32,8 @@ use crate::cluster::wire::Message;
 pub(super) struct Ambiguity {
     /// The producers of the markers without a response, by connection.
     pending_markers: BTreeMap<u64, Vec<Producer>>,
+    /// The client of each producer that has added a partition, and has sent no `EndTxn` since.
+    open: BTreeMap<Producer, Arc<str>>,
     /// The node that has last added a partition to the transaction of each client.
     transaction_coordinators: BTreeMap<Arc<str>, Arc<str>>,
     /// The node that has last sent an assignment to each client.
@@ -42,13 +44,16 @@ impl Ambiguity {
     /// Marks the transaction that a message makes ambiguous.
     pub(super) fn observe(&mut self, message: &Message, history: &mut History) {
         if message.is::<WriteTxnMarkersRequest>() {
-            self.observe_markers(message);
+            self.observe_markers(message, history);
+        } else if message.is_request() && message.is::<EndTxnRequest>() {
+            self.open.retain(|_, client| *client != message.from);
         }
         let (node, client) = (&message.from, &message.to);
         if !client.starts_with(PREFIX) {
             return;
         }
         if let Some(producer) = adding_producer(message) {
+            self.open.insert(producer, client.clone());
             self.transaction_coordinators.insert(client.clone(), node.clone());
             if self.pending_markers.values().any(|pending| pending.contains(&producer)) {
                 history.mark_ambiguous(client, "a marker of its epoch may still arrive");
@@ -67,14 +72,19 @@ impl Ambiguity {
     }
 
     /// A coordinator sends one request at a time on a connection.
-    fn observe_markers(&mut self, message: &Message) {
+    fn observe_markers(&mut self, message: &Message, history: &mut History) {
         if message.is_response() {
             self.pending_markers.remove(&message.connection);
         } else if let Some(request) = message.request::<WriteTxnMarkersRequest>() {
             let markers = request.markers.iter();
             let producers =
                 markers.map(|it| Producer { id: it.producer_id, epoch: it.producer_epoch });
-            self.pending_markers.insert(message.connection, producers.collect());
+            let producers: Vec<Producer> = producers.collect();
+            // A former coordinator still sends markers, and a request may wait for its connection.
+            for client in producers.iter().filter_map(|producer| self.open.get(producer)) {
+                history.mark_ambiguous(client, "a marker of its epoch is sent late");
+            }
+            self.pending_markers.insert(message.connection, producers);
         }
     }
 }

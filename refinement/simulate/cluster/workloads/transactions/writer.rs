@@ -157,6 +157,8 @@ impl Writer {
                 if ending == Ending::Retire && self.commit(number).await.is_some() {
                     self.retired_end = self.last_end.take();
                 }
+                // Before version 2, a copy of it would end the abandoned transaction.
+                self.last_end = None;
                 let id = Str::from(format!("{}-after-{number}", self.name));
                 self.session = self.start(Identity::new(id, support)).await;
                 return None;
