@@ -53,7 +53,10 @@ impl Log {
         if self.epochs.truncate_from_end(self.end) {
             self.epochs_dropped()?;
         }
-        let rebuild_from = if self.is_metadata { i64::MAX } else { self.segments[index].base };
+        // A load finds only the aborted transactions that are in files.
+        let base = self.segments[index].base;
+        let unstored = self.transactions.first_unstored(self.segments[0].base..base);
+        let rebuild_from = if self.is_metadata { i64::MAX } else { unstored.unwrap_or(base) };
         self.load_producers(rebuild_from)?;
         self.flushed_at = now;
         Ok(self.end)

@@ -1,8 +1,8 @@
 //! The aborted transactions of a log (KIP-98). A `.txnindex` file contains those whose markers are
 //! in its segment.
 //!
-//! The index of the active segment is in memory. It is written when the segment is rolled or
-//! closed, and rebuilt from the batches after a crash.
+//! The index of the active segment is in memory. It is written by the first flush after the segment
+//! is rolled or closed, and rebuilt from the batches after a crash.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -150,6 +150,12 @@ impl Transactions {
             }
         }
         Ok(())
+    }
+
+    /// Returns the first of these segments whose index is only in memory.
+    pub(crate) fn first_unstored(&self, bases: std::ops::Range<i64>) -> Option<i64> {
+        let mut indexes = self.aborted.range(bases);
+        indexes.find(|(_, aborted)| matches!(aborted, Aborted::Held(_))).map(|(base, _)| *base)
     }
 
     /// Returns the indexes that may not be durable.

@@ -238,6 +238,19 @@ fn a_shorter_log_keeps_its_transactions() {
     }
 }
 
+#[test]
+fn a_truncation_keeps_the_aborted_transactions_of_unflushed_segments() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    write(&mut log, 1, 1);
+    end(&mut log, 1, false);
+    for offset in 2..60 {
+        log.append(&batch(offset, 1, 0, 5), 0).unwrap();
+    }
+    log.truncate_to(59, 0).unwrap();
+    assert_eq!(aborted(&mut log, 0, 1000), [(1, 0)]);
+}
+
 /// A producer snapshot from before the first segment contains transactions whose markers are
 /// deleted.
 #[test]
