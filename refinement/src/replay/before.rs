@@ -2,7 +2,7 @@
 
 use kraftig_spec::quorum::properties::Entry;
 use kraftig_spec::quorum::{Effect, ElectionState, VotersAt};
-use kraftig_spec::types::SnapshotId;
+use kraftig_spec::types::{Offset, SnapshotId};
 
 use crate::disk::{Content, Disk};
 
@@ -53,7 +53,20 @@ impl Before {
         }
     }
 
-    pub(super) fn undo(self, mut disk: Disk) -> Disk {
+    /// Returns the disks on which the effect that has resulted in `disk` is not complete.
+    pub(super) fn incomplete(self, disk: &Disk) -> Vec<Disk> {
+        // A log without files begins at offset 0, wherever the removed ones began.
+        let without_files = matches!(self, Self::Replaced { .. }).then(|| Disk {
+            log: Vec::new(),
+            flushed: Offset::ZERO,
+            start: SnapshotId::NONE,
+            voters: Vec::new(),
+            ..*disk
+        });
+        [self.undo(disk.clone())].into_iter().chain(without_files).collect()
+    }
+
+    fn undo(self, mut disk: Disk) -> Disk {
         match self {
             Self::Election(election) => disk.election = election,
             Self::Appended { batches, voters } => {
@@ -74,5 +87,32 @@ impl Before {
             }
         }
         disk
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_spec::quorum::{LogSummary, Restored};
+    use kraftig_spec::types::Epoch;
+
+    use super::*;
+
+    #[test]
+    fn only_an_interrupted_replacement_leaves_no_log() {
+        let snapshot = |end| SnapshotId { end: Offset(end), epoch: Epoch(1) };
+        let (start, latest) = (snapshot(5), snapshot(9));
+        let restored = |start: SnapshotId| {
+            let log = LogSummary { start, latest, end: start.end, ..LogSummary::default() };
+            Restored { log, ..Restored::default() }
+        };
+        let may_leave_no_log = |effect: Effect<u32>| {
+            let mut disk = Disk::found(&restored(start));
+            let before = Before::of(&effect, &disk).unwrap();
+            disk.carry_out(&effect, &[]);
+            let found = restored(SnapshotId::NONE);
+            before.incomplete(&disk).iter().any(|disk| disk.cannot_leave(&found).is_none())
+        };
+        assert!(may_leave_no_log(Effect::ReplaceLog { snapshot: latest }));
+        assert!(!may_leave_no_log(Effect::InstallSnapshot { snapshot: latest }));
     }
 }

@@ -292,10 +292,10 @@ impl Node {
 }
 
 impl Running {
-    /// Returns the disk after the last effect and before it.
+    /// Returns the disk after the last effect, and those that a crash during it may leave.
     fn disks(self) -> Vec<Disk> {
-        let before = self.before.map(|before| before.undo(self.disk.clone()));
-        [self.disk].into_iter().chain(before).collect()
+        let incomplete = self.before.map(|before| before.incomplete(&self.disk));
+        [self.disk].into_iter().chain(incomplete.into_iter().flatten()).collect()
     }
 
     /// Returns whether the next start uses a new directory, because the disk was lost. Voters
