@@ -65,7 +65,11 @@ impl Administrator {
     /// Returns `None` if there is nothing to change, or if the outcome is unknown.
     async fn change(&mut self) -> Option<()> {
         let has_security = self.settings().has_security();
-        match self.random.u8(..if has_security { 28 } else { 24 }) {
+        let image = self.known().image;
+        let has_topics = topics::TOPICS.iter().any(|name| image.topic(name).is_some());
+        match self.random.u8(..if has_security { 27 } else { 24 }) {
+            // Most other changes need a topic.
+            0..16 if !has_topics => topics::create(self).await,
             0..3 => topics::create(self).await,
             3..5 => topics::delete(self).await,
             5 => topics::add_partitions(self).await,
@@ -119,7 +123,10 @@ impl Administrator {
     ) -> Option<Reply<R::Response>> {
         let reply = send(&self.listeners[self.current], request, error_code).await;
         if reply.is_none() {
-            self.current = (self.current + 1) % self.listeners.len();
+            let leader = self.shared.history.borrow().quorum.latest_leader();
+            let is_leader = |it: &Listener| it.role == Role::Controller && Some(it.node) == leader;
+            let leader = self.listeners.iter().position(is_leader).filter(|it| *it != self.current);
+            self.current = leader.unwrap_or((self.current + 1) % self.listeners.len());
         }
         reply
     }

@@ -61,6 +61,13 @@ impl Samples {
         Ok(())
     }
 
+    /// Returns the leader of the latest epoch in which one was seen.
+    pub(super) fn latest_leader(&self) -> Option<i32> {
+        let standings = self.0.iter().map(|sample| &sample.standing);
+        let latest = standings.filter(|it| it.leader_id >= 0).max_by_key(|it| it.epoch);
+        latest.map(|standing| standing.leader_id)
+    }
+
     /// Returns an offset up to which the log was committed before `time`.
     pub(super) fn committed_before(&self, time: Duration) -> i64 {
         let earlier = self.0.iter().filter(|sample| sample.ended < time);
