@@ -32,8 +32,8 @@ const READ_INTERVAL: Duration = Duration::from_millis(500);
 
 anomalies! {
     /// The response to a change is true of the committed metadata, at a point after all changes
-    /// that were acknowledged before its request. Only a deposed controller that changes nothing may
-    /// respond with the last metadata of its epoch.
+    /// that were acknowledged before its request. Only a deposed controller that changes nothing
+    /// may respond with the last metadata of its epoch.
     ChangesAreLinearizable,
     /// A controller responds to a change only when it is below its high watermark.
     ChangeIsCommitted,

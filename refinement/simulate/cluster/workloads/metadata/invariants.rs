@@ -25,7 +25,8 @@ pub(super) fn check(before: &State, after: &State, mode: Mode) -> Result<(), Ano
             && leader.is_none_or(|leader| isr.contains(&leader));
         Rule::PartitionIsConsistent.require(is_consistent, why)?;
 
-        // Without ELRs the last member stays in the ISR, and an only replica leads during a restart.
+        // Without ELRs the last member stays in the ISR, and an only replica leads during a
+        // restart.
         let may_be_offline = isr.len() == 1 && (leader.is_none() || replicas.len() == 1);
         if let Some(offline) = isr.iter().find(|id| !after.image.is_active(**id)) {
             let why = || format!("{}, but broker {offline} is fenced or shuts down", why());
