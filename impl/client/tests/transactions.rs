@@ -112,6 +112,21 @@ async fn offsets_take_effect_with_their_transaction() {
     assert_eq!(read_in_group(&address, "d").await.1, ["c", "d"]);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_fenced_producer_requests_no_new_epoch() {
+    let node = DevNode::start(&[]).unwrap();
+    let address = node.bootstrap_servers();
+    let producer = open_producer(&address).await;
+    let _successor = open_producer(&address).await;
+    let offsets = BTreeMap::from([((TOPIC, 0), 0)]);
+    let group = GroupMetadata::without_member("g");
+    let fenced = producer.send_offsets(&offsets, &group).await.unwrap_err();
+
+    // Any further request would fail with another error.
+    drop(node);
+    assert_eq!(producer.abort().await.unwrap_err().to_string(), fenced.to_string());
+}
+
 /// Forwards connections to a node. Instead of the first `EndTxn` request, it closes the connection,
 /// and sends the request to the returned channel.
 fn withhold_first_end(listener: TcpListener, node: SocketAddr) -> mpsc::Receiver<Vec<u8>> {

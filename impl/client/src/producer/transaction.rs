@@ -80,7 +80,8 @@ struct State {
     /// The first error in the epoch. It remains after its transaction, because later records of a
     /// partition lack a sequence number that its leader accepts.
     error: Option<ProduceError>,
-    /// The error of an `EndTxn` request. The outcome of its transaction is unknown.
+    /// The error of an `EndTxn` request, whose transaction has an unknown outcome, or the error
+    /// that shows that the producer was fenced.
     fatal_error: Option<ProduceError>,
     /// Whether a request without a response may still arrive.
     expects_late_request: bool,
@@ -277,7 +278,15 @@ impl Transactions {
         error_code: fn(&R::Response) -> i16,
     ) -> Result<R::Response, Error> {
         let on_no_response = || self.expect_late_request();
-        send_until_final(&self.client, to, request, error_code, &on_no_response).await
+        let sent = send_until_final(&self.client, to, request, error_code, &on_no_response).await;
+        if let Err(error @ Error::Response { code, .. }) = &sent
+            && matches!(*code, ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH)
+        {
+            // A request for a new epoch would make Kafka abort the open transaction of the
+            // successor and fence it: Kafka does so before it compares the epochs.
+            self.state().fatal_error = Some(error.clone().into());
+        }
+        sent
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
