@@ -62,6 +62,8 @@ pub struct Log {
     pub(crate) replacement: Option<Arc<Replacement>>,
     /// The files of deleted segments that remain to be removed.
     pub(crate) deleted: Vec<PathBuf>,
+    /// See [`gaps_at_open`](Self::gaps_at_open).
+    pub(crate) gaps_at_open: Vec<i64>,
 }
 
 /// The result of an append.
@@ -159,6 +161,7 @@ impl Log {
             snapshot: None,
             replacement: None,
             deleted: Vec::new(),
+            gaps_at_open: Vec::new(),
         })
     }
 

@@ -67,22 +67,6 @@ impl Log {
         config: Arc<LogConfig>,
         now: i64,
     ) -> Result<(Self, Recovery), LogError> {
-        Self::open_with_gaps_below(directory, known, i64::MAX, config, now)
-    }
-
-    /// Like [`open`](Self::open), for a log whose segments may lack their last batches only below
-    /// the offset `gaps_end`, the recovery point or the log start offset. Beyond these, the log is
-    /// also truncated at a gap between two segments.
-    ///
-    /// A power loss may take whole batches from the end of a segment and leave the next one.
-    /// Kafka's compaction causes the same, so the files alone do not show the loss.
-    pub fn open_with_gaps_below(
-        directory: &Path,
-        known: Known,
-        gaps_end: i64,
-        config: Arc<LogConfig>,
-        now: i64,
-    ) -> Result<(Self, Recovery), LogError> {
         let bases = leftovers::settle(directory)?;
         let metadata = directory.join(PARTITION_METADATA);
         let topic_id = none_if_malformed(checkpoint::read_partition_metadata(&metadata))?.flatten();
@@ -90,16 +74,16 @@ impl Log {
         let mut loader = Loader {
             directory,
             known,
-            gaps_end: gaps_end.max(known.recovery_point).max(known.start_offset),
             config: &config,
             stored_epochs: stored_epochs.as_ref(),
             epochs: stored_epochs.clone().unwrap_or_default(),
             recovery: Recovery::default(),
             end: bases.first().copied().unwrap_or_default(),
             rebuild_from: i64::MAX,
+            gaps: Vec::new(),
         };
         let mut segments = loader.open_segments(&bases, now)?;
-        let Loader { mut epochs, mut recovery, mut end, rebuild_from, .. } = loader;
+        let Loader { mut epochs, mut recovery, mut end, rebuild_from, gaps, .. } = loader;
         if segments.is_empty() {
             end = known.start_offset.max(0);
             segments.push(Segment::create(directory, end, &config, now)?);
@@ -138,6 +122,7 @@ impl Log {
             snapshot: None,
             replacement: None,
             deleted: Vec::new(),
+            gaps_at_open: gaps,
         };
         log.load_producers(rebuild_from)?;
         if start > end {
@@ -149,14 +134,21 @@ impl Log {
         }
         Ok((log, recovery))
     }
+
+    /// Returns the ends of the unflushed segments that did not reach up to the next one when the
+    /// log was opened.
+    ///
+    /// A power loss may take whole batches from the end of a segment and leave the next segment.
+    /// Compaction causes the same, so the files alone do not show a loss, and nothing is truncated.
+    pub fn gaps_at_open(&self) -> &[i64] {
+        &self.gaps_at_open
+    }
 }
 
 /// Opens the segments of a log in order.
 struct Loader<'a> {
     directory: &'a Path,
     known: Known,
-    /// A segment that ends at this offset or later must reach up to the next one.
-    gaps_end: i64,
     config: &'a LogConfig,
     /// The epochs in their file, or `None` if they must be recovered from the batches.
     stored_epochs: Option<&'a Epochs>,
@@ -167,6 +159,8 @@ struct Loader<'a> {
     /// The first segment whose transactions must be recovered from its batches. The metadata log
     /// has no transactions.
     rebuild_from: i64,
+    /// The ends of unflushed segments that do not reach up to the next one.
+    gaps: Vec<i64>,
 }
 
 impl Loader<'_> {
@@ -192,10 +186,11 @@ impl Loader<'_> {
                 self.recover(&mut segment, index == 0, &bases[index + 1..])?
             };
             self.end = self.end.max(end);
-            if let Some(next) = next_base.filter(|next| (self.gaps_end..*next).contains(&self.end))
+            let unflushed = known.recovery_point.max(known.start_offset);
+            if self.recovery.damage.is_none()
+                && next_base.is_some_and(|next| (unflushed..next).contains(&self.end))
             {
-                let gap = || format!("segment {next} cannot follow offset {}", self.end);
-                self.recovery.damage.get_or_insert_with(gap);
+                self.gaps.push(self.end);
             }
             if next_base.is_some() && self.recovery.damage.is_none() {
                 // If the disk is full, the indexes stay in memory.

@@ -434,16 +434,15 @@ fn a_gap_is_damage_only_where_no_offset_may_be_missing() {
 }
 
 #[test]
-fn a_segment_that_has_lost_whole_batches_ends_the_log_unless_it_is_compacted() {
-    for (gaps_end, recovery_point, end) in [(0, 0, 2), (2, 2, 2), (4, 0, 5), (0, 4, 5)] {
+fn a_gap_after_an_unflushed_segment_is_reported_and_not_truncated() {
+    for (recovery_point, gaps) in [(0, &[2][..]), (2, &[2]), (4, &[])] {
         let replica = Replica::new(small());
         drop(replica.create());
         fs::write(replica.file(&format!("{FIRST}.log")), batch(0, 2, 0, 0)).unwrap();
         fs::write(replica.file("00000000000000000004.log"), batch(4, 1, 0, 0)).unwrap();
         let known = Known { recovery_point, ..Known::default() };
-        let (log, recovery) =
-            Log::open_with_gaps_below(&replica.path(), known, gaps_end, small().into(), 0).unwrap();
-        assert_eq!((log.end_offset(), recovery.damage.is_some()), (end, end == 2));
+        let (log, _) = Log::open(&replica.path(), known, small().into(), 0).unwrap();
+        assert_eq!((log.end_offset(), log.gaps_at_open()), (5, gaps));
     }
 }
 

@@ -227,6 +227,15 @@ impl Partition {
         let index = self.replicas.iter().position(|id| *id == replica);
         index.and_then(|index| self.directories.get(index).copied()).unwrap_or_default()
     }
+
+    /// Returns whether this replica has to copy another one before a clean election can choose it.
+    pub fn will_follow(&self, replica: NodeId) -> bool {
+        let candidates = match [&self.isr[..], &self.elr[..]].concat() {
+            none if none.is_empty() => self.last_known_elr.clone(),
+            complete => complete,
+        };
+        !candidates.is_empty() && !candidates.contains(&replica)
+    }
 }
 
 impl Image {

@@ -273,7 +273,7 @@ impl ReplicaManager {
         let mut all = self.directories.iter().zip(&mut *found);
         let taken = all
             .find_map(|(directory, found)| Some((directory, recovery::take(found, topic, index)?)));
-        let (directory, replica) = taken.or_else(|| {
+        let (directory, mut replica) = taken.or_else(|| {
             // A move from another log directory ends with a notification of the controller, and
             // then the replica is renamed.
             let named = partition.directory(self.node_id);
@@ -281,6 +281,11 @@ impl ReplicaManager {
             let (directory, found) = all.find(|(directory, _)| directory.id == named)?;
             Some((directory, recovery::finish_move(directory, found, topic, index)?))
         })?;
+        if partition.will_follow(self.node_id)
+            && let Err(error) = replica.truncate_at_gap()
+        {
+            directory.fail(&error);
+        }
         Some(match replica.log {
             Ok(log) => (directory.clone(), Some((log, replica.high_watermark))),
             Err(error) => {

@@ -377,8 +377,12 @@ impl ReplicaManager {
         if let Some(found) = lock(&self.found).take() {
             for (directory, found) in self.directories.iter().zip(found) {
                 let logs = found.replicas.into_values().flat_map(BTreeMap::into_values);
-                for log in logs.filter_map(|Found { log, .. }| log.ok()) {
-                    if let Err(e) = log.close(now) {
+                for Found { log, gap, .. } in logs {
+                    // A start after a clean shutdown would not find the gap.
+                    if gap.is_some() {
+                        lock(&self.unrecovered).insert(directory.path.to_path_buf());
+                    }
+                    if let Ok(Err(e)) = log.map(|log| log.close(now)) {
                         directory.fail(&e);
                     }
                 }

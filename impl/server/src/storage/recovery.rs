@@ -1,5 +1,6 @@
 //! Opens the partitions on the disk when the node starts.
 
+use std::cell::LazyCell;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -246,9 +247,25 @@ pub(super) struct Found {
     pub(super) log: Result<Log, Unusable>,
     /// The high watermark in the last checkpoint.
     pub(super) high_watermark: i64,
+    /// The first offset at which a power loss may have taken batches from the middle of the log.
+    pub(super) gap: Option<i64>,
 }
 
 impl Found {
+    /// Truncates the log at its gap, so that a follower fetches what is missing. It would otherwise
+    /// rejoin the ISR without committed records. Only for a log that is not the last copy: the gap
+    /// may be harmless.
+    pub(super) fn truncate_at_gap(&mut self) -> Result<(), LogError> {
+        if let (Some(gap), Ok(log)) = (self.gap, &mut self.log) {
+            tracing::warn!(
+                "{} may have lost records at offset {gap}. It is truncated there, and fetches the rest from its leader",
+                self.path.display()
+            );
+            log.truncate_to(gap, now_ms())?;
+        }
+        Ok(())
+    }
+
     /// Returns the topic id, if the replica has one.
     fn topic_id(&self) -> Option<TopicId> {
         match &self.log {
@@ -273,7 +290,7 @@ pub(super) fn open(
     let recovery_points = offsets(directory, RECOVERY_POINT);
     let starts = offsets(directory, LOG_START);
     let high_watermarks = offsets(directory, REPLICATION);
-    let compacted = compacted_offsets(directory, contents);
+    let compacted = LazyCell::new(|| offsets(directory, CLEANER));
     let now = now_ms();
     let opened = in_parallel(&contents.replicas, threads, |replica| {
         let key = (replica.topic.clone(), replica.index);
@@ -283,7 +300,6 @@ pub(super) fn open(
             start_offset: starts.get(&key).copied().unwrap_or_default(),
             contiguous: false,
         };
-        let gaps_end = compacted.as_ref().map_or(i64::MAX, |to| to.get(&key).copied().unwrap_or(0));
         if let Some(other) = &replica.duplicate {
             let (path, other) = (replica.path.clone(), other.clone());
             return Some(Some(Err(Unusable::Duplicate { path, other })));
@@ -292,7 +308,7 @@ pub(super) fn open(
             if !holds_replica(&replica.path)? {
                 return Ok(None);
             }
-            Log::open_with_gaps_below(&replica.path, known, gaps_end, config.clone(), now).map(Some)
+            Log::open(&replica.path, known, config.clone(), now).map(Some)
         })?;
         let unopened = |error| Unusable::Unopened { path: replica.path.clone(), error };
         Some(opened.map_err(unopened).transpose())
@@ -325,30 +341,11 @@ pub(super) fn open(
             // This removes the transactions that ended below the high watermark.
             log.last_stable_offset(high_watermark);
         }
-        found.insert(replica.index, Found { path: replica.path.clone(), log, high_watermark });
+        let gaps = log.as_ref().map(Log::gaps_at_open).unwrap_or_default();
+        let gap = gaps.iter().copied().find(|gap| compacted.get(&key).is_none_or(|end| gap >= end));
+        found.insert(replica.index, Found { path: replica.path.clone(), log, high_watermark, gap });
     }
     (found, is_complete)
-}
-
-/// Returns the offsets up to which the logs are compacted. Beyond them and the recovery points, a
-/// gap between segments shows a power loss. Returns `None` if the recovery points are lost: then it
-/// may be the result of any earlier compaction by Kafka.
-fn compacted_offsets(
-    directory: &LogDirectory,
-    contents: &Contents,
-) -> Option<BTreeMap<(String, i32), i64>> {
-    let path = directory.path.join(RECOVERY_POINT);
-    if disk::len(&path).is_ok_and(|len| len > 0) {
-        checkpoint::read_offsets(&path).ok()?;
-        return checkpoint::read_offsets(&directory.path.join(CLEANER)).ok();
-    }
-    // Without the file, a power loss before the first checkpoint would look like its loss.
-    if contents.replicas.is_empty()
-        && let Err(error) = checkpoint::write_offsets(&path, std::iter::empty())
-    {
-        tracing::warn!("{error}. The next checkpoint creates the file");
-    }
-    None
 }
 
 /// The log end offset of each open log, by topic and partition.
@@ -454,7 +451,7 @@ pub(super) fn finish_move(
     }
     let log = opened.map(|(log, _)| log);
     let log = log.map_err(|error| Unusable::Unopened { path: path.clone(), error });
-    Some(Found { log, path, high_watermark: offset(REPLICATION) })
+    Some(Found { log, path, high_watermark: offset(REPLICATION), gap: None })
 }
 
 /// Renames the replicas that the metadata does not contain to `-stray`, and adds them to `gone`.

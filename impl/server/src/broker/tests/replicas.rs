@@ -422,3 +422,20 @@ async fn raising_the_log_start_offset_delays_no_fetch() {
     assert_eq!(partition.raise_start(4, 4, now_ms()), Ok(false), "it is from a former leader");
     assert_eq!(next(&node).log_start, 2);
 }
+
+#[tokio::test]
+async fn only_a_follower_truncates_at_a_gap_between_segments() {
+    for (leader, end) in [(2, 2), (NODE.0, 5)] {
+        let mut node = Node::new();
+        change(&mut node, 2, 5, &[2]);
+        copy_from_leader(&node, 2, 5);
+        change(&mut node, leader, 6, &[leader]);
+        let left = tempfile::tempdir().unwrap();
+        copy(node.directory.path(), left.path());
+        let mut later = batch(1);
+        set_base_offset_and_epoch(&mut later, 4, 6).unwrap();
+        std::fs::write(left.path().join("r-0/00000000000000000004.log"), later).unwrap();
+        let node = node.on_what_is_left(left);
+        assert_eq!(partition(&node).take_log().unwrap().end_offset(), end);
+    }
+}
