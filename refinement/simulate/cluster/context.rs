@@ -14,7 +14,7 @@ use tokio::task::{JoinHandle, spawn_local};
 use super::anomaly::Anomaly;
 use super::plan::{self, Plan};
 use super::settings::Settings;
-use super::world::{Lifetime, broker_address, controller_address};
+use super::world::{Lifetime, broker_address};
 
 /// The run, as its workloads and its nemesis see it. Clones refer to the same run.
 #[derive(Clone)]
@@ -65,12 +65,6 @@ impl Context {
         let addresses: Vec<HostPort> =
             self.settings().brokers().into_iter().map(broker_address).collect();
         Bootstrap::Brokers(addresses)
-    }
-
-    /// Returns the addresses of all controllers.
-    pub(crate) fn controllers(&self) -> Bootstrap {
-        let ids = self.settings().controllers().into_iter();
-        Bootstrap::Controllers(ids.map(controller_address).collect())
     }
 
     /// Returns a client of the brokers with [`options`].
