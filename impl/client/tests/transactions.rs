@@ -59,7 +59,7 @@ async fn read_in_group(address: &str, last: &str) -> (Consumer, Vec<String>) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_producer_continues_after_an_abort() {
-    let node = DevNode::start(&[("message.max.bytes", "500")]).unwrap();
+    let node = DevNode::start(&[("message.max.bytes", "2000")]).unwrap();
     let address = node.bootstrap_servers();
     let producer = open_producer(&address).await;
     send(&producer, "aborted").await;
@@ -68,7 +68,7 @@ async fn a_producer_continues_after_an_abort() {
     producer.commit().await.unwrap();
 
     // The refused record leaves a gap in the sequence numbers.
-    send(&producer, &"x".repeat(1000)).await;
+    send(&producer, &"x".repeat(4000)).await;
     producer.commit().await.unwrap_err();
     producer.send(&NewRecord::default(), ()).await.unwrap_err();
     producer.abort().await.unwrap();

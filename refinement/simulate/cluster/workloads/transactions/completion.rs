@@ -9,6 +9,7 @@ use kraftig_wire::Str;
 use kraftig_wire::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
 use tokio::time::sleep;
 
+use super::logs::Log;
 use super::outcomes::Outcomes;
 use super::readers::{ALL_BYTES, Ends, Reader};
 use super::{OUTPUT, PREFIX, Rule, Shared};
@@ -121,7 +122,7 @@ impl Completion {
                 let records = history.transactions.iter().flat_map(|it| &it.records);
                 let acknowledged = records.filter(|it| it.partition == *partition);
                 let after_last = acknowledged.filter_map(|it| Some(it.offset? + 1)).max();
-                let end = logs.partitions.get(partition).map(|log| log.end());
+                let end = logs.partitions.get(partition).map(Log::end);
                 let end = end.max(after_last).unwrap_or_default().max(ends.high_watermark);
                 Rule::TransactionalRecordSurvives
                     .require(ends.records == end, || format!("{}, but ends at {end}", why()))?;

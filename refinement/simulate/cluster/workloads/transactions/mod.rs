@@ -231,7 +231,7 @@ impl Shared {
         let has_version_2 = self.context.settings().feature("transaction.version") >= 2;
         match random.u8(..8) {
             2.. if has_version_2 => Support::Adds,
-            number if number % 2 == 0 => Support::Abortable,
+            number if number.is_multiple_of(2) => Support::Abortable,
             _ => Support::Least,
         }
     }
