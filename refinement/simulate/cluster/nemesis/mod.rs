@@ -37,7 +37,9 @@ use super::world::{World, node_named};
 use cluster::Cluster;
 use fault::Fault;
 use moment::{Change, Event};
-pub(crate) use plan::{KINDS, Planned, plan};
+#[cfg(test)]
+pub(crate) use plan::KINDS;
+pub(crate) use plan::{Planned, plan};
 
 /// The name of the process that runs the scripts and sends their requests.
 const NAME: &str = "nemesis";
