@@ -26,8 +26,10 @@ pub(crate) struct Running {
     pub(crate) pending: Option<Change>,
     /// Whether an append was incomplete: the next line must report the failure.
     cut_short: bool,
-    /// Whether the log was truncated, and has not loaded its producers yet.
-    is_truncated: bool,
+    /// The log before its truncation, until it has loaded its producers.
+    truncated: Option<ReplicaLog>,
+    /// The log before a truncation that has failed. The disk may still have all of it.
+    before_failed_truncation: Option<ReplicaLog>,
     is_closed: bool,
 }
 
@@ -98,7 +100,8 @@ impl Running {
             last: None,
             pending: None,
             cut_short: false,
-            is_truncated: false,
+            truncated: None,
+            before_failed_truncation: None,
             is_closed: false,
         })
     }
@@ -126,8 +129,12 @@ impl Running {
     /// Checks the state that the log has restored after a start or a truncation.
     pub(super) fn load(&mut self, loaded: &Loaded) -> Result<(), Deviation> {
         let Some(log) = &self.log else { return Ok(()) };
+        let truncated = self.truncated.take();
+        let is_truncated = truncated.is_some();
+        if is_truncated && loaded.has_failed {
+            self.before_failed_truncation = truncated;
+        }
         // After a start, the last epoch may be one whose first batch was not written.
-        let is_truncated = std::mem::take(&mut self.is_truncated);
         let is_beyond = |start: i64| start > log.end.0 || start == log.end.0 && is_truncated;
         let beyond = log.epochs().last().filter(|(_, start)| is_beyond(*start));
         if let Some((epoch, start)) = beyond.filter(|_| !loaded.has_failed) {
@@ -153,7 +160,8 @@ impl Running {
             follows(before, now, pending, leads)?;
             self.check_offsets(before, now)?;
         }
-        self.is_truncated = matches!(pending, Some(Change::Truncate(_)));
+        let is_truncated = matches!(pending, Some(Change::Truncate(_)));
+        self.truncated = self.log.as_ref().filter(|_| is_truncated).cloned();
         if let Some(log) = &log {
             self.batches.resize(log);
             if matches!(pending, Some(Change::Restart(_))) {
@@ -227,11 +235,16 @@ impl Running {
     /// Returns the state if the node stops now, or `None` if the replica never had a log.
     pub(crate) fn leaves(self) -> Option<Disk> {
         let leads = self.replica.is_leader().then(|| self.epoch());
+        let log = self.log.or(self.last)?;
+        let (log, pending) = match self.before_failed_truncation {
+            Some(before) => (before, Some(Change::Truncate(log.end))),
+            None => (log, self.pending),
+        };
         Some(Disk {
             directory: self.directory,
-            log: self.log.or(self.last)?,
+            log,
             batches: self.batches,
-            pending: self.pending,
+            pending,
             leads,
             is_closed: self.is_closed,
             high_watermark: self.replica.high_watermark(),
@@ -331,5 +344,37 @@ impl Disk {
         }
         has_same_epochs(log, found)?;
         is_all_of(self.leads.filter(|_| pending.is_none()), found, log.end)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, from_value, json};
+
+    use super::*;
+
+    fn log(end: i64) -> Value {
+        json!({"start": 0, "end": end, "flushed": 0, "safeEnd": 0, "epochs": [[0, 0]]})
+    }
+
+    fn open(left: Option<&mut Disk>) -> Result<Running, String> {
+        let id = "EREREREREREREREREREBAA";
+        let opened = json!({
+            "replica": 0, "topic": "t", "topicId": id, "partition": 0, "directory": id,
+            "highWatermark": 0, "log": log(5),
+        });
+        Running::open(NodeId(1), from_value(opened).unwrap(), left)
+    }
+
+    #[test]
+    fn only_a_failed_truncation_may_leave_its_records_on_the_disk() {
+        for has_failed in [false, true] {
+            let mut running = open(None).unwrap();
+            running.pending = Some(Change::Truncate(Offset(3)));
+            running.look_at(Some(from_value(log(3)).unwrap())).unwrap();
+            let loaded = json!({"replica": 0, "hasFailed": has_failed});
+            running.load(&from_value(loaded).unwrap()).unwrap();
+            assert_eq!(open(running.leaves().as_mut()).is_ok(), has_failed);
+        }
     }
 }
