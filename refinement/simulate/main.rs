@@ -72,7 +72,7 @@ const EXAMPLES: &str = "Examples of a quorum, with their time on 2 cores:
 Examples of a cluster:
   kraftig-simulate --cluster --seeds 1000 --json
   kraftig-simulate --cluster --seeds 1 --first-seed 42 --traces run     # see run/simulation.log
-  kraftig-simulate --fault omits-truncation --shrink                    # the faults that it needs
+  kraftig-simulate --fault truncation-keeps-epochs --shrink             # the faults that it needs
   kraftig-simulate --cluster --known-bugs marker                        # seeds until each is found
 
 Exit codes: 0 clean, 1 violated, 2 usage, 4 vacuous: something that must happen never did.";

@@ -21,6 +21,7 @@ mod seeds;
 mod shrink;
 mod traces;
 
+use std::io::{self, Write as _};
 use std::process::ExitCode;
 use std::time::Instant;
 
@@ -87,6 +88,7 @@ fn study(
     let original = options.plan(seed);
     let mut plan = original.clone();
     if options.shrinks {
+        let _ = writeln!(io::stderr(), "Shrinking seed {seed}, which breaks {}", failure.kind());
         plan = shrink::shrink(plan, options.threads, |plan| {
             Ok(options.job(plan.clone()).run()?.failure_like(failure).is_some())
         })?;
