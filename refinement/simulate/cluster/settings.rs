@@ -83,7 +83,9 @@ impl Settings {
         let is_dynamic_quorum = random.bool() && version >= DYNAMIC_QUORUM_SINCE;
         let mut nodes = nodes(choices.nodes.unwrap_or(count), is_dynamic_quorum, random);
         if !version.has_directory_assignment() {
-            nodes.iter_mut().for_each(|node| node.disks = 1);
+            for node in &mut nodes {
+                node.disks = 1;
+            }
         }
         let properties = [
             timeouts(random),

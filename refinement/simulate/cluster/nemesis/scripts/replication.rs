@@ -41,7 +41,7 @@ pub(super) async fn shrunk_isr(fault: &Fault) -> Option<()> {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Loss {
     Crash,
-    PowerLoss,
+    Power,
     Pause,
     /// It still responds to clients.
     Isolation,
@@ -50,8 +50,8 @@ enum Loss {
 /// Lets a leader work without its followers for `duration`. Then it is lost until others lead, and
 /// afterwards truncates its logs and leads again.
 async fn lose_after(fault: &Fault, leader: i32, duration: Duration) -> Option<()> {
-    use Loss::{Crash, Isolation, Pause, PowerLoss};
-    let loss = [Crash, Crash, PowerLoss, Pause, Isolation, Isolation][fault.number(0..6) as usize];
+    use Loss::{Crash, Isolation, Pause, Power};
+    let loss = [Crash, Crash, Power, Pause, Isolation, Isolation][fault.number(0..6) as usize];
     let settings = fault.cluster.settings();
     let mut failover = ELECTION;
     if loss != Crash {
@@ -69,7 +69,7 @@ async fn lose_after(fault: &Fault, leader: i32, duration: Duration) -> Option<()
     let mut cut = None;
     match loss {
         Crash => machine.crash()?,
-        PowerLoss => machine.cut_power()?,
+        Power => machine.cut_power()?,
         Pause => machine.pause(failover)?,
         Isolation => {
             let others = names(&without(fault.cluster.ids(), leader));

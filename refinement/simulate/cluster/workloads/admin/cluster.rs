@@ -48,9 +48,9 @@ pub(super) async fn change_voters(admin: &mut Administrator) -> Option<()> {
     };
     if call.error == ErrorCode::NONE {
         admin.count("voter_changes");
-        let votes = move |state: &State| state.voters.as_ref().map(|it| it.contains(&voter_id));
+        let is_voter = move |state: &State| state.voters.as_ref().map(|it| it.contains(&voter_id));
         admin.expect_step(call, move |before, after| {
-            votes(before) == Some(!is_added) && votes(after) == Some(is_added)
+            is_voter(before) == Some(!is_added) && is_voter(after) == Some(is_added)
         });
     }
     Some(())

@@ -107,7 +107,9 @@ pub(crate) async fn run(context: Context) {
         sleep(READ_INTERVAL).await;
     }
     health::recovered(&context, &mut log).await;
-    observers.iter().for_each(|observer| observer.process.kill());
+    for observer in &observers {
+        observer.process.kill();
+    }
     keeps_sessions(&context, &mut log).await;
 
     context.waits_for(format!("its administrators, and the last read of {}", canary::CANARY));

@@ -173,13 +173,14 @@ pub(super) fn produce(topic: &Str, partition: i32, batch: Bytes) -> Call<Produce
 /// Returns the request with a marker for one partition.
 pub(super) fn write_marker(
     partition: i32,
-    marker: WritableTxnMarker,
+    mut marker: WritableTxnMarker,
 ) -> Call<WriteTxnMarkersRequest> {
-    let topics = vec![WritableTxnMarkerTopic { name: OUTPUT, partition_indexes: vec![partition] }];
+    marker.topics =
+        vec![WritableTxnMarkerTopic { name: OUTPUT, partition_indexes: vec![partition] }];
     Call {
         to: Target::Leader(OUTPUT, partition),
         version: 2,
-        request: WriteTxnMarkersRequest { markers: vec![WritableTxnMarker { topics, ..marker }] },
+        request: WriteTxnMarkersRequest { markers: vec![marker] },
         error_code: |it| it.markers[0].topics[0].partitions[0].error_code,
     }
 }

@@ -71,7 +71,7 @@ pub(super) struct Members {
     group: Str,
     /// The session timeout of all members. No rebalance timeout is shorter.
     session: Duration,
-    members: BTreeMap<Str, Member>,
+    by_id: BTreeMap<Str, Member>,
     /// Requests without a response. A coordinator may still receive them.
     pending: BTreeMap<(u64, Duration), Release>,
     protocols: Vec<GroupProtocol>,
@@ -88,7 +88,7 @@ impl Members {
         Self {
             group,
             session,
-            members: BTreeMap::new(),
+            by_id: BTreeMap::new(),
             pending: BTreeMap::new(),
             protocols: Vec::new(),
             has_offsets_since: None,
@@ -123,7 +123,7 @@ impl Members {
 
     fn release(&mut self, view: &View, release: &Release) {
         self.member(&release.member);
-        for member in self.members.values_mut() {
+        for member in self.by_id.values_mut() {
             match &release.kept {
                 Some(kept) if member.identity.id == release.member.id => {
                     member.membership.owned.retain(|partition, _| kept.contains(partition));
@@ -140,7 +140,7 @@ impl Members {
     pub(super) fn is_undisturbed(&self, view: &View, identity: &Identity) -> bool {
         let restarts = |it: &Release| it.kept.is_none() && it.member.overlaps(identity);
         !self.pending.values().any(restarts)
-            && self.members.get(&identity.id).is_none_or(|member| member.restarted <= view.sent)
+            && self.by_id.get(&identity.id).is_none_or(|member| member.restarted <= view.sent)
     }
 
     /// Checks a successful heartbeat or commit of an undisturbed member. `epoch` is the one that
@@ -152,7 +152,7 @@ impl Members {
         identity: &Identity,
         epoch: i32,
     ) -> Result<(), Anomaly> {
-        let Some(Member { membership, .. }) = self.members.get(&identity.id) else { return Ok(()) };
+        let Some(Member { membership, .. }) = self.by_id.get(&identity.id) else { return Ok(()) };
         let what = || {
             let (id, group) = (&identity.id, &self.group);
             format!("the {what} of {view} for {id} in {group} succeeds with the epoch {epoch}")
@@ -189,7 +189,7 @@ impl Members {
 
     /// Checks the response that an undisturbed member is unknown.
     pub(super) fn unknown(&self, view: &View, identity: &Identity) -> Result<(), Anomaly> {
-        let member = self.members.get(&identity.id);
+        let member = self.by_id.get(&identity.id);
         let Some((until, evidence)) = member.and_then(|it| it.membership.safe_until.as_ref())
         else {
             return Ok(());
@@ -274,7 +274,7 @@ impl Members {
         partition: &Partition,
     ) -> Result<(), Anomaly> {
         let has_one_protocol = self.has_one_protocol();
-        for (id, Member { identity, membership, .. }) in &mut self.members {
+        for (id, Member { identity, membership, .. }) in &mut self.by_id {
             let may_release = |release: &Release| {
                 release.member.overlaps(identity)
                     && release.kept.as_ref().is_none_or(|kept| !kept.contains(partition))
@@ -305,7 +305,7 @@ impl Members {
     }
 
     fn member(&mut self, identity: &Identity) -> &mut Member {
-        self.members.entry(identity.id.clone()).or_insert_with(|| Member {
+        self.by_id.entry(identity.id.clone()).or_insert_with(|| Member {
             identity: identity.clone(),
             restarted: Duration::ZERO,
             membership: Membership::default(),
