@@ -150,8 +150,9 @@ pub(super) async fn late_isr_change(fault: &Fault) -> Option<()> {
     let members = fault.event(Duration::from_secs(2), expansion).await?;
     let delay = fault.cluster.settings().duration("request.timeout.ms") + fault.length();
     let end = now() + delay;
-    // A leader that is alone in its ISR relies on the timeout of its request.
-    let holds_requests = members > 2 && !fault.one_in(4);
+    // A leader that commits records alone relies on the timeout of its request.
+    let min_insync = fault.cluster.settings().min_insync_replicas();
+    let holds_requests = (members > 2 || min_insync > 1) && !fault.one_in(4);
     let _late = fault.cluster.links.hold(delay, move |message| {
         let Some((from, to)) = between_nodes(message) else { return false };
         let is_isr_change = message.is::<AlterPartitionRequest>();
