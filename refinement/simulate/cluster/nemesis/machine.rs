@@ -184,7 +184,7 @@ impl DiskErrors {
         }
         self.remaining.set(self.remaining.get().checked_sub(1)?);
         self.victim.set(Process::current());
-        self.node.note_disk_fault(self.index);
+        self.node.note_failed_disk(self.index);
         if access == Access::Read {
             self.node.note_read_error();
         }

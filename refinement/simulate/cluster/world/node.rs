@@ -22,8 +22,8 @@ use crate::cluster::context::Context;
 use crate::cluster::settings::NodeSettings;
 
 anomalies! {
-    /// A node starts and runs without a fatal error, unless the disk of its metadata log is full
-    /// or fails.
+    /// A node starts and runs without a fatal error, unless the disk of its metadata log fails, or
+    /// fills up so suddenly that a write is refused.
     NoFatalError,
 }
 
@@ -39,6 +39,25 @@ pub(crate) enum Stage {
     Stopping,
 }
 
+/// The fatal errors that the faults of a process justify, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Excuse {
+    None,
+    LackOfSpace,
+    Any,
+}
+
+impl Excuse {
+    fn covers(self, error: &NodeError) -> bool {
+        match self {
+            Self::None => false,
+            // Transparent errors hide their type from `source`.
+            Self::LackOfSpace => error.to_string().contains(&ErrorKind::StorageFull.to_string()),
+            Self::Any => true,
+        }
+    }
+}
+
 /// A node. Clones refer to the same one.
 #[derive(Clone)]
 pub(crate) struct Node(Rc<Shared>);
@@ -51,8 +70,8 @@ struct Shared {
     stage: Cell<Stage>,
     /// The current process, unless the node is down.
     process: RefCell<Option<Process>>,
-    /// Whether a fault of a disk may end the current process.
-    may_fail: Cell<bool>,
+    /// That of the current process.
+    excuse: Cell<Excuse>,
     /// How far its wall clock is ahead. Like the speed of its disks, this outlasts a process.
     clock_offset_ms: Cell<i64>,
     disk_delay: Cell<Duration>,
@@ -78,7 +97,7 @@ impl Node {
             traces: traces.map(|directory| directory.join(&name)),
             stage: Cell::new(Stage::Down),
             process: RefCell::default(),
-            may_fail: Cell::new(false),
+            excuse: Cell::new(Excuse::None),
             clock_offset_ms: Cell::default(),
             disk_delay: Cell::default(),
             started: Notify::new(),
@@ -125,7 +144,7 @@ impl Node {
         process.set_blocking_delay(self.0.disk_delay.get());
         self.0.process.replace(Some(process));
         self.0.stage.set(Stage::Starting);
-        self.0.may_fail.set(false);
+        self.0.excuse.set(Excuse::None);
         let lifetime = Lifetime { node: self.0.settings.id, started: now(), ..Lifetime::default() };
         context.change_lifetimes(|all| all.push(lifetime));
         self.0.started.notify_one();
@@ -174,10 +193,22 @@ impl Node {
         }
     }
 
-    /// Notes that a disk of the current process is full or fails. If it is the first one, the
-    /// process may end with an error.
-    pub(crate) fn note_disk_fault(&self, index: usize) {
-        self.0.may_fail.set(self.0.may_fail.get() || index == 0);
+    /// Notes that a disk of the current process fails.
+    pub(crate) fn note_failed_disk(&self, index: usize) {
+        self.note_disk_fault(index, Excuse::Any);
+    }
+
+    /// Notes that a disk of the current process is full. If that `is_sudden`, the process cannot
+    /// tell from the free space that a write will fail.
+    pub(crate) fn note_full_disk(&self, index: usize, is_sudden: bool) {
+        self.note_disk_fault(index, if is_sudden { Excuse::LackOfSpace } else { Excuse::None });
+    }
+
+    /// Only the disk with the metadata log may end the process.
+    fn note_disk_fault(&self, index: usize, excuse: Excuse) {
+        if index == 0 {
+            self.0.excuse.set(self.0.excuse.get().max(excuse));
+        }
         self.note(|lifetime| lifetime.has_disk_fault = true);
     }
 
@@ -203,7 +234,8 @@ impl Node {
             if let Some(Err(error)) = ended {
                 process.enter(|| tracing::error!("The node has failed: {error}"));
                 let why = || format!("{} has ended: {error}", process.name());
-                self.0.context.check(Rule::NoFatalError.require(self.0.may_fail.get(), why));
+                let is_excused = self.0.excuse.get().covers(&error);
+                self.0.context.check(Rule::NoFatalError.require(is_excused, why));
             }
             process.kill();
             // The tasks of the process are dropped meanwhile.

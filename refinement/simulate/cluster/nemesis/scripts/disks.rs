@@ -23,31 +23,42 @@ const FAILURES: [(&str, &[Access]); 4] = [
     ("accesses", &[Read, Create, Write, Truncate, Rename, Remove, Flush]),
 ];
 
+/// How a disk fills up.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Filling {
+    Almost,
+    AtOnce,
+    /// It reports free space until a write fails.
+    InWrite,
+}
+
 pub(super) async fn full_disk(fault: &Fault) -> Option<()> {
     let (machine, index) = claim_disk(fault).await?;
     let disk = &machine.node.disks()[index];
-    let state = match fault.number(0..4) {
-        0 => {
+    let filling = [Filling::Almost, Filling::AtOnce, Filling::InWrite, Filling::InWrite];
+    let filling = filling[fault.number(0..4) as usize];
+    let state = match filling {
+        Filling::Almost => {
             disk.set_room(LITTLE_SPACE);
             "has only 2 MiB of free space".to_owned()
         }
-        1 => {
+        Filling::AtOnce => {
             disk.set_room(0);
             "is full".to_owned()
         }
-        _ => {
+        Filling::InWrite => {
             let bytes = 512 * fault.number(0..3);
             disk.fill_up_after(bytes);
             format!("is full after {bytes} more bytes")
         }
     };
-    machine.node.note_disk_fault(index);
+    machine.node.note_full_disk(index, filling != Filling::Almost);
     fault.note(format!("{} {state}, for {}", disk.path().display(), seconds(fault.length())));
     sleep(fault.length() / 2).await;
     if fault.one_in(3) {
         if fault.one_in(2) { machine.stop() } else { machine.crash() }?;
         machine.restart().await?;
-        machine.node.note_disk_fault(index);
+        machine.node.note_full_disk(index, filling == Filling::InWrite);
     }
     sleep(fault.length() / 2).await;
     Some(())
