@@ -3,46 +3,105 @@
 //! Before KIP-890, successive transactions have the same epoch. A transaction is then ambiguous
 //! * if a marker of an earlier one may still arrive, which would end it in one partition,
 //! * if its producer sends a late `EndTxn` request on purpose, which the writer notes itself,
-//! * or if its end is acknowledged by another coordinator than its last partition. That may be a
-//!   former coordinator, which takes the request for a repeated end of an earlier transaction.
+//! * or if a former coordinator may have acknowledged its end. That takes the request for a
+//!   repeated end of an earlier transaction.
 //!
 //! With any version, a former group coordinator responds to `OffsetFetch` with outdated offsets. So
-//! a copier may start at the wrong input if it gets the offset from another coordinator than its
-//! partition.
+//! a copier may start at the wrong input.
+//!
+//! Another node than the last coordinator may be a former one, unless it has followed that
+//! coordinator while it served the client's last request. An ordinary failover is therefore
+//! checked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
+use kraftig_host::simulated::now;
 use kraftig_spec::transaction::Producer;
+use kraftig_wire::Str;
+use kraftig_wire::batch::batches;
 use kraftig_wire::messages::add_offsets_to_txn_request::AddOffsetsToTxnRequest;
 use kraftig_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnRequest;
 use kraftig_wire::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use kraftig_wire::messages::end_txn_request::EndTxnRequest;
+use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::offset_fetch_request::OffsetFetchRequest;
 use kraftig_wire::messages::sync_group_request::SyncGroupRequest;
 use kraftig_wire::messages::write_txn_markers_request::WriteTxnMarkersRequest;
 
 use super::PREFIX;
 use super::history::History;
+use super::logs::MAX_BATCH_BYTES;
 use super::requests::{END_WITH_EPOCH, add_partitions_error};
 use crate::cluster::wire::Message;
+use crate::cluster::world::{Lifetime, node_named};
+
+/// What a coordinator is responsible for.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Subject {
+    Transaction(Str),
+    Group(Str),
+}
+
+impl Subject {
+    /// Returns the subject of a coordinator's record, if it is one of this workload. Each key
+    /// begins with its type and the id.
+    fn of_key(key: &[u8]) -> Option<Self> {
+        let (kind, rest) = key.split_first_chunk::<2>()?;
+        let (length, rest) = rest.split_first_chunk()?;
+        let id = std::str::from_utf8(rest.get(..u16::from_be_bytes(*length).into())?).ok()?;
+        let subject = if *kind == [0, 0] { Self::Transaction } else { Self::Group };
+        id.starts_with(PREFIX).then(|| subject(id.into()))
+    }
+}
+
+/// A request that a coordinator has served.
+#[derive(Debug)]
+struct Served {
+    subject: Subject,
+    coordinator: Arc<str>,
+    requested_at: Duration,
+}
+
+/// A `WriteTxnMarkers` request without a response.
+#[derive(Debug)]
+struct PendingMarkers {
+    producers: Vec<Producer>,
+    receiver: Option<i32>,
+    requested_at: Duration,
+}
+
+impl PendingMarkers {
+    /// A request never reaches a later process than the one to which it was sent.
+    fn may_arrive(&self, lifetimes: &[Lifetime]) -> bool {
+        !lifetimes.iter().any(|it| Some(it.node) == self.receiver && it.started > self.requested_at)
+    }
+}
 
 /// What the messages so far show.
 #[derive(Debug, Default)]
 pub(super) struct Ambiguity {
-    /// The producers of the markers without a response, by connection.
-    pending_markers: BTreeMap<u64, Vec<Producer>>,
+    /// By connection.
+    pending_markers: BTreeMap<u64, PendingMarkers>,
     /// The client of each producer that has added a partition, and has sent no `EndTxn` since.
     open: BTreeMap<Producer, Arc<str>>,
-    /// The node that has last added a partition to the transaction of each client.
-    transaction_coordinators: BTreeMap<Arc<str>, Arc<str>>,
-    /// The node that has last sent an assignment to each client.
-    group_coordinators: BTreeMap<Arc<str>, Arc<str>>,
+    /// The last request with which each client has added a partition to its transaction.
+    additions: BTreeMap<Arc<str>, Served>,
+    /// The last request with which each client has received an assignment.
+    assignments: BTreeMap<Arc<str>, Served>,
+    /// When a record of a subject was last sent, by leader and follower.
+    replicated: BTreeMap<(Subject, Arc<str>, Arc<str>), Duration>,
 }
 
 impl Ambiguity {
     /// Marks the transaction that a message makes ambiguous.
-    pub(super) fn observe(&mut self, message: &Message, history: &mut History) {
+    pub(super) fn observe(
+        &mut self,
+        message: &Message,
+        lifetimes: &[Lifetime],
+        history: &mut History,
+    ) {
         if message.is::<WriteTxnMarkersRequest>() {
             self.observe_markers(message, history);
         } else if message.is_request() && message.is::<EndTxnRequest>() {
@@ -50,24 +109,53 @@ impl Ambiguity {
         }
         let (node, client) = (&message.from, &message.to);
         if !client.starts_with(PREFIX) {
-            return;
+            return self.observe_replication(message);
         }
-        if let Some(producer) = adding_producer(message) {
+        let served = |subject| Served {
+            subject,
+            coordinator: node.clone(),
+            requested_at: message.requested_at,
+        };
+        if let Some((id, producer)) = adding_producer(message) {
             self.open.insert(producer, client.clone());
-            self.transaction_coordinators.insert(client.clone(), node.clone());
-            if self.pending_markers.values().any(|pending| pending.contains(&producer)) {
+            self.additions.insert(client.clone(), served(Subject::Transaction(id)));
+            self.pending_markers.retain(|_, pending| pending.may_arrive(lifetimes));
+            if self.pending_markers.values().any(|it| it.producers.contains(&producer)) {
                 history.mark_ambiguous(client, "a marker of its epoch may still arrive");
             }
         } else if is_end_without_epoch(message) {
-            if self.transaction_coordinators.get(client) != Some(node) {
+            if self.additions.get(client).is_none_or(|last| self.may_precede(node, last)) {
                 history.mark_ambiguous(client, "a former coordinator may have responded");
             }
-        } else if is_assignment(message) {
-            self.group_coordinators.insert(client.clone(), node.clone());
+        } else if let Some(group) = assigning_group(message) {
+            self.assignments.insert(client.clone(), served(Subject::Group(group)));
         } else if is_fetched_offset(message)
-            && self.group_coordinators.get(client).is_some_and(|assigner| assigner != node)
+            && self.assignments.get(client).is_some_and(|last| self.may_precede(node, last))
         {
-            history.mark_next_ambiguous(client, "its offset may be that of a former coordinator");
+            history.mark_outdated(client);
+        }
+    }
+
+    /// Returns whether a node may be an earlier coordinator than the one that has served a request.
+    fn may_precede(&self, node: &Arc<str>, served: &Served) -> bool {
+        let key = (served.subject.clone(), served.coordinator.clone(), node.clone());
+        let has_followed = self.replicated.get(&key).is_some_and(|at| *at > served.requested_at);
+        *node != served.coordinator && !has_followed
+    }
+
+    /// Notes the records of coordinators in a response to a follower.
+    fn observe_replication(&mut self, message: &Message) {
+        let response = node_named(&message.to).and_then(|_| message.response::<FetchRequest>());
+        let topics = response.into_iter().flat_map(|it| it.responses);
+        let fetched = topics.flat_map(|topic| topic.partitions).filter_map(|it| it.records);
+        for batch in fetched.flat_map(|records| batches(records).map_while(Result::ok)) {
+            let Ok(records) = batch.records(MAX_BATCH_BYTES) else { continue };
+            for record in &records {
+                if let Some(subject) = record.ok().and_then(|it| Subject::of_key(it.key?)) {
+                    let key = (subject, message.from.clone(), message.to.clone());
+                    self.replicated.insert(key, now());
+                }
+            }
         }
     }
 
@@ -84,22 +172,26 @@ impl Ambiguity {
             for client in producers.iter().filter_map(|producer| self.open.get(producer)) {
                 history.mark_ambiguous(client, "a marker of its epoch is sent late");
             }
-            self.pending_markers.insert(message.connection, producers);
+            let (receiver, requested_at) = (node_named(&message.to), message.requested_at);
+            let pending = PendingMarkers { producers, receiver, requested_at };
+            self.pending_markers.insert(message.connection, pending);
         }
     }
 }
 
-/// Returns the producer of a successful response to `AddPartitionsToTxn` or `AddOffsetsToTxn`.
-fn adding_producer(message: &Message) -> Option<Producer> {
+/// Returns the transactional id and the producer of a successful response to `AddPartitionsToTxn`
+/// or `AddOffsetsToTxn`.
+fn adding_producer(message: &Message) -> Option<(Str, Producer)> {
     if let Some(response) = message.response::<AddPartitionsToTxnRequest>() {
         let request = message.request::<AddPartitionsToTxnRequest>()?;
         let (id, epoch) = (request.v3_and_below_producer_id, request.v3_and_below_producer_epoch);
-        return (add_partitions_error(&response) == 0).then_some(Producer { id, epoch });
+        let added = (request.v3_and_below_transactional_id, Producer { id, epoch });
+        return (add_partitions_error(&response) == 0).then_some(added);
     }
     let response = message.response::<AddOffsetsToTxnRequest>()?;
     let request = message.request::<AddOffsetsToTxnRequest>()?;
     let (id, epoch) = (request.producer_id, request.producer_epoch);
-    (response.error_code == 0).then_some(Producer { id, epoch })
+    (response.error_code == 0).then_some((request.transactional_id, Producer { id, epoch }))
 }
 
 fn is_end_without_epoch(message: &Message) -> bool {
@@ -107,10 +199,14 @@ fn is_end_without_epoch(message: &Message) -> bool {
         && message.response::<EndTxnRequest>().is_some_and(|it| it.error_code == 0)
 }
 
-fn is_assignment(message: &Message) -> bool {
-    let heartbeat = message.response::<ConsumerGroupHeartbeatRequest>();
-    heartbeat.is_some_and(|it| it.error_code == 0 && it.assignment.is_some())
-        || message.response::<SyncGroupRequest>().is_some_and(|it| it.error_code == 0)
+/// Returns the group of a response with an assignment.
+fn assigning_group(message: &Message) -> Option<Str> {
+    if let Some(response) = message.response::<ConsumerGroupHeartbeatRequest>() {
+        let group = message.request::<ConsumerGroupHeartbeatRequest>()?.group_id;
+        return (response.error_code == 0 && response.assignment.is_some()).then_some(group);
+    }
+    message.response::<SyncGroupRequest>().filter(|it| it.error_code == 0)?;
+    Some(message.request::<SyncGroupRequest>()?.group_id)
 }
 
 fn is_fetched_offset(message: &Message) -> bool {

@@ -16,8 +16,8 @@ pub(super) struct History {
     /// In the order in which they have begun. The index is the number of a transaction.
     pub(super) transactions: Vec<Transaction>,
     producers: Vec<Producer>,
-    /// The clients whose next transaction is ambiguous.
-    ambiguous_clients: BTreeSet<String>,
+    /// The copiers that may begin their next transaction at an outdated offset.
+    outdated_clients: BTreeSet<String>,
     /// The offsets of groups that `OffsetFetch` has returned, with its time.
     pub(super) fetched_offsets: Vec<(GroupOffset, Duration)>,
 }
@@ -53,6 +53,8 @@ pub(super) struct Transaction {
     pub(super) outcome: Option<Outcome>,
     /// Whether the protocol does not guarantee its outcome: see [`super::ambiguity`].
     pub(super) is_ambiguous: bool,
+    /// Whether the offset of its first input may be that of a former group coordinator.
+    pub(super) may_be_outdated: bool,
     /// Describes a last stable offset that was beyond a record before the commit was requested. The
     /// coordinator must have aborted the transaction by then.
     pub(super) passed_by: Option<String>,
@@ -150,7 +152,8 @@ impl History {
             offset: None,
             commit_requested_at: None,
             outcome: None,
-            is_ambiguous: self.ambiguous_clients.remove(client),
+            is_ambiguous: false,
+            may_be_outdated: self.outdated_clients.remove(client),
             passed_by: None,
         });
         number
@@ -229,10 +232,10 @@ impl History {
         }
     }
 
-    /// The same for the next transaction of the client.
-    pub(super) fn mark_next_ambiguous(&mut self, client: &str, why: &str) {
-        tracing::debug!("The next transaction of {client} is ambiguous: {why}");
-        self.ambiguous_clients.insert(client.to_owned());
+    /// Lets the next transaction of a copier begin at any input.
+    pub(super) fn mark_outdated(&mut self, client: &str) {
+        tracing::debug!("The offset of {client} may be that of a former coordinator");
+        self.outdated_clients.insert(client.to_owned());
     }
 
     /// Checks a record that a reader with `read_committed` has just received.

@@ -189,8 +189,9 @@ fn spawn<F: Future<Output = ()> + 'static>(
 /// Follows the messages that `kraftig-client` does not show, and those between brokers.
 fn observe(shared: Rc<Shared>) {
     let (mut grants, mut ambiguity) = (Grants::default(), Ambiguity::default());
+    let lifetimes = shared.context.lifetimes();
     wire::observe(move |message| {
-        ambiguity.observe(message, &mut shared.history());
+        ambiguity.observe(message, &lifetimes.borrow(), &mut shared.history());
         if message.is_request()
             && let Some(request) = message.request::<WriteTxnMarkersRequest>()
         {

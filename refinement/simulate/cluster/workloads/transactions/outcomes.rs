@@ -142,10 +142,13 @@ impl<'a> Outcomes<'a> {
     /// Checks that the committed copies are those of the inputs 0, 1, 2 and so on, and that each
     /// partition has them in this order.
     fn check_copies(&self) -> Result<(), Anomaly> {
-        // `None` after an ambiguous transaction.
+        // `None` after an ambiguous transaction, or an outdated offset.
         let mut expected = Some(0);
         let mut last_offsets = BTreeMap::new();
         for (number, transaction) in self.history.transactions.iter().enumerate() {
+            if transaction.may_be_outdated {
+                expected = None;
+            }
             for (index, record) in transaction.records.iter().enumerate() {
                 let Some(input) = record.input else { continue };
                 if transaction.is_ambiguous {
@@ -271,6 +274,17 @@ mod tests {
         assert_eq!(twice(2).broken_rule(2).unwrap(), "OffsetsMatchRecords");
         assert_eq!(twice(1).broken_rule(3).unwrap(), "CopiedExactlyOnce");
         assert_eq!(twice(3).broken_rule(5).unwrap(), "CopiedExactlyOnce");
+    }
+
+    #[test]
+    fn an_outdated_offset_excuses_only_repeated_inputs() {
+        let repeated = |markers| {
+            let mut example = Example::default().copy(0, BOTH);
+            example.history.mark_outdated("copier");
+            example.copy(0, markers).broken_rule(2)
+        };
+        assert_eq!(repeated(BOTH), None);
+        assert_eq!(repeated([Some(Committed), Some(Aborted)]).unwrap(), "NoTornTransaction");
     }
 
     #[test]
