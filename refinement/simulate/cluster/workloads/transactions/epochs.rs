@@ -53,6 +53,21 @@ impl Grant {
             responded_at: now(),
         })
     }
+
+    /// Checks that the epoch is above that of the request.
+    pub(super) fn check_alone(&self) -> Result<(), Anomaly> {
+        let Some(former) = self.former.filter(|it| it.id == self.producer.id) else {
+            return Ok(());
+        };
+        Rule::EpochsIncrease.require(former.epoch < self.producer.epoch, || {
+            format!("{}, but has sent epoch {}", self.describe(), former.epoch)
+        })
+    }
+
+    fn describe(&self) -> String {
+        let Producer { id, epoch } = self.producer;
+        format!("{:?} gets epoch {epoch} of producer {id}", self.transactional_id)
+    }
 }
 
 /// The grants by producer id.
@@ -75,15 +90,11 @@ impl Grants {
         )
     }
 
-    /// Checks that the epoch is above that of the request, and that a new producer gets an unused
-    /// one, above all earlier ones.
+    /// Checks that a new producer gets an unused epoch, above all earlier ones.
     pub(super) fn check_epoch(&self, grant: &Grant) -> Result<(), Anomaly> {
-        let Producer { id, epoch } = grant.producer;
-        let given = || format!("{:?} gets epoch {epoch} of producer {id}", grant.transactional_id);
-        if let Some(former) = grant.former {
-            return Rule::EpochsIncrease.require(former.id != id || former.epoch < epoch, || {
-                format!("{}, but has sent epoch {}", given(), former.epoch)
-            });
+        let epoch = grant.producer.epoch;
+        if grant.former.is_some() {
+            return Ok(());
         }
         let conflict = self.of_same_id(grant).iter().find(|other| {
             other.producer.epoch == epoch && other.former.is_none()
@@ -91,7 +102,7 @@ impl Grants {
         });
         conflict.map_or(Ok(()), |other| {
             let (epoch, at) = (other.producer.epoch, other.responded_at);
-            let why = format!("{}, but epoch {epoch} was assigned at {at:.3?}", given());
+            let why = format!("{}, but epoch {epoch} was assigned at {at:.3?}", grant.describe());
             Err(Rule::EpochsIncrease.broken(why))
         })
     }

@@ -172,21 +172,35 @@ impl Read {
                  watermark {high_watermark}"
             )
         })?;
+        let mut first_offsets = BTreeSet::new();
+        for listed in self.listed.iter().filter(|it| it.first_offset < self.stable_offset) {
+            Rule::AbortedAreSkipped.require(first_offsets.insert(listed.first_offset), || {
+                format!("{name} lists {listed:?} twice")
+            })?;
+        }
         self.check_aborted(&self.entries)
     }
 
-    /// Checks that each listed transaction begins at a record of its producer, and is listed once.
+    /// Checks that a client has sent each record to this partition.
+    pub(super) fn check_sent(&self, history: &History) -> Result<(), Anomaly> {
+        self.entries.records().try_for_each(|(_, id)| {
+            let is_sent = history.record(id).is_some_and(|it| it.partition == self.partition);
+            Rule::TransactionalLogsAgree.require(is_sent, || {
+                format!("{} has record {id}, which no client has sent to this partition", self.name)
+            })
+        })
+    }
+
+    /// Checks that each listed transaction begins at a record of its producer.
     fn check_listed(&self, log: &Log) -> Result<(), Anomaly> {
-        let mut first_offsets = BTreeSet::new();
         for listed in self.listed.iter().filter(|it| it.first_offset < self.stable_offset) {
             let is_record = log.0.get(&listed.first_offset).is_some_and(|entry| {
                 entry.producer.id == listed.producer_id
                     && matches!(entry.content, Content::Record { .. })
             });
-            Rule::AbortedAreSkipped
-                .require(is_record && first_offsets.insert(listed.first_offset), || {
-                    format!("{} lists {listed:?} twice, or without such a record", self.name)
-                })?;
+            Rule::AbortedAreSkipped.require(is_record, || {
+                format!("{} lists {listed:?} without such a record", self.name)
+            })?;
         }
         Ok(())
     }
@@ -239,10 +253,6 @@ impl Logs {
             })?;
         }
         for (offset, id) in read.entries.records() {
-            let is_sent = history.record(id).is_some_and(|it| it.partition == read.partition);
-            Rule::TransactionalLogsAgree.require(is_sent, || {
-                format!("{name} has record {id}, which no client has sent to this partition")
-            })?;
             if read.aborted.as_ref().is_some_and(|aborted| !aborted.contains(&offset)) {
                 history.check_visible(id, name)?;
             }

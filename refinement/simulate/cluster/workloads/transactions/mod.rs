@@ -198,6 +198,7 @@ fn observe(shared: Rc<Shared>) {
             shared.store_markers(&request.markers);
         }
         if let Some(grant) = Grant::of(message) {
+            shared.context.check(grant.check_alone());
             // Producer ids come from the metadata log, which loses nothing in either mode.
             shared.context.check(grants.check_id(&grant));
             shared.check(grants.check_epoch(&grant));

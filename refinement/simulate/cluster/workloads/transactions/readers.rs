@@ -130,6 +130,7 @@ impl Reader {
                     let ends = Ends { records, stable_offset, high_watermark };
                     tracing::debug!("Partition {partition} on broker {broker}: {ends:?}");
                     results.insert(partition, ends);
+                    self.shared.context.check(read.check_sent(&self.shared.history()));
                     self.shared.check(self.shared.logs().add(read, &mut self.shared.history()));
                 }
                 Err(anomaly) => self.shared.context.report(anomaly),
@@ -193,7 +194,7 @@ impl Reader {
         let state = &response.transaction_states[0];
         let timeout = self.shared.timeout;
         let is_true = state.transaction_timeout_ms == timeout.as_millis() as i32;
-        self.shared.check(Rule::TransactionsComplete.require(is_true, || {
+        self.shared.context.check(Rule::TransactionsComplete.require(is_true, || {
             format!("the producers of {id} have requested a timeout of {timeout:?}: {state:?}")
         }));
     }
