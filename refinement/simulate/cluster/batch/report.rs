@@ -16,11 +16,14 @@ use super::seeds::Batch;
 use super::{files, logs};
 use crate::cluster::plan::Plan;
 use crate::cluster::settings::{Mode, NodeSettings, Settings};
-use crate::cluster::workloads::Workload;
+use crate::cluster::workloads::{CHECKED_LOGS, INCOMPLETE_LOGS, Workload};
 use crate::output::Verdict;
 
 /// The count of the records that were acknowledged to producers.
 const ACKNOWLEDGED: &str = "acknowledged_records";
+/// From this number of incomplete metadata logs on, a batch without a complete one is vacuous. Only
+/// the settings of one seed in six delete records of that log.
+const MANY_INCOMPLETE_LOGS: u64 = 8;
 /// The number of lines of any level that a report shows from the end of a log.
 const LAST_LINES: usize = 12;
 /// The number of lines before those, from the level `INFO` on. They reach back much further.
@@ -212,11 +215,18 @@ impl<'a> Report<'a> {
 fn never(options: &Options, batch: &Batch) -> Vec<&'static str> {
     let all = Workload::value_variants();
     let is_restricted = options.choices.workloads.as_ref().is_some_and(|chosen| chosen != all);
-    if options.seeds == 1 || is_restricted || !batch.failed.is_empty() {
+    if options.seeds == 1 || !batch.failed.is_empty() {
         return Vec::new();
     }
-    let necessary = logs::COUNTED.into_iter().map(|(_, count)| count).chain([ACKNOWLEDGED]);
-    necessary.filter(|name| batch.count(name) == 0).collect()
+    let mut necessary = Vec::new();
+    if !is_restricted {
+        necessary.extend(logs::COUNTED.into_iter().map(|(_, count)| count).chain([ACKNOWLEDGED]));
+    }
+    if batch.count(INCOMPLETE_LOGS) >= MANY_INCOMPLETE_LOGS {
+        necessary.push(CHECKED_LOGS);
+    }
+    necessary.retain(|name| batch.count(name) == 0);
+    necessary
 }
 
 /// Returns a duration in seconds, rounded to milliseconds.

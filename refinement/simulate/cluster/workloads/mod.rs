@@ -18,6 +18,7 @@ use kraftig_host::simulated::Process;
 use serde::{Deserialize, Serialize};
 
 use super::context::Context;
+pub(super) use admin::{CHECKED_LOGS, INCOMPLETE_LOGS};
 
 /// The name and the sentence of each rule of the histories, by subject.
 #[cfg(test)]

@@ -30,6 +30,10 @@ use history::History;
 /// The interval at which the metadata log is read. Its records may be deleted after a second.
 const READ_INTERVAL: Duration = Duration::from_millis(500);
 
+/// The counts of the runs whose history is compared with the metadata log, and of the others.
+pub(crate) const CHECKED_LOGS: &str = "checked_metadata_logs";
+pub(crate) const INCOMPLETE_LOGS: &str = "incomplete_metadata_logs";
+
 anomalies! {
     /// The response to a change is true of the committed metadata, at a point after all changes
     /// that were acknowledged before its request. Only a deposed controller that changes nothing
@@ -123,7 +127,9 @@ pub(crate) async fn run(context: Context) {
         let lifetimes = context.lifetimes().borrow().clone();
         let session = context.settings().duration("broker.session.timeout.ms");
         context.check(shared.history.borrow().check(log.states(), &lifetimes, session));
-        context.count("checked_metadata_logs", 1);
+        context.count(CHECKED_LOGS, 1);
+    } else {
+        context.count(INCOMPLETE_LOGS, 1);
     }
 }
 
