@@ -36,14 +36,36 @@ pub(super) fn check(before: &State, after: &State, mode: Mode) -> Result<(), Ano
         let former = before.image.topics.get(&topic.id).and_then(|it| it.partitions.get(&index));
         if let (Some(former), Some(leader), Mode::Within) = (former, leader, mode) {
             let why = || format!("{}, but was {former:?}", why());
-            Rule::ElectionIsClean.require(may_lead(former, *leader), why)?;
+            let is_clean = may_lead(*leader, (before, former), (after, partition));
+            Rule::ElectionIsClean.require(is_clean, why)?;
         }
     }
     Ok(())
 }
 
-fn may_lead(partition: &Partition, id: NodeId) -> bool {
-    let Partition { isr, elr, last_known_elr, .. } = partition;
-    // The record that completes a reassignment adds a replica to the ISR, and may elect it.
-    is_reassigned(partition) || isr.iter().chain(elr).chain(last_known_elr).any(|it| *it == id)
+/// Returns whether a clean election can choose `id` in the batch that changes a partition from
+/// `former` to `current`.
+fn may_lead(
+    id: NodeId,
+    (before, former): (&State, &Partition),
+    (after, current): (&State, &Partition),
+) -> bool {
+    let mut eligible = former.isr.iter().chain(&former.elr);
+    if eligible.clone().any(|it| *it == id) {
+        return true;
+    }
+    let is_removed = |id: &NodeId| !current.replicas.contains(id);
+    // The record that completes a reassignment adds a replica to the ISR, and elects it if it
+    // removes the leader.
+    if is_reassigned(former) && !is_reassigned(current) && former.leader.iter().any(is_removed) {
+        return true;
+    }
+    // The same batch may find that the last eligible replicas have lost records.
+    let may_have_lost = |id: &NodeId| {
+        let [old, new] = [(before, former), (after, current)].map(|(state, partition)| {
+            state.broker(id.0).map(|it| (it.epoch, &it.directories, partition.directory(*id)))
+        });
+        is_removed(id) || old != new
+    };
+    former.last_known_elr.contains(&id) && eligible.all(may_have_lost)
 }
