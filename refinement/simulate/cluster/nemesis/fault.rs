@@ -43,7 +43,7 @@ impl Fault {
         Duration::from_millis(self.planned.length_ms)
     }
 
-    /// Reports an action of the script. The first one counts the fault.
+    /// Reports an action of the script. That counts the fault, unless it has a preparation.
     pub(super) fn note(&self, action: impl Into<String>) {
         let mut text = action.into();
         if let Some(occasion) = self.occasion.take() {
@@ -51,9 +51,25 @@ impl Fault {
         }
         tracing::info!("Fault: {text}");
         self.cluster.struck.borrow_mut().push((now(), text));
+        if !self.planned.kind.has_preparation() {
+            self.count();
+        }
+    }
+
+    /// Counts the fault, at most once.
+    pub(super) fn count(&self) {
         if !self.has_struck.replace(true) {
             self.cluster.context.count(self.planned.kind.figure(), 1);
         }
+    }
+
+    /// Waits for the length of the fault, and counts it as soon as it `has_effect`.
+    pub(super) async fn count_on_effect(&self, has_effect: impl FnMut() -> bool) {
+        let end = now() + self.length();
+        if until(self.length(), has_effect).await {
+            self.count();
+        }
+        sleep(end.saturating_sub(now())).await;
     }
 
     /// Adds a description of the current moment to the next note.

@@ -1,6 +1,6 @@
 //! Faults of a node's process and disks. One script at a time controls them.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::io;
 use std::path::Path;
 use std::rc::Rc;
@@ -143,7 +143,7 @@ impl Machine<'_> {
             index,
             accesses,
             remaining: Cell::new(count),
-            victim: Cell::default(),
+            victim: RefCell::default(),
         });
         self.fault.cluster.disk_errors.borrow_mut().push(Rc::downgrade(&errors));
         errors
@@ -171,10 +171,15 @@ pub(super) struct DiskErrors {
     accesses: &'static [Access],
     remaining: Cell<u64>,
     /// The process that has received the last error.
-    victim: Cell<Option<Process>>,
+    victim: RefCell<Option<Process>>,
 }
 
 impl DiskErrors {
+    /// Returns whether an access has failed.
+    pub(super) fn have_occurred(&self) -> bool {
+        self.victim.borrow().is_some()
+    }
+
     /// Returns the error of an access, if it fails.
     pub(super) fn of(&self, access: Access, path: &Path) -> Option<io::Error> {
         if !self.accesses.contains(&access)
@@ -183,7 +188,7 @@ impl DiskErrors {
             return None;
         }
         self.remaining.set(self.remaining.get().checked_sub(1)?);
-        self.victim.set(Process::current());
+        self.victim.replace(Process::current());
         self.node.note_failed_disk(self.index);
         if access == Access::Read {
             self.node.note_read_error();

@@ -155,6 +155,26 @@ kinds! {
     FailedVote "failed_vote": 2, None, 100..500, 2200;
 }
 
+impl Kind {
+    /// Returns whether its first action only prepares the fault, which may then fail to happen. Its
+    /// script counts it.
+    pub(super) fn has_preparation(self) -> bool {
+        matches!(
+            self,
+            Self::InterruptedShutdown
+                | Self::InterruptedStart
+                | Self::FailingDisk
+                | Self::LostLeader
+                | Self::Elections
+                | Self::LastReplica
+                | Self::LateIsrChange
+                | Self::ContestedElection
+                | Self::SplitVote
+                | Self::FailedVote
+        )
+    }
+}
+
 /// Returns the faults of a seed, in the order of their times.
 ///
 /// A seed has a random subset of the kinds, so that some seeds repeat a kind often and others lack

@@ -84,9 +84,9 @@ pub(super) async fn failing_disk(fault: &Fault) -> Option<()> {
     } else {
         (u64::MAX, format!("all {what} of {path} fail for {}", seconds(fault.length())))
     };
-    let _errors = machine.fail_disk(index, accesses, count);
+    let errors = machine.fail_disk(index, accesses, count);
     fault.note(text);
-    sleep(fault.length()).await;
+    fault.count_on_effect(|| errors.have_occurred()).await;
     Some(())
 }
 

@@ -106,6 +106,7 @@ pub(super) async fn interrupted_shutdown(fault: &Fault) -> Option<()> {
         [machine] if fault.one_in(2) => {
             fault.changes_of(id, 1 + fault.of_any_magnitude(6), Duration::from_secs(1)).await;
             machine.crash_or_cut_power()?;
+            fault.count();
         }
         machines => cut_power_once_clean(fault, machines).await,
     }
@@ -137,7 +138,9 @@ async fn cut_power_once_clean(fault: &Fault, machines: &[Machine<'_>]) {
                 }
                 _ => return true,
             }
-            machine.cut_power();
+            if machine.cut_power().is_some() {
+                fault.count();
+            }
             false
         });
     }
@@ -153,7 +156,7 @@ pub(super) async fn interrupted_start(fault: &Fault) -> Option<()> {
         // The clean shutdown of the previous process must not count for this one.
         machine.ready().await?;
         fault.sleep_ms(400..1200).await;
-        return machine.cut_power();
+        return machine.cut_power().map(|()| fault.count());
     }
     if fault.one_in(3) {
         fault.sleep_ms(0..300).await;
@@ -165,5 +168,7 @@ pub(super) async fn interrupted_start(fault: &Fault) -> Option<()> {
         0 => machine.stop(),
         1 => machine.crash(),
         _ => machine.cut_power(),
-    }
+    }?;
+    fault.count();
+    Some(())
 }

@@ -60,6 +60,7 @@ pub(super) async fn contested_election(fault: &Fault) -> Option<()> {
     fault.set_occasion(occasion);
     let machine = fault.claim(voter)?;
     machine.crash_or_cut_power()?;
+    fault.count();
     drop((machine, held));
     // The winner receives the vote, which is a response. The others remain free to elect another
     // leader in the same epoch.
@@ -91,6 +92,7 @@ pub(super) async fn split_vote(fault: &Fault) -> Option<()> {
     let machine = fault.claim(candidate)?;
     fault.set_occasion("as it requested votes".to_owned());
     machine.crash()?;
+    fault.count();
     machine.restart().await?;
     sleep(fault.length()).await;
     Some(())
@@ -108,9 +110,9 @@ pub(super) async fn failed_vote(fault: &Fault) -> Option<()> {
     let machine = fault.claim(voter)?;
     machine.admit(Harm::Crash)?;
     fault.moment_of(vec![voter], Moment::File(File::QuorumState)).await?;
-    let _errors = machine.fail_disk(0, &[Access::Create, Access::Write, Access::Flush], 1);
+    let errors = machine.fail_disk(0, &[Access::Create, Access::Write, Access::Flush], 1);
     fault.note(format!("a write of node {voter} fails"));
-    sleep(fault.length()).await;
+    fault.count_on_effect(|| errors.have_occurred()).await;
     Some(())
 }
 

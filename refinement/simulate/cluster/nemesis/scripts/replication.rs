@@ -77,6 +77,7 @@ async fn lose_after(fault: &Fault, leader: i32, duration: Duration) -> Option<()
             fault.note(format!("node {leader} reaches no other node for {}", seconds(failover)));
         }
     }
+    fault.count();
     sleep(failover).await;
     drop((machine, cut));
 
@@ -106,7 +107,9 @@ pub(super) async fn elections(fault: &Fault) -> Option<()> {
     let successors = if fault.one_in(2) { &[other][..] } else { &[other, leader, other] };
     for successor in successors {
         sleep(fault.length() * fault.number(5..25) as u32 / 100).await;
-        elect(fault, &partitions, *successor).await;
+        if elect(fault, &partitions, *successor).await {
+            fault.count();
+        }
     }
     sleep(end.saturating_sub(now())).await;
     if fault.one_in(6) {
@@ -124,6 +127,7 @@ pub(super) async fn last_replica(fault: &Fault) -> Option<()> {
         sleep(fault.length()).await;
     }
     leader.cut_power()?;
+    fault.count();
     let machines = fault.shuffled(followers.into_iter().chain([leader]).collect());
     restart_one_by_one(fault, machines).await;
     Some(())
@@ -168,6 +172,7 @@ pub(super) async fn late_isr_change(fault: &Fault) -> Option<()> {
         "the {what} with which node {leader} adds node {id} to an ISR is {} late",
         seconds(delay)
     ));
+    fault.count();
     let _held = hold_records(fault, delay + 2 * ELECTION, Some(leader), Some(id));
     let partitions = led_by(fault, leader).await?;
     // The request then names a process that has ended (KIP-903).
