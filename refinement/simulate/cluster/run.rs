@@ -19,6 +19,8 @@ use super::{wire, workloads};
 
 /// The time that a cluster without faults has to start, and to recover.
 const PATIENCE: Duration = Duration::from_mins(1);
+/// Far more requests than a recovery needs. Nodes that spin would make a run expensive.
+const MAX_RECOVERY_REQUESTS: u64 = 20_000;
 
 anomalies! {
     /// A new cluster starts.
@@ -110,20 +112,24 @@ fn await_progress(
     world: &mut World,
     workloads: &Workloads,
 ) -> Result<(), Anomaly> {
-    let is_done = world.step_until(PATIENCE, |world| {
+    let (begin, requests_before) = (world.now(), wire::requests());
+    let requests = || wire::requests() - requests_before;
+    let is_done = || !workloads.borrow().iter().any(Process::is_alive);
+    world.step_until(PATIENCE, |world| {
         // A node may still have been shutting down when the faults ended.
         for id in world.ids() {
             world.node(id).start();
         }
-        !workloads.borrow().iter().any(Process::is_alive)
+        is_done() || requests() >= MAX_RECOVERY_REQUESTS
     })?;
-    Rule::Progress.require(is_done, || {
+    Rule::Progress.require(is_done(), || {
         let waits = |process: &Process| {
             let what = context.last_wait(process.name());
             format!("{} waits for {}", process.name(), what.as_deref().unwrap_or("its clients"))
         };
         let waits: Vec<_> =
             workloads.borrow().iter().filter(|it| it.is_alive()).map(waits).collect();
-        format!("{} s after the faults, {}", PATIENCE.as_secs(), waits.join("; "))
+        let seconds = world.now().saturating_sub(begin).as_secs();
+        format!("{seconds} s and {} requests after the faults, {}", requests(), waits.join("; "))
     })
 }

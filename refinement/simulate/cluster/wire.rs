@@ -113,6 +113,11 @@ pub(crate) fn request_counts() -> BTreeMap<&'static str, u64> {
         .with_borrow(|counts| counts.iter().map(|(key, count)| (api_name(*key), *count)).collect())
 }
 
+/// Returns the number of all requests so far.
+pub(crate) fn requests() -> u64 {
+    REQUEST_COUNTS.with_borrow(|counts| counts.values().sum())
+}
+
 fn notify(message: &Message) -> Verdict {
     if message.is_request() {
         REQUEST_COUNTS.with_borrow_mut(|counts| *counts.entry(message.api_key).or_default() += 1);

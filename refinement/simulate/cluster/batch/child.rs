@@ -20,7 +20,7 @@ use super::limits::{self, Watchdog};
 use super::logs::{self, Logger};
 use super::traces::Traces;
 use crate::cluster::run::Outcome;
-use crate::cluster::{plan, run};
+use crate::cluster::{plan, run, world};
 
 /// The futures of a node are large without optimization.
 const STACK_BYTES: usize = 64 << 20;
@@ -103,7 +103,8 @@ fn check(job: &Job) -> Result<Run, String> {
 
     let (plan, directory) = (job.plan.clone(), directory.map(ToOwned::to_owned));
     let disk_bug = job.bug.as_ref().and_then(Bug::of_disks);
-    let outcome = on_new_thread(&logger, move || run::run(&plan, directory.as_deref(), disk_bug))?;
+    let work = move || run::run(&plan, directory.as_deref(), disk_bug);
+    let outcome = on_new_thread(&logger, Some(world::steps), work)?;
     let Outcome { simulated, anomaly, mut counts, faults } = match outcome {
         Ok(outcome) => outcome,
         Err(failure) => return Ok(Run::failed(failure)),
@@ -119,7 +120,7 @@ fn check(job: &Job) -> Result<Run, String> {
         if job.log_level.is_some() {
             traces.note_lengths(simulated);
         }
-        match on_new_thread(&logger, move || traces.replay())? {
+        match on_new_thread(&logger, None, move || traces.replay())? {
             Ok(Ok(checked)) => run.checked = checked,
             Ok(Err(deviations)) => run.failures = deviations,
             Err(failure) => run.failures.push(failure),
@@ -131,9 +132,10 @@ fn check(job: &Job) -> Result<Run, String> {
 }
 
 /// Runs `work` on a thread that has drawn no random numbers yet. Returns its result, or why it has
-/// none.
+/// none. If the work has `steps`, their number has to keep growing.
 fn on_new_thread<T: Send + 'static>(
     logger: &Logger,
+    steps: Option<fn() -> u64>,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<Result<T, Failure>, String> {
     let ((send_watchdog, watchdog), (send_result, result)) = (mpsc::channel(), mpsc::channel());
@@ -160,7 +162,11 @@ fn on_new_thread<T: Send + 'static>(
             Err(RecvTimeoutError::Timeout) if watchdog.is_blocked() && !logger.is_writing() => {
                 break (Rule::TimePasses, "the run is blocked, probably by a lock that it holds");
             }
-            Err(RecvTimeoutError::Timeout) => {}
+            Err(RecvTimeoutError::Timeout) => {
+                if steps.is_some_and(|steps| watchdog.is_spinning(steps())) {
+                    break (Rule::TimePasses, "the run spins without letting simulated time pass");
+                }
+            }
         }
     };
     let panic = FIRST_PANIC.get().cloned();

@@ -9,7 +9,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 
 use super::bug::{self, Bug, Known};
-use super::failure::Failure;
+use super::failure::{Check, Failure};
 use super::flags::Options;
 use super::{parallel, report};
 use crate::output::{self, Progress, Verdict};
@@ -131,11 +131,9 @@ impl Table<'_> {
 
     /// Returns the number of bugs that each kind of check has found.
     fn by_check(&self) -> BTreeMap<&'static str, usize> {
-        let mut counts = BTreeMap::new();
-        for failure in self.failures() {
-            *counts.entry(failure.found_by.name()).or_default() += 1;
-        }
-        counts
+        let count = |check| self.failures().filter(|it| it.found_by == check).count();
+        let checks = [Check::History, Check::Replay, Check::Panic, Check::Progress];
+        checks.map(|check| (check.name(), count(check))).into()
     }
 
     fn json(&self, seconds: f64) -> Value {
@@ -185,9 +183,7 @@ impl fmt::Display for Table<'_> {
         )?;
         let checks: Vec<String> =
             self.by_check().iter().map(|(check, count)| format!("{check} {count}")).collect();
-        if !checks.is_empty() {
-            writeln!(text, "By check: {}.", checks.join(", "))?;
-        }
+        writeln!(text, "By check: {}. Each of them counts.", checks.join(", "))?;
         if !self.broken_seeds.is_empty() {
             writeln!(
                 text,

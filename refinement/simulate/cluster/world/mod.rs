@@ -6,6 +6,7 @@ mod node;
 
 use std::path::Path;
 use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, UNIX_EPOCH};
 
 use kraftig_client::HostPort;
@@ -24,6 +25,13 @@ const BROKER_PORT: u16 = 9092;
 const CONTROLLER_PORT: u16 = 9093;
 /// The port of a broker's listener with SASL, if the settings have one.
 pub(crate) const SASL_PORT: u16 = 9094;
+
+static STEPS: AtomicU64 = AtomicU64::new(0);
+
+/// Returns the number of steps that the run has completed. Any thread may call it.
+pub(crate) fn steps() -> u64 {
+    STEPS.load(Relaxed)
+}
 
 /// Returns the name of a node's host, and of its processes.
 pub(crate) fn name(id: i32) -> String {
@@ -113,6 +121,7 @@ impl World {
     pub(crate) fn step(&mut self) -> Result<(), Anomaly> {
         self.sim.step().expect("no host ends, and no run takes a day");
         simulated::set_now(self.now());
+        STEPS.fetch_add(1, Relaxed);
         self.context.anomaly().map_or(Ok(()), Err)
     }
 
