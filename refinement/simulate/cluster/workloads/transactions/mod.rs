@@ -4,14 +4,16 @@
 //! |---|---|
 //! | [`writer`] | transactions of each protocol version, with late and repeated requests |
 //! | [`copier`] | transactions with the offsets of their input, through `kraftig-client` |
+//! | [`compaction`] | transactions on a compacted topic, which it checks itself |
 //! | [`unverified`] | writes that belong to no transaction |
 //! | [`readers`] | reads with both isolation levels, from leaders and followers |
 //!
-//! All write to one topic. The [`history`] has what the producers have sent and received, and the
-//! [`logs`] have what the readers have received. After the [`completion`] of all transactions,
-//! [`outcomes`] compares the two.
+//! The other producers write to one topic. The [`history`] has what the producers have sent and
+//! received, and the [`logs`] have what the readers have received. After the [`completion`] of all
+//! transactions, [`outcomes`] compares the two.
 
 mod ambiguity;
+mod compaction;
 mod completion;
 mod copier;
 mod epochs;
@@ -95,13 +97,16 @@ anomalies! {
     TransactionsComplete,
     /// No transaction holds back the last stable offset or the offset of a group after its end.
     NoHangingTransaction,
+    /// Open and aborted transactions replace no record in a compacted topic, and compaction makes
+    /// none of their records visible.
+    CompactionKeepsCommitted,
 }
 
 /// The names of all clients, transactional ids and groups begin with this.
 const PREFIX: &str = "transactions";
 /// The topic that the copiers read. It has one partition.
 const INPUT: Str = Str::from_static("transactions-input");
-/// The topic of all transactions.
+/// The topic of the writers and the copiers.
 const OUTPUT: Str = Str::from_static("transactions-output");
 
 /// What the clients share.
@@ -144,6 +149,10 @@ pub(crate) async fn run(context: Context) {
     others.extend(random.bool().then(|| spawn(&shared, "unverified", unverified::run)));
     let has_consumer = random.bool();
     others.extend(has_consumer.then(|| spawn(&shared, "consumer", readers::consume)));
+    let has_version_2 = context.settings().feature("transaction.version") >= 2;
+    if random.bool() && has_version_2 && !shared.may_lose_records() {
+        producers.push(spawn(&shared, "compaction", compaction::run));
+    }
 
     context.faults_ended().await;
     if shared.may_lose_records() {

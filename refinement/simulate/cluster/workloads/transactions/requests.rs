@@ -85,24 +85,35 @@ impl Identity {
         Call { to: self.coordinator(), version, request, error_code: add_partitions_error }
     }
 
-    /// Returns the request for a batch whose first record has the number `sequence`.
+    /// Returns the request for a batch of [`OUTPUT`] whose first record has the number `sequence`.
     pub(super) fn produce(
         &self,
         partition: i32,
         sequence: i32,
         records: &[RecordId],
     ) -> Call<ProduceRequest> {
+        self.produce_with_key((&OUTPUT, partition), sequence, None, records)
+    }
+
+    /// The same for any topic, with a key for all records.
+    pub(super) fn produce_with_key(
+        &self,
+        (topic, partition): (&Str, i32),
+        sequence: i32,
+        key: Option<&[u8]>,
+        records: &[RecordId],
+    ) -> Call<ProduceRequest> {
         let now_ms = kraftig_host::clock::unix_ms();
         let Producer { id, epoch } = self.producer;
         let mut batch = BatchBuilder::new_transactional(0, -1, now_ms, id, epoch);
         for record in records {
-            batch.push(None, Some(record.to_string().as_bytes()));
+            batch.push(key, Some(record.to_string().as_bytes()));
         }
         let mut batch = BytesMut::from(batch.build());
         batch[SEQUENCE_AT..][..4].copy_from_slice(&sequence.to_be_bytes());
         // This also updates the checksum.
         set_max_timestamp(&mut batch, TimestampType::CreateTime, now_ms).expect("a valid batch");
-        let mut call = produce(&OUTPUT, partition, batch.freeze());
+        let mut call = produce(topic, partition, batch.freeze());
         call.request.transactional_id = Some(self.transactional_id.clone());
         Call { version: self.version(9, 11, 12), ..call }
     }
