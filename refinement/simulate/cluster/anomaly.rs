@@ -29,7 +29,7 @@ impl fmt::Display for Anomaly {
 ///     /// Each acknowledged record is read.
 ///     NoLostWrite,
 /// }
-/// Rule::NoLostWrite.require(is_read, || format!("nobody has read {record}"))?;
+/// Rule::NoLostWrite.require(is_read, || format!("no consumer has read {record}"))?;
 /// ```
 macro_rules! anomalies {
     ($($(#[doc = $sentence:literal])+ $rule:ident,)+) => {
