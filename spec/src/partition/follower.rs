@@ -70,6 +70,10 @@ impl Replica {
             return;
         }
         match answer.outcome {
+            Fetched::Records { log_start, .. } if self.has_unverifiable_records(log_start, log) => {
+                self.high_watermark = log_start;
+                effects.push(Effect::Restart(log_start));
+            }
             Fetched::Records { end, high_watermark, log_start } => {
                 if end > answer.offset {
                     effects.push(Effect::Append);
@@ -90,6 +94,15 @@ impl Replica {
                 }
             }
         }
+    }
+
+    /// Returns whether the log has records that may not be committed, and that cannot be compared
+    /// with the leader's, because it has deleted all of them. They must be gone, also after a crash,
+    /// before the high watermark passes them.
+    fn has_unverifiable_records(&self, leaders_start: Offset, log: &impl Log) -> bool {
+        log.end() == leaders_start
+            && self.high_watermark < log.end()
+            && log.last_epoch().is_some_and(|last| last < self.known.leader_epoch)
     }
 
     /// Truncates the log to the latest offset that both logs can have in common. If this log does

@@ -84,8 +84,9 @@ impl Partition {
         records: &[u8],
     ) -> Result<Taken, ErrorCode> {
         let end = match answer.outcome {
-            Fetched::Records { .. } => None,
-            Fetched::Diverging(_) | Fetched::OutOfRange { .. } => self.end_after(answer),
+            // The usual response, which removes nothing.
+            Fetched::Records { log_start, .. } if log_start < answer.offset => None,
+            _ => self.end_after(answer),
         };
         let take = || self.apply_answer(answer, records, now_ms());
         let Some(end) = end else { return take() };
