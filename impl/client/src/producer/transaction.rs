@@ -85,6 +85,8 @@ struct State {
     fatal_error: Option<ProduceError>,
     /// Whether a request without a response may still arrive.
     expects_late_request: bool,
+    /// The requests that wait for their response, or whose caller has stopped waiting.
+    open_requests: u32,
 }
 
 impl State {
@@ -96,7 +98,13 @@ impl State {
             error: None,
             fatal_error: None,
             expects_late_request: false,
+            open_requests: 0,
         }
+    }
+
+    /// Returns whether a request of the ended transaction could affect the next one.
+    fn needs_epoch(&self) -> bool {
+        self.expects_late_request || self.open_requests > 0
     }
 }
 
@@ -225,7 +233,7 @@ impl Transactions {
         let delivered = self.check();
         let ended = self.end(delivered.is_ok()).await;
         delivered.and(ended)?;
-        let needs_epoch = self.state().expects_late_request;
+        let needs_epoch = self.state().needs_epoch();
         if needs_epoch && let Err(error) = self.begin_epoch().await {
             // This transaction is committed. The next one reports the error.
             self.fail(&error.into());
@@ -236,7 +244,7 @@ impl Transactions {
     /// Aborts the current transaction, and recovers from its errors.
     pub(super) async fn abort(&self) -> Result<(), ProduceError> {
         self.end(false).await?;
-        let needs_epoch = self.state().expects_late_request;
+        let needs_epoch = self.state().needs_epoch();
         if needs_epoch || self.check().is_err() {
             let renewed = self.begin_epoch().await;
             renewed.map_err(ProduceError::from).inspect_err(|error| self.fail(error))?;
@@ -278,13 +286,16 @@ impl Transactions {
         error_code: fn(&R::Response) -> i16,
     ) -> Result<R::Response, Error> {
         let on_no_response = || self.expect_late_request();
+        self.state().open_requests += 1;
         let sent = send_until_final(&self.client, to, request, error_code, &on_no_response).await;
+        let mut state = self.state();
+        state.open_requests = state.open_requests.saturating_sub(1);
         if let Err(error @ Error::Response { code, .. }) = &sent
             && matches!(*code, ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_EPOCH)
         {
             // A request for a new epoch would make Kafka abort the open transaction of the
             // successor and fence it: Kafka does so before it compares the epochs.
-            self.state().fatal_error = Some(error.clone().into());
+            state.fatal_error = Some(error.clone().into());
         }
         sent
     }
