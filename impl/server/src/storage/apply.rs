@@ -234,6 +234,7 @@ impl ReplicaManager {
     fn set_aside_unknown(&self, found: Vec<FoundIn>, new: &Image, gone: &mut Vec<(Arc<str>, i32)>) {
         for (directory, found) in self.directories.iter().zip(found) {
             let left = if new.unreplayed.is_none() {
+                self.trace_strays(directory.id, &found.replicas);
                 recovery::set_aside(directory, found.replicas, gone)
             } else {
                 if !found.replicas.is_empty() {

@@ -476,7 +476,7 @@ pub(super) fn set_aside(
             };
             match aside {
                 Ok(path) => tracing::warn!(
-                    "The cluster has no partition {topic}-{index} with this topic id. Renamed its directory to {}",
+                    "The cluster's metadata does not assign {topic}-{index} with this topic id to this broker. Renamed its directory to {}",
                     path.display()
                 ),
                 Err(e) => directory.fail(&e),

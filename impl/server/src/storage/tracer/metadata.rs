@@ -1,16 +1,19 @@
-//! Traces the metadata that the replicas must have after an image was applied.
+//! Traces what an image requires of the replicas: their metadata, and which of them are removed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use imbl::ordmap::DiffItem;
+use kraftig_log::Log;
 use kraftig_spec::controller::Image;
 use kraftig_spec::controller::record::{BROKER_RESOURCE, TOPIC_RESOURCE};
 use kraftig_spec::partition::Known;
 use kraftig_spec::partition::client_trace::{Line, Partition, Topic};
-use kraftig_spec::types::Epoch;
+use kraftig_spec::partition::trace::{Opened, TraceRecord};
+use kraftig_spec::types::{DirectoryId, Epoch, Offset};
 
 use crate::storage::ReplicaManager;
+use crate::storage::recovery::Replicas;
 use crate::storage::topic_config::TopicConfig;
 
 impl ReplicaManager {
@@ -20,6 +23,30 @@ impl ReplicaManager {
         let changed = self.changed_partitions(old, new);
         if !changed.is_empty() {
             tracer.trace.write_client(|| Line::MetadataApplied(changed));
+        }
+    }
+
+    /// Traces the logs that a start has found, and that the first image does not assign to this
+    /// node. Each appears as a replica that is opened and deleted.
+    pub(in crate::storage) fn trace_strays(&self, directory: DirectoryId, strays: &Replicas) {
+        let Some(tracer) = self.cluster.tracer.get() else { return };
+        for (topic, replicas) in strays {
+            for (partition, found) in replicas {
+                let Some(topic_id) = found.log.as_ref().ok().and_then(Log::topic_id) else {
+                    continue;
+                };
+                let replica = tracer.next_replica();
+                let opened = Opened {
+                    replica,
+                    topic: topic.clone(),
+                    topic_id,
+                    partition: *partition,
+                    directory,
+                    high_watermark: Offset::ZERO,
+                    log: None,
+                };
+                tracer.write([TraceRecord::Opened(opened), TraceRecord::Deleted { replica }]);
+            }
         }
     }
 

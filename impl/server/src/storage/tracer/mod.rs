@@ -34,6 +34,10 @@ impl Tracer {
         self.trace.write_all(|| records.into_iter().map(Line::Partition));
     }
 
+    fn next_replica(&self) -> u64 {
+        self.replicas.fetch_add(1, Ordering::Relaxed)
+    }
+
     /// Starts the trace of a replica, and assigns its number.
     pub(super) fn replica(
         self: &Arc<Self>,
@@ -42,7 +46,7 @@ impl Tracer {
         replica: &Replica,
         compacted: bool,
     ) -> Traced {
-        let number = self.replicas.fetch_add(1, Ordering::Relaxed);
+        let number = self.next_replica();
         let mut traced = Traced {
             tracer: self.clone(),
             replica: number,
