@@ -162,6 +162,14 @@ fn withhold_first_end(listener: TcpListener, node: SocketAddr) -> mpsc::Receiver
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_late_commit_does_not_end_the_next_transaction() {
+    for is_cancelled in [false, true] {
+        late_commit(is_cancelled).await;
+    }
+}
+
+/// The first `EndTxn` request arrives during the next transaction. Its caller has waited for the
+/// retry, or has cancelled its call and made another one.
+async fn late_commit(is_cancelled: bool) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let advertised = format!("PLAINTEXT://{address}");
@@ -169,12 +177,20 @@ async fn a_late_commit_does_not_end_the_next_transaction() {
     let mut withheld = withhold_first_end(listener, node.bootstrap_servers().parse().unwrap());
     let producer = open_producer(&address).await;
     send(&producer, "first").await;
+    if !is_cancelled {
+        producer.commit().await.unwrap();
+    }
+    let request = tokio::select! {
+        biased;
+        request = withheld.recv() => request.unwrap(),
+        ended = producer.commit() => panic!("{ended:?} without a response"),
+    };
     producer.commit().await.unwrap();
     send(&producer, "aborted").await;
     producer.flush().await;
 
     let mut late = TcpStream::connect(node.bootstrap_servers()).await.unwrap();
-    late.write_all(&withheld.recv().await.unwrap()).await.unwrap();
+    late.write_all(&request).await.unwrap();
     late.read_u32().await.unwrap();
 
     producer.abort().await.unwrap();

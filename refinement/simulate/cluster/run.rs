@@ -17,7 +17,9 @@ use super::plan::Plan;
 use super::world::{Stage, World};
 use super::{wire, workloads};
 
-/// The time that a cluster without faults has to start, and to recover.
+/// The time that a new cluster has to start. It needs a few seconds.
+const START_PATIENCE: Duration = Duration::from_secs(20);
+/// The time that a cluster without faults has to recover.
 const PATIENCE: Duration = Duration::from_mins(1);
 /// Far more requests than a recovery needs. Nodes that spin would make a run expensive.
 const MAX_RECOVERY_REQUESTS: u64 = 20_000;
@@ -69,7 +71,7 @@ fn start(world: &mut World) -> Result<(), Anomaly> {
         world.node(id).start();
     }
     let is_ready =
-        world.step_until(PATIENCE, |world| world.others_than(Stage::Ready).is_empty())?;
+        world.step_until(START_PATIENCE, |world| world.others_than(Stage::Ready).is_empty())?;
     Rule::Starts
         .require(is_ready, || format!("nodes {:?} are not ready", world.others_than(Stage::Ready)))
 }
@@ -78,7 +80,7 @@ fn prepare(context: &Context, world: &mut World) -> Result<(), Anomaly> {
     let process = Rc::new(OnceCell::new());
     let (context, started) = (context.clone(), process.clone());
     world.clients_host().spawn(async move { _ = started.set(workloads::prepare(&context)) });
-    let is_done = world.step_until(PATIENCE, |_| process.get().is_some_and(|it| !it.is_alive()))?;
+    let is_done = world.step_until(START_PATIENCE, |_| process.get().is_some_and(|it| !it.is_alive()))?;
     Rule::Starts.require(is_done, || "the topics of the coordinators are not created".to_owned())
 }
 

@@ -96,11 +96,7 @@ impl Cluster {
         let mut client = self.any_client().await;
         let mut replicas = client.partition(topic, |_| true).await.replica_nodes;
         replicas.sort_by_key(|id| *id != leader);
-        let partition = ReassignablePartition { partition_index: 0, replicas: Some(replicas) };
-        let prefer = AlterPartitionReassignmentsRequest {
-            topics: vec![ReassignableTopic { name: topic.into(), partitions: vec![partition] }],
-            ..Default::default()
-        };
+        let prefer = reassignment(topic, replicas);
         let partitions = TopicPartitions { topic: topic.into(), partitions: vec![0] };
         let elect =
             ElectLeadersRequest { topic_partitions: Some(vec![partitions]), ..Default::default() };
@@ -115,6 +111,19 @@ impl Cluster {
         self.partition(topic, |partition| partition.leader_id == leader).await;
     }
 
+    /// Moves a topic's partition to these replicas, and waits until all of them are in sync.
+    pub(crate) async fn reassign(&self, topic: &str, replicas: &[i32]) {
+        let (mut client, request) = (self.any_client().await, reassignment(topic, replicas.into()));
+        while client.partition(topic, |_| true).await.replica_nodes != replicas {
+            client.call(0, &request).await;
+            sleep(RETRY).await;
+        }
+        let is_done = |it: &MetadataResponsePartition| {
+            it.replica_nodes == replicas && it.isr_nodes.len() == replicas.len()
+        };
+        self.partition(topic, is_done).await;
+    }
+
     /// Returns the coordinator of all groups ([`OFFSETS`]) or transactions ([`TRANSACTIONS`]). The
     /// first call creates its topic, which needs all three nodes.
     pub(crate) async fn coordinator(&self, topic: &str) -> i32 {
@@ -125,5 +134,13 @@ impl Cluster {
             sleep(RETRY).await;
         }
         self.leader(topic).await
+    }
+}
+
+fn reassignment(topic: &str, replicas: Vec<i32>) -> AlterPartitionReassignmentsRequest {
+    let partition = ReassignablePartition { partition_index: 0, replicas: Some(replicas) };
+    AlterPartitionReassignmentsRequest {
+        topics: vec![ReassignableTopic { name: topic.into(), partitions: vec![partition] }],
+        ..Default::default()
     }
 }

@@ -97,8 +97,8 @@ impl Replica {
     }
 
     /// Returns whether the log has records that may not be committed, and that cannot be compared
-    /// with the leader's, because it has deleted all of them. They must be gone, also after a crash,
-    /// before the high watermark passes them.
+    /// with the leader's, because it has deleted all of them. They must be gone, also after a
+    /// crash, before the high watermark passes them.
     fn has_unverifiable_records(&self, leaders_start: Offset, log: &impl Log) -> bool {
         log.end() == leaders_start
             && self.high_watermark < log.end()

@@ -29,6 +29,8 @@ pub mod trace;
 mod write;
 
 #[cfg(test)]
+mod log_start_tests;
+#[cfg(test)]
 mod tests;
 
 pub use alter::{IsrRequest, Retries, Retry};

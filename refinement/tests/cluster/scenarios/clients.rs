@@ -18,6 +18,8 @@ scenarios! {
     uncommitted_records,
     restarted_replicas,
     follower_catches_up,
+    divergence_below_log_start,
+    replica_returns_after_reassignment,
     late_fetch_responses,
     repeated_isr_request,
     isr_request_times_out,
@@ -224,6 +226,47 @@ async fn follower_catches_up(cluster: &mut Cluster) {
     }
     assert_eq!(successor.end(OPEN, 1, false).await, OK);
     successor.read_all().await;
+}
+
+/// A former leader has uncommitted records. Its successor has written and deleted others at their
+/// offsets, so the logs cannot be compared.
+async fn divergence_below_log_start(cluster: &mut Cluster) {
+    let [one, other] = start(cluster).await;
+    cluster.create_topic(TOPIC, &[one, other], &[]).await;
+    let (first, second) = (replica(cluster, one, TOPIC), replica(cluster, other, TOPIC));
+    assert_eq!(first.write(Plain, ALL_REPLICAS).await, OK);
+    // The follower may still receive the first of these records, for its pending fetch.
+    cluster.pause(other);
+    for _ in 0..3 {
+        assert_eq!(first.write(Plain, LEADER).await, OK);
+    }
+    let end = first.log_end().await;
+    cluster.elect(TOPIC, other).await;
+    cluster.kill(one);
+    cluster.resume(other);
+    cluster.partition(TOPIC, |partition| partition.isr_nodes == [other]).await;
+    while second.log_end().await < end {
+        assert_eq!(second.write(Plain, ALL_REPLICAS).await, OK);
+    }
+    delete_records(cluster, other, TOPIC).await;
+    assert_eq!(second.write(Plain, ALL_REPLICAS).await, OK);
+
+    cluster.start(one).await;
+    cluster.in_sync(TOPIC).await;
+    first.read_all().await;
+}
+
+/// A stopped broker loses a replica, so that its next start sets the log aside. Then it receives
+/// the replica again.
+async fn replica_returns_after_reassignment(cluster: &mut Cluster) {
+    let [one, other] = start(cluster).await;
+    cluster.create_topic(TOPIC, &[one, other], &[]).await;
+    assert_eq!(replica(cluster, one, TOPIC).write(Plain, ALL_REPLICAS).await, OK);
+    cluster.stop(other).await;
+    cluster.reassign(TOPIC, &[one]).await;
+    cluster.start(other).await;
+    cluster.reassign(TOPIC, &[one, other]).await;
+    replica(cluster, other, TOPIC).read_all().await;
 }
 
 /// A deposed leader serves a fetch of its epoch. When the response arrives, its receiver leads the
