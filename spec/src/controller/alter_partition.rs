@@ -110,7 +110,9 @@ fn alter(
     let is_eligible = |member: IsrMember| {
         image.brokers.get(&member.id).is_some_and(|broker| {
             let is_registered = [-1, broker.epoch].contains(&member.broker_epoch);
-            broker.is_active() && is_registered
+            // The last fetch before a directory has failed can make its replica look caught up.
+            let is_online = broker.has_online_directory(partition.directory(member.id));
+            broker.is_active() && is_registered && (is_online || partition.isr.contains(&member.id))
         })
     };
     check(partition, leader, change, &is_eligible)?;

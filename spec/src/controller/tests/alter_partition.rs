@@ -65,6 +65,28 @@ fn replicas_leave_and_join() {
 }
 
 #[test]
+fn a_replica_in_an_offline_directory_does_not_join() {
+    let mut controller = placed(&[&[1, 2]]);
+    let topic_id = controller.image().topic("t").unwrap().id;
+    let assign = |controller: &mut Controller, directory| {
+        let request = AssignReplicas {
+            broker_id: NodeId(2),
+            broker_epoch: controller.beat(2).broker_epoch,
+            assignments: vec![Assignment { topic_id, partition: 0, directory }],
+        };
+        let decision = assign_replicas_to_dirs(controller.image(), &request, &controller.settings);
+        assert_eq!(controller.take(decision.unwrap()), [None]);
+    };
+    let online = controller.partition("t", 0).directory(NodeId(2));
+    assign(&mut controller, DirectoryId::LOST);
+    assert_eq!(controller.partition("t", 0).isr, ids(&[1]));
+    let join = |it: &mut Controller| it.alter_isr(1, it.isr_change(&[1, 2])).map(drop);
+    assert_eq!(join(&mut controller), Err(ErrorCode::IneligibleReplica));
+    assign(&mut controller, online);
+    assert_eq!(join(&mut controller), Ok(()));
+}
+
+#[test]
 fn changes_are_refused() {
     use ErrorCode::{
         FencedLeaderEpoch, IneligibleReplica, InvalidRequest, InvalidUpdateVersion, NotController,
