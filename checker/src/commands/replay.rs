@@ -7,7 +7,7 @@ use kraftig_refinement::directory::{self, Compared, DirectoryError};
 use kraftig_refinement::replay::{
     ReplayError, Replayed, Together, Trace, group, replay, replay_together,
 };
-use kraftig_refinement::{Checked, Traces, brokers, decisions};
+use kraftig_refinement::{Checked, Durability, Traces, brokers, decisions};
 use serde_json::json;
 
 use super::{Status, print};
@@ -21,9 +21,32 @@ pub(crate) struct ReplayArgs {
     /// The metadata log of a single node after its last trace. Its content must match the trace.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
+    /// Which partitions may have lost committed records, because the run had power losses.
+    #[arg(long, value_enum, default_value_t = Losses::None)]
+    losses: Losses,
     /// Print the verdict as one line of JSON at the end.
     #[arg(long)]
     json: bool,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Losses {
+    /// No partition.
+    None,
+    /// Those that have had only one replica, as in a simulated cluster.
+    Unreplicated,
+    /// Those whose leader has begun alone in its ISR, as in a simulation beyond the guarantees.
+    Unclean,
+}
+
+impl From<Losses> for Durability {
+    fn from(losses: Losses) -> Self {
+        match losses {
+            Losses::None => Self::Guaranteed,
+            Losses::Unreplicated => Self::IfReplicated,
+            Losses::Unclean => Self::UnlessUnclean,
+        }
+    }
 }
 
 /// The result for accepted traces, as text and as JSON, or the reason for a rejection.
@@ -69,7 +92,7 @@ pub(super) fn run(args: &ReplayArgs) -> Status {
         outcomes.push(all_controllers(&traces.controllers, &mut checked)?);
     }
     if !traces.brokers.is_empty() {
-        outcomes.push(all_brokers(&traces.brokers, &mut checked)?);
+        outcomes.push(all_brokers(&traces.brokers, args.losses.into(), &mut checked)?);
     }
     let counts = checked.counts();
     let text = counts.map(|(subject, count)| format!("{subject} {count}")).join(", ");
@@ -133,8 +156,12 @@ responses    {responses} agree with their decisions, and {images} images with th
     Ok(Ok((text, json!({ "verdict": "accepted", "controllers": of_controllers }))))
 }
 
-fn all_brokers(files: &[PathBuf], checked: &mut Checked) -> Result<Outcome, String> {
-    let replayed = match brokers::replay(files) {
+fn all_brokers(
+    files: &[PathBuf],
+    durability: Durability,
+    checked: &mut Checked,
+) -> Result<Outcome, String> {
+    let replayed = match brokers::replay_with(files, durability) {
         Err(error @ (ReplayError::Read(..) | ReplayError::Empty(_))) => {
             return Err(error.to_string());
         }

@@ -115,10 +115,8 @@ pub fn replay(files: &[PathBuf]) -> Result<Replayed, ReplayError> {
     replay_with(files, Durability::Guaranteed)
 }
 
-pub(crate) fn replay_with(
-    files: &[PathBuf],
-    durability: Durability,
-) -> Result<Replayed, ReplayError> {
+/// As [`replay`], for a run that may have lost committed records.
+pub fn replay_with(files: &[PathBuf], durability: Durability) -> Result<Replayed, ReplayError> {
     let mut by_node = BTreeMap::<NodeId, Vec<PathBuf>>::new();
     // Nodes with gaps in their traces, which may have sent messages in them.
     let mut gaps = BTreeSet::new();
