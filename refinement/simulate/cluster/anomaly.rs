@@ -12,7 +12,7 @@ pub(crate) struct Anomaly {
     pub(crate) rule: String,
     /// What has happened, and what the rule requires.
     pub(crate) why: String,
-    /// The simulated time at which it was detected.
+    /// The simulated time at which it was detected, or at which the faulty response has arrived.
     pub(crate) at: Duration,
 }
 

@@ -7,6 +7,11 @@ use super::nemesis::{self, Planned};
 use super::settings::{Mode, Settings};
 use super::workloads::Workload;
 
+/// The limits of an edited plan.
+const MAX_DISKS: usize = 8;
+const MAX_DELAY_MS: u64 = 1000;
+const MAX_FAULTS_MS: u64 = 3_600_000;
+
 /// What the user has chosen for all seeds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Choices {
@@ -32,6 +37,43 @@ impl Plan {
         let faults = nemesis::plan(&settings, &mut random(seed, "faults"));
         Self { seed, settings, faults }
     }
+
+    /// Checks a plan that a person has edited.
+    pub(crate) fn check(&self) -> Result<(), String> {
+        let Settings { nodes, workloads, faults_ms, .. } = &self.settings;
+        let is_cluster = (3..=5).contains(&nodes.len())
+            && nodes.iter().zip(1..).all(|(node, id)| node.id == id)
+            && nodes.iter().all(|node| (1..=MAX_DISKS).contains(&node.disks))
+            && nodes.iter().any(|node| node.is_broker)
+            && nodes.iter().any(|node| node.is_controller && node.is_voter);
+        if !is_cluster {
+            return Err(format!(
+                "it needs 3 to 5 nodes with the ids 1, 2, 3 and so on, 1 to {MAX_DISKS} disks for \
+                 each, a broker, and a voter"
+            ));
+        }
+        if (1..workloads.len()).any(|index| workloads[..index].contains(&workloads[index])) {
+            return Err("workloads has a name twice: remove one".to_owned());
+        }
+        let times = [
+            ("stepMs", self.settings.step_ms, 1..=MAX_DELAY_MS),
+            ("latencyMs", self.settings.latency_ms, 0..=MAX_DELAY_MS),
+            ("schedulingDelayMs", self.settings.scheduling_delay_ms, 0..=MAX_DELAY_MS),
+            ("faultsMs", *faults_ms, 0..=MAX_FAULTS_MS),
+        ];
+        let of_faults = self.faults.iter().flat_map(|fault| {
+            [
+                ("atMs", fault.at_ms, 0..=*faults_ms),
+                ("lengthMs", fault.length_ms, 0..=MAX_FAULTS_MS),
+            ]
+        });
+        match times.into_iter().chain(of_faults).find(|(_, ms, valid)| !valid.contains(ms)) {
+            Some((key, ms, valid)) => {
+                Err(format!("{key} is {ms}, and must be {} to {}", valid.start(), valid.end()))
+            }
+            None => Ok(()),
+        }
+    }
 }
 
 /// Returns the random numbers of a seed for one purpose. They do not depend on how many numbers
@@ -39,4 +81,24 @@ impl Plan {
 pub(crate) fn random(seed: u64, purpose: &str) -> Rng {
     let mix = |state: u64, byte: u8| Rng::with_seed(state ^ u64::from(byte)).u64(..);
     Rng::with_seed(purpose.bytes().fold(Rng::with_seed(seed).u64(..), mix))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_plans_of_seeds_are_valid_and_wrong_edits_are_named() {
+        let plans = || (1..=200).map(|seed| Plan::new(seed, &Choices::default()));
+        assert_eq!(plans().find_map(|plan| plan.check().err()), None);
+        let edited = |edit: fn(&mut Plan)| {
+            let mut plan = plans().find(|plan| !plan.faults.is_empty()).unwrap();
+            edit(&mut plan);
+            plan.check().unwrap_err()
+        };
+        assert!(edited(|plan| plan.settings.step_ms = u64::MAX).starts_with("stepMs is"));
+        assert!(edited(|plan| plan.faults[0].at_ms = 60_000).starts_with("atMs is 60000"));
+        assert!(edited(|plan| plan.settings.nodes[0].disks = 0).contains("disks"));
+        assert!(edited(|plan| plan.settings.workloads.extend_from_within(..1)).contains("twice"));
+    }
 }

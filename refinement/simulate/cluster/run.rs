@@ -80,7 +80,8 @@ fn prepare(context: &Context, world: &mut World) -> Result<(), Anomaly> {
     let process = Rc::new(OnceCell::new());
     let (context, started) = (context.clone(), process.clone());
     world.clients_host().spawn(async move { _ = started.set(workloads::prepare(&context)) });
-    let is_done = world.step_until(START_PATIENCE, |_| process.get().is_some_and(|it| !it.is_alive()))?;
+    let is_done =
+        world.step_until(START_PATIENCE, |_| process.get().is_some_and(|it| !it.is_alive()))?;
     Rule::Starts.require(is_done, || "the topics of the coordinators are not created".to_owned())
 }
 

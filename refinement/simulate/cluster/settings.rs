@@ -30,7 +30,7 @@ pub(crate) enum Mode {
 
 /// A node of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct NodeSettings {
     pub(crate) id: i32,
     pub(crate) is_broker: bool,
@@ -43,7 +43,7 @@ pub(crate) struct NodeSettings {
 
 /// The settings of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Settings {
     pub(crate) mode: Mode,
     pub(crate) workloads: Vec<Workload>,

@@ -110,6 +110,7 @@ fn a_history_finds_a_known_bug_and_shrinking_removes_the_faults() {
         "{text}"
     );
     assert!(text.contains("--plan run/plan.json"), "{text}");
+    assert!(text.contains("\nthe rule "), "{text}");
 
     let flags = format!("{bug} --plan run/plan.json --traces again");
     let again = simulate(directory.path(), &flags, &[1]);

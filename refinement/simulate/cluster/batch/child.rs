@@ -116,7 +116,9 @@ fn check(job: &Job) -> Result<Run, String> {
         run.failures.push(panic.clone());
         return Ok(run);
     }
-    if let Some(traces) = traces {
+    // A node that has refused its settings has no complete traces.
+    let has_traces = |traces: &Arc<Traces>| anomaly.is_none() || traces.has_each_node();
+    if let Some(traces) = traces.filter(has_traces) {
         if job.log_level.is_some() {
             traces.note_lengths(simulated);
         }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::anomaly::Anomaly;
-use crate::cluster::{run, world};
+use crate::cluster::{run, workloads, world};
 
 anomalies! {
     /// No task of a node or a client panics.
@@ -77,6 +77,17 @@ impl Failure {
     pub(super) fn new(found_by: Check, rule: &str, why: String) -> Self {
         let rule = rule.to_owned();
         Self { found_by, rule, why, at: None, panicked_at: None, trace_line: None }
+    }
+
+    /// Returns what the rule requires. A property of a model has no such sentence.
+    pub(super) fn sentence(&self) -> Option<&'static str> {
+        let tables: Vec<_> = match self.found_by {
+            Check::History => workloads::RULES.map(|(_, rules)| rules).into(),
+            Check::Replay => kraftig_refinement::RULES.map(|(_, rules)| rules).into(),
+            Check::Panic | Check::Progress => vec![RULES, run::RULES, world::RULES],
+        };
+        let rule = tables.into_iter().flatten().find(|(name, _)| *name == self.rule);
+        rule.map(|(_, sentence)| *sentence)
     }
 
     /// Returns what failures with the same cause have in common.

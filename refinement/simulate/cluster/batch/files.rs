@@ -15,20 +15,10 @@ pub(super) const LOG: &str = "simulation.log";
 pub(super) fn read_plan(path: &Path) -> Result<Plan, String> {
     let name = path.display();
     let text = fs::read_to_string(path).map_err(|error| format!("cannot read {name}: {error}"))?;
-    let plan: Plan =
-        serde_json::from_str(&text).map_err(|error| format!("{name} is not a plan: {error}"))?;
-    let nodes = &plan.settings.nodes;
-    let is_cluster = (3..=5).contains(&nodes.len())
-        && nodes.iter().zip(1..).all(|(node, id)| node.id == id && node.disks > 0)
-        && nodes.iter().any(|node| node.is_broker)
-        && nodes.iter().any(|node| node.is_controller && node.is_voter);
-    if !is_cluster || plan.settings.step_ms == 0 {
-        return Err(format!(
-            "{name} is not a plan: it needs 3 to 5 nodes with the ids 1, 2, 3 and so on, a disk \
-             for each, a broker, a voter, and a stepMs above 0"
-        ));
-    }
-    Ok(plan)
+    // Some editors begin a file with a byte order mark.
+    let plan = serde_json::from_str::<Plan>(text.trim_start_matches('\u{feff}'));
+    let plan = plan.map_err(|error| error.to_string()).and_then(|plan| plan.check().map(|()| plan));
+    plan.map_err(|why| format!("{name} is not a plan: {why}"))
 }
 
 fn text_of(plan: &Plan) -> String {

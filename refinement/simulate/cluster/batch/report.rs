@@ -286,6 +286,9 @@ fn write_failure(text: &mut String, study: &Study) -> fmt::Result {
     if run.failure_like(failure).is_none() {
         row(text, "not repeated", "the run with logs lacks this failure: it is not deterministic")?;
     }
+    if let Some(sentence) = failure.sentence() {
+        row(text, "the rule", sentence.trim())?;
+    }
     if let Some(line) = &failure.trace_line {
         row(text, "trace line", &shortened(line))?;
     }

@@ -45,6 +45,12 @@ impl Traces {
         text.replace(&*self.directory.join("node-").to_string_lossy(), "node-")
     }
 
+    /// Returns whether each node has written a trace.
+    pub(super) fn has_each_node(&self) -> bool {
+        let lengths = self.lengths.lock().unwrap_or_else(PoisonError::into_inner);
+        lengths.keys().filter(|file| file.ends_with(NAMES[0])).all(|file| file.exists())
+    }
+
     /// Notes the current length of each file, once for each time.
     pub(super) fn note_lengths(&self, now: Duration) {
         if self.last_noted.lock().unwrap_or_else(PoisonError::into_inner).replace(now) == Some(now)

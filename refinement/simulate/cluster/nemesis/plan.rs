@@ -17,14 +17,14 @@ const LAST_START_MS: u64 = 1200;
 
 /// A fault of a plan. It includes its repair, so a plan remains valid without any of its faults.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct Planned {
     pub(super) kind: Kind,
     /// When it begins to wait for its moment, from the start of the faults.
-    pub(super) at_ms: u64,
+    pub(crate) at_ms: u64,
     /// Without one, it strikes a random node at once.
     pub(super) moment: Option<Moment>,
-    pub(super) length_ms: u64,
+    pub(crate) length_ms: u64,
     /// The source of its random choices.
     pub(super) seed: u32,
 }

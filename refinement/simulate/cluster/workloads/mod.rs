@@ -21,7 +21,6 @@ use super::context::Context;
 pub(super) use admin::{CHECKED_LOGS, INCOMPLETE_LOGS};
 
 /// The name and the sentence of each rule of the histories, by subject.
-#[cfg(test)]
 pub(super) const RULES: [(&str, &[(&str, &str)]); 6] = [
     ("Elections of the quorum", elections::RULES),
     ("Metadata", metadata::RULES),

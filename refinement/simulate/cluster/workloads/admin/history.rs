@@ -101,12 +101,13 @@ impl History {
             let Some(index) = possible.find(|it| holds(&states[it - 1], &states[*it])) else {
                 let from = states[first].end;
                 let why = format!("{call}, which no metadata from offset {from} on justifies");
-                return Err(Rule::ChangesAreLinearizable.broken(why));
+                return Err(Anomaly { at: call.ended, ..Rule::ChangesAreLinearizable.broken(why) });
             };
             let (end, committed) = (states[index].end, call.high_watermark.unwrap_or(i64::MAX));
-            Rule::ChangeIsCommitted.require(end <= committed, || {
+            let is_committed = Rule::ChangeIsCommitted.require(end <= committed, || {
                 format!("{call} at the high watermark {committed}, but its records end at {end}")
-            })?;
+            });
+            is_committed.map_err(|anomaly| Anomaly { at: call.ended, ..anomaly })?;
             placed.push((call.ended, index));
         }
         Ok(())

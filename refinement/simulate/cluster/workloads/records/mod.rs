@@ -27,7 +27,6 @@ use super::brokers::Brokers;
 use super::topics::LATEST;
 use crate::cluster::context::Context;
 use crate::cluster::settings::pick;
-#[cfg(test)]
 pub(crate) use history::RULES;
 use history::replicas::{self, Replica};
 use producers::Application;
