@@ -127,7 +127,7 @@ pub enum Effect {
     /// Use this broker epoch in all requests of the broker.
     SetEpoch(i64),
     /// Apply the metadata to the replicas from now on: as soon as it contains the registration with
-    /// this broker epoch, or at once if the node's controller has been active.
+    /// this broker epoch.
     ApplyMetadata(i64),
     /// Send a heartbeat to the active controller. A pending heartbeat is abandoned, and its result
     /// must not become an event.

@@ -26,6 +26,8 @@ pub(super) struct Loader {
     voters: Option<Voters>,
     /// Whether `committed` can be published. Never reset to `false`.
     is_loaded: bool,
+    /// Whether images are applied to the partitions of this node. Never reset to `false`.
+    is_open: bool,
     /// The condition for the first publication.
     begins: Begins,
     pub(super) publisher: Publisher,
@@ -56,6 +58,7 @@ impl Loader {
             decoder: Decoder::default(),
             voters: None,
             is_loaded: false,
+            is_open: false,
             begins,
             publisher,
             snapshots,
@@ -166,13 +169,13 @@ impl Loader {
 
     fn publish(&mut self) {
         self.committed.finish_loading();
-        // A broker opens its partitions before it reports its registration here. Its controller may
-        // be active earlier.
-        let is_open = match &self.begins {
+        // The controller of a broker may have been active earlier. In an image from before the
+        // registration, the broker can be the leader with records that it has lost since.
+        self.is_open |= match &self.begins {
             Begins::Known => true,
-            Begins::At(offset) => offset.borrow().is_some(),
+            Begins::At(offset) => offset.borrow().is_some_and(|offset| self.end > offset),
         };
-        self.publisher.publish(self.committed.image().clone(), is_open);
+        self.publisher.publish(self.committed.image().clone(), self.is_open);
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests of the controller with a quorum of one voter and without a broker.
 
 mod loggers;
+mod opening;
 mod sessions;
 
 use std::path::Path;
@@ -79,16 +80,19 @@ impl Running {
         max_idle_interval_ms: u64,
     ) -> Self {
         let bootstrap = bootstrap_records(MetadataVersion::LATEST);
-        Self::formatted(quorum, events, dir, session_timeout_ms, max_idle_interval_ms, bootstrap)
+        let configure = |options: &mut ControllerOptions| {
+            options.decisions.session_timeout_ms = session_timeout_ms;
+            options.decisions.max_idle_interval_ms = max_idle_interval_ms;
+        };
+        Self::formatted(quorum, events, dir, bootstrap, configure)
     }
 
     fn formatted(
         quorum: QuorumHandle,
         events: mpsc::Receiver<QuorumEvent>,
         dir: &Path,
-        session_timeout_ms: i64,
-        max_idle_interval_ms: u64,
         bootstrap: Vec<Record>,
+        configure: impl FnOnce(&mut ControllerOptions),
     ) -> Self {
         let published = Arc::new(ArcSwap::from_pointee(Image::default()));
         let applied = Arc::new(AtomicUsize::new(0));
@@ -113,14 +117,14 @@ impl Running {
                 end_points: Vec::new(),
                 features: Vec::new(),
             },
-            session_timeout_ms,
-            max_idle_interval_ms,
+            session_timeout_ms: 9000,
+            max_idle_interval_ms: 0,
             preferred_election_interval: None,
             unclean_election_interval: Duration::from_hours(1),
             token_expiry_check_interval: None,
             max_batch_bytes: MAX_BATCH_BYTES,
         };
-        let options = ControllerOptions {
+        let mut options = ControllerOptions {
             decisions,
             published: published.clone(),
             apply: Box::new(move |_, new| {
@@ -135,6 +139,7 @@ impl Running {
             is_broker: false,
             tracer: Tracer::default(),
         };
+        configure(&mut options);
         let (controller, task) = start(options, quorum.clone(), events);
         Self { controller, task, quorum, published, applied, disk }
     }
@@ -152,6 +157,12 @@ impl Running {
     }
 
     async fn register_at(&self, listeners: Vec<Endpoint>) -> i64 {
+        let epoch = self.send_registration(listeners).await;
+        self.shown(Offset(epoch).plus(1)).await;
+        epoch
+    }
+
+    async fn send_registration(&self, listeners: Vec<Endpoint>) -> i64 {
         let feature = |feature: &kraftig_spec::controller::Feature| SupportedFeature {
             name: feature.name.to_owned(),
             min_supported_version: feature.min,
@@ -168,9 +179,7 @@ impl Running {
             log_dirs: vec![DirectoryId(Uuid([3; 16]))],
             previous_broker_epoch: Some(-1),
         };
-        let epoch = self.controller.register_broker(registration, Sender::Here).await.unwrap();
-        self.shown(Offset(epoch).plus(1)).await;
-        epoch
+        self.controller.register_broker(registration, Sender::Here).await.unwrap()
     }
 
     /// Waits until the metadata is published up to `end`, and returns it.
@@ -455,7 +464,7 @@ async fn cluster_with_invalid_bootstrap_records_does_not_start() {
     let (quorum, events) = quorum::start(quorum_options(dir.path(), &[BROKER])).unwrap();
     let mut bootstrap = bootstrap_records(MetadataVersion::LATEST);
     bootstrap.push(Record::RemoveTopic { topic_id: TopicId(Uuid([9; 16])) });
-    let node = Running::formatted(quorum, events, dir.path(), i64::MAX, 0, bootstrap);
+    let node = Running::formatted(quorum, events, dir.path(), bootstrap, |_| {});
     let error = node.task.await.unwrap().unwrap_err().to_string();
     assert!(error.contains("bootstrap.checkpoint") && error.contains("no topic has id"), "{error}");
     assert!(!*node.controller.active.borrow());
