@@ -110,6 +110,11 @@ impl Administrator {
         self.listeners[0].role == Role::Controller
     }
 
+    /// Sends the next request to a random node. The last known leader may have been replaced.
+    pub(super) fn choose_receiver(&mut self) {
+        self.current = self.random.usize(..self.listeners.len());
+    }
+
     /// Returns the node that receives the next request.
     pub(super) fn receiver(&self) -> i32 {
         self.listeners[self.current].node

@@ -125,7 +125,9 @@ pub(crate) async fn run(context: Context) {
 
     if log.is_complete() {
         let lifetimes = context.lifetimes().borrow().clone();
-        let session = context.settings().duration("broker.session.timeout.ms");
+        // The clock of a node can be one step behind the time of its signal.
+        let step = Duration::from_millis(context.settings().step_ms);
+        let session = context.settings().duration("broker.session.timeout.ms").saturating_sub(step);
         context.check(shared.history.borrow().check(log.states(), &lifetimes, session));
         context.count(CHECKED_LOGS, 1);
     } else {
@@ -161,6 +163,7 @@ async fn make_last_changes(shared: &Rc<Shared>) {
     shared.context.waits_for("the registration and the removal of a broker");
     let mut administrator = Administrator::new(shared, Role::Controller);
     while cluster::register_and_remove_broker(&mut administrator).await.is_none() {
+        administrator.choose_receiver();
         sleep(RETRY).await;
     }
 }
