@@ -7,6 +7,7 @@ use crate::checkpoint::{self, LEADER_EPOCH};
 use crate::disk::{self, DiskError, ignore_full_disk};
 use crate::error::LogError;
 use crate::log::Log;
+use crate::read::Headers;
 
 /// Returns what [`Log::end_of_epoch`] returns for a log that ends at `end` and has these
 /// [boundaries](Log::epoch_boundaries).
@@ -72,6 +73,34 @@ impl Log {
             self.epochs = before;
             error.into()
         })
+    }
+
+    /// Reads the epochs of the batches between the log start offset and the first known epoch. A
+    /// crash can lose a raise of the log start offset after their entries were removed. A leader
+    /// without them would not notice that a follower has diverged there.
+    pub(crate) fn restore_first_epochs(&mut self) -> Result<(), LogError> {
+        let first = self.epochs.entries().first().map(|(_, start)| *start);
+        let Some(first) = first.filter(|first| *first > self.start) else { return Ok(()) };
+        let mut restored = Epochs::default();
+        for index in self.segment_at(self.start)..=self.segment_at(first - 1) {
+            let Some(slice) = self.segments[index].slice(&self.directory, 0)? else { continue };
+            for header in Headers::new(slice) {
+                // Damage, and messages from before Kafka 0.11, hide the epochs.
+                let Ok((_, StoredHeader::Batch(batch))) = header else { return Ok(()) };
+                if batch.leader_epoch < 0 {
+                    return Ok(());
+                }
+                if batch.base_offset >= first {
+                    break;
+                }
+                restored.assign(batch.leader_epoch, batch.base_offset);
+            }
+        }
+        for (epoch, start) in self.epochs.entries() {
+            restored.assign(*epoch, *start);
+        }
+        self.epochs = restored;
+        Ok(())
     }
 
     pub(crate) fn write_epochs(&mut self) -> Result<(), DiskError> {

@@ -128,6 +128,9 @@ impl Log {
         if start > end {
             log.restart_at(start, now)?;
         }
+        if !log.is_metadata {
+            log.restore_first_epochs()?;
+        }
         log.epochs.truncate_from_start(log.start);
         if stored_epochs.as_ref() != Some(&log.epochs) {
             log.epochs_dropped()?;

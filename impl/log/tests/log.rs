@@ -48,6 +48,26 @@ fn appends_are_checked() {
 }
 
 #[test]
+fn epochs_return_with_a_log_start_offset_that_a_crash_has_lost() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    for (base, epoch) in [(0, 1), (2, 1), (4, 3), (6, 3), (8, 4)] {
+        log.append(&batch(base, 2, epoch, 0), 0).unwrap();
+    }
+    // The start then has no reason to read this segment.
+    for base in 10..40 {
+        log.append(&batch(base, 1, 4, 0), 0).unwrap();
+    }
+    let recovery_point = log.flush(0).unwrap();
+    log.advance_start_to(6, 0).unwrap();
+    assert_eq!(log.epoch_boundaries(), [(3, 6), (4, 8)]);
+
+    let known = Known { recovery_point, start_offset: 1, ..Known::default() };
+    let (log, _) = replica.crash().open(known);
+    assert_eq!((log.start_offset(), log.epoch_boundaries()), (1, &[(1, 1), (3, 4), (4, 8)][..]));
+}
+
+#[test]
 fn epochs_go_back_in_a_partition_and_never_in_the_metadata_log() {
     let replica = Replica::new(small());
     let mut log = replica.create();
