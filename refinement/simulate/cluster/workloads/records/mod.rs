@@ -32,7 +32,7 @@ use history::replicas::{self, Replica};
 use producers::Application;
 use shared::Shared;
 
-/// The time for which replicas may differ after the last record: a request from the time of the
+/// The time for which replicas may differ without a change: a request from the time of the
 /// faults may still arrive, and a follower may still have to truncate.
 const CONVERGENCE: Duration = Duration::from_secs(10);
 
@@ -86,12 +86,16 @@ pub(crate) async fn run(context: Context) {
 /// Reads all replicas of a partition, and completes its history.
 async fn check_replicas(shared: &Shared, partition: i32) {
     let (mut brokers, mut random) = (Brokers::new("records"), shared.context.random("records"));
-    let mut deadline = None;
+    let (mut last_ends, mut deadline) = (Vec::new(), Instant::now());
     loop {
         let node = pick(&mut random, &shared.context.settings().brokers());
         if let Some(replicas) = read_replicas(shared, &mut brokers, node, partition).await {
             let result = replicas::check(&replicas, shared.guarantees.cleanup);
-            let deadline = *deadline.get_or_insert(Instant::now() + CONVERGENCE);
+            // A new replica may need longer, if it is throttled.
+            let ends: Vec<i64> = replicas.iter().map(|it| it.log.high_watermark).collect();
+            if ends != last_ends {
+                (last_ends, deadline) = (ends, Instant::now() + CONVERGENCE);
+            }
             if result.is_ok() || Instant::now() > deadline {
                 return shared.check(partition, |history| result.and_then(|()| history.finish()));
             }
