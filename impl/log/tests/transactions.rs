@@ -57,6 +57,26 @@ fn fill(log: &mut Log) {
 }
 
 #[test]
+fn aborted_transactions_survive_a_crash_after_a_flush_and_a_roll() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    write(&mut log, 1, 2);
+    end(&mut log, 1, false);
+    let recovery_point = loop {
+        let flushed = log.flush(0).unwrap();
+        if log.append(&batch(flushed, 1, 0, 5), 0).unwrap().rolled {
+            break flushed;
+        }
+    };
+    let crashed = replica.crash();
+    // The first start does not store them either.
+    for _ in 0..2 {
+        let (mut log, _) = crashed.open(Known { recovery_point, ..Known::default() });
+        assert_eq!(aborted(&mut log, 0, usize::MAX), [(1, 0)]);
+    }
+}
+
+#[test]
 fn the_last_stable_offset() {
     let replica = Replica::new(LogConfig::default());
     let mut log = replica.create();
