@@ -28,7 +28,7 @@ pub(crate) struct Running {
     cut_short: bool,
     /// The log before its truncation, until it has loaded its producers.
     truncated: Option<ReplicaLog>,
-    /// The log before a truncation that has failed. The disk may still have all of it.
+    /// The log before a truncation that has failed. The disk may have any first part of it.
     before_failed_truncation: Option<ReplicaLog>,
     is_closed: bool,
 }
@@ -207,7 +207,10 @@ impl Running {
     /// Processes an event. The effects must match the model.
     pub(crate) fn step(&mut self, line: &Step) -> Result<(), String> {
         self.check_ready(&line.event)?;
-        self.pending = None;
+        if let Some(Change::Truncate(_) | Change::Restart(_)) = self.pending.take() {
+            // It has failed before the offsets have changed, but maybe after segments were removed.
+            self.before_failed_truncation = self.log.clone();
+        }
         self.cut_short = false;
         let view = View { log: self.log.as_ref(), epoch: self.epoch() };
         let joins = |id| line.joins.contains(&id);
@@ -364,6 +367,18 @@ mod tests {
             "highWatermark": 0, "log": log(5),
         });
         Running::open(NodeId(1), from_value(opened).unwrap(), left)
+    }
+
+    #[test]
+    fn a_failed_truncation_may_have_removed_flushed_records() {
+        let mut running = open(None).unwrap();
+        running.pending = Some(Change::Append(Offset(8)));
+        let flushed = json!({"start": 0, "end": 8, "flushed": 8, "safeEnd": 8, "epochs": [[0, 0]]});
+        running.look_at(Some(from_value(flushed).unwrap())).unwrap();
+        running.pending = Some(Change::Truncate(Offset(3)));
+        let failure = json!({"replica": 0, "event": "notAppended"});
+        running.step(&from_value(failure).unwrap()).unwrap();
+        assert!(open(running.leaves().as_mut()).is_ok());
     }
 
     #[test]
