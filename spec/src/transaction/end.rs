@@ -153,8 +153,11 @@ impl Step<'_> {
 
     /// Aborts the transaction at its timeout. The timer may belong to an earlier transaction.
     pub(super) fn timer_fired(&mut self) {
+        // If it has begun while a clock was ahead, it would block readers for as long as that was.
+        let is_from_future = |value: &Value| value.started > self.context.now;
         match self.remaining_ms() {
             Some(0) => self.fence(),
+            Some(_) if self.transaction.value.as_ref().is_some_and(is_from_future) => self.fence(),
             Some(_) => self.set_timer(),
             None => {}
         }

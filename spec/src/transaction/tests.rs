@@ -383,6 +383,17 @@ fn transaction_is_aborted_at_its_timeout() {
 }
 
 #[test]
+fn transaction_is_aborted_at_its_timeout_although_the_clock_was_set_back() {
+    let mut id = Id::new(2);
+    let first = id.init(None).expect("there is an id");
+    id.now = 3_600_000;
+    assert_eq!(id.add(first, &[0]), Ok(()));
+    id.now = 61_000;
+    id.handle(Event::TimerFired);
+    assert_eq!(id.state(), State::PrepareAbort);
+}
+
+#[test]
 fn new_coordinator_resends_markers() {
     let mut id = Id::new(2);
     let first = id.init(None).expect("there is an id");
