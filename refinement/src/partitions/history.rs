@@ -157,8 +157,9 @@ impl History {
         let is_valid = batches.all(|it| (0..=it.last_offset).contains(&i64::from(it.offset_delta)));
         Rule::ProducersEqualRebuild
             .require(is_valid, || "a batch has impossible offsets".to_owned())?;
-        let base = self.base.get_or_insert_with(|| producers.clone()).clone();
+        // After a failed truncation, the producers may be those of the removed batches.
         if !loaded.has_failed {
+            let base = self.base.get_or_insert_with(|| producers.clone()).clone();
             let rebuilt = Rebuilt::new(self, base, self.expired_before, log);
             rebuilt.check_producers(&producers)?;
             rebuilt.check_aborted(&loaded.aborted)?;

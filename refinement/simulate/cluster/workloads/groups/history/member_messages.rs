@@ -133,7 +133,7 @@ impl History {
         match ErrorCode(response.error_code) {
             ErrorCode::NONE => {
                 members.accepted(view, "heartbeat", &member, request.generation_id)?;
-                members.confirmed(view, &member, request.generation_id);
+                members.confirmed_classic(view, &member, request.generation_id);
                 Ok(())
             }
             ErrorCode::UNKNOWN_MEMBER_ID => members.unknown(view, &member),

@@ -53,6 +53,8 @@ struct Membership {
     displaced: Option<(Partition, Evidence)>,
     /// The time before which no coordinator may remove it, and the heartbeat that shows this.
     safe_until: Option<(Duration, Evidence)>,
+    /// When it has sent its last classic heartbeat, if all of them were in time.
+    last_heartbeat: Duration,
 }
 
 #[derive(Debug)]
@@ -184,6 +186,18 @@ impl Members {
             && membership.safe_until.as_ref().is_none_or(|(before, _)| *before < until)
         {
             membership.safe_until = Some((until, view.evidence()));
+        }
+    }
+
+    /// As [`confirmed`](Self::confirmed), for the classic protocol. A coordinator that is loading
+    /// accepts any heartbeat, as in Kafka, so one after the end of a session shows nothing.
+    pub(super) fn confirmed_classic(&mut self, view: &View, identity: &Identity, epoch: i32) {
+        let session = self.session.saturating_sub(CLOCK_ERROR);
+        let membership = &mut self.member(identity).membership;
+        let Some((_, joined)) = &membership.epoch else { return };
+        if view.now < membership.last_heartbeat.max(joined.at) + session {
+            membership.last_heartbeat = view.sent;
+            self.confirmed(view, identity, epoch);
         }
     }
 

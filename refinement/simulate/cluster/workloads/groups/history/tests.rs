@@ -100,6 +100,16 @@ fn with_owner() -> Members {
 }
 
 #[test]
+fn a_classic_heartbeat_after_the_end_of_the_session_extends_nothing() {
+    for (at, is_extended) in [(600, true), (1200, false)] {
+        let mut members = with_owner();
+        members.confirmed_classic(&view("a", at, at - 10), &member("x"), 3);
+        let unknown = members.unknown(&view("a", 1300, 1290), &member("x"));
+        assert_eq!(unknown.is_err(), is_extended);
+    }
+}
+
+#[test]
 fn a_partition_moves_when_it_is_given_up_or_the_session_has_ended() {
     let assign = |members: &mut Members, at, epoch| {
         rule(members.assigned(&view("a", at, 90), &member("y"), epoch, &partitions()))
