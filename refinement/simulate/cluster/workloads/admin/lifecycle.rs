@@ -101,7 +101,8 @@ fn check_eligibility(states: &[State], registration: &Registration) -> Result<()
     }
     let node = NodeId(predecessor.node);
     let is_eligible = |it: &Partition| it.isr.contains(&node) || it.elr.contains(&node);
-    let has_crashed = predecessor.signalled.is_none();
+    // If only its metadata log fails, a node ends by itself, and still flushes its partitions.
+    let has_crashed = predecessor.signalled.is_none() && !predecessor.has_disk_fault;
     let is_clean = predecessor.exited.is_some()
         && is_direct
         && !predecessor.has_disk_fault
