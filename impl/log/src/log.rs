@@ -338,6 +338,7 @@ impl Log {
         }
         let rolled = self.active().is_full_for(size, end - 1, timestamp, &self.config, now);
         if rolled {
+            self.transactions.store_active(&self.directory, self.active().base)?;
             self.roll(now)?;
         }
         let checked = || headers(batches).filter_map(Result::ok).map(|(_, header)| header);

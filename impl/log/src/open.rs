@@ -183,11 +183,6 @@ impl Loader<'_> {
                 continue;
             }
             let is_safe = known.clean || next_base.is_some_and(|next| next <= known.recovery_point);
-            if !known.clean && !known.contiguous && next_base == Some(known.recovery_point) {
-                // The last flush may have preceded the roll. The batches are then on the disk, but
-                // their aborted transactions were only in memory.
-                self.rebuild_from = self.rebuild_from.min(base);
-            }
             let end = if is_safe {
                 self.load(&mut segment, next_base)?
             } else {

@@ -156,6 +156,10 @@ impl Log {
         if gone < self.segments.len() {
             return Ok(gone);
         }
+        // On a full disk, the deletion matters more than a crash just before it.
+        disk::ignore_full_disk(
+            self.transactions.store_active(&self.directory, self.active().base),
+        )?;
         match self.roll(now) {
             // Deleting the other segments frees disk space.
             Err(LogError::Disk(error)) if error.is_out_of_room() => Ok(gone - 1),

@@ -1,7 +1,7 @@
 //! The aborted transactions of a log (KIP-98). A `.txnindex` file contains those whose markers are
 //! in its segment.
 //!
-//! The index of the active segment is in memory. It is written by the first flush after the segment
+//! The index of the active segment is in memory. It is written when the segment
 //! is rolled or closed, and rebuilt from the batches after a crash.
 
 use std::collections::BTreeMap;
@@ -150,6 +150,15 @@ impl Transactions {
             }
         }
         Ok(())
+    }
+
+    /// Writes the index of the active segment durably, before the segment is rolled. The recovery
+    /// point may be at its end already, so that a start would not read it again.
+    pub(crate) fn store_active(&self, directory: &Path, base: i64) -> Result<(), DiskError> {
+        match self.aborted.get(&base) {
+            Some(Aborted::Held(held)) => disk::replace(&path(directory, base), &to_bytes(held)),
+            _ => Ok(()),
+        }
     }
 
     /// Returns the first of these segments whose index is only in memory.

@@ -69,11 +69,8 @@ fn aborted_transactions_survive_a_crash_after_a_flush_and_a_roll() {
         }
     };
     let crashed = replica.crash();
-    // The first start does not store them either.
-    for _ in 0..2 {
-        let (mut log, _) = crashed.open(Known { recovery_point, ..Known::default() });
-        assert_eq!(aborted(&mut log, 0, usize::MAX), [(1, 0)]);
-    }
+    let (mut log, _) = crashed.open(Known { recovery_point, ..Known::default() });
+    assert_eq!(aborted(&mut log, 0, usize::MAX), [(1, 0)]);
 }
 
 #[test]
