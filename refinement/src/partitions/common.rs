@@ -158,7 +158,7 @@ impl Common {
         match running.pending {
             _ if self.may_have_lost => {}
             None => self.commit(log, high_watermark.min(log.end))?,
-            Some(Change::Truncate(to) | Change::Restart(to)) => self.cut(log, to)?,
+            Some(Change::Truncate(to) | Change::Restart(to)) => self.cut(log, to, epoch)?,
             // The new records are checked once they are in the log.
             Some(Change::Append(_)) => {}
         }
@@ -247,8 +247,13 @@ impl Common {
         Ok(())
     }
 
-    /// Checks that removed records were never committed.
-    fn cut(&self, log: &ReplicaLog, to: Offset) -> Result<(), String> {
+    /// Checks that records which are removed in `epoch` were not committed until then. A later
+    /// leader may still commit them from its own copy, and its trace may have been replayed first.
+    fn cut(&self, log: &ReplicaLog, to: Offset, epoch: Epoch) -> Result<(), String> {
+        let until_then = self.terms.range(..=epoch).map(|(_, term)| term.high_watermark).max();
+        if until_then.is_some_and(|committed| committed <= to) {
+            return Ok(());
+        }
         let removed = log.epoch_at(to);
         let is_compacted = log.compacted || self.committed.compacted;
         if is_compacted || removed.is_none() || removed != self.committed.epoch_at(to) {
