@@ -24,6 +24,7 @@ mod aliases;
 
 pub mod authorizer;
 pub mod broker;
+pub mod connection;
 pub mod controller;
 pub mod coordinator;
 pub mod group;
