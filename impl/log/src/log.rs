@@ -130,6 +130,12 @@ impl Log {
         config: Arc<LogConfig>,
         now: i64,
     ) -> Result<Self, LogError> {
+        Self::check_no_records(directory)?;
+        Ok(Self::empty(directory.to_path_buf(), topic_id, epoch, config, now))
+    }
+
+    /// The first step of [`create`](Self::create): fails if the directory contains records.
+    pub fn check_no_records(directory: &Path) -> Result<(), LogError> {
         if disk::exists(directory)? {
             for name in disk::list(directory)? {
                 let path = directory.join(&name);
@@ -138,10 +144,21 @@ impl Log {
                 }
             }
         }
+        Ok(())
+    }
+
+    /// The second step of [`create`](Self::create), which does not access the disk.
+    pub fn empty(
+        directory: PathBuf,
+        topic_id: TopicId,
+        epoch: Option<i32>,
+        config: Arc<LogConfig>,
+        now: i64,
+    ) -> Self {
         let epochs = Epochs::from_entries(epoch.map(|epoch| (epoch, 0)).into_iter().collect())
             .unwrap_or_default();
-        Ok(Self {
-            directory: directory.to_path_buf(),
+        Self {
+            directory,
             config,
             topic_id: Some(topic_id),
             is_metadata: topic_id == TopicId::METADATA,
@@ -162,7 +179,7 @@ impl Log {
             replacement: None,
             deleted: Vec::new(),
             gaps_at_open: Vec::new(),
-        })
+        }
     }
 
     /// Creates the directory and its files if they do not exist. Does not flush them.

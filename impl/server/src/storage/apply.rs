@@ -17,7 +17,7 @@ use kraftig_spec::controller::{self, Assignment, Image, Topic};
 use kraftig_spec::types::TopicId;
 
 use super::directory::LogDirectory;
-use super::partition::{self, Partition};
+use super::partition::{self, LazyLog, Partition};
 use super::recovery::Unusable;
 use super::roles::RoleChanges;
 use super::topic_config::TopicConfig;
@@ -31,7 +31,7 @@ pub(super) struct New<'a> {
     config: Arc<TopicConfig>,
     /// Its log directory. `None` if it was not found on the disk.
     pub(super) directory: Option<Arc<LogDirectory>>,
-    log: Option<Log>,
+    log: Option<Box<Log>>,
     high_watermark: i64,
 }
 
@@ -60,7 +60,7 @@ struct Plan<'a> {
 }
 
 /// A log that was on the disk, and its high watermark.
-type Opened = (Log, i64);
+type Opened = (Box<Log>, i64);
 
 /// Whether a replica has to process a change. Most changes are of directories only, and the
 /// partition may be locked by a write to a slow disk. A leader always needs the latest partition
@@ -111,7 +111,7 @@ impl ReplicaManager {
             DiffItem::Add(_, topic) | DiffItem::Update { new: (_, topic), .. } => Some(*topic),
             DiffItem::Remove(..) => None,
         });
-        self.publish(topics, made, |topic| self.topic_config(new, topic, &defaults));
+        self.publish(topics, &made, |topic| self.topic_config(new, topic, &defaults));
         // Only for partitions that are visible to requests.
         self.assignments.extend(assignments);
         for key in follow {
@@ -288,7 +288,7 @@ impl ReplicaManager {
             directory.fail(&error);
         }
         Some(match replica.log {
-            Ok(log) => (directory.clone(), Some((log, replica.high_watermark))),
+            Ok(log) => (directory.clone(), Some((Box::new(log), replica.high_watermark))),
             Err(error) => {
                 directory.preserve_checkpoints(topic.name.clone(), index);
                 (self.unusable(topic, index, &replica.path, &error), None)
@@ -330,9 +330,9 @@ impl ReplicaManager {
         let made = in_parallel(&to_make, cores(), |new| {
             let mut new = lock(new);
             let mut directory = new.directory.take().unwrap_or_else(|| self.directories[0].clone());
-            let mut log = new.log.take();
+            let mut log = new.log.take().map(LazyLog::Built);
             let mut is_made = true;
-            if let Some(log) = &mut log {
+            if let Some(LazyLog::Built(log)) = &mut log {
                 log.set_config(new.config.log.clone());
                 if let Err(e) = adopt(log, new.topic.id, now) {
                     directory.fail(&e);
@@ -342,8 +342,7 @@ impl ReplicaManager {
                 // A follower gets leader epochs from the records.
                 let leads = new.partition.leader == Some(self.node_id);
                 let epoch = leads.then_some(new.partition.leader_epoch);
-                let create =
-                    || Log::create(&path, new.topic.id, epoch, new.config.log.clone(), now);
+                let create = || LazyLog::create(&path, epoch, new.config.log.clone(), now);
                 match may_create.then(create) {
                     Some(Ok(created)) => log = Some(created),
                     Some(Err(error)) if recovery::concerns_only_files(&error) => {
@@ -418,7 +417,7 @@ impl ReplicaManager {
     fn publish<'a>(
         &self,
         changed: impl Iterator<Item = &'a Arc<Topic>>,
-        made: Vec<Arc<Partition>>,
+        made: &[Arc<Partition>],
         config: impl Fn(&str) -> Arc<TopicConfig>,
     ) {
         let mut topics = self.topics.write().unwrap_or_else(PoisonError::into_inner);
@@ -433,9 +432,12 @@ impl ReplicaManager {
                 }
             }
         }
-        for partition in made {
-            if let Some(topic) = topics.by_id.get_mut(&partition.topic_id) {
-                topic.partitions.insert(partition.index, partition);
+        for made in made.chunk_by(|one, next| one.topic_id == next.topic_id) {
+            if let Some(topic) = topics.by_id.get_mut(&made[0].topic_id) {
+                // Ascending insertions would leave the nodes of the tree half empty.
+                topic
+                    .partitions
+                    .append(&mut made.iter().map(|it| (it.index, it.clone())).collect());
             }
         }
     }
@@ -555,7 +557,7 @@ fn adopt(log: &mut Log, topic: TopicId, now: i64) -> Result<(), LogError> {
 
 /// Creates the log of a partition. Returns `false` on failure.
 fn create(partition: &Partition, now: i64) -> bool {
-    let path = partition.directory.path.join(replica_name(&partition.topic, partition.index));
+    let path = partition.path();
     let leads = partition.follows().is_none();
     let epoch = leads.then_some(partition.leadership().epoch);
     match Log::create(&path, partition.topic_id, epoch, partition.config().log.clone(), now) {

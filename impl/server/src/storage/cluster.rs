@@ -11,6 +11,7 @@ use kraftig_spec::types::{NodeId, TopicId};
 use tokio::sync::Notify;
 
 use super::lock;
+use super::shared_replicas::SharedReplicas;
 use super::throttle::Throttles;
 use super::tracer::Tracer;
 use super::traffic::IsrChanges;
@@ -48,6 +49,7 @@ pub(super) struct Cluster {
     /// Partitions with a new leader or leader epoch to follow.
     pub(super) to_follow: Waiting,
     pub(super) isr_changes: IsrChanges,
+    pub(super) empty_replicas: SharedReplicas,
     /// Traces the steps of the replicas, if enabled.
     pub(super) tracer: OnceLock<Arc<Tracer>>,
 }
@@ -67,6 +69,7 @@ impl Cluster {
             to_alter: Waiting::default(),
             to_follow: Waiting::default(),
             isr_changes: IsrChanges::default(),
+            empty_replicas: SharedReplicas::default(),
             tracer: OnceLock::new(),
         }
     }

@@ -14,6 +14,7 @@ mod partition;
 mod placement;
 mod recovery;
 mod roles;
+mod shared_replicas;
 mod shutdown_files;
 mod throttle;
 mod topic_config;

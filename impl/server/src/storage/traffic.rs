@@ -1,14 +1,14 @@
 //! Metrics of the client traffic and the ISR changes of partitions.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
-use kraftig_log::Log;
 use kraftig_spec::partition::Known;
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
 
-use super::Partition;
+use super::partition::LazyLog;
+use super::{Partition, lock};
 
 /// The counters of each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,11 +44,23 @@ const EXPECTED_FETCH: [ErrorCode; 3] = [
 
 /// The counters since the start of the node.
 #[derive(Debug, Default)]
-pub(crate) struct Traffic([AtomicU64; COUNTS]);
+pub(crate) struct Traffic {
+    /// [`Count::FetchRequests`], the only counter that changes in a partition without records.
+    fetch_requests: AtomicU64,
+    /// The other counters, allocated on first use.
+    others: OnceLock<Box<[AtomicU64; COUNTS]>>,
+}
 
 impl Traffic {
     fn add(&self, count: Count, by: u64) {
-        self.0[count as usize].fetch_add(by, Ordering::Relaxed);
+        self.counter(count as usize).fetch_add(by, Ordering::Relaxed);
+    }
+
+    fn counter(&self, index: usize) -> &AtomicU64 {
+        if index == Count::FetchRequests as usize {
+            return &self.fetch_requests;
+        }
+        &self.others.get_or_init(Box::default)[index]
     }
 
     /// Counts appended records.
@@ -82,14 +94,17 @@ impl Traffic {
 
     /// Adds the counters of another partition.
     pub(super) fn add_all(&self, other: &Self) {
-        for (count, by) in self.0.iter().zip(other.counts()) {
-            count.fetch_add(by, Ordering::Relaxed);
+        for (index, by) in other.counts().into_iter().enumerate() {
+            self.counter(index).fetch_add(by, Ordering::Relaxed);
         }
     }
 
     /// Returns the value of each [`Count`], in their order.
     pub(crate) fn counts(&self) -> [u64; COUNTS] {
-        self.0.each_ref().map(|count| count.load(Ordering::Relaxed))
+        let load = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        let mut counts = self.others.get().map_or([0; COUNTS], |all| all.each_ref().map(load));
+        counts[Count::FetchRequests as usize] = load(&self.fetch_requests);
+        counts
     }
 }
 
@@ -136,23 +151,41 @@ pub(crate) struct Extent {
 
 /// The extent of a log at the last scrape that could read it.
 #[derive(Debug, Default)]
-pub(super) struct LastExtent(Mutex<Option<Extent>>);
+pub(super) struct LastExtent(Mutex<Scraped>);
+
+/// An `Option<Extent>` that is small for an empty log.
+#[derive(Debug, Default)]
+enum Scraped {
+    #[default]
+    Nothing,
+    Empty,
+    Other(Box<Extent>),
+}
 
 impl Partition {
     /// Returns the extent of the log, or `None` if there is no log or its directory is offline.
     /// While the log is in use, such as by an append to a slow disk, this returns the last known
     /// extent instead of waiting.
     pub(crate) fn extent(&self) -> Option<Extent> {
-        let mut last = self.last_extent.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let extent = |log: &Log| Extent {
+        let mut last = lock(&self.last_extent.0);
+        let extent = |log: &LazyLog| Extent {
             bytes: log.size(),
             start_offset: log.start_offset(),
             end_offset: log.end_offset(),
         };
         if let Some(extent) = self.with_free_log(|log| log.map(extent)) {
-            *last = extent;
+            *last = match extent {
+                None => Scraped::Nothing,
+                Some(extent) if extent == Extent::default() => Scraped::Empty,
+                Some(extent) => Scraped::Other(Box::new(extent)),
+            };
         }
-        last.filter(|_| !self.directory.is_offline())
+        let extent = match &*last {
+            Scraped::Nothing => None,
+            Scraped::Empty => Some(Extent::default()),
+            Scraped::Other(extent) => Some(**extent),
+        };
+        extent.filter(|_| !self.directory.is_offline())
     }
 }
 

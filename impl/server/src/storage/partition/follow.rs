@@ -2,7 +2,7 @@
 
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{
-    Effect, Event, FetchAnswer, Fetched, Log as _, Request, Role, requests, step,
+    Effect, Event, FetchAnswer, Fetched, Log as _, Replica, Request, Role, requests, step,
 };
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
@@ -70,7 +70,7 @@ impl Partition {
     fn end_after(&self, answer: FetchAnswer) -> Option<i64> {
         let state = self.lock();
         let event = Event::Fetched(answer);
-        let effects = step(&mut state.replica.clone(), &state.view(), &|_| false, event);
+        let effects = step(&mut Replica::clone(&state.replica), &state.view(), &|_| false, event);
         effects.iter().find_map(|effect| match effect {
             Effect::Truncate(end) | Effect::Restart(end) => Some(end.0),
             _ => None,
@@ -113,11 +113,11 @@ impl Partition {
     ) -> Result<Taken, ErrorCode> {
         let mut guard = self.lock();
         let state = &mut *guard;
-        self.log(&mut state.log)?;
+        self.lazy_log(&mut state.log)?;
         let effects = state.step(&self.cluster, Event::Fetched(answer));
         let mut taken = Taken::default();
         for effect in &effects {
-            let Some(log) = &mut state.log else { break };
+            let Some(log) = state.log.as_mut().map(|log| self.build(log)) else { break };
             let done = match effect {
                 Effect::Append => log.append_as_follower(records, now).map(|appended| {
                     taken.rolled = appended.rolled;

@@ -73,7 +73,7 @@ impl Partition {
     pub(crate) fn fetched_by(&self, fetch: &ReplicaFetch) -> Result<Option<EpochEnd>, ErrorCode> {
         let mut guard = self.lock();
         let state = &mut *guard;
-        let leader_end = Offset(self.log(&mut state.log)?.end_offset());
+        let leader_end = Offset(self.lazy_log(&mut state.log)?.end_offset());
         let end = Offset(fetch.offset);
         let event = Event::Fetch(Fetch {
             from: fetch.from,

@@ -4,6 +4,7 @@
 mod append;
 mod delayed_produce;
 mod follow;
+mod lazy_log;
 mod lead;
 mod read;
 mod start;
@@ -11,9 +12,11 @@ mod throttled;
 mod view;
 mod waiters;
 
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 use kraftig_log::disk::DiskError;
+use kraftig_log::partition_dir::replica_name;
 use kraftig_log::{FlushHandle, Log, LogError, Producer};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::{self, Topic};
@@ -35,6 +38,7 @@ use delayed_produce::DelayedProduces;
 #[cfg(test)]
 pub(crate) use follow::Taken;
 pub(crate) use follow::{FetchPosition, Next};
+pub(super) use lazy_log::LazyLog;
 use lead::Follower;
 pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Wanted};
@@ -62,10 +66,11 @@ pub(crate) struct Partition {
 #[derive(Debug)]
 struct State {
     /// `None` until the log was created, and after the partition was closed or deleted.
-    log: Option<Log>,
+    log: Option<LazyLog>,
     config: Arc<TopicConfig>,
-    /// The replication state: the leader, the ISR and the high watermark.
-    replica: Replica,
+    /// The replication state: the leader, the ISR and the high watermark. Until the log is built,
+    /// it is [shared](super::shared_replicas) with other partitions.
+    replica: Arc<Replica>,
     /// The followers since this node became the leader, including those that have not fetched yet.
     followers: Vec<Follower>,
     /// Callers that wait until records are committed.
@@ -116,7 +121,7 @@ impl Partition {
         topic: &Topic,
         index: i32,
         directory: Arc<LogDirectory>,
-        mut log: Option<Log>,
+        mut log: Option<LazyLog>,
         config: Arc<TopicConfig>,
         high_watermark: i64,
         cluster: Arc<Cluster>,
@@ -141,7 +146,7 @@ impl Partition {
         let state = State {
             log,
             config,
-            replica,
+            replica: Arc::new(replica),
             followers: Vec::new(),
             delayed: DelayedProduces::default(),
             waiters: waiters.clone(),
@@ -208,8 +213,22 @@ impl Partition {
         ErrorCode::KAFKA_STORAGE_ERROR
     }
 
-    /// Returns the log, unless its log directory is offline.
-    fn log<'a>(&self, log: &'a mut Option<Log>) -> Result<&'a mut Log, ErrorCode> {
+    /// Returns the directory of a log that this node has created.
+    pub(super) fn path(&self) -> PathBuf {
+        self.directory.path.join(replica_name(&self.topic, self.index))
+    }
+
+    fn build<'a>(&self, log: &'a mut LazyLog) -> &'a mut Log {
+        log.build(self.topic_id, || self.path())
+    }
+
+    /// Returns the log in order to change it, unless its log directory is offline.
+    fn log<'a>(&self, log: &'a mut Option<LazyLog>) -> Result<&'a mut Log, ErrorCode> {
+        self.lazy_log(log).map(|log| self.build(log))
+    }
+
+    /// Returns the log without building it, unless its log directory is offline.
+    fn lazy_log<'a>(&self, log: &'a mut Option<LazyLog>) -> Result<&'a mut LazyLog, ErrorCode> {
         if self.directory.is_offline() {
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);
         }
@@ -267,17 +286,17 @@ impl Partition {
         state.wake();
     }
 
-    /// Calls `work` with the log and the high watermark. Returns `None` if there is no log or its
-    /// directory is offline.
+    /// Calls `work` with the log and the high watermark. Returns `None` if there is no log, if it
+    /// is empty and [not built](LazyLog) yet, or if its directory is offline.
     pub(crate) fn with_log<T>(&self, work: impl FnOnce(&mut Log, i64) -> T) -> Option<T> {
         let mut guard = self.lock();
         let high_watermark = guard.high_watermark();
         let log = guard.log.as_mut().filter(|_| !self.directory.is_offline())?;
-        Some(work(log, high_watermark))
+        Some(work(log.built_mut()?, high_watermark))
     }
 
     /// Calls `look` with the log, if there is one. Returns `None` if the partition is locked.
-    pub(super) fn with_free_log<T>(&self, look: impl FnOnce(Option<&Log>) -> T) -> Option<T> {
+    pub(super) fn with_free_log<T>(&self, look: impl FnOnce(Option<&LazyLog>) -> T) -> Option<T> {
         self.lock_if_free().map(|state| look(state.log.as_ref()))
     }
 
@@ -305,7 +324,7 @@ impl Partition {
             let Some(log) = &mut state.log else {
                 return Ok(None);
             };
-            log.flush_handle().map_err(|e| self.failed(e))?
+            self.build(log).flush_handle().map_err(|e| self.failed(e))?
         };
         match flush.sync() {
             // The partition was deleted meanwhile, and its directory renamed.
@@ -325,7 +344,7 @@ impl Partition {
         let Some(log) = &mut state.log else {
             return Ok(());
         };
-        log.flushed(flush, now);
+        self.build(log).flushed(flush, now);
         state.take(&self.cluster, Event::Grown);
         Ok(())
     }
@@ -351,7 +370,7 @@ impl Partition {
 
     /// Whether the log has no records, committed or not.
     pub(crate) fn is_empty(&self) -> bool {
-        self.with_log(|log, _| log.start_offset() == log.end_offset()).unwrap_or_default()
+        self.lazy_log(&mut self.lock().log).is_ok_and(|log| log.start_offset() == log.end_offset())
     }
 
     /// Returns the size of the log in bytes, and by how many records it ends before the high
@@ -393,7 +412,7 @@ impl Partition {
         let mut state = self.lock();
         // The configuration may have changed while the log was created.
         log.set_config(state.config.log.clone());
-        state.log = Some(log);
+        state.log = Some(log.into());
         state.take(&self.cluster, Event::Grown);
         if *state.replica.role() == Role::Follower {
             self.cluster.to_follow.add(self.key());
@@ -411,7 +430,7 @@ impl Partition {
         trace(&mut state);
         state.delayed.fail();
         state.wake();
-        state.log.take()
+        state.log.take().map(|log| log.into_log(self.topic_id, || self.path()))
     }
 
     /// Whether a read may have returned too little, because the log was truncated meanwhile.
@@ -451,10 +470,17 @@ impl State {
         let view = View::new(log.as_ref(), replica);
         let end = partition::Log::end(&view);
         let joins = |id: NodeId| joins(followers, id, end.0, cluster);
-        let Some(traced) = traced else {
-            return partition::step(replica, &view, &joins, event);
+        let mut step = |joins: &dyn Fn(NodeId) -> bool, event| {
+            let step = |replica: &mut Replica| partition::step(replica, &view, joins, event);
+            match view.log {
+                Some(LazyLog::Empty { .. }) => cluster.empty_replicas.update(replica, step),
+                _ => step(Arc::make_mut(replica)),
+            }
         };
-        traced.step(&joins, event, |joins, event| partition::step(replica, &view, joins, event))
+        match traced {
+            Some(traced) => traced.step(&joins, event, step),
+            None => step(&joins, event),
+        }
     }
 
     /// Counts ISR shrinks and expansions of a leader.

@@ -1,7 +1,7 @@
 //! Reads of a partition: records, offsets and leader epochs.
 
 use kraftig_log::{
-    AbortedTransaction, FetchSearch, Log, LogError, ReadSlice, TimeSearch, TimestampedOffset,
+    AbortedTransaction, FetchSearch, LogError, ReadSlice, TimeSearch, TimestampedOffset,
 };
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{Ends, EpochEnd, Isolation, Reader, Unreadable};
@@ -9,7 +9,7 @@ use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
 use super::lead::code;
-use super::{Partition, State};
+use super::{LazyLog, Partition, State};
 
 /// The result of a read.
 #[derive(Debug)]
@@ -111,13 +111,13 @@ impl Partition {
         state: &'a mut State,
         reader: Reader,
         epoch: Option<i32>,
-    ) -> Result<(&'a mut Log, Ends), ErrorCode> {
+    ) -> Result<(&'a mut LazyLog, Ends), ErrorCode> {
         state.trace_log();
         if !self.directory.is_offline() {
             state.replica.serves(reader, epoch.map(Epoch)).map_err(code)?;
         }
         let high_watermark = state.replica.high_watermark();
-        let log = self.log(&mut state.log)?;
+        let log = self.lazy_log(&mut state.log)?;
         let last_stable_offset = Offset(log.last_stable_offset(high_watermark.0));
         let ends = Ends { last_stable_offset, high_watermark, log_end: Offset(log.end_offset()) };
         Ok((log, ends))
@@ -170,15 +170,13 @@ impl Partition {
                 Wanted::MaxTimestamp => None,
                 Wanted::Timestamp(timestamp) => Some(timestamp),
             };
+            let no_record = if is_known { Ok(None) } else { Err(ErrorCode::OFFSET_NOT_AVAILABLE) };
+            let Some(log) = log.built_mut() else { return no_record };
             if let Some((search, found)) = searched.take()
                 && !log.has_changed_since(&search)
             {
                 let found = found.map_err(|e| self.failed(e))?.filter(|found| found.offset < end);
-                return if found.is_some() || is_known {
-                    Ok(found)
-                } else {
-                    Err(ErrorCode::OFFSET_NOT_AVAILABLE)
-                };
+                return if found.is_some() { Ok(found) } else { no_record };
             }
             let mut search = log.search_by_time(timestamp).map_err(|e| self.failed(e))?;
             drop(guard);

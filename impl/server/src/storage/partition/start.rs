@@ -4,7 +4,7 @@ use kraftig_log::disk;
 use kraftig_spec::partition::Role;
 use kraftig_wire::ErrorCode;
 
-use super::{Partition, State};
+use super::{LazyLog, Partition, State};
 
 /// The offset in `DeleteRecords` that means the high watermark.
 const HIGH_WATERMARK: i64 = -1;
@@ -13,24 +13,19 @@ impl Partition {
     /// Deletes expired segments (`retention.*`) and removes producers without records since
     /// `before`.
     pub(crate) fn clean(&self, now: i64, forget_producers_before: i64) {
-        let expires = {
-            let mut state = self.lock();
-            let high_watermark = state.high_watermark();
-            let log = state.log.as_mut().filter(|_| !self.directory.is_offline());
-            log.is_some_and(|log| {
-                log.prepare_to_expire(high_watermark, now).is_ok_and(|count| count > 0)
-            })
-        };
+        let expires = self.with_log(|log, high_watermark| {
+            log.prepare_to_expire(high_watermark, now).is_ok_and(|count| count > 0)
+        });
         // The remaining records have to be flushed before any are deleted. This happens without the
         // lock. If it fails, either the directory is offline, or there is no disk space for indexes
         // and the deletion frees some.
-        if expires {
+        if expires == Some(true) {
             let _ = self.flush(now);
         }
         let mut guard = self.lock();
         let state = &mut *guard;
         let high_watermark = state.high_watermark();
-        let Some(log) = state.log.as_mut().filter(|_| !self.directory.is_offline()) else {
+        let Some(log) = self.lazy_log(&mut state.log).ok().and_then(LazyLog::built_mut) else {
             return;
         };
         let producers = log.producers().len();

@@ -1,19 +1,20 @@
 //! What the core sees of a log: its offsets and leader epochs.
 
-use kraftig_log::Log;
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{self, EpochEnd, Replica};
 use kraftig_spec::types::{Epoch, Offset};
 
+use super::LazyLog;
+
 /// The view of the log for a step of the replica.
 pub(in crate::storage) struct View<'a> {
-    pub(in crate::storage) log: Option<&'a Log>,
+    pub(in crate::storage) log: Option<&'a LazyLog>,
     /// The leader epoch of the replica.
     epoch: Epoch,
 }
 
 impl<'a> View<'a> {
-    pub(in crate::storage) fn new(log: Option<&'a Log>, replica: &Replica) -> Self {
+    pub(in crate::storage) fn new(log: Option<&'a LazyLog>, replica: &Replica) -> Self {
         Self { log, epoch: replica.known().leader_epoch }
     }
 }
@@ -21,11 +22,11 @@ impl<'a> View<'a> {
 #[mutable]
 impl partition::Log for View<'_> {
     fn start(&self) -> Offset {
-        Offset(self.log.map_or(0, Log::start_offset))
+        Offset(self.log.map_or(0, LazyLog::start_offset))
     }
 
     fn end(&self) -> Offset {
-        Offset(self.log.map_or(0, Log::end_offset))
+        Offset(self.log.map_or(0, LazyLog::end_offset))
     }
 
     fn safe_end(&self) -> Offset {

@@ -13,7 +13,7 @@ use kraftig_spec::partition::{Effect, Event, Log as _, Replica};
 use kraftig_spec::trace::Line;
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 
-use super::partition::View;
+use super::partition::{LazyLog, View};
 use crate::trace::BrokerTrace;
 pub(crate) use batches::describe_batches;
 
@@ -42,7 +42,7 @@ impl Tracer {
     pub(super) fn replica(
         self: &Arc<Self>,
         opened: Opened,
-        log: Option<&mut Log>,
+        log: Option<&mut LazyLog>,
         replica: &Replica,
         compacted: bool,
     ) -> Traced {
@@ -87,7 +87,7 @@ impl Traced {
     /// `write` or `step`. `has_failed` says that the change was ended by a disk error.
     pub(super) fn look_at(
         &mut self,
-        mut log: Option<&mut Log>,
+        mut log: Option<&mut LazyLog>,
         replica: &Replica,
         compacted: bool,
         has_failed: bool,
@@ -106,10 +106,13 @@ impl Traced {
 
     /// Traces the new batches. Returns `false` if the log is new or was truncated, or if they
     /// cannot be read.
-    fn trace_batches(&mut self, log: &mut Log, replica: &Replica) -> bool {
+    fn trace_batches(&mut self, log: &mut LazyLog, replica: &Replica) -> bool {
         let truncations = log.truncations();
         let traced = self.batches.take().filter(|(before, _)| *before == truncations);
-        let read = traced.and_then(|(_, end)| batches::read_back(log, end, replica.is_leader()));
+        let read = traced.and_then(|(_, end)| match log.built_mut() {
+            Some(log) => batches::read_back(log, end, replica.is_leader()),
+            None => Some(Vec::new()),
+        });
         let Some(batches) = read else { return false };
         if !batches.is_empty() {
             self.tracer.write([TraceRecord::Appended { replica: self.replica, batches }]);
@@ -119,8 +122,9 @@ impl Traced {
     }
 
     /// Traces the state of the producers, on which the following batches build.
-    fn trace_producers(&mut self, log: &Log, has_failed: bool) {
-        let Ok(aborted) = log.all_aborted_transactions() else { return };
+    fn trace_producers(&mut self, log: &LazyLog, has_failed: bool) {
+        let aborted = log.built().map_or(Ok(Vec::new()), Log::all_aborted_transactions);
+        let Ok(aborted) = aborted else { return };
         let producers = log.producers().clone().into_iter().collect();
         let loaded = Loaded { replica: self.replica, producers, aborted, has_failed };
         self.tracer.write([TraceRecord::Loaded(loaded)]);
@@ -129,7 +133,7 @@ impl Traced {
 
     /// Compares the offsets and epochs of the log with their last state, and stores the change.
     fn compare(&mut self, view: &View<'_>, compacted: bool) {
-        let boundaries = view.log.map_or(&[][..], Log::epoch_boundaries);
+        let boundaries = view.log.map(LazyLog::epoch_boundaries).unwrap_or_default();
         let log = view.log.map(|log| LogSummary {
             start: view.start(),
             end: view.end(),
@@ -138,7 +142,7 @@ impl Traced {
             compacted,
             epochs: None,
         });
-        let has_epochs = self.epochs != boundaries;
+        let has_epochs = self.epochs != *boundaries;
         if log == self.log && !has_epochs {
             return;
         }

@@ -1,0 +1,209 @@
+//! A log that is built when it is first changed.
+//!
+//! A [`Log`] uses some hundred bytes, even without records. A broker may have very many replicas
+//! that never receive a record, and their followers and consumers only read.
+
+use std::borrow::Cow;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use kraftig_log::{AbortedTransaction, FetchSearch, Fetched, Log, LogConfig, LogError};
+use kraftig_spec::producer::Producers;
+use kraftig_spec::types::TopicId;
+
+/// The log of a replica. Methods with the names of those of [`Log`] have the same results, and do
+/// not build it.
+#[derive(Debug)]
+pub(in crate::storage) enum LazyLog {
+    /// The arguments of [`Log::empty`], except those that follow from the partition.
+    Empty {
+        epoch: Option<i32>,
+        config: Arc<LogConfig>,
+        created_at: i64,
+    },
+    Built(Box<Log>),
+}
+
+impl From<Log> for LazyLog {
+    fn from(log: Log) -> Self {
+        Self::Built(Box::new(log))
+    }
+}
+
+impl LazyLog {
+    /// Creates an empty log, like [`Log::create`].
+    pub(in crate::storage) fn create(
+        directory: &Path,
+        epoch: Option<i32>,
+        config: Arc<LogConfig>,
+        now: i64,
+    ) -> Result<Self, LogError> {
+        Log::check_no_records(directory)?;
+        Ok(Self::Empty { epoch, config, created_at: now })
+    }
+
+    /// Returns the log, which is built if necessary.
+    pub(super) fn build(
+        &mut self,
+        topic_id: TopicId,
+        directory: impl FnOnce() -> PathBuf,
+    ) -> &mut Log {
+        if let Self::Empty { epoch, config, created_at } = self {
+            *self = Log::empty(directory(), topic_id, *epoch, config.clone(), *created_at).into();
+        }
+        self.built_mut().expect("the log is built")
+    }
+
+    /// Converts it into a log, which is built if necessary.
+    pub(super) fn into_log(self, topic_id: TopicId, directory: impl FnOnce() -> PathBuf) -> Log {
+        match self {
+            Self::Empty { epoch, config, created_at } => {
+                Log::empty(directory(), topic_id, epoch, config, created_at)
+            }
+            Self::Built(log) => *log,
+        }
+    }
+
+    pub(in crate::storage) fn built(&self) -> Option<&Log> {
+        match self {
+            Self::Empty { .. } => None,
+            Self::Built(log) => Some(log),
+        }
+    }
+
+    pub(in crate::storage) fn built_mut(&mut self) -> Option<&mut Log> {
+        match self {
+            Self::Empty { .. } => None,
+            Self::Built(log) => Some(log),
+        }
+    }
+
+    pub(in crate::storage) fn config(&self) -> &LogConfig {
+        match self {
+            Self::Empty { config, .. } => config,
+            Self::Built(log) => log.config(),
+        }
+    }
+
+    pub(in crate::storage) fn set_config(&mut self, new: Arc<LogConfig>) {
+        match self {
+            Self::Empty { config, .. } => *config = new,
+            Self::Built(log) => log.set_config(new),
+        }
+    }
+
+    pub(in crate::storage) fn start_offset(&self) -> i64 {
+        self.built().map_or(0, Log::start_offset)
+    }
+
+    pub(in crate::storage) fn end_offset(&self) -> i64 {
+        self.built().map_or(0, Log::end_offset)
+    }
+
+    pub(in crate::storage) fn flushed_offset(&self) -> i64 {
+        self.built().map_or(0, Log::flushed_offset)
+    }
+
+    pub(super) fn last_stable_offset(&mut self, high_watermark: i64) -> i64 {
+        self.built_mut().map_or(high_watermark, |log| log.last_stable_offset(high_watermark))
+    }
+
+    pub(in crate::storage) fn size(&self) -> u64 {
+        self.built().map_or(0, Log::size)
+    }
+
+    pub(in crate::storage) fn truncations(&self) -> u64 {
+        self.built().map_or(0, Log::truncations)
+    }
+
+    pub(super) fn flush_due(&self, now: i64) -> bool {
+        self.built().is_some_and(|log| log.flush_due(now))
+    }
+
+    pub(in crate::storage) fn producers(&self) -> &Producers {
+        static NONE: Producers = Producers::new();
+        self.built().map_or(&NONE, Log::producers)
+    }
+
+    pub(in crate::storage) fn epoch_boundaries(&self) -> Cow<'_, [(i32, i64)]> {
+        match self {
+            Self::Empty { epoch, .. } => epoch.iter().map(|epoch| (*epoch, 0)).collect(),
+            Self::Built(log) => log.epoch_boundaries().into(),
+        }
+    }
+
+    pub(super) fn epoch_at(&self, offset: i64) -> Option<i32> {
+        match self {
+            Self::Empty { epoch, .. } => epoch.filter(|_| offset >= 0),
+            Self::Built(log) => log.epoch_at(offset),
+        }
+    }
+
+    pub(super) fn end_of_epoch(&self, epoch: i32, current: i32) -> Option<(i32, i64)> {
+        match self.built() {
+            None => kraftig_log::end_of_epoch(&self.epoch_boundaries(), 0, epoch, current),
+            Some(log) => log.end_of_epoch(epoch, current),
+        }
+    }
+
+    pub(super) fn fetch_with(
+        &mut self,
+        search: &mut Option<FetchSearch>,
+        offset: i64,
+        max_bytes: usize,
+        min_one_batch: bool,
+        up_to: i64,
+    ) -> Result<Option<Fetched>, LogError> {
+        match self.built_mut() {
+            None if offset == 0 => Ok(Some(Fetched::default())),
+            None => Err(LogError::OutOfRange { offset, start: 0, end: 0 }),
+            Some(log) => log.fetch_with(search, offset, max_bytes, min_one_batch, up_to),
+        }
+    }
+
+    pub(super) fn aborted_transactions(
+        &self,
+        offset: i64,
+        fetched: &Fetched,
+    ) -> Result<Vec<AbortedTransaction>, LogError> {
+        self.built().map_or(Ok(Vec::new()), |log| log.aborted_transactions(offset, fetched))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_spec::types::Uuid;
+
+    use super::*;
+
+    /// Returns the results of all reads.
+    fn reads(log: &mut LazyLog) -> Vec<String> {
+        let offsets = (log.start_offset(), log.end_offset(), log.flushed_offset());
+        let counts = (log.last_stable_offset(0), log.size(), log.truncations());
+        let mut results = vec![format!("{offsets:?} {counts:?} {}", log.flush_due(i64::MAX))];
+        let state = (log.config(), log.producers(), log.epoch_boundaries());
+        results.push(format!("{state:?}"));
+        for offset in -1..=1 {
+            let fetched = log.fetch_with(&mut None, offset, 100, true, i64::MAX);
+            let aborted = log.aborted_transactions(offset, &Fetched::default());
+            results.push(format!("{fetched:?} {aborted:?} {:?}", log.epoch_at(offset)));
+        }
+        for epoch in -1..=5 {
+            let ends = (-1..=5).map(|current| format!("{:?}", log.end_of_epoch(epoch, current)));
+            results.extend(ends);
+        }
+        results
+    }
+
+    #[test]
+    fn reads_have_the_same_results_before_and_after_the_log_is_built() {
+        for epoch in [None, Some(0), Some(3)] {
+            let mut log = LazyLog::Empty { epoch, config: Arc::default(), created_at: 7 };
+            log.set_config(Arc::new(LogConfig { flush_messages: 1, ..LogConfig::default() }));
+            let before = reads(&mut log);
+            assert!(log.built().is_none());
+            log.build(TopicId(Uuid([9; 16])), || "t-0".into());
+            assert_eq!(reads(&mut log), before);
+        }
+    }
+}
