@@ -41,11 +41,13 @@ impl Indexes {
         }
     }
 
-    /// Returns whether a file of `max_bytes` has no space for the entries of another batch.
-    pub(crate) fn is_full(&self, max_bytes: u32) -> bool {
+    /// Returns the number of batches for whose entries files of `max_bytes` have space.
+    pub(crate) fn free_entries(&self, max_bytes: u32) -> u64 {
         let max_bytes = u64::from(max_bytes);
-        self.offsets.len() as u64 >= max_bytes / OFFSET_ENTRY
-            || self.times.len() as u64 + 1 >= max_bytes / TIME_ENTRY
+        let offsets = (max_bytes / OFFSET_ENTRY).saturating_sub(self.offsets.len() as u64);
+        // The time index gets one more entry when the segment is sealed.
+        let times = (max_bytes / TIME_ENTRY).saturating_sub(self.times.len() as u64 + 1);
+        offsets.min(times)
     }
 
     /// Writes the new entries to both files and truncates the files to their entries. Does not

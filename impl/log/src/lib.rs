@@ -13,6 +13,7 @@ mod config;
 mod epochs;
 mod error;
 mod index;
+mod lead;
 mod leftovers;
 mod log;
 mod lookup;

@@ -349,15 +349,7 @@ impl Log {
             return Ok(Appended { first_offset, end_offset: end, rolled: false });
         }
 
-        self.make()?;
-        if self.epochs_unwritten {
-            self.write_epochs()?;
-        }
-        let rolled = self.active().is_full_for(size, end - 1, timestamp, &self.config, now);
-        if rolled {
-            self.transactions.store_active(&self.directory, self.active().base)?;
-            self.roll(now)?;
-        }
+        let rolled = self.prepare_active(size, end, timestamp, now)?;
         let checked = || headers(batches).filter_map(Result::ok).map(|(_, header)| header);
         // The epochs are written before the batches. The append can then still fail without
         // changing the log.
@@ -375,6 +367,27 @@ impl Log {
             }
         }
         Ok(Appended { first_offset, end_offset: end, rolled })
+    }
+
+    /// Prepares the active segment for `size` bytes that end at the offset `end` and have the
+    /// largest timestamp `timestamp`. Returns whether a new segment was started.
+    pub(crate) fn prepare_active(
+        &mut self,
+        size: u32,
+        end: i64,
+        timestamp: i64,
+        now: i64,
+    ) -> Result<bool, LogError> {
+        self.make()?;
+        if self.epochs_unwritten {
+            self.write_epochs()?;
+        }
+        let is_full = self.active().is_full_for(size, end - 1, timestamp, &self.config, now);
+        if is_full {
+            self.transactions.store_active(&self.directory, self.active().base)?;
+            self.roll(now)?;
+        }
+        Ok(is_full)
     }
 
     /// Appends batches that were fetched from a leader. Unlike [`append`](Self::append), it checks
@@ -464,10 +477,14 @@ impl Log {
 
     /// Returns whether a flush is due because of `flush.messages` or `flush.ms`.
     pub fn flush_due(&self, now: i64) -> bool {
-        let unflushed = self.end - self.flushed;
-        unflushed > 0
-            && (unflushed >= self.config.flush_messages
+        self.end > self.flushed
+            && (self.reaches_flush_messages(self.end)
                 || now - self.flushed_at >= self.config.flush_ms)
+    }
+
+    /// Returns whether `flush.messages` requires a flush once the log ends at `end`.
+    pub(crate) fn reaches_flush_messages(&self, end: i64) -> bool {
+        end - self.flushed >= self.config.flush_messages
     }
 
     /// Prepares a flush of everything appended so far. Call [`FlushHandle::sync`] without a lock on

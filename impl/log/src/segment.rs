@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use kraftig_wire::batch::StoredHeader;
+use kraftig_wire::batch::{BatchHeader, StoredHeader};
 
 use crate::batches::first_offset_of;
 use crate::config::LogConfig;
@@ -201,8 +201,28 @@ impl Segment {
         self.size > 0
             && (size > config.segment_bytes.saturating_sub(self.size)
                 || waited > config.segment_ms
-                || self.indexes.as_ref().is_some_and(|indexes| indexes.is_full(config.index_bytes))
+                || self.free_index_entries(config) == 0
                 || last - self.base > i32::MAX.into())
+    }
+
+    /// Returns whether a batch certainly needs no new segment after `unwritten` other batches.
+    /// `size` is the number of bytes of all of them.
+    pub(crate) fn fits_after(
+        &self,
+        unwritten: usize,
+        size: u32,
+        batch: &BatchHeader,
+        config: &LogConfig,
+        now: i64,
+    ) -> bool {
+        // The first batch of a segment determines its age. Each batch may need an index entry.
+        self.size > 0
+            && self.free_index_entries(config) > unwritten as u64
+            && !self.is_full_for(size, batch.last_offset(), batch.max_timestamp, config, now)
+    }
+
+    fn free_index_entries(&self, config: &LogConfig) -> u64 {
+        self.indexes.as_ref().map_or(u64::MAX, |indexes| indexes.free_entries(config.index_bytes))
     }
 
     /// Appends batches with the given headers.

@@ -5,6 +5,7 @@
 //! have it too, and it is restored after a crash. The leader validates before it appends:
 //! [`State::check`] for a batch, [`State::take_marker`] for the marker that ends a transaction.
 //! [`State::append`] and [`State::end`] apply what is in the log without validation.
+//! [`State::continues`] validates a batch whose predecessor is not in the log yet.
 //!
 //! **Verification.** The first batch of a transaction is appended only after the transaction
 //! coordinator has confirmed that the partition belongs to the transaction. Otherwise the

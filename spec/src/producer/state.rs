@@ -145,6 +145,23 @@ impl State {
         Ok(Turn::Next)
     }
 
+    /// Whether `batch` of a producer will be the [next](Turn::Next) one once `previous` is
+    /// appended, so that both can be written together. `previous` must have passed
+    /// [`check`](Self::check) or this function, and nothing was appended since. Otherwise the batch
+    /// has to be checked after the append of `previous`.
+    pub fn continues(&self, previous: &Batch, batch: &Batch) -> bool {
+        let id = batch.producer_id;
+        let is_alike = (id, batch.epoch, batch.is_transactional)
+            == (previous.producer_id, previous.epoch, previous.is_transactional);
+        // Without a wrap of the sequence numbers, it cannot duplicate a batch that is not written.
+        let next = i64::from(previous.first_sequence) + i64::from(previous.offset_delta) + 1;
+        let follows = previous.first_sequence >= 0 && i64::from(batch.first_sequence) == next;
+        let duplicate = self.producers.get(&id).and_then(|known| known.duplicate_of(batch));
+        // Only a transactional batch ends a verification, which restricts the sequence numbers.
+        let is_restricted = !batch.is_transactional && self.verifications.contains_key(&id);
+        is_alike && follows && duplicate.is_none() && !is_restricted
+    }
+
     /// Validates a marker from a coordinator with this `transaction.version`.
     fn check_marker(&self, marker: &Marker, transaction_version: i8) -> Result<(), Refusal> {
         let Some(producer) = self.producers.get(&marker.producer_id) else {

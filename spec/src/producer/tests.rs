@@ -350,3 +350,47 @@ fn a_truncation_reopens_the_transaction_whose_marker_it_removes() {
     assert_eq!(state.last_stable_offset(0, 3), 1);
     assert_eq!(state.producers()[&ID].epoch, 0);
 }
+
+#[test]
+fn a_batch_that_continues_another_passes_the_check_after_it() {
+    let mut batches = Vec::new();
+    for (producer_id, epoch) in [(ID, 0), (ID, 1), (ID + 1, 0)] {
+        for first_sequence in [0, 1, 2, 3, i32::MAX] {
+            for (offset_delta, is_transactional) in
+                [(0, false), (0, true), (1, false), (1, true), (i32::MAX - 1, false)]
+            {
+                batches.push(Batch {
+                    producer_id,
+                    epoch,
+                    first_sequence,
+                    offset_delta,
+                    timestamp: 0,
+                    is_transactional,
+                });
+            }
+        }
+    }
+    let mut continued = 0;
+    for history in [
+        &[][..],
+        &[Plain(0, 0, 1)],
+        &[Plain(0, 1, 1), Plain(0, 2, i32::MAX - 1)],
+        &[Verify(0, 0, true)],
+        &[Verify(0, 0, false), Transactional(0, 0, 1)],
+        &[Verify(0, 0, true), Transactional(0, 0, 1), Commit(1, 0, 2), Verify(1, 0, true)],
+    ] {
+        let Run { state, end, guard, .. } = Run::of(history);
+        let is_next =
+            |batch: &&Batch| state.check(batch, Origin::Producer, guard) == Ok(Turn::Next);
+        for previous in batches.iter().filter(is_next) {
+            let mut after = state.clone();
+            after.append(previous, end);
+            for batch in batches.iter().filter(|batch| state.continues(previous, batch)) {
+                let turn = after.check(batch, Origin::Producer, None);
+                assert_eq!(turn, Ok(Turn::Next), "{batch:?} after {previous:?} and {history:?}");
+                continued += 1;
+            }
+        }
+    }
+    assert!(continued > 0);
+}

@@ -7,7 +7,7 @@ mod real;
 pub mod simulated;
 
 use std::fs;
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -102,6 +102,30 @@ impl File {
     /// Writes all of `bytes` at `position`.
     pub fn write_at(&self, bytes: &[u8], position: u64) -> Result<()> {
         at("write", &self.path, self.inner.write_all_at(bytes, position))
+    }
+
+    /// Writes all `parts`, one after the other, from `position` on. Returns the number of bytes
+    /// that were written, also with an error.
+    pub(crate) fn write_parts_at(
+        &self,
+        mut parts: &mut [IoSlice<'_>],
+        position: u64,
+    ) -> (usize, Result<()>) {
+        let mut written = 0;
+        while !parts.is_empty() {
+            let error = match self.inner.write_vectored_at(parts, position + written as u64) {
+                Ok(0) => io::ErrorKind::WriteZero.into(),
+                Ok(n) => {
+                    written += n;
+                    IoSlice::advance_slices(&mut parts, n);
+                    continue;
+                }
+                Err(e) if e.kind() == io::ErrorKind::Interrupted => continue,
+                Err(e) => e,
+            };
+            return (written, at("write", &self.path, Err(error)));
+        }
+        (written, Ok(()))
     }
 
     /// Truncates or extends (with a hole) the file to `length` bytes.

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::io;
+use std::io::{self, IoSlice};
 use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
@@ -38,6 +38,14 @@ impl Handle {
 
     pub(super) fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         self.0.write_all_at(bytes, position)
+    }
+
+    pub(super) fn write_vectored_at(
+        &self,
+        parts: &[IoSlice<'_>],
+        position: u64,
+    ) -> io::Result<usize> {
+        Ok(rustix::io::pwritev(&self.0, parts, position)?)
     }
 
     pub(super) fn set_len(&self, length: u64) -> io::Result<()> {

@@ -347,7 +347,7 @@ async fn append(
         let (topic, index) = (&partition.topic, partition.index);
         prepare(&mut records, options.version, topic, index, &config, options.now, limit)
     };
-    let mut batch = match prepared(DECOMPRESSED) {
+    let batch = match prepared(DECOMPRESSED) {
         Err(refusal) if refusal.expands => {
             // Limited, and without blocking the connections that share this thread.
             let _permit =
@@ -360,9 +360,12 @@ async fn append(
         return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED.into());
     }
     let source = Source::Writer(guard);
-    let appended = partition.append_from(source, &mut batch, options.acks, options.now)?;
-    // The last batch of a request uses the request's receive buffer. The others are copies.
-    *buffer = batch.bytes;
+    let mut offered = [crate::storage::Offered { source, batch, acks: options.acks }];
+    let mut result = Err(ErrorCode::UNKNOWN_SERVER_ERROR.into());
+    partition.append_all(&mut offered, options.now, |only| result = only);
+    let appended = result?;
+    // The last batch of a request holds the only reference to the request's receive buffer.
+    *buffer = take(&mut offered[0].batch.records).try_into_mut().unwrap_or_default();
     if appended.rolled && !appended.must_flush {
         // Flushes the complete segment in the background.
         spawn(flush(partition.clone(), appended.end_offset));

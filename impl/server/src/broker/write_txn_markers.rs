@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::BytesMut;
 use kraftig_host::clock::Instant;
 use kraftig_host::task::{spawn, spawn_in};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::GROUPS_TOPIC;
 use kraftig_spec::producer::Marker;
-use kraftig_wire::batch::{BatchHeader, TimestampType, marker_batch, set_max_timestamp};
+use kraftig_wire::batch::marker_batch;
 use kraftig_wire::messages::write_txn_markers_request::WriteTxnMarkersRequest;
 use kraftig_wire::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult,
@@ -148,16 +147,13 @@ fn append(
     marker: Marker,
     transaction_version: i8,
 ) -> Result<Appended, ErrorCode> {
-    let mut bytes = BytesMut::from(marker_batch(&marker));
-    let log_append_time = if partition.config().log_append_time { marker.timestamp } else { -1 };
-    if log_append_time >= 0 {
-        set_max_timestamp(&mut bytes, TimestampType::LogAppendTime, log_append_time)
-            .map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+    let batch = Prepared::new(marker_batch(&marker));
+    let mut batch = batch.map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
+    if partition.config().log_append_time {
+        batch.set_log_append_time(marker.timestamp);
     }
-    let header = BatchHeader::parse(&bytes).map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
-    let mut batch = Prepared { bytes, header, log_append_time };
     let source = Source::TransactionMarker(marker, transaction_version);
-    let appended = partition.append_from(source, &mut batch, ALL, marker.timestamp);
+    let appended = partition.append_from(source, batch, ALL, marker.timestamp);
     let appended = appended.map_err(|refusal| refusal.error)?;
     let flush = (appended.must_flush || appended.rolled)
         .then(|| spawn(flush(partition.clone(), appended.end_offset)));

@@ -59,7 +59,8 @@ pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 #[cfg(test)]
 pub(crate) use partition::Taken;
 pub(crate) use partition::{
-    Appended, Commit, FetchPosition, Next, Partition, Readable, ReplicaFetch, Source, Wanted,
+    Appended, Commit, FetchPosition, Next, Offered, Partition, Readable, ReplicaFetch, Source,
+    Wanted,
 };
 pub use recovery::OpenError;
 pub(crate) use shutdown_files::trace_shutdown_files;

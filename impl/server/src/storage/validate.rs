@@ -1,12 +1,12 @@
 //! Validates the records of a producer and prepares them for the append: one batch of magic 2.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::{
-    Batch, BatchError, BatchHeader, Compression, Records, TimestampType, Validated,
-    set_max_timestamp,
+    Batch, BatchError, BatchHeader, Compression, HEADER_SIZE, Records, TimestampType, Validated,
 };
 
+use super::now_ms;
 use super::topic_config::TopicConfig;
 
 /// Maximum decompressed size of the records of a batch. Searches by timestamp can read as much.
@@ -16,27 +16,44 @@ const NO_TIMESTAMP: i64 = -1;
 /// Maximum number of record errors per response.
 const MAX_RECORD_ERRORS: usize = 1000;
 
-/// A validated batch.
+/// A validated batch. Its header is stored separately, so that it can be changed without a copy of
+/// the records.
 #[derive(Debug)]
 pub(crate) struct Prepared {
-    /// The batch, without its base offset and leader epoch.
-    pub(crate) bytes: BytesMut,
-    /// Its header.
+    /// The header, without its base offset and leader epoch.
     pub(crate) header: BatchHeader,
+    /// The bytes after the header, usually a part of the request.
+    pub(crate) records: Bytes,
     /// The log append time of its records, or -1.
     pub(crate) log_append_time: i64,
 }
 
 impl Prepared {
-    /// Sets the log append time, if the topic uses it. Other batches may have been appended since
-    /// this one was prepared, and readers rely on increasing times.
-    pub(crate) fn set_log_append_time(&mut self, now: i64) -> Result<(), BatchError> {
-        if self.log_append_time != NO_TIMESTAMP && self.log_append_time != now {
-            set_max_timestamp(&mut self.bytes, TimestampType::LogAppendTime, now)?;
-            self.header = BatchHeader::parse(&self.bytes)?;
-            self.log_append_time = now;
+    /// Splits the bytes of one batch. Does not validate its records.
+    pub(crate) fn new(mut bytes: Bytes) -> Result<Self, BatchError> {
+        let header = BatchHeader::parse(&bytes)?;
+        bytes.advance(HEADER_SIZE);
+        Ok(Self { header, records: bytes, log_append_time: NO_TIMESTAMP })
+    }
+
+    /// Sets the log append time, which replaces the timestamps of the records.
+    pub(crate) fn set_log_append_time(&mut self, now: i64) {
+        self.set_max_timestamp(TimestampType::LogAppendTime, now);
+        self.log_append_time = now;
+    }
+
+    /// Updates the log append time, if the topic uses it. Other batches may have been appended
+    /// since this one was prepared, and readers rely on increasing times.
+    pub(super) fn update_log_append_time(&mut self) {
+        if self.log_append_time != NO_TIMESTAMP {
+            self.set_log_append_time(now_ms());
         }
-        Ok(())
+    }
+
+    fn set_max_timestamp(&mut self, kind: TimestampType, timestamp: i64) {
+        if (self.header.timestamp_type(), self.header.max_timestamp) != (kind, timestamp) {
+            self.header.set_max_timestamp(kind, timestamp, &self.records);
+        }
     }
 }
 
@@ -115,18 +132,14 @@ pub(crate) fn prepare(
         let records = batch.records(limit).map_err(|e| invalid(e.to_string()))?;
         check_records(&records, &header, topic, partition, config, now)?;
     }
-    let mut bytes = match config.compression {
+    let bytes = match config.compression {
         Some((codec, level)) if header.compression() != Ok(codec) => {
             let bytes = batch.recompressed(codec, level, limit);
             let bytes = bytes.map_err(|e| invalid(e.to_string()))?;
             check_size(&bytes, config)?;
-            bytes
+            bytes.freeze()
         }
-        _ => {
-            drop(batch);
-            // This needs no copy if nothing else refers to the buffer of the request.
-            BytesMut::from(std::mem::take(records))
-        }
+        _ => std::mem::take(records),
     };
     if bytes.len() > config.log.segment_bytes as usize {
         let (size, limit) = (bytes.len(), config.log.segment_bytes);
@@ -135,18 +148,13 @@ pub(crate) fn prepare(
             format!("The batch has {size} bytes, and segment.bytes is {limit}"),
         ));
     }
-    let mut header = BatchHeader::parse(&bytes).map_err(|e| invalid(e.to_string()))?;
-    let (kind, max_timestamp) = if config.log_append_time {
-        (TimestampType::LogAppendTime, now)
+    let mut prepared = Prepared::new(bytes).map_err(|e| invalid(e.to_string()))?;
+    if config.log_append_time {
+        prepared.set_log_append_time(now);
     } else {
-        (TimestampType::CreateTime, seen.max_timestamp)
-    };
-    if header.timestamp_type() != kind || header.max_timestamp != max_timestamp {
-        set_max_timestamp(&mut bytes, kind, max_timestamp).map_err(|e| invalid(e.to_string()))?;
-        header = BatchHeader::parse(&bytes).map_err(|e| invalid(e.to_string()))?;
+        prepared.set_max_timestamp(TimestampType::CreateTime, seen.max_timestamp);
     }
-    let log_append_time = if config.log_append_time { now } else { NO_TIMESTAMP };
-    Ok(Prepared { bytes, header, log_append_time })
+    Ok(prepared)
 }
 
 fn check_size(batch: &[u8], config: &TopicConfig) -> Result<(), Refusal> {

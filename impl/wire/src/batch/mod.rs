@@ -34,7 +34,6 @@ const LEADER_EPOCH_AT: usize = 12;
 const MAGIC_AT: usize = 16;
 const CRC_AT: usize = 17;
 const ATTRIBUTES_AT: usize = 21;
-const MAX_TIMESTAMP_AT: usize = 35;
 
 const CODEC_BITS: i16 = 0x07;
 const TIMESTAMP_TYPE_BIT: i16 = 0x08;
@@ -176,6 +175,42 @@ impl BatchHeader {
         })
     }
 
+    /// Encodes the header.
+    pub fn to_bytes(&self) -> [u8; HEADER_SIZE] {
+        let mut bytes = [0; HEADER_SIZE];
+        let mut at = 0;
+        let mut put = |field: &[u8]| {
+            bytes[at..at + field.len()].copy_from_slice(field);
+            at += field.len();
+        };
+        put(&self.base_offset.to_be_bytes());
+        put(&self.length.to_be_bytes());
+        put(&self.leader_epoch.to_be_bytes());
+        put(&MAGIC.to_be_bytes());
+        put(&self.crc.to_be_bytes());
+        put(&self.attributes.to_be_bytes());
+        put(&self.last_offset_delta.to_be_bytes());
+        put(&self.base_timestamp.to_be_bytes());
+        put(&self.max_timestamp.to_be_bytes());
+        put(&self.producer_id.to_be_bytes());
+        put(&self.producer_epoch.to_be_bytes());
+        put(&self.base_sequence.to_be_bytes());
+        put(&self.record_count.to_be_bytes());
+        bytes
+    }
+
+    /// Sets the timestamp type and the largest timestamp (ms), and updates the checksum. `records`
+    /// are the bytes of the batch after the header.
+    pub fn set_max_timestamp(&mut self, kind: TimestampType, max_timestamp: i64, records: &[u8]) {
+        self.attributes = match kind {
+            TimestampType::CreateTime => self.attributes & !TIMESTAMP_TYPE_BIT,
+            TimestampType::LogAppendTime => self.attributes | TIMESTAMP_TYPE_BIT,
+        };
+        self.max_timestamp = max_timestamp;
+        let of_header = crc32c::crc32c(&self.to_bytes()[ATTRIBUTES_AT..]);
+        self.crc = crc32c::crc32c_append(of_header, records);
+    }
+
     /// Returns the size of the complete batch in bytes.
     pub fn size(&self) -> usize {
         // `parse` has checked that the length is not negative.
@@ -273,16 +308,9 @@ pub fn set_max_timestamp(
     kind: TimestampType,
     max_timestamp: i64,
 ) -> Result<(), BatchError> {
-    let (header, batch) = whole(bytes)?;
-    let size = batch.len();
-    let attributes = match kind {
-        TimestampType::CreateTime => header.attributes & !TIMESTAMP_TYPE_BIT,
-        TimestampType::LogAppendTime => header.attributes | TIMESTAMP_TYPE_BIT,
-    };
-    bytes[ATTRIBUTES_AT..ATTRIBUTES_AT + 2].copy_from_slice(&attributes.to_be_bytes());
-    bytes[MAX_TIMESTAMP_AT..MAX_TIMESTAMP_AT + 8].copy_from_slice(&max_timestamp.to_be_bytes());
-    let crc = crc32c::crc32c(&bytes[ATTRIBUTES_AT..size]);
-    bytes[CRC_AT..CRC_AT + 4].copy_from_slice(&crc.to_be_bytes());
+    let (mut header, batch) = whole(bytes)?;
+    header.set_max_timestamp(kind, max_timestamp, &batch[HEADER_SIZE..]);
+    bytes[..HEADER_SIZE].copy_from_slice(&header.to_bytes());
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::io;
+use std::io::{self, IoSlice};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, MutexGuard};
 
@@ -38,19 +38,33 @@ impl Simulated {
     fn write(&self, bytes: &[u8], position: u64) -> io::Result<()> {
         let mut state = self.access(Access::Write)?;
         let mut content = self.node.file()?;
-        let (allocated, end) = (content.allocated(), position + bytes.len() as u64);
-        let needed = end.next_multiple_of(SECTOR as u64).saturating_sub(allocated);
         let was_full = state.room == 0;
-        let available = state.allocate(needed);
-        if available == needed {
-            return state.change("write", &self.path, |_| content.write(bytes, position));
+        let fitting = allocate(&mut state, &content, bytes, position);
+        let is_complete = fitting.len() == bytes.len();
+        if is_complete || !was_full {
+            state.change("write", &self.path, |_| content.write(fitting, position))?;
         }
-        if !was_full {
-            let part = &bytes[..(allocated + available).saturating_sub(position) as usize];
-            state.change("write", &self.path, |_| content.write(part, position))?;
-        }
-        Err(io::ErrorKind::StorageFull.into())
+        if is_complete { Ok(()) } else { Err(io::ErrorKind::StorageFull.into()) }
     }
+
+    /// Writes as many bytes as fit, and returns their number. Fails if none fits.
+    fn write_some(&self, bytes: &[u8], position: u64) -> io::Result<usize> {
+        let mut state = self.access(Access::Write)?;
+        let mut content = self.node.file()?;
+        let fitting = allocate(&mut state, &content, bytes, position);
+        if fitting.is_empty() {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        state.change("write", &self.path, |_| content.write(fitting, position))?;
+        Ok(fitting.len())
+    }
+}
+
+/// Allocates sectors for a write. Returns the bytes that fit.
+fn allocate<'a>(state: &mut State, content: &Content, bytes: &'a [u8], position: u64) -> &'a [u8] {
+    let (allocated, end) = (content.allocated(), position + bytes.len() as u64);
+    let available = state.allocate(end.next_multiple_of(SECTOR as u64).saturating_sub(allocated));
+    &bytes[..end.min(allocated + available).saturating_sub(position) as usize]
 }
 
 impl Handle {
@@ -82,6 +96,18 @@ impl Handle {
             None => self.file.write_all_at(bytes, position),
             Some(simulated) => simulated.write(bytes, position),
         }
+    }
+
+    pub(in super::super) fn write_vectored_at(
+        &self,
+        parts: &[IoSlice<'_>],
+        position: u64,
+    ) -> io::Result<usize> {
+        let Some(simulated) = &self.simulated else {
+            return self.file.write_vectored_at(parts, position);
+        };
+        let parts: Vec<&[u8]> = parts.iter().map(|part| &**part).collect();
+        simulated.write_some(&parts.concat(), position)
     }
 
     pub(in super::super) fn set_len(&self, length: u64) -> io::Result<()> {

@@ -116,9 +116,9 @@ async fn log_append_time_does_not_go_back_because_of_a_wait() {
     node.config("t", &[("message.timestamp.type", "LogAppendTime")]);
     let partition = node.replicas.find(TopicRef::Name("t"), 0).unwrap();
     let mut records = batch(1).into();
-    let mut late = prepare(&mut records, 8, "t", 0, &partition.config(), 1000, 1000).unwrap();
+    let late = prepare(&mut records, 8, "t", 0, &partition.config(), 1000, 1000).unwrap();
     let first = node.produce("t", batch(1)).await.log_append_time_ms;
-    let appended = partition.append_from(Source::Writer(None), &mut late, 1, 1000).unwrap();
+    let appended = partition.append_from(Source::Writer(None), late, 1, 1000).unwrap();
     assert!(appended.log_append_time >= first);
     let records = node.fetch_from("t", 1).await.records.unwrap();
     let batch = batches(records).next().unwrap().unwrap();

@@ -12,7 +12,7 @@ use kraftig_spec::group::{
 };
 use kraftig_spec::producer::{Guard, Marker};
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, Uuid};
-use kraftig_wire::batch::{BatchBuilder, BatchHeader, marker_batch};
+use kraftig_wire::batch::{BatchBuilder, marker_batch};
 use tempfile::TempDir;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::timeout;
@@ -67,9 +67,8 @@ impl Cluster {
     }
 
     fn append_from(&self, source: Source, batch: &[u8]) -> i64 {
-        let header = BatchHeader::parse(batch).unwrap();
-        let mut batch = Prepared { bytes: batch.into(), header, log_append_time: -1 };
-        self.partition.append_from(source, &mut batch, -1, now_ms()).unwrap().base_offset
+        let batch = Prepared::new(batch.to_vec().into()).unwrap();
+        self.partition.append_from(source, batch, -1, now_ms()).unwrap().base_offset
     }
 
     /// Returns the groups that another coordinator would load.

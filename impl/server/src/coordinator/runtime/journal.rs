@@ -3,12 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::BytesMut;
 use kraftig_host::task::spawn;
 use kraftig_mutable::mutable;
 use kraftig_spec::producer::Guard;
 use kraftig_wire::ErrorCode;
-use kraftig_wire::batch::{Batch, BatchBuilder, BatchHeader, Compression};
+use kraftig_wire::batch::{Batch, BatchBuilder, Compression};
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
@@ -120,12 +119,11 @@ impl Journal {
                 .and_then(|batch| batch.recompressed(self.compression, None, MAX_DECOMPRESSED));
             bytes = compressed.map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?.freeze();
         }
-        let header = BatchHeader::parse(&bytes).map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
-        let mut batch = Prepared { bytes: BytesMut::from(bytes), header, log_append_time: -1 };
+        let batch = Prepared::new(bytes.clone()).map_err(|_| ErrorCode::UNKNOWN_SERVER_ERROR)?;
         let source = Source::Owner(self.leader_epoch, guard);
-        let appended = self.partition.append_from(source, &mut batch, ALL, now_ms());
+        let appended = self.partition.append_from(source, batch, ALL, now_ms());
         let appended = appended.map_err(|refusal| refusal.error)?;
-        self.trace.appended(&batch.bytes);
+        self.trace.appended(&bytes, appended.base_offset, self.leader_epoch);
         self.end = appended.end_offset;
         if appended.must_flush {
             self.flush_to = Some(appended.end_offset);

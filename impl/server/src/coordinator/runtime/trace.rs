@@ -7,7 +7,7 @@ use kraftig_host::process::Local;
 use kraftig_spec::coordinator::trace::{Batch, Created, Line, Record};
 use kraftig_spec::trace;
 use kraftig_spec::types::{Epoch, Offset};
-use kraftig_wire::batch::{BatchHeader, StoredHeader};
+use kraftig_wire::batch::{BatchHeader, StoredHeader, set_base_offset_and_epoch};
 
 use crate::storage::{MAX_DECOMPRESSED, Partition};
 use crate::trace::BrokerTrace;
@@ -68,11 +68,13 @@ impl CoordinatorTrace {
         });
     }
 
-    /// Traces a batch that was appended.
-    pub(super) fn appended(&self, bytes: &[u8]) {
+    /// Traces a batch that was appended at `offset` in the leader epoch `epoch`.
+    pub(super) fn appended(&self, bytes: &[u8], offset: i64, epoch: i32) {
         self.trace.write_all(|| {
             let line = |batch| Line::Appended { coordinator: self.coordinator, batch };
-            decode(&Bytes::copy_from_slice(bytes)).map(line).map(trace::Line::Coordinator)
+            let mut bytes = bytes.to_vec();
+            set_base_offset_and_epoch(&mut bytes, offset, epoch).ok()?;
+            decode(&bytes.into()).map(line).map(trace::Line::Coordinator)
         });
     }
 }

@@ -2,16 +2,19 @@
 
 use kraftig_log::{LogError, produced};
 use kraftig_mutable::mutable;
-use kraftig_spec::partition::{Acks, Event, NotWritable};
+use kraftig_spec::partition::{Acks, Event, Log as _, NotWritable};
 use kraftig_spec::producer::{self, Guard, Marker, Origin, Turn};
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::ErrorCode;
-use kraftig_wire::batch::{BatchHeader, set_base_offset_and_epoch};
+use kraftig_wire::batch::BatchHeader;
 
 use super::delayed_produce::Commit;
 use super::{Partition, State};
-use crate::storage::now_ms;
 use crate::storage::validate::{Prepared, Refusal};
+
+/// Maximum number of batches per write. Each has two of the 1,024 parts that Linux accepts, and is
+/// looked at again if the log takes only the batches before it.
+const MAX_BATCHES_PER_WRITE: usize = 64;
 
 /// The result of an append.
 #[derive(Debug)]
@@ -29,6 +32,15 @@ pub(crate) struct Appended {
     pub(crate) commit: Option<Commit>,
     /// Whether a segment is complete and should be flushed.
     pub(crate) rolled: bool,
+}
+
+/// A batch that is to be appended.
+#[derive(Debug)]
+pub(crate) struct Offered {
+    pub(crate) source: Source,
+    pub(crate) batch: Prepared,
+    /// The field of a Produce request.
+    pub(crate) acks: i16,
 }
 
 /// The origin of a batch.
@@ -74,65 +86,142 @@ impl Source {
 }
 
 #[mutable]
+impl Offered {
+    fn required_acks(&self) -> Acks {
+        Acks::of(self.acks)
+    }
+
+    /// Whether the batch is certain to be admitted after `previous`, which is not written yet.
+    fn continues(&self, previous: &Self, producers: &producer::State) -> bool {
+        let (header, before) = (&self.batch.header, &previous.batch.header);
+        matches!((previous.source, self.source), (Source::Writer(_), Source::Writer(_)))
+            && self.acks == previous.acks
+            && (header.producer_id < 0 || producers.continues(&produced(before), &produced(header)))
+    }
+
+    /// Returns the result for the batch, or its original, which is in the log from `base_offset`
+    /// on.
+    fn result(&self, state: &mut State, turn: Turn, base_offset: i64, rolled: bool) -> Appended {
+        let log_append_time = match turn {
+            Turn::Duplicate(original) => original.timestamp,
+            Turn::Next => self.batch.log_append_time,
+        };
+        let end = Offset(base_offset + i64::from(self.batch.header.last_offset_delta) + 1);
+        let view = state.view();
+        let delay = state.replica.delay(self.required_acks(), end, &view);
+        Appended {
+            base_offset,
+            end_offset: end.0,
+            log_append_time,
+            log_start: view.start().0,
+            must_flush: delay.flush,
+            commit: delay.commit.then(|| state.delayed.watch(end)),
+            rolled,
+        }
+    }
+}
+
+#[mutable]
 impl Partition {
-    /// Appends a batch as the leader, unless it is a duplicate, and notifies waiting fetches.
+    /// Appends one batch; see [`append_all`](Self::append_all).
     pub(crate) fn append_from(
         &self,
         source: Source,
-        batch: &mut Prepared,
+        batch: Prepared,
         acks: i16,
         now: i64,
     ) -> Result<Appended, Refusal> {
-        let acks = Acks::of(acks);
-        let mut guard = self.lock();
-        let state = &mut *guard;
-        let log = self.log(&mut state.log)?;
-        state.replica.admit(acks, source.elected_in()).map_err(not_writable)?;
-        let log_start = log.start_offset();
-        let turn = source.check(log.producer_state(), &batch.header);
-        let turn = turn.map_err(|refusal| refused(refusal, state.last_write_failed))?;
-        let (base_offset, end_offset, log_append_time, rolled) = match turn {
-            Turn::Duplicate(first) => {
-                let (topic, index, offset) = (&self.topic, self.index, first.first_offset());
-                tracing::debug!(name: "duplicate", "Duplicate of {topic}-{index} at {offset}");
-                (offset, first.last_offset + 1, first.timestamp, false)
-            }
-            Turn::Next => {
-                let new = self.append_next(state, batch, now)?;
-                (new.first_offset, new.end_offset, batch.log_append_time, new.rolled)
-            }
-        };
-        let delay = state.replica.delay(acks, Offset(end_offset), &state.view());
-        Ok(Appended {
-            base_offset,
-            end_offset,
-            log_append_time,
-            log_start,
-            must_flush: delay.flush,
-            commit: delay.commit.then(|| state.delayed.watch(Offset(end_offset))),
-            rolled,
-        })
+        let mut result = Err(ErrorCode::UNKNOWN_SERVER_ERROR.into());
+        self.append_all(&mut [Offered { source, batch, acks }], now, |only| result = only);
+        result
     }
 
-    /// Appends a batch that has passed all checks.
+    /// Appends batches as the leader, except duplicates, and notifies waiting fetches. The results
+    /// are those of one call for each batch, but batches that continue each other share a write and
+    /// a step of the replica. Passes each result to `report`, in order, while the partition is
+    /// locked.
+    pub(crate) fn append_all(
+        &self,
+        mut batches: &mut [Offered],
+        now: i64,
+        mut report: impl FnMut(Result<Appended, Refusal>),
+    ) {
+        let mut guard = self.lock();
+        let state = &mut *guard;
+        while let Some(first) = batches.first() {
+            let reported = match self.admit(state, first) {
+                Ok(Turn::Next) => self.append_next(state, batches, now, &mut report),
+                Ok(turn @ Turn::Duplicate(original)) => {
+                    let (topic, index, offset) = (&self.topic, self.index, original.first_offset());
+                    tracing::debug!(name: "duplicate", "Duplicate of {topic}-{index} at {offset}");
+                    report(Ok(first.result(state, turn, offset, false)));
+                    1
+                }
+                Err(refusal) => {
+                    report(Err(refusal));
+                    1
+                }
+            };
+            batches = &mut batches[reported..];
+        }
+    }
+
+    /// Checks a batch against the state of the replica and of its producer.
+    fn admit(&self, state: &mut State, offered: &Offered) -> Result<Turn, Refusal> {
+        let (source, acks) = (offered.source, offered.required_acks());
+        let log = self.log(&mut state.log)?;
+        state.replica.admit(acks, source.elected_in()).map_err(not_writable)?;
+        let turn = source.check(log.producer_state(), &offered.batch.header);
+        turn.map_err(|refusal| refused(refusal, state.last_write_failed))
+    }
+
+    /// Appends the first batch, which is admitted, and some of those that continue it. Returns the
+    /// number of batches that it has reported, at least one.
     fn append_next(
         &self,
         state: &mut State,
-        batch: &mut Prepared,
+        batches: &mut [Offered],
         now: i64,
-    ) -> Result<kraftig_log::Appended, ErrorCode> {
+        report: &mut impl FnMut(Result<Appended, Refusal>),
+    ) -> usize {
         let epoch = state.epoch();
-        let log = self.log(&mut state.log)?;
-        batch.set_log_append_time(now_ms()).map_err(|_| ErrorCode::CORRUPT_MESSAGE)?;
-        set_base_offset_and_epoch(&mut batch.bytes, log.end_offset(), epoch)
-            .map_err(|_| ErrorCode::CORRUPT_MESSAGE)?;
-        let appended = log.append(&batch.bytes, now);
-        state.last_write_failed = matches!(appended, Err(LogError::Disk(_)));
-        let appended = appended.map_err(|e| self.failed(e))?;
-        self.traffic.wrote(appended.end_offset - appended.first_offset, batch.bytes.len());
-        state.take(&self.cluster, Event::Grown);
-        state.waiters.notify(true);
-        Ok(appended)
+        let log = match self.log(&mut state.log) {
+            Ok(log) => log,
+            Err(error) => {
+                report(Err(error.into()));
+                return 1;
+            }
+        };
+        let producers = &*log.producer_state();
+        let pairs = batches.windows(2).take(MAX_BATCHES_PER_WRITE - 1);
+        let count = 1 + pairs.take_while(|pair| pair[1].continues(&pair[0], producers)).count();
+        let batches = &mut batches[..count];
+        for offered in &mut *batches {
+            offered.batch.update_log_append_time();
+        }
+        let mut base_offset = log.end_offset();
+        let parts = batches.iter().map(|Offered { batch, .. }| (batch.header, &batch.records[..]));
+        let outcome = log.append_as_leader(parts, epoch, now);
+        let end_offset = log.end_offset();
+        state.last_write_failed = matches!(outcome, Err(LogError::Disk(_)));
+        if end_offset > base_offset {
+            state.take(&self.cluster, Event::Grown);
+            state.waiters.notify(true);
+        }
+
+        let rolled = outcome.as_ref().is_ok_and(|appended| appended.rolled);
+        let mut written = 0;
+        while base_offset < end_offset {
+            let offered = &batches[written];
+            let appended = offered.result(state, Turn::Next, base_offset, rolled);
+            self.traffic.wrote(appended.end_offset - base_offset, offered.batch.header.size());
+            base_offset = appended.end_offset;
+            written += 1;
+            report(Ok(appended));
+        }
+        let Err(error) = outcome else { return written };
+        report(Err(self.failed(error).into()));
+        written + 1
     }
 
     /// Starts to verify a transaction before its first batch is appended; see

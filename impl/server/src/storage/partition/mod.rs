@@ -32,7 +32,7 @@ use super::tracer::Traced;
 use super::traffic::{LastExtent, Traffic};
 use crate::threads::wait;
 
-pub(crate) use append::{Appended, Source};
+pub(crate) use append::{Appended, Offered, Source};
 pub(crate) use delayed_produce::Commit;
 use delayed_produce::DelayedProduces;
 #[cfg(test)]
