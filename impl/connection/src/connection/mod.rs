@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::Poll;
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use kraftig_host::clock::Instant;
 use kraftig_host::net::{TcpStream, lookup_host};
 use kraftig_host::task::spawn;
@@ -36,6 +36,8 @@ use authentication::authenticate;
 
 /// Maximum number of queued requests. Further senders wait.
 const QUEUE: usize = 64;
+/// Length of the size that precedes a response.
+const SIZE_BYTES: usize = 4;
 /// Maximum size of the buffer that is allocated for a response before its bytes arrive. Above, the
 /// buffer grows with the received bytes.
 const UNPROVEN_BYTES: usize = 64 << 10;
@@ -336,7 +338,8 @@ impl<W: AsyncWrite + Unpin> Writer<'_, W> {
     }
 }
 
-/// Reads responses until the connection ends.
+/// Reads responses until the connection ends. A response that has arrived completely and fits into
+/// the buffer takes one system call.
 async fn read(
     mut reader: impl AsyncRead + Unpin,
     in_flight: &Mutex<VecDeque<PendingRequest>>,
@@ -344,29 +347,31 @@ async fn read(
 ) -> ClientError {
     let mut buffer = BytesMut::new();
     loop {
-        let wanted = match buffer.first_chunk() {
-            None => 4 - buffer.len(),
-            Some(size) => {
-                let size = i32::from_be_bytes(*size);
-                let Some(length) = usize::try_from(size).ok().filter(|length| *length <= limit)
-                else {
-                    return ClientError::Size { size, limit };
-                };
-                match (4 + length).checked_sub(buffer.len()) {
-                    Some(0) => {
-                        let frame = buffer.split().freeze().slice(4..);
-                        match complete_oldest(frame, in_flight) {
-                            Ok(()) => continue,
-                            Err(error) => return error,
-                        }
-                    }
-                    // Never read beyond this response.
-                    missing => missing.unwrap_or_default(),
+        let mut missing = 0;
+        if let Some(size) = buffer.first_chunk().copied().map(i32::from_be_bytes) {
+            let Some(length) = usize::try_from(size).ok().filter(|length| *length <= limit) else {
+                return ClientError::Size { size, limit };
+            };
+            missing = (SIZE_BYTES + length).saturating_sub(buffer.len());
+            if missing == 0 {
+                buffer.advance(SIZE_BYTES);
+                match complete_oldest(buffer.split_to(length).freeze(), in_flight) {
+                    Ok(()) => continue,
+                    Err(error) => return error,
                 }
             }
-        };
-        buffer.reserve(wanted.min(UNPROVEN_BYTES));
-        match reader.read_buf(&mut (&mut buffer).limit(wanted)).await {
+        }
+        // A read that does not fill the buffer shows that the socket is empty.
+        buffer.reserve(missing.min(UNPROVEN_BYTES) + SIZE_BYTES);
+        let received = poll_fn(|context| {
+            if buffer.is_empty() {
+                // Reuses the memory of the previous responses, if their callers have dropped them
+                // during the wait.
+                let _ = buffer.try_reclaim(buffer.capacity() + 1);
+            }
+            pin!(reader.read_buf(&mut buffer)).poll(context)
+        });
+        match received.await {
             Ok(0) => return ClientError::Closed,
             Ok(_) => {}
             Err(error) => return error.into(),

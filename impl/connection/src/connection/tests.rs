@@ -99,6 +99,38 @@ async fn responses_are_matched_to_requests_in_order() {
 }
 
 #[tokio::test]
+async fn responses_that_arrive_together_are_separated_and_not_overwritten() {
+    let (mut peer, reader) = tokio::io::duplex(1 << 20);
+    let in_flight = Mutex::new(VecDeque::new());
+    let exchanges = async {
+        let mut kept = Vec::new();
+        for (round, length) in (0..).zip([3 * UNPROVEN_BYTES, 0, 100, UNPROVEN_BYTES, 1, 100]) {
+            let (mut bytes, mut pending) = (Vec::new(), Vec::new());
+            for correlation_id in 3 * round..3 * (round + 1) {
+                let (reply, response) = oneshot::channel();
+                in_flight.lock().unwrap().push_back(PendingRequest { correlation_id, reply });
+                let mut frame = correlation_id.to_be_bytes().to_vec();
+                frame.resize(frame.len() + length, u8::try_from(correlation_id).unwrap());
+                bytes.extend(i32::try_from(frame.len()).unwrap().to_be_bytes());
+                bytes.extend(&frame);
+                pending.push((response, frame));
+            }
+            peer.write_all(&bytes).await.unwrap();
+            for (response, sent) in pending {
+                let received = response.await.unwrap();
+                assert!(received == sent, "round {round}");
+                // The memory of the other rounds can be reused.
+                kept.extend((round % 2 == 0).then_some((received, sent)));
+            }
+        }
+        assert!(kept.iter().all(|(received, sent)| received == sent));
+        drop(peer);
+    };
+    let (error, ()) = tokio::join!(read(reader, &in_flight, 1 << 20), exchanges);
+    assert!(matches!(error, ClientError::Closed), "{error}");
+}
+
+#[tokio::test]
 async fn closed_connection_is_detected_without_pending_requests() {
     let (connection, peer) = connected().await;
     drop(peer);
