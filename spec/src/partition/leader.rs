@@ -120,10 +120,10 @@ impl Replica {
 
     /// Returns the other members of the ISR, and of each ISR that the controller may have accepted
     /// (KIP-497).
-    fn maximal_isr(&self, leader: &Leader) -> Vec<NodeId> {
+    fn maximal_isr(&self, leader: &Leader) -> impl Iterator<Item = NodeId> {
         let current = self.known.isr.iter().copied();
         let requested = leader.pending_isr.iter().flat_map(Asked::members);
-        current.chain(requested).filter(|id| *id != self.id).collect()
+        current.chain(requested).filter(move |id| *id != self.id)
     }
 
     /// Requests to add a replica to the ISR if it has caught up.

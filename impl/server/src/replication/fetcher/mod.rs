@@ -272,7 +272,6 @@ impl Fetcher {
     async fn fetch(&mut self) -> Result<FetchResponse, FetchFailure> {
         let version = self.connect().await?.version::<FetchRequest>()?;
         let request = self.request(version);
-        self.connect().await?;
         let (leader, trace) = (self.leader, &self.broker.trace);
         trace.write_client(|| Line::FetchSent {
             leader,
@@ -307,12 +306,11 @@ impl Fetcher {
     async fn replaced(&self) {
         let mut shown = self.broker.controller.shown();
         loop {
-            let leader = self.broker.metadata.load().brokers.get(&self.leader).cloned();
-            let is_it = leader.is_some_and(|leader| leader.epoch == self.process);
+            let process = self.broker.metadata.load().brokers.get(&self.leader).map(|it| it.epoch);
             let follows = |one: &Followed| {
                 one.requested.is_some() && one.partition.follows() == Some(self.leader)
             };
-            if !is_it || !self.partitions.values().any(follows) {
+            if process != Some(self.process) || !self.partitions.values().any(follows) {
                 return;
             }
             if shown.changed().await.is_err() {
