@@ -203,6 +203,7 @@ part_kafka() {
 part_load() {
     needs
     step 'benches run' cargo bench -q -p kraftig-benches -- --test
+    step_with_kafka 'prepared requests beside Kafka' python -m benches.requests --only . --rounds 1 --scale 0.2
     rm -f "$logs/compare.json"
     step_with_kafka 'comparison with Kafka' python -m benches.compare --messages 100000 --json "$logs/compare.json"
     step 'comparison can fail' compare_can_fail "$logs/compare.json"

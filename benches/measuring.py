@@ -9,6 +9,8 @@ from typing import Any
 from tests.harness.assertions import eq, one_line
 from tests.harness.node import Node
 from tests.harness.node_client import Client
+from tests.harness.ports import free_ports
+from tests.harness.programs import run
 from tests.harness.schemas import schemas
 from tests.harness.waiting import LIMIT_S, until
 
@@ -50,6 +52,27 @@ def new_node(kind: str, base: Path, **properties: Any) -> Node:
     node = Node(kind, base, **properties)
     node.format()
     return node.start()
+
+
+def add_listener(node: Node, name: str, protocol: str, port: int, advertised_port: int | None = None) -> None:
+    node.configure(
+        listeners=f"{node.properties['listeners']},{name}://{node.host}:{port}",
+        advertised_listeners=f"{node.properties['advertised.listeners']},{name}://{node.host}:{advertised_port or port}",
+        listener_security_protocol_map=f"{node.properties['listener.security.protocol.map']},{name}:{protocol}",
+    )
+
+
+def add_tls_listener(node: Node) -> tuple[int, Path]:
+    """Configures a listener for TLS 1.3 with a self-signed ECDSA certificate. Returns its port, and the file with the certificate."""
+    key, certificate, both = (node.base / name for name in ("node.key", "node.crt", "node.pem"))
+    subject = ("-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1")
+    curve = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
+    run("openssl", "req", "-x509", *curve, "-keyout", key, "-out", certificate, "-days", "2", *subject)
+    both.write_text(key.read_text() + certificate.read_text())
+    (port,) = free_ports(1)
+    add_listener(node, "TLS", "SSL", port)
+    node.configure(inter_broker_listener_name="PLAINTEXT", ssl_keystore_type="PEM", ssl_keystore_location=both, ssl_enabled_protocols="TLSv1.3")
+    return port, certificate
 
 
 def create_topics(node: Node, partitions: dict[str, int]) -> None:

@@ -10,26 +10,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from benches.compare.load import Load
-from benches.measuring import Result
+from benches.measuring import Result, add_tls_listener
 from tests.harness.codec import encode_request
 from tests.harness.node import Node
-from tests.harness.ports import free_ports
-from tests.harness.programs import run
 from tests.harness.waiting import LIMIT_S
 
 CLIENTS = 1000  # that connect at the same moment
 ROUNDS = 5  # a JVM needs some before it is fast
-
-
-def certificate(directory: Path) -> Path:
-    """Creates a self-signed certificate. Returns the file with its key and itself."""
-    directory.mkdir(parents=True, exist_ok=True)
-    key, signed, both = (directory / name for name in ("node.key", "node.crt", "node.pem"))
-    subject = ("-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1")
-    curve = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes")
-    run("openssl", "req", "-x509", *curve, "-keyout", key, "-out", signed, "-days", "2", *subject)
-    both.write_text(key.read_text() + signed.read_text())
-    return both
 
 
 async def connect(port: int, context: ssl.SSLContext, request: bytes) -> None:
@@ -48,22 +35,11 @@ async def connect_all(port: int, context: ssl.SSLContext) -> float:
 
 
 def measure(kind: str, base: Path, messages: int) -> Iterator[Result]:
-    pem = certificate(base / "tls")
-    (port,) = free_ports(1)
     node = Node(kind, base)
-    node.configure(
-        listeners=f"{node.properties['listeners']},TLS://127.0.0.1:{port}",
-        advertised_listeners=f"{node.properties['advertised.listeners']},TLS://127.0.0.1:{port}",
-        listener_security_protocol_map="CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,TLS:SSL",
-        inter_broker_listener_name="PLAINTEXT",
-        ssl_keystore_type="PEM",
-        ssl_keystore_location=pem,
-        ssl_enabled_protocols="TLSv1.3",
-    )
+    port, trusted = add_tls_listener(node)
     node.format()
     node.start()
-    trusted = str(base / "tls" / "node.crt")
-    load = Load(f"127.0.0.1:{port}", [node.process.pid], messages, config={"security.protocol": "SSL", "ssl.ca.location": trusted})
+    load = Load(f"127.0.0.1:{port}", [node.process.pid], messages, config={"security.protocol": "SSL", "ssl.ca.location": str(trusted)})
     yield from load.run(["warmup", "produce", "consume", "produce:1024", "consume:1024"], prefix="tls_")
     context = ssl.create_default_context(cafile=trusted)
     for _ in range(ROUNDS):

@@ -24,6 +24,7 @@ STOPPED_WHILE_READING = r"Unhandled fault in MetadataLoader#handleCommit.*\s*jav
 class Node:
     """A node, by default both broker and controller. `kind` is "kraftig" or "kafka"; both get the same server.properties."""
 
+    program = KRAFTIG  # the binary, if the kind is "kraftig"
     traced = False  # whether it writes traces, also outside of `traces.replayed`
     disks = 1  # number of disks so far
 
@@ -71,7 +72,7 @@ class Node:
         if self.kind == "kafka":
             args = ("server-start", *args[2:]) if args[:2] == ("server", "start") else args
             return [str(a) for a in (KAFKA, *args)]
-        return [str(a) for a in (KRAFTIG, *args)]
+        return [str(a) for a in (self.program, *args)]
 
     def storage(self, *args, **kw):
         return run(*self.command("storage", *args), **kw)
