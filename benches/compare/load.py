@@ -13,7 +13,8 @@
     memory   the memory now
     groups   the time until a new group is stable, and until it is stable again after a member has left
 
-Produce, consume, read and acklat run three times. All tests are bounded in count and time.
+Produce and consume report only the CPU time of the brokers, since this client limits their rates. They, read and acklat run three times.
+All tests are bounded in count and time.
 """
 
 import json
@@ -92,10 +93,8 @@ class Load:
             until(f"{name} has leaders", lambda: sum(p.leader >= 0 for p in found()) == partitions, LIMIT_S, every_s=0.05)
         return name
 
-    def throughput(self, size: int, count: int, started: float, cpu_before: float) -> Result:
-        seconds, cpu = time.perf_counter() - started, cpu_s(*self.pids) - cpu_before
-        rates = {"msgs_per_s": count / seconds, "mb_per_s": count * size / seconds / 1e6, "broker_cpu_s_per_m_msgs": cpu / max(1, count) * 1e6}
-        return {"size": size, "got": count, "seconds": seconds, **rates}
+    def cost(self, size: int, count: int, cpu_before: float) -> Result:
+        return {"size": size, "got": count, "broker_cpu_s_per_m_msgs": (cpu_s(*self.pids) - cpu_before) / max(1, count) * 1e6}
 
     def memory(self) -> Result:
         return {"allocated_mib": allocated_mib(*self.pids)}
@@ -134,7 +133,7 @@ class Load:
                 producer.poll(0)
                 assert time.perf_counter() < started + LIMIT_S, f"only {i} records were produced"
         producer.flush(LIMIT_S)
-        return {"expected": count, **self.throughput(size, acknowledged, started, cpu)}
+        return {"expected": count, **self.cost(size, acknowledged, cpu)}
 
     def consume(self, size: int = SIZE) -> Result:
         start, count, misplaced = TopicPartition(self.topic(size), 0, 0), 0, 0
@@ -147,7 +146,7 @@ class Load:
                     if not record.error():
                         misplaced += record.offset() != count
                         count += 1
-            return {"expected": end, "errors": misplaced, **self.throughput(size, count, started, cpu)}
+            return {"expected": end, "errors": misplaced, **self.cost(size, count, cpu)}
 
     def read(self, size: int = SIZE) -> Result:
         topic, (host, _, port) = self.topic(size), self.bootstrap.split(",")[0].rpartition(":")
@@ -155,7 +154,8 @@ class Load:
             _, end = consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=LIMIT_S)
         with RawReader(int(port), topic, host) as reader:
             cpu, started = cpu_s(*self.pids), time.perf_counter()
-            return {"expected": end, **self.throughput(size, reader.read_until(end), started, cpu)}
+            count = reader.read_until(end)
+            return {"expected": end, "msgs_per_s": count / (time.perf_counter() - started), **self.cost(size, count, cpu)}
 
     def acklat(self) -> Result:
         topic, value, producer, seconds = self.topic("acklat"), payload(), self.producer(), []
