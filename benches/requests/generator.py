@@ -26,7 +26,7 @@ class Load(NamedTuple):
     """The requests of a round. benches/src/send.rs describes the formats."""
 
     requests: list[bytes]  # for each connection: a frame, and possibly a prefix for each request
-    count: int  # on each connection
+    per_connection: int  # the number of requests
     in_flight: int
     response: bytes  # the start of a successful response
     mask: bytes  # the bits of it that every response must have
@@ -50,7 +50,7 @@ def connected(port: int, load: Load) -> Iterator[Send]:
         files = [Path(directory, str(i)) for i in range(1 + len(load.requests))]
         for file, content in zip(files, [load.response + load.mask, *load.requests]):
             file.write_bytes(content)
-        command = [str(word) for word in (load_generator(), "send", port, load.count, load.in_flight, *files)]
+        command = [str(word) for word in (load_generator(), "send", port, load.per_connection, load.in_flight, *files)]
         with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
             def read_line() -> str:
                 line = process.stdout.readline()
@@ -60,7 +60,7 @@ def connected(port: int, load: Load) -> Iterator[Send]:
             def send() -> Result:
                 cpu_before = cpu_s(process.pid)
                 print(file=process.stdin, flush=True)
-                figures, count = json.loads(read_line()), load.count * len(load.requests)
+                figures, count = json.loads(read_line()), load.per_connection * len(load.requests)
                 return {"per_s": count / figures.pop("seconds"), "generator_cpu_us": (cpu_s(process.pid) - cpu_before) / count * 1e6, **figures}
 
             try:
@@ -77,11 +77,11 @@ def connected_by_tls(port: int, tls: ssl.SSLContext, load: Load) -> Iterator[Sen
     expected = int.from_bytes(load.response) & mask
 
     def send() -> Result:
-        for index in range(load.count + load.in_flight):
+        for index in range(load.per_connection + load.in_flight):
             if load.in_flight <= index:
                 start = framed(connection.read_frame())[: len(load.response)]
                 assert int.from_bytes(start) & mask == expected, f"an unexpected response: {start.hex()}"
-            if index < load.count:
+            if index < load.per_connection:
                 connection.write_bytes(request)
         return {}
 
