@@ -71,6 +71,8 @@ gate_models() {
     step 'a mutant of transactions is found' "$KRAFTIG_CHECK" mutants transaction --mutant first-marker-is-enough
     step 'model sender' model sender
     step 'mutants of producers' mutants sender
+    step 'model connection' model connection
+    step 'mutants of connections' mutants connection
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }

@@ -47,5 +47,16 @@ mod model {
     macro_rules! tables {
         ($($model:ident),+) => { $(pub(crate) mod $model { pub(crate) mod invariants; })+ };
     }
-    tables!(authorizer, broker, coordinator, group, partition, quota, sasl, sender, transaction);
+    tables!(
+        authorizer,
+        broker,
+        connection,
+        coordinator,
+        group,
+        partition,
+        quota,
+        sasl,
+        sender,
+        transaction
+    );
 }

@@ -10,6 +10,7 @@
 pub(crate) mod names {
     pub(crate) use crate::authorizer::mutant::Mutant::*;
     pub(crate) use crate::broker::mutant::Mutant::*;
+    pub(crate) use crate::connection::mutant::Mutant::*;
     pub(crate) use crate::coordinator::mutant::Mutant::*;
     pub(crate) use crate::group::mutant::Mutant::*;
     pub(crate) use crate::partition::mutant::Mutant::*;

@@ -9,6 +9,7 @@ mod authorizer;
 mod broker;
 mod client;
 mod cluster;
+mod connection;
 mod coordinator;
 mod group;
 mod kraft_tla;
@@ -44,6 +45,7 @@ pub(crate) static ALL: &[Model] = &[
     sasl::MODEL,
     quota::MODEL,
     sender::MODEL,
+    connection::MODEL,
     kraft_tla::MODEL,
 ];
 

@@ -2,8 +2,8 @@
 //!
 //! Kafka reads a request only after it has sent the previous response. Here, a Produce request may
 //! start as soon as the previous one is *appended*, while its response still waits for followers or
-//! for a flush. Appends and responses keep the order of the requests. Every other request starts
-//! after all earlier responses, so it sees what they acknowledge.
+//! for a flush. The appends to a partition, and all responses, keep the order of the requests.
+//! Every other request starts after all earlier responses, so it sees what they acknowledge.
 //!
 //! The driver repeats these steps:
 //!
@@ -12,6 +12,11 @@
 //!    a response, or [`Pipeline::close`] if the request closes the connection.
 //! 3. It sends the responses that [`Pipeline::pop_ready`] returns.
 //! 4. It closes the connection if [`Pipeline::is_finished`].
+
+pub mod properties;
+
+#[cfg(feature = "mutants")]
+pub mod mutant;
 
 mod pipeline;
 

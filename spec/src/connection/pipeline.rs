@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use kraftig_mutable::mutable;
+
 /// Whether a request may overlap with earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
@@ -20,6 +22,7 @@ pub struct Pipeline<P> {
     pub(crate) is_closing: bool,
 }
 
+#[mutable]
 impl<P> Pipeline<P> {
     /// Creates a pipeline for at most `max_pending` responses. It allocates when it first needs to.
     pub const fn new(max_pending: usize) -> Self {
@@ -69,6 +72,7 @@ impl<P> Pipeline<P> {
 /// Returns whether the requests behind a Produce request have to wait for the result of its append.
 ///
 /// With `acks=0`, a failure closes the connection, and no later request may be appended.
+#[mutable]
 pub fn ends_group(acks: i16) -> bool {
     acks == 0
 }

@@ -24,6 +24,7 @@ pub mod authorizer;
 pub mod broker;
 pub mod client;
 pub mod cluster;
+pub mod connection;
 pub mod coordinator;
 pub mod group;
 pub mod kraft_tla;
