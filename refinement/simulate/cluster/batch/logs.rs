@@ -17,8 +17,13 @@ use tracing::{Event, Level, Metadata, Subscriber};
 use super::traces::Traces;
 
 /// The name of each counted event of the server, and that of its count.
-pub(super) const COUNTED: [(&str, &str); 3] =
-    [("truncation", "truncations"), ("duplicate", "duplicates"), ("reload", "reloads")];
+pub(super) const COUNTED: [(&str, &str); 5] = [
+    ("truncation", "truncations"),
+    ("duplicate", "duplicates"),
+    ("reload", "reloads"),
+    ("overlap", "overlapping_requests"),
+    ("grouped", "grouped_appends"),
+];
 
 /// The name in the messages of code outside any simulated process.
 pub(super) const NO_PROCESS: &str = "simulator";

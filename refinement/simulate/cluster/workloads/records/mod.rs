@@ -4,7 +4,7 @@
 //! |---|---|
 //! | [`shared`] | chooses the topic: no cleanup, retention, `DeleteRecords`, or compaction |
 //! | [`producers`], [`consumers`] | use `kraftig-client` |
-//! | [`raw`] | sends single requests, also to followers and deposed leaders |
+//! | [`raw`] | sends single requests and bursts, also to followers and deposed leaders |
 //! | [`observer`] | adds all their requests and responses to the histories |
 //! | [`history`] | checks them |
 
@@ -51,6 +51,7 @@ pub(crate) async fn run(context: Context) {
     ];
     let others = [
         context.spawn("writer", raw::writer::run(shared.clone(), "writer")),
+        context.spawn("pipeliner", raw::pipeliner::run(shared.clone(), "pipeliner")),
         context.spawn("queries", raw::queries::run(shared.clone(), "queries")),
     ];
 

@@ -43,6 +43,15 @@ anomalies! {
     /// The acknowledged records of an idempotent producer are in the order in which it has sent
     /// them, and the sequence numbers in a log have no gap.
     SendsAreInOrder,
+    /// The responses on a connection have the order of their requests. There is none for `acks=0`,
+    /// and none behind such a request that has failed.
+    ResponsesAreInOrder,
+    /// Within a leader epoch, a new batch gets a higher offset than those of the earlier requests
+    /// on its connection, and no earlier request sees it.
+    AppendsAreInOrder,
+    /// Within a leader epoch, the latest offset includes the records that earlier responses on its
+    /// connection acknowledge with `acks=all`.
+    ReadFollowsWrites,
     /// A record is appended after all records that were committed when it was sent.
     NoLostWrite,
     /// A record that is acknowledged with `acks=all` is in the logs of `min.insync.replicas`

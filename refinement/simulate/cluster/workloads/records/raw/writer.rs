@@ -22,7 +22,7 @@ use crate::cluster::workloads::topics::LATEST;
 /// A timeout that outlasts the deposition of an isolated leader.
 const LONG_TIMEOUT_MS: i32 = 5000;
 /// The position of the checksum in the header of a batch.
-const CHECKSUM_AT: usize = 17;
+pub(super) const CHECKSUM_AT: usize = 17;
 /// The position of the producer's id, epoch and sequence number in the header of a batch. Only the
 /// number of records follows them.
 const PRODUCER_AT: usize = HEADER_SIZE - 18;
@@ -63,7 +63,7 @@ pub(in super::super) async fn run(shared: Rc<Shared>, name: &str) {
 }
 
 impl RawClient {
-    async fn producer_id(&mut self) -> Option<i64> {
+    pub(super) async fn producer_id(&mut self) -> Option<i64> {
         let request = InitProducerIdRequest {
             transactional_id: None,
             transaction_timeout_ms: i32::MAX,
@@ -179,23 +179,8 @@ impl Writer<'_> {
         self.client.shared.next_record(&mut self.last, &mut self.client.random)
     }
 
-    /// Encodes records. All get the timestamp of the first one.
     fn batch(&self, records: &[Record], sequence: i32) -> BytesMut {
-        let timestamp = records[0].timestamp;
-        let mut builder = BatchBuilder::new(0, -1, timestamp);
-        for record in records {
-            builder.push(record.key.as_deref(), record.value.as_deref());
-        }
-        let mut batch = BytesMut::from(builder.build());
-        if self.producer_id >= 0 {
-            let mut producer = &mut batch[PRODUCER_AT..];
-            producer.put_i64(self.producer_id);
-            producer.put_i16(0);
-            producer.put_i32(sequence);
-            // This updates the checksum.
-            set_max_timestamp(&mut batch, TimestampType::CreateTime, timestamp).expect("a batch");
-        }
-        batch
+        encode_batch(records, self.producer_id, sequence)
     }
 
     /// Sends a batch once, in any version. Returns its offset.
@@ -233,4 +218,24 @@ impl Writer<'_> {
             Err(ErrorCode(result.error_code))
         }
     }
+}
+
+/// Encodes records. All get the timestamp of the first one. `producer_id` is -1 without
+/// idempotence.
+pub(super) fn encode_batch(records: &[Record], producer_id: i64, sequence: i32) -> BytesMut {
+    let timestamp = records[0].timestamp;
+    let mut builder = BatchBuilder::new(0, -1, timestamp);
+    for record in records {
+        builder.push(record.key.as_deref(), record.value.as_deref());
+    }
+    let mut batch = BytesMut::from(builder.build());
+    if producer_id >= 0 {
+        let mut producer = &mut batch[PRODUCER_AT..];
+        producer.put_i64(producer_id);
+        producer.put_i16(0);
+        producer.put_i32(sequence);
+        // This updates the checksum.
+        set_max_timestamp(&mut batch, TimestampType::CreateTime, timestamp).expect("a batch");
+    }
+    batch
 }
