@@ -1,5 +1,7 @@
 //! The records of a batch.
 
+#![expect(clippy::inline_always, reason = "it saves a third of the instructions for each record")]
+
 use bytes::Bytes;
 
 use super::{BatchError, BatchHeader, TimestampType};
@@ -124,6 +126,7 @@ pub struct RecordIter<'a> {
 impl<'a> Iterator for RecordIter<'a> {
     type Item = Result<Record<'a>, BatchError>;
 
+    #[inline(always)]
     fn next(&mut self) -> Option<Self::Item> {
         if self.left == 0 {
             let trailing = std::mem::take(&mut self.rest.0).len();
@@ -158,6 +161,7 @@ impl<'a> RecordIter<'a> {
         Some(Ok((record, whole, rest.0)))
     }
 
+    #[inline(always)]
     fn record(&mut self) -> Result<Record<'a>, &'static str> {
         let length = self.rest.varint()?;
         let mut body = Cursor(self.rest.take(length)?);
@@ -240,7 +244,7 @@ impl<'a> Cursor<'a> {
         Ok(taken)
     }
 
-    #[inline]
+    #[inline(always)]
     fn nullable(&mut self) -> Result<Option<&'a [u8]>, &'static str> {
         match self.varint()? {
             -1 => Ok(None),
@@ -253,13 +257,21 @@ impl<'a> Cursor<'a> {
         Ok(Header { key: self.take(length)?, value: self.nullable()? })
     }
 
-    #[inline]
+    #[inline(always)]
     fn varint(&mut self) -> Result<i32, &'static str> {
-        i32::try_from(self.varlong()?).map_err(|_| "a varint is more than 32 bits")
+        let value = u32::try_from(self.unsigned()?).map_err(|_| "a varint is more than 32 bits")?;
+        Ok((value >> 1) as i32 ^ -((value & 1) as i32))
     }
 
-    #[inline]
+    #[inline(always)]
     fn varlong(&mut self) -> Result<i64, &'static str> {
+        let value = self.unsigned()?;
+        Ok((value >> 1) as i64 ^ -((value & 1) as i64))
+    }
+
+    /// Reads a varint without decoding its sign.
+    #[inline(always)]
+    fn unsigned(&mut self) -> Result<u64, &'static str> {
         // Most fields of a record have one or two bytes.
         let (value, rest) = match self.0 {
             [only @ ..0x80, rest @ ..] => (u64::from(*only), rest),
@@ -269,7 +281,7 @@ impl<'a> Cursor<'a> {
             longer => unsigned_varlong(longer).ok_or("a varint does not end")?,
         };
         self.0 = rest;
-        Ok((value >> 1) as i64 ^ -((value & 1) as i64))
+        Ok(value)
     }
 }
 
