@@ -12,8 +12,8 @@ use super::delayed_produce::Commit;
 use super::{Partition, State};
 use crate::storage::validate::{Prepared, Refusal};
 
-/// Maximum number of batches per write. Each has two of the 1,024 parts that Linux accepts, and is
-/// looked at again if the log takes only the batches before it.
+/// Maximum number of batches per write. It bounds the checks that are repeated when the log accepts
+/// only the first ones.
 const MAX_BATCHES_PER_WRITE: usize = 64;
 
 /// The result of an append.
@@ -169,8 +169,9 @@ impl Partition {
     /// Checks a batch against the state of the replica and of its producer.
     fn admit(&self, state: &mut State, offered: &Offered) -> Result<Turn, Refusal> {
         let (source, acks) = (offered.source, offered.required_acks());
-        let log = self.log(&mut state.log)?;
+        self.lazy_log(&mut state.log)?;
         state.replica.admit(acks, source.elected_in()).map_err(not_writable)?;
+        let log = self.log(&mut state.log)?;
         let turn = source.check(log.producer_state(), &offered.batch.header);
         turn.map_err(|refusal| refused(refusal, state.last_write_failed))
     }
@@ -218,6 +219,10 @@ impl Partition {
             base_offset = appended.end_offset;
             written += 1;
             report(Ok(appended));
+        }
+        if written > 1 {
+            let (topic, index) = (&self.topic, self.index);
+            tracing::debug!(name: "grouped", "Wrote {written} batches to {topic}-{index} at once");
         }
         let Err(error) = outcome else { return written };
         report(Err(self.failed(error).into()));
