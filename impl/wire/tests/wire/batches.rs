@@ -76,6 +76,7 @@ fn kafkas_batches_are_read_in_every_codec() {
         let bytes = hex(bytes);
         let batch = Batch::parse(&bytes).unwrap();
         assert_eq!(batch.bytes().len(), bytes.len());
+        assert_eq!(batch.header().to_bytes(), bytes[..batch::HEADER_SIZE]);
         batch.verify_crc().unwrap();
         let header = batch.header();
         assert_eq!(header.compression(), Ok(codec));
