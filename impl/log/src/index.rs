@@ -8,11 +8,14 @@
 use std::path::{Path, PathBuf};
 
 use crate::disk::{self, DiskError};
+use crate::tail::Tail;
 
 /// Size of an `.index` entry in bytes: relative offset (i32), position (i32).
 const OFFSET_ENTRY: u64 = 8;
 /// Size of a `.timeindex` entry in bytes: timestamp in ms (i64), relative offset (i32).
 const TIME_ENTRY: u64 = 12;
+/// Number of `.index` entries that a search reads at once: a page of memory.
+const ENTRIES_PER_READ: u64 = 512;
 
 /// A segment's indexes in memory. Offsets are relative to the segment's base offset.
 #[derive(Debug, Default)]
@@ -23,6 +26,8 @@ pub(crate) struct Indexes {
     pub(crate) times: Vec<(i64, u32)>,
     /// The number of entries of each index that are already in the files.
     stored: (usize, usize),
+    /// The positions of the last batches. No file has them.
+    pub(crate) tail: Tail,
 }
 
 impl Indexes {
@@ -85,7 +90,7 @@ impl Indexes {
             && offsets.last().is_none_or(|(_, position)| *position < size)
             && times.is_sorted_by(|a, b| a.0 < b.0 && a.1 <= b.1);
         let stored = (offsets.len(), times.len());
-        Ok(whole.then_some(Self { offsets, times, stored }))
+        Ok(whole.then_some(Self { offsets, times, stored, tail: Tail::default() }))
     }
 }
 
@@ -138,17 +143,22 @@ impl Paths {
         disk::open_or_create(&self.times)?.set_len(max_bytes / TIME_ENTRY * TIME_ENTRY)
     }
 
-    /// Searches a sealed segment's `.index`: returns the relative last offset and the position of
-    /// the last indexed batch whose last offset is at most `relative`, or `None` if there is none.
-    pub(crate) fn entry_up_to(&self, relative: u32) -> Result<Option<(u32, u32)>, DiskError> {
+    /// Searches a sealed segment's `.index`: returns consecutive entries, among them the last one
+    /// whose offset is at most `relative` and the one after it, if these exist.
+    pub(crate) fn entries_around(&self, relative: u32) -> Result<Vec<(u32, u32)>, DiskError> {
         let file = disk::open(&self.offsets)?;
-        let entry = |index: u64| {
+        let count = file.len()? / OFFSET_ENTRY;
+        let is_up_to = |block: u64| {
             let mut bytes = [0; OFFSET_ENTRY as usize];
-            file.read_exact_at(&mut bytes, index * OFFSET_ENTRY)?;
-            Ok(offset_entry(bytes))
+            file.read_exact_at(&mut bytes, block * ENTRIES_PER_READ * OFFSET_ENTRY)?;
+            Ok(offset_entry(bytes).0 <= relative)
         };
-        let after = partition_point(file.len()? / OFFSET_ENTRY, |i| Ok(entry(i)?.0 <= relative))?;
-        after.checked_sub(1).map(entry).transpose()
+        let later_blocks = count.saturating_sub(1) / ENTRIES_PER_READ;
+        let first = partition_point(later_blocks, |block| is_up_to(block + 1))? * ENTRIES_PER_READ;
+        let len = (count - first).min(ENTRIES_PER_READ + 1) * OFFSET_ENTRY;
+        let bytes = file.read_vec_at(len as usize, first * OFFSET_ENTRY)?;
+        let (entries, _) = bytes.as_chunks::<{ OFFSET_ENTRY as usize }>();
+        Ok(entries.iter().copied().map(offset_entry).collect())
     }
 
     /// Searches a sealed segment's `.index`: returns the relative last offset of the first indexed

@@ -23,6 +23,7 @@ mod read;
 mod recover;
 mod retain;
 mod segment;
+mod tail;
 mod transactions;
 
 pub mod bootstrap;

@@ -1,10 +1,15 @@
 //! Searches for batches by offset.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use kraftig_wire::batch::StoredHeader;
+
+use crate::batches::first_offset_of;
 use crate::error::LogError;
+use crate::index::Paths;
 use crate::log::Log;
-use crate::read::{Batches, ReadSlice};
+use crate::read::{Batches, HEADERS_CHUNK, Headers, ReadSlice};
 use crate::segment::Segment;
 use crate::transactions::AbortedTransaction;
 
@@ -66,27 +71,115 @@ impl Segment {
         directory: &Path,
         query: &SegmentQuery,
     ) -> Result<Option<Fetched>, LogError> {
-        let Some((position, header)) = self.find(directory, query.offset)? else {
+        let Some(whole) = self.slice(directory, 0)? else {
+            return Ok(None);
+        };
+        let Some(first) = self.locate(directory, &whole, query.offset)? else {
             return Ok(None);
         };
         let limit = match query.up_to {
-            Some(up_to) => self.find(directory, up_to)?.map(|(position, _)| position),
+            Some(up_to) => self.locate(directory, &whole, up_to)?,
             None => None,
         };
-        let Some(whole) = self.slice(directory, position)? else {
-            return Ok(None);
-        };
-        let available = limit.map_or(whole.len(), |limit| limit.saturating_sub(position) as usize);
+        let end = limit.map_or(self.size, |limit| limit.start);
+        let available = end.saturating_sub(first.start) as usize;
         let wanted =
-            if query.min_one_batch { query.max_bytes.max(header.size()) } else { query.max_bytes };
+            if query.min_one_batch { query.max_bytes.max(first.len()) } else { query.max_bytes };
         let len = available.min(wanted);
         Ok(Some(Fetched {
-            slice: if len < header.size() { None } else { whole.first(len) },
+            slice: (len >= first.len()).then(|| whole.part(first.start.into(), len)),
             available,
             continues: query.continues,
-            end: Some((self.base, position + len as u32)),
+            end: Some((self.base, first.start + len as u32)),
         }))
     }
+
+    /// Returns the bytes of the first batch whose last offset is `offset` or higher. `whole` is all
+    /// of the segment. Reads nothing for the last batches.
+    fn locate(
+        &self,
+        directory: &Path,
+        whole: &ReadSlice,
+        offset: i64,
+    ) -> Result<Option<Range<u32>>, LogError> {
+        if let Some(indexes) = &self.indexes
+            && offset.saturating_sub(self.base) <= i32::MAX.into()
+            && let Some(batch) = indexes.tail.find(self.relative(offset), self.size)
+        {
+            return Ok(Some(batch));
+        }
+        let found = self.search(directory, whole, offset)?;
+        Ok(found.map(|(position, header)| position..position + header.size() as u32))
+    }
+
+    /// Returns the position and header of the first batch whose last offset is `offset` or higher.
+    pub(crate) fn find(
+        &mut self,
+        directory: &Path,
+        offset: i64,
+    ) -> Result<Option<(u32, StoredHeader)>, LogError> {
+        match self.slice(directory, 0)? {
+            Some(whole) => self.search(directory, &whole, offset),
+            None => Ok(None),
+        }
+    }
+
+    /// The same as [`find`](Self::find), with the open file. `whole` is all of the segment.
+    fn search(
+        &self,
+        directory: &Path,
+        whole: &ReadSlice,
+        offset: i64,
+    ) -> Result<Option<(u32, StoredHeader)>, LogError> {
+        let relative = self.relative(offset);
+        let stored;
+        let entries = if let Some(indexes) = &self.indexes {
+            &indexes.offsets
+        } else {
+            stored = Paths::new(directory, self.base).entries_around(relative)?;
+            &stored
+        };
+        let (before, after) =
+            entries.split_at(entries.partition_point(|(last, _)| *last <= relative));
+        let Some(&(last, position)) = before.last() else {
+            return first_reaching(Headers::new(whole.clone()), offset);
+        };
+        // Large batches have an entry each, so the next one is likely to have the offset. That
+        // saves the read of the previous header.
+        if let Some(&(_, next)) = after.first()
+            && last < relative
+            && next.saturating_sub(position) > 2 * HEADERS_CHUNK
+            && let Some(Ok((_, header))) =
+                whole.rest(next).and_then(|rest| Headers::new(rest).next())
+            && (first_offset_of(&header)..=header.last_offset()).contains(&offset)
+        {
+            return Ok(Some((next, header)));
+        }
+        if let Some(rest) = whole.rest(position) {
+            let mut headers = Headers::new(rest).peekable();
+            // With a damaged index, the search could skip batches before the indexed one.
+            if let Some(Ok((_, first))) = headers.peek()
+                && first_offset_of(first) <= self.base + i64::from(last)
+            {
+                return first_reaching(headers, offset);
+            }
+        }
+        first_reaching(Headers::new(whole.clone()), offset)
+    }
+}
+
+/// Returns the first batch whose last offset is `offset` or higher.
+fn first_reaching(
+    headers: impl Iterator<Item = Result<(u64, StoredHeader), LogError>>,
+    offset: i64,
+) -> Result<Option<(u32, StoredHeader)>, LogError> {
+    for header in headers {
+        let (position, header) = header?;
+        if header.last_offset() >= offset {
+            return Ok(Some((position as u32, header)));
+        }
+    }
+    Ok(None)
 }
 
 /// Maximum size of a batch's decompressed records in bytes, when they are searched for a timestamp.

@@ -15,6 +15,8 @@ use crate::lookup::DECOMPRESSED_LIMIT;
 
 /// Size in bytes of the reads for consecutive batches.
 const CHUNK: u64 = 64 * 1024;
+/// Size in bytes of the reads for consecutive headers.
+pub(crate) const HEADERS_CHUNK: u32 = 4096;
 
 /// A range of a segment's file. It can be read without access to the log: the operating system
 /// retains the file of a deleted segment until the last slice is dropped. (A truncation does affect
@@ -55,10 +57,10 @@ impl ReadSlice {
         }
     }
 
-    /// Returns the first `len` bytes, or `None` if `len` is 0.
-    pub(crate) fn first(mut self, len: usize) -> Option<Self> {
-        self.len = self.len.min(len);
-        (self.len > 0).then_some(self)
+    /// Returns the bytes from `position` of the file on, or `None` if there are none.
+    pub(crate) fn rest(&self, position: u32) -> Option<Self> {
+        let len = self.end().saturating_sub(position.into()) as usize;
+        (len > 0).then(|| self.part(position.into(), len))
     }
 
     /// Returns the `len` bytes at `position` of the file.
@@ -68,9 +70,7 @@ impl ReadSlice {
 
     /// Reads the bytes.
     pub fn read(&self) -> Result<Bytes, DiskError> {
-        let mut bytes = vec![0; self.len];
-        self.file.read_exact_at(&mut bytes, self.position)?;
-        Ok(bytes.into())
+        Ok(self.file.read_vec_at(self.len, self.position)?.into())
     }
 
     /// Reads the bytes from `from` on into `buffer`, which must end within the slice.
@@ -129,15 +129,15 @@ impl ReadSlice {
 pub(crate) struct Headers {
     slice: ReadSlice,
     next: u64,
-    buffer: [u8; 4096],
-    /// The range of the file that `buffer` contains.
-    buffered: std::ops::Range<u64>,
+    buffer: Vec<u8>,
+    /// The position of `buffer` in the file.
+    buffered_from: u64,
 }
 
 impl Headers {
     pub(crate) fn new(slice: ReadSlice) -> Self {
         let next = slice.position;
-        Self { slice, next, buffer: [0; 4096], buffered: 0..0 }
+        Self { slice, next, buffer: Vec::new(), buffered_from: next }
     }
 }
 
@@ -150,17 +150,15 @@ impl Iterator for Headers {
         if wanted == 0 {
             return None;
         }
-        if position < self.buffered.start || position + wanted > self.buffered.end {
-            let len =
-                self.slice.end().saturating_sub(position).min(self.buffer.len() as u64) as usize;
-            if let Err(e) = self.slice.file.read_exact_at(&mut self.buffer[..len], position) {
-                return Some(Err(e.into()));
+        if position + wanted > self.buffered_from + self.buffer.len() as u64 {
+            let len = (self.slice.end() - position).min(HEADERS_CHUNK.into()) as usize;
+            match self.slice.file.read_vec_at(len, position) {
+                Ok(bytes) => (self.buffer, self.buffered_from) = (bytes, position),
+                Err(e) => return Some(Err(e.into())),
             }
-            self.buffered = position..position + len as u64;
         }
-        let from = (position - self.buffered.start) as usize;
-        let to = (self.buffered.end - self.buffered.start) as usize;
-        let header = self.slice.parse(&self.buffer[from..to], position);
+        let from = (position - self.buffered_from) as usize;
+        let header = self.slice.parse(&self.buffer[from..], position);
         Some(header.map(|header| {
             self.next += header.size() as u64;
             (position, header)
@@ -190,10 +188,8 @@ impl StoredBatches {
     /// Fills `chunk` with at least `wanted` bytes from `next` on. The slice must have as many.
     fn fill(&mut self, wanted: u64) -> Result<(), LogError> {
         if (self.chunk.len() as u64) < wanted {
-            let mut bytes =
-                vec![0; wanted.max(self.chunk_size.min(self.slice.end() - self.next)) as usize];
-            self.slice.file.read_exact_at(&mut bytes, self.next)?;
-            self.chunk = bytes.into();
+            let len = wanted.max(self.chunk_size.min(self.slice.end() - self.next)) as usize;
+            self.chunk = self.slice.file.read_vec_at(len, self.next)?.into();
         }
         Ok(())
     }

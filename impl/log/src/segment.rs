@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use kraftig_wire::batch::{BatchHeader, StoredHeader};
 
-use crate::batches::first_offset_of;
 use crate::config::LogConfig;
 use crate::disk::{self, DiskError, File, ignore_full_disk};
 use crate::error::LogError;
 use crate::index::{Indexes, Paths};
 use crate::read::{Batches, Headers, ReadSlice};
+use crate::tail::Tail;
 use crate::transactions;
 
 /// A segment. Functions that need its directory take it as a parameter, to save memory: there are
@@ -27,7 +27,7 @@ pub(crate) struct Segment {
     /// Whether its index files may not be durable.
     pub(crate) indexes_unflushed: bool,
     /// The indexes, if they are in memory. This is always so for the active segment.
-    indexes: Option<Indexes>,
+    pub(crate) indexes: Option<Indexes>,
     /// The number of bytes since the last index entry.
     since_entry: u32,
     /// The largest timestamp of its first batch, if it was read.
@@ -180,7 +180,7 @@ impl Segment {
 
     /// Returns `offset` relative to the base offset, as in the indexes. Offsets of this segment
     /// always fit.
-    fn relative(&self, offset: i64) -> u32 {
+    pub(crate) fn relative(&self, offset: i64) -> u32 {
         offset.saturating_sub(self.base).clamp(0, i32::MAX.into()) as u32
     }
 
@@ -251,6 +251,9 @@ impl Segment {
     pub(crate) fn note_damaged(&mut self, size: u32) {
         self.size += size;
         self.since_entry += size;
+        if let Some(indexes) = &mut self.indexes {
+            indexes.tail = Tail::default();
+        }
     }
 
     /// Adds the batch at the end to the indexes, the largest timestamp and the size.
@@ -263,8 +266,13 @@ impl Segment {
         // A segment of Kafka before 1.1 may have larger offsets than an index can store
         // (KAFKA-6264). These are found by scanning.
         let fits = last.saturating_sub(self.base) <= i32::MAX.into();
+        let relative = self.relative(last);
+        match &mut self.indexes {
+            Some(indexes) if fits && last >= self.base => indexes.tail.push(relative, self.size),
+            Some(indexes) => indexes.tail = Tail::default(),
+            None => {}
+        }
         if self.since_entry > interval && fits {
-            let relative = self.relative(last);
             let largest = self.relative_largest();
             if let Some(indexes) = &mut self.indexes {
                 indexes.push(relative, self.size, largest);
@@ -386,34 +394,6 @@ impl Segment {
         Ok(end)
     }
 
-    /// Returns the position and header of the first batch whose last offset is `offset` or higher.
-    pub(crate) fn find(
-        &mut self,
-        directory: &Path,
-        offset: i64,
-    ) -> Result<Option<(u32, StoredHeader)>, LogError> {
-        let relative = self.relative(offset);
-        let entry = match &self.indexes {
-            Some(indexes) => {
-                let after = indexes.offsets.partition_point(|(last, _)| *last <= relative);
-                after.checked_sub(1).map(|index| indexes.offsets[index])
-            }
-            None => Paths::new(directory, self.base).entry_up_to(relative)?,
-        };
-        if let Some((last, position)) = entry
-            && let Some(slice) = self.slice(directory, position)?
-        {
-            let mut headers = Headers::new(slice).peekable();
-            // With a damaged index, the search could skip batches before the indexed one.
-            if let Some(Ok((_, first))) = headers.peek()
-                && first_offset_of(first) <= self.base + i64::from(last)
-            {
-                return first_reaching(headers, offset);
-            }
-        }
-        first_reaching(self.slice(directory, 0)?.into_iter().flat_map(Headers::new), offset)
-    }
-
     /// Returns the offset of the first record of the batch at `position` with this header.
     pub(crate) fn first_offset(
         &mut self,
@@ -489,18 +469,4 @@ impl Segment {
         self.indexes = Some(Indexes::default());
         Paths::new(directory, self.base).remove()
     }
-}
-
-/// Returns the first batch whose last offset is `offset` or higher.
-fn first_reaching(
-    headers: impl Iterator<Item = Result<(u64, StoredHeader), LogError>>,
-    offset: i64,
-) -> Result<Option<(u32, StoredHeader)>, LogError> {
-    for header in headers {
-        let (position, header) = header?;
-        if header.last_offset() >= offset {
-            return Ok(Some((position as u32, header)));
-        }
-    }
-    Ok(None)
 }

@@ -1,13 +1,15 @@
-//! Tests that complete segments are searched without a lock on the log.
+//! Tests the searches for batches: what they find, and that they read little with a lock on the
+//! log.
 
 mod common;
 
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use common::{Replica, TOPIC, batch, small};
 use kraftig_log::disk::simulated::Disk;
-use kraftig_log::{FetchSearch, Log};
+use kraftig_log::{FetchSearch, Log, LogConfig};
 
 /// Appends batches of one record each, with descending timestamps.
 fn fill(log: &mut Log) {
@@ -72,4 +74,58 @@ fn what_was_found_counts_only_if_the_log_is_the_same() {
         let expected = log.fetch(3, usize::MAX, true, 40).map(|fetched| fetched.available);
         assert_eq!(found.ok(), expected.ok(), "change {index}");
     }
+}
+
+#[test]
+fn the_last_batches_are_found_without_a_read() {
+    let disk = Disk::mount(Path::new("/simulated/tail"));
+    let directory = disk.path().join("t-0");
+    let mut log = Log::create(&directory, TOPIC, Some(0), Arc::default(), 0).unwrap();
+    let batches: Vec<_> = (0..40).map(|index| batch(3 * index, 3, 0, 0)).collect();
+    for batch in &batches {
+        log.append(batch, 0).unwrap();
+    }
+    let accesses = Arc::new(AtomicUsize::new(0));
+    let counter = accesses.clone();
+    disk.observe(move |_, _| {
+        counter.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    });
+
+    // Both the offset and the high watermark are inside of a batch.
+    let committed = log.fetch(100, usize::MAX, true, 112).unwrap().slice.unwrap();
+    let last = log.fetch(117, 1, true, 120).unwrap().slice.unwrap();
+    assert!(log.fetch(117, 1, false, 120).unwrap().slice.is_none());
+    assert_eq!(accesses.load(Ordering::Relaxed), 0);
+    let older = log.fetch(3, 1, true, 120).unwrap().slice.unwrap();
+    assert_eq!(accesses.load(Ordering::Relaxed), 1);
+
+    assert_eq!(older.read().unwrap(), batches[1]);
+    assert_eq!(committed.read().unwrap(), batches[33..37].concat());
+    assert_eq!(last.read().unwrap(), batches[39]);
+}
+
+#[test]
+fn each_offset_is_found_among_small_and_large_batches() {
+    let replica = Replica::new(LogConfig { index_interval_bytes: 100, ..LogConfig::default() });
+    let mut log = replica.create();
+    let mut batches = Vec::new();
+    // The index has more entries than a search reads at once.
+    for count in [1, 600, 2, 1, 3, 4, 5, 6, 7, 8].into_iter().cycle().take(2000) {
+        let base = log.end_offset();
+        batches.push((base..base + count as i64, batch(base, count, 0, 0)));
+        log.append(&batches[batches.len() - 1].1, 0).unwrap();
+    }
+    let check = |log: &mut Log| {
+        for (offsets, batch) in &batches {
+            for offset in [offsets.start, offsets.end - 1] {
+                let found = log.read(offset, 1, true, i64::MAX).unwrap().unwrap();
+                assert!(found.read().unwrap() == batch, "offset {offset}");
+            }
+        }
+    };
+    check(&mut log);
+    log.set_config(Arc::new(small()));
+    assert!(log.append(&batch(log.end_offset(), 1, 0, 0), 0).unwrap().rolled);
+    check(&mut log);
 }

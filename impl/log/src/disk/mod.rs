@@ -94,6 +94,12 @@ impl File {
         Ok(read)
     }
 
+    /// Reads `len` bytes at `position` into a new buffer, without clearing it first. Fails if the
+    /// file ends before.
+    pub(crate) fn read_vec_at(&self, len: usize, position: u64) -> Result<Vec<u8>> {
+        at("read", &self.path, self.inner.read_vec_at(len, position))
+    }
+
     /// Fills `buffer` from `position`. Fails if the file ends before.
     pub fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> Result<()> {
         at("read", &self.path, self.inner.read_exact_at(buffer, position))

@@ -7,7 +7,9 @@ use std::os::unix::fs::{FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
+use rustix::buffer::spare_capacity;
 use rustix::fs::{CWD, RenameFlags};
+use rustix::io::{pread, retry_on_intr};
 
 /// How to open a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +32,19 @@ impl Handle {
 
     pub(super) fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {
         self.0.read_at(buffer, position)
+    }
+
+    pub(super) fn read_vec_at(&self, len: usize, position: u64) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::with_capacity(len);
+        while bytes.len() < len {
+            let from = position + bytes.len() as u64;
+            if retry_on_intr(|| pread(&self.0, spare_capacity(&mut bytes), from))? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+        // The capacity may be larger than requested.
+        bytes.truncate(len);
+        Ok(bytes)
     }
 
     pub(super) fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {

@@ -83,6 +83,10 @@ impl Handle {
         self.check()?.read_at(buffer, position)
     }
 
+    pub(in super::super) fn read_vec_at(&self, len: usize, position: u64) -> io::Result<Vec<u8>> {
+        self.check()?.read_vec_at(len, position)
+    }
+
     pub(in super::super) fn read_exact_at(
         &self,
         buffer: &mut [u8],

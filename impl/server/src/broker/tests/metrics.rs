@@ -17,6 +17,10 @@ async fn requests_that_the_broker_fails_are_counted() {
     assert_eq!((counts(Count::ProduceRequests), counts(Count::FailedProduceRequests)), (2, 0));
     assert_eq!((counts(Count::FetchRequests), counts(Count::FailedFetchRequests)), (1, 0));
 
+    // The last batches are found without their headers.
+    for _ in 0..30 {
+        node.produce("t", batch(1)).await;
+    }
     // The length of the second batch.
     let log = node.directory.path().join("t-0/00000000000000000000.log");
     let mut log = std::fs::OpenOptions::new().write(true).open(log).unwrap();

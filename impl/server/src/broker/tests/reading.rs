@@ -535,7 +535,8 @@ async fn a_waiting_fetch_wakes_when_its_records_expire() {
 #[tokio::test]
 async fn a_damaged_log_has_its_own_error() {
     let node = Node::new();
-    for _ in 0..3 {
+    // The last batches are found without their headers.
+    for _ in 0..30 {
         node.produce("t", batch(1)).await;
     }
     let log = node.directory.path().join("t-0/00000000000000000000.log");
