@@ -12,8 +12,9 @@ use tokio::sync::Semaphore;
 use super::{ConnectionSlot, SendError, Transfer};
 use crate::threads::on_disk;
 
-/// Maximum number of bytes that are read from a file before they are sent.
-pub(super) const CHUNK_BYTES: usize = 100 << 10;
+/// Maximum number of bytes that are read from a file before they are sent: four full TLS records,
+/// which is as much as rustls accepts for one write to the socket.
+pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
 /// The recipient of a response over TLS.
 pub(super) struct EncryptedPeer<'a, W> {
@@ -22,52 +23,73 @@ pub(super) struct EncryptedPeer<'a, W> {
     pub(super) transfer: Transfer<'a>,
 }
 
+/// Bytes that are encrypted together.
+struct Chunk {
+    buffer: Vec<u8>,
+    /// The number of bytes in use.
+    len: usize,
+}
+
 impl<W: AsyncWrite + Unpin> EncryptedPeer<'_, W> {
     /// Sends `frame` with the records of `slices` inserted at their positions.
     pub(super) async fn send(
         &mut self,
-        mut frame: BytesMut,
+        frame: BytesMut,
         slices: Vec<(usize, ReadSlice)>,
         limit: impl Fn(&Path) -> Option<Arc<Semaphore>>,
     ) -> Result<(), SendError> {
+        let in_files: usize = slices.iter().map(|(_, slice)| slice.len()).sum();
+        if in_files == 0 {
+            self.write(&frame).await?;
+            return self.flush().await;
+        }
         // Parts of the frame and records share chunks, because each write costs a system call and a
         // TLS record.
-        let in_files: usize = slices.iter().map(|(_, slice)| slice.len()).sum();
-        let mut chunk = Vec::with_capacity(if in_files == 0 {
-            0
-        } else {
-            CHUNK_BYTES.min(frame.len() + in_files)
-        });
+        let mut chunk = Chunk { buffer: vec![0; CHUNK_BYTES.min(frame.len() + in_files)], len: 0 };
         let mut sent = 0;
         for (place, slice) in slices {
-            let part = frame.split_to(place - sent);
+            self.add(&mut chunk, &frame[sent..place]).await?;
             sent = place;
-            if chunk.len() + part.len() > CHUNK_BYTES {
-                self.write(&chunk).await?;
-                chunk.clear();
-            }
-            if part.len() > CHUNK_BYTES {
-                self.write(&part).await?;
-            } else {
-                chunk.extend_from_slice(&part);
-            }
             let limit = limit(slice.path());
             let mut done = 0;
             while done < slice.len() {
-                if chunk.len() == CHUNK_BYTES {
-                    self.write(&chunk).await?;
-                    chunk.clear();
-                }
-                let from = chunk.len();
-                let count = (CHUNK_BYTES - from).min(slice.len() - done);
-                chunk.resize(from + count, 0);
-                let read = async { slice.read_into(done, &mut chunk[from..]) };
+                let space = self.next_space(&mut chunk, slice.len() - done).await?;
+                let read = async { slice.read_into(done, space) };
                 on_disk(limit.as_ref(), read).await.map_err(SendError::File)?;
-                done += count;
+                done += space.len();
             }
         }
-        self.write(&chunk).await?;
-        self.write(&frame).await?;
+        self.add(&mut chunk, &frame[sent..]).await?;
+        self.write(&chunk.buffer[..chunk.len]).await?;
+        self.flush().await
+    }
+
+    /// Adds bytes to the chunk, and sends it whenever it is full.
+    async fn add(&mut self, chunk: &mut Chunk, mut bytes: &[u8]) -> Result<(), SendError> {
+        while bytes.has_remaining() {
+            let space = self.next_space(chunk, bytes.len()).await?;
+            bytes.copy_to_slice(space);
+        }
+        Ok(())
+    }
+
+    /// Adds up to `wanted` bytes to the chunk, which the caller has to fill. Sends a full chunk
+    /// first.
+    async fn next_space<'c>(
+        &mut self,
+        chunk: &'c mut Chunk,
+        wanted: usize,
+    ) -> Result<&'c mut [u8], SendError> {
+        if chunk.len == chunk.buffer.len() {
+            self.write(&chunk.buffer).await?;
+            chunk.len = 0;
+        }
+        let from = chunk.len;
+        chunk.len = chunk.buffer.len().min(from + wanted);
+        Ok(&mut chunk.buffer[from..chunk.len])
+    }
+
+    async fn flush(&mut self) -> Result<(), SendError> {
         // The end may still be buffered.
         self.slot.guard(self.stream.flush()).await?.map_err(|_: io::Error| SendError::Disconnected)
     }

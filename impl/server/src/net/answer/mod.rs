@@ -2,6 +2,7 @@
 //! (`sendfile`), unless they have to be encrypted.
 
 mod encrypted;
+mod fetched;
 
 use std::io;
 use std::path::Path;
@@ -11,13 +12,9 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kraftig_host::net::{self, TcpStream};
 use kraftig_log::ReadSlice;
 use kraftig_log::disk::DiskError;
-use kraftig_wire::messages::fetch_request::FetchRequest;
-use kraftig_wire::messages::fetch_response::FetchResponse;
-use kraftig_wire::{Message, Request, encode_response_frame};
 use rustix::io::Errno;
 use tokio::sync::Semaphore;
 
-use super::RequestError;
 use super::slot::{ConnectionSlot, GaveUp, Transfer};
 use super::stream::ClientStream;
 use crate::threads::on_disk;
@@ -39,54 +36,6 @@ impl From<BytesMut> for Answer {
 }
 
 impl Answer {
-    /// Builds the response to a fetch: each partition with null records receives the next one of
-    /// `slices`. Null and empty records differ only in their encoded length, so the frame is
-    /// encoded with both to find the positions of the slices.
-    pub fn fetched(
-        correlation_id: i32,
-        version: i16,
-        mut response: FetchResponse,
-        slices: Vec<ReadSlice>,
-    ) -> Result<Self, RequestError> {
-        let encode = |response: &FetchResponse| {
-            encode_response_frame(correlation_id, FetchRequest::KEY, version, response)
-        };
-        let with_null = encode(&response)?;
-        if slices.is_empty() {
-            return Ok(with_null.into());
-        }
-        for partition in response.responses.iter_mut().flat_map(|topic| &mut topic.partitions) {
-            partition.records.get_or_insert_default();
-        }
-        let with_empty = encode(&response)?;
-        let is_compact = FetchResponse::flexible(version);
-        let width = if is_compact { 1 } else { 4 };
-        let mut frame = BytesMut::with_capacity(with_empty.len() + 4 * slices.len());
-        let mut placed = Vec::with_capacity(slices.len());
-        let mut from = 0;
-        let mut size = 0;
-        for slice in slices {
-            let same = std::iter::zip(&with_null[from..], &with_empty[from..])
-                .position(|(null, empty)| null != empty)
-                .expect("each slice has a partition with null records");
-            frame.put_slice(&with_empty[from..from + same]);
-            let length = i32::try_from(slice.len()).map_err(|_| RequestError::TooLarge)?;
-            if is_compact {
-                put_uvarint(&mut frame, length.unsigned_abs() + 1);
-            } else {
-                frame.put_i32(length);
-            }
-            from += same + width;
-            size += slice.len();
-            placed.push((frame.len(), slice));
-        }
-        frame.put_slice(&with_empty[from..]);
-        size += frame.len() - 4;
-        let prefix = i32::try_from(size).map_err(|_| RequestError::TooLarge)?;
-        frame[..4].copy_from_slice(&prefix.to_be_bytes());
-        Ok(Self { frame, slices: placed })
-    }
-
     /// Appends another response.
     pub(super) fn push(&mut self, next: Self) {
         let before = self.frame.len();
@@ -126,6 +75,17 @@ impl Answer {
         limit: impl Fn(&Path) -> Option<Arc<Semaphore>>,
     ) -> Result<(), SendError> {
         let Self { mut frame, slices } = self;
+        // Most responses fit into the socket's buffer, and need no supervision of their progress.
+        // The regular write below handles errors.
+        if slices.is_empty()
+            && let ClientStream::Plain(stream) = stream
+            && let Ok(written) = stream.socket.try_write(&frame)
+        {
+            if written == frame.len() {
+                return Ok(());
+            }
+            frame.advance(written);
+        }
         let in_files: usize = slices.iter().map(|(_, slice)| slice.len()).sum();
         let transfer = slot.transfer(frame.len() + in_files);
         let stream = match stream {
@@ -218,22 +178,17 @@ impl SendError {
     }
 }
 
-/// Appends an unsigned varint, the lowest seven bits first.
-fn put_uvarint(buf: &mut BytesMut, mut value: u32) {
-    while value > 0x7f {
-        buf.put_u8(value as u8 | 0x80);
-        value >>= 7;
-    }
-    buf.put_u8(value as u8);
-}
-
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
     use kraftig_log::{Log, LogConfig};
     use kraftig_spec::types::TopicId;
     use kraftig_wire::batch::BatchBuilder;
-    use kraftig_wire::messages::fetch_response::{FetchableTopicResponse, PartitionData};
+    use kraftig_wire::messages::fetch_request::FetchRequest;
+    use kraftig_wire::messages::fetch_response::{
+        FetchResponse, FetchableTopicResponse, PartitionData,
+    };
+    use kraftig_wire::{Message, Request, encode_response_frame};
     use tokio::io::AsyncReadExt;
 
     use super::super::limits::tests::{admit, limits};
