@@ -12,12 +12,11 @@ use kraftig_wire::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
 };
 use kraftig_wire::{ErrorCode, Str};
-use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout_at;
 
 use super::is_internal;
-use crate::storage::{Partition, ReplicaManager, TopicRef, flush, now_ms};
+use crate::storage::{Partition, ReplicaManager, TopicRef, Waiter, flush, now_ms};
 
 /// The low watermark in the response if nothing was deleted.
 const NONE_DELETED: i64 = -1;
@@ -89,25 +88,25 @@ pub async fn handle(
 /// Waits until the log start offsets of all live replicas are at least `offset`. Returns the lowest
 /// one.
 async fn followed(partition: &Partition, offset: i64) -> Result<i64, ErrorCode> {
-    let waiter = Waiter { partition, signal: Arc::new(Notify::new()) };
-    partition.subscribe(&waiter.signal, true);
+    let subscription = Subscription { partition, waiter: Arc::default() };
+    partition.subscribe(&subscription.waiter, true);
     loop {
         let low_watermark = partition.low_watermark()?;
         if low_watermark >= offset {
             return Ok(low_watermark);
         }
-        waiter.signal.notified().await;
+        subscription.waiter.signal.notified().await;
     }
 }
 
-struct Waiter<'a> {
+struct Subscription<'a> {
     partition: &'a Partition,
-    signal: Arc<Notify>,
+    waiter: Arc<Waiter>,
 }
 
-impl Drop for Waiter<'_> {
+impl Drop for Subscription<'_> {
     fn drop(&mut self) {
-        self.partition.unsubscribe(&self.signal, true);
+        self.partition.unsubscribe(&self.waiter, true);
     }
 }
 

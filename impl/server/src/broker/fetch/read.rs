@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use kraftig_host::hash::HashMap;
 use kraftig_log::ReadSlice;
 use kraftig_mutable::mutable;
 use kraftig_spec::types::{NodeId, Uuid};
@@ -11,6 +10,7 @@ use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest};
 
 use super::Fetch;
+use super::watch::{Watch, Watched};
 use crate::broker::fetch_sessions::{CachedPartition, Offsets, Session, Topic};
 use crate::storage::{Partition, Readable, Reader, ReplicaFetch, TopicRef};
 
@@ -26,8 +26,9 @@ pub(super) struct Replica<'a> {
     id: NodeId,
     /// Its broker epoch, or -1.
     epoch: i64,
-    /// The partitions in the request, which have changed since the last fetch, by topic and index.
-    changed: HashMap<(Uuid, &'a str, i32), &'a FetchPartition>,
+    /// The partitions in the request, which have changed since the last fetch, and their log start
+    /// offsets. Sorted by topic and index.
+    log_starts: Vec<((Uuid, &'a str, i32), i64)>,
 }
 
 #[mutable]
@@ -38,37 +39,53 @@ impl<'a> Replica<'a> {
         } else {
             (request.replica_id, -1)
         };
+        if id < 0 {
+            return None;
+        }
         let partitions = request.topics.iter().flat_map(|topic| {
-            let of =
-                |one: &'a FetchPartition| ((topic.topic_id, &*topic.topic, one.partition), one);
-            topic.partitions.iter().map(of)
+            let key = |one: &FetchPartition| (topic.topic_id, &*topic.topic, one.partition);
+            topic.partitions.iter().map(move |one| (key(one), one.log_start_offset))
         });
-        (id >= 0).then(|| Self { id: NodeId(id), epoch, changed: partitions.collect() })
+        let mut log_starts: Vec<_> = partitions.collect();
+        log_starts.sort_by_key(|(key, _)| *key);
+        Some(Self { id: NodeId(id), epoch, log_starts })
     }
 
     /// Returns its fetch of a partition.
     fn fetch(&self, topic: TopicRef<'_>, cached: &CachedPartition) -> ReplicaFetch {
-        let changed = match topic {
-            TopicRef::Id(id) => self.changed.get(&(id, "", cached.partition)),
-            TopicRef::Name(name) => self.changed.get(&(Uuid::ZERO, name, cached.partition)),
+        let key = match topic {
+            TopicRef::Id(id) => (id, "", cached.partition),
+            TopicRef::Name(name) => (Uuid::ZERO, name, cached.partition),
         };
+        // If a partition occurs twice, the last one counts, as in the session.
+        let up_to = self.log_starts.partition_point(|(listed, _)| *listed <= key);
+        let listed = self.log_starts[..up_to].last().filter(|(listed, _)| *listed == key);
         ReplicaFetch {
             from: self.id,
             broker_epoch: self.epoch,
             leader_epoch: cached.epoch,
             offset: cached.offset,
             last_epoch: cached.last_epoch,
-            log_start: changed.map(|one| one.log_start_offset),
+            log_start: listed.map(|(_, log_start)| *log_start),
         }
     }
 }
 
-/// The result of a check of all partitions.
+/// The partitions that a check reads.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scope {
+    /// All of them, for the first time.
+    First,
+    All,
+    /// All except those that were idle and have not changed since.
+    Changed,
+}
+
+/// The result of a check of the partitions.
+#[derive(Default)]
 pub(super) struct Read {
     /// The results for the response.
     pub(super) found: Vec<PartitionRead>,
-    /// The partitions on this node.
-    pub(super) partitions: Vec<Arc<Partition>>,
     /// Whether to respond without waiting.
     pub(super) enough: bool,
     /// Whether a follower should receive a new high watermark soon.
@@ -93,6 +110,16 @@ impl PartitionRead {
             Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) => 2,
             _ => 0,
         }
+    }
+
+    /// Whether an incremental response has to contain the partition.
+    fn has_news(&self, cached: &CachedPartition) -> bool {
+        let Ok(readable) = &self.outcome else { return true };
+        let Readable { high_watermark, log_start, .. } = *readable;
+        readable.slice.is_some()
+            || readable.nearer.is_some()
+            || readable.diverging.is_some()
+            || cached.has_new_offsets(Offsets { high_watermark, log_start })
     }
 
     /// Adds the records to the metrics of the partition.
@@ -149,64 +176,82 @@ impl Fetch<'_> {
     }
 
     /// Finds the partitions and their available records, without reading them yet.
-    ///
-    /// A follower receives no records before its position was compared with the log. That happens
-    /// in the first check, or else in the first one that can access the partition. `skipped` has
-    /// the places of the partitions for which it is still to be done, ascending.
-    pub(super) fn read(&self, is_first: bool, skipped: &mut Vec<u32>) -> Read {
-        let skipped_before = std::mem::take(skipped);
+    pub(super) fn read(&self, watch: &mut Watch, scope: Scope) -> Read {
         let session = self.context.lock();
+        if self.context.is_overtaken(&session) {
+            // The session may have other partitions than `watch`. The response is an error.
+            return Read { enough: true, ..Read::default() };
+        }
+        watch.partitions.resize_with(session.len(), Watched::default);
+        let is_incremental = self.context.is_incremental();
         let mut budget = self.budget();
-        let mut found = Vec::new();
-        let mut partitions = Vec::new();
-        let mut has_news = false;
-        for (place, (topic, cached)) in (0..).zip(session.partitions()) {
-            let is_due = is_first || skipped_before.binary_search(&place).is_ok();
-            let replica = self.replica.as_ref().filter(|_| is_due);
-            let one = match self.find(&session, topic, cached.partition) {
-                Ok(partition) => {
-                    let replica_fetch =
-                        replica.map(|one| one.fetch(session.topic_ref(topic), cached));
-                    let read =
-                        || self.read_partition(&partition, cached, replica_fetch, &mut budget);
-                    let outcome = partition.directory.try_access(read).unwrap_or_else(|error| {
-                        budget.withheld = Some(STALLED_PAUSE);
-                        Err(error)
-                    });
-                    if is_first {
-                        partition.traffic.fetched(outcome.as_ref().err().copied());
-                    }
-                    partitions.push(partition.clone());
-                    PartitionRead { place, partition: Some(partition), outcome }
-                }
-                Err(error) => {
-                    // As in Kafka, a fetch with an unknown or unreadable partition waits for the
-                    // other ones.
-                    budget.failed |= error != ErrorCode::UNKNOWN_TOPIC_ID
-                        && error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-                        && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED;
-                    PartitionRead { place, partition: None, outcome: Err(error) }
-                }
-            };
-            if replica.is_some() && one.outcome.is_err() {
-                skipped.push(place);
+        let mut found = Vec::with_capacity(if is_incremental { 0 } else { session.len() });
+        let mut is_replaced = false;
+        for (place, watched) in (0..).zip(&mut watch.partitions) {
+            if scope == Scope::Changed && watched.is_idle && !watched.has_changed() {
+                continue;
             }
-            let must_respond = one.outcome.as_ref().map_or(true, |readable| {
-                let high_watermark = readable.high_watermark;
-                let log_start = readable.log_start;
-                readable.slice.is_some()
-                    || readable.nearer.is_some()
-                    || readable.diverging.is_some()
-                    || cached.has_new_offsets(Offsets { high_watermark, log_start })
-            });
-            has_news |= must_respond && self.replica.is_some() && self.context.is_incremental();
-            if must_respond || !self.context.is_incremental() {
+            let one = self.read_at(&session, place, watched, &mut budget);
+            if scope == Scope::First {
+                watched.partition.clone_from(&one.partition);
+                if let Some(partition) = &one.partition {
+                    partition.traffic.fetched(one.outcome.as_ref().err().copied());
+                }
+            }
+            is_replaced |= !watched.is(one.partition.as_ref());
+            let is_returned = !is_incremental || one.has_news(session.partition(place).1);
+            watched.is_idle = false;
+            if let Ok(readable) = &one.outcome {
+                watched.changes = readable.changes;
+                watched.is_idle =
+                    !is_returned && readable.available == 0 && budget.withheld.is_none();
+            }
+            if is_returned {
                 found.push(one);
             }
         }
         found.sort_by_key(PartitionRead::rank);
-        let enough = partitions.is_empty() || self.is_enough(&budget);
-        Read { found, partitions, enough, has_news, withheld: budget.withheld }
+        let has_none = watch.partitions.iter().all(|watched| watched.partition.is_none());
+        Read {
+            enough: has_none || is_replaced || self.is_enough(&budget),
+            has_news: self.replica.is_some() && is_incremental && !found.is_empty(),
+            withheld: budget.withheld,
+            found,
+        }
+    }
+
+    /// Checks the partition at a place of the session.
+    ///
+    /// A follower receives no records before its position was compared with the log. That happens
+    /// in the first check that can access the partition.
+    fn read_at(
+        &self,
+        session: &Session,
+        place: u32,
+        watched: &mut Watched,
+        budget: &mut Budget,
+    ) -> PartitionRead {
+        let (topic, cached) = session.partition(place);
+        let partition = match self.find(session, topic, cached.partition) {
+            Ok(partition) => partition,
+            Err(error) => {
+                // As in Kafka, a fetch with an unknown or unreadable partition waits for the other
+                // ones.
+                budget.failed |= error != ErrorCode::UNKNOWN_TOPIC_ID
+                    && error != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
+                    && error != ErrorCode::TOPIC_AUTHORIZATION_FAILED;
+                return PartitionRead { place, partition: None, outcome: Err(error) };
+            }
+        };
+        let replica = self.replica.as_ref().filter(|_| !watched.is_compared);
+        let replica_fetch = replica.map(|one| one.fetch(session.topic_ref(topic), cached));
+        let read = || self.read_partition(&partition, cached, replica_fetch, budget);
+        let outcome = partition.directory.try_access(read).unwrap_or_else(|error| {
+            budget.withheld = Some(STALLED_PAUSE);
+            Err(error)
+        });
+        watched.is_compared |= outcome.is_ok();
+        PartitionRead { place, partition: Some(partition), outcome }
     }
 
     /// Returns the partition, or the error if this node does not serve it.

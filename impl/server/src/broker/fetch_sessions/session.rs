@@ -152,7 +152,8 @@ impl Session {
     }
 
     /// Returns the partitions in read order.
-    pub(crate) fn partitions(&self) -> impl Iterator<Item = (&Topic, &CachedPartition)> {
+    #[cfg(test)]
+    fn partitions(&self) -> impl Iterator<Item = (&Topic, &CachedPartition)> {
         self.partitions.iter().map(|cached| (self.topic(cached), cached))
     }
 

@@ -75,6 +75,40 @@ async fn records_are_acknowledged_when_the_isr_has_them() {
     assert_eq!(found(&node.fetch_from("r", 0).await).len(), 1);
 }
 
+/// The other follower advances the high watermark, before or after the delayed check of the first.
+#[tokio::test]
+async fn a_waiting_follower_receives_a_new_high_watermark() {
+    for delay in [Duration::ZERO, Duration::from_millis(30)] {
+        let mut node = Node::new();
+        let mut topic = topic("r", 9, 1);
+        let replicated = Arc::make_mut(topic.partitions.get_mut(&0).unwrap());
+        replicated.replicas = [1, 2, 3].map(NodeId).to_vec();
+        (replicated.isr, replicated.directories) = (replicated.replicas.clone(), Vec::new());
+        node.change(|image| put(image, topic));
+        // Otherwise the fetch would wait only briefly.
+        while node.replicas.has_recent_leaderships() {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+        node.send("r", 1, batch(3)).await;
+        let send = async |request| {
+            let (replicas, sessions) = (&node.replicas, &node.sessions);
+            fetch::handle(replicas, sessions, node.leaders(), 17, request, |_, _| None)
+                .await
+                .response
+        };
+        let first = FetchRequest { session_epoch: 0, ..replica_request(0, -1) };
+        let session_id = send(first).await.session_id;
+        let at_end = replica_request(3, LEADER_EPOCH);
+        let next =
+            FetchRequest { session_id, session_epoch: 1, max_wait_ms: i32::MAX, ..at_end.clone() };
+        let mut waiting = pin!(send(next));
+        assert!(tokio::time::timeout(delay, &mut waiting).await.is_err());
+        let replica_state = ReplicaState { replica_id: 3, replica_epoch: 5 };
+        send(FetchRequest { replica_state, ..at_end }).await;
+        assert_eq!(soon(waiting).await.responses[0].partitions[0].high_watermark, 3);
+    }
+}
+
 #[tokio::test]
 async fn pending_commits_fail_when_the_leader_changes() {
     let mut node = Node::new();

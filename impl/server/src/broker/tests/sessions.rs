@@ -1,5 +1,6 @@
 //! Fetch sessions from the view of their clients.
 
+use kraftig_log::disk::DiskError;
 use kraftig_wire::messages::fetch_request::ForgottenTopic;
 
 use super::*;
@@ -124,6 +125,34 @@ async fn a_request_ends_the_previous_one_of_its_session() {
     let response = soon(fetch).await.response;
     let error = ErrorCode::INVALID_FETCH_SESSION_EPOCH.0;
     assert_eq!((response.error_code, response.session_id), (error, client.id));
+}
+
+#[tokio::test]
+async fn a_waiting_fetch_adds_up_the_records_of_partitions_that_change_one_by_one() {
+    let node = Node::new();
+    let mut client = begin(&node, &[(0, 0), (1, 0)]).await;
+    let size = batch(1).len();
+    let min_bytes = 2 * size as i32;
+    let request = FetchRequest { max_wait_ms: i32::MAX, min_bytes, ..client.request(&[]) };
+    let mut fetch = pin!(client.send(request));
+    assert!(is_pending(&mut fetch).await);
+    node.produce_to(1, batch(1)).await;
+    assert!(is_pending(&mut fetch).await, "there are too few bytes");
+    node.produce_to(0, batch(1)).await;
+    assert_eq!(heard(&soon(fetch).await), [(0, 0, 1, size), (1, 0, 1, size)]);
+}
+
+#[tokio::test]
+async fn an_idle_partition_of_a_waiting_fetch_reports_a_failed_disk() {
+    let node = Node::new();
+    let mut client = begin(&node, &[(0, 0)]).await;
+    let request = FetchRequest { max_wait_ms: i32::MAX, ..client.request(&[]) };
+    let mut fetch = pin!(client.send(request));
+    assert!(is_pending(&mut fetch).await);
+    let path = node.directory.path().join("t-1");
+    let source = std::io::Error::from_raw_os_error(5);
+    node.replicas.fail(&DiskError { action: "write", path, source });
+    assert_eq!(heard(&soon(fetch).await), [(0, ErrorCode::KAFKA_STORAGE_ERROR.0, -1, 0)]);
 }
 
 #[tokio::test]

@@ -43,6 +43,7 @@ use lead::Follower;
 pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Wanted};
 pub(super) use view::View;
+pub(crate) use waiters::Waiter;
 use waiters::Waiters;
 
 /// Number of attempts to acquire a lock before the thread blocks. An append that does not wait for
@@ -502,7 +503,7 @@ impl State {
         for effect in effects {
             self.delayed.complete(&self.replica, *effect);
             match effect {
-                Effect::HighWatermark(_) => self.wake(),
+                Effect::HighWatermark(_) => self.waiters.notify_of_commit(),
                 Effect::Leads => {
                     self.followers = Follower::in_sync(&self.replica, cluster);
                     if self.replica.known().replicas.len() > 1 {

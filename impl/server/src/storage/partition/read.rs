@@ -29,6 +29,8 @@ pub(crate) struct Readable {
     pub(crate) diverging: Option<EpochEnd>,
     /// The preferred read replica (KIP-392).
     pub(crate) nearer: Option<NodeId>,
+    /// The value of [`Partition::changes`] at the time of the read.
+    pub(crate) changes: u32,
 }
 
 /// The offset that `ListOffsets` requests.
@@ -102,6 +104,7 @@ impl Partition {
             aborted,
             diverging: None,
             nearer: None,
+            changes: self.changes(),
         }))
     }
 
@@ -137,6 +140,7 @@ impl Partition {
             aborted: None,
             diverging: None,
             nearer: None,
+            changes: self.changes(),
         }
     }
 

@@ -1,0 +1,103 @@
+//! Holds a fetch until there are enough records, or until its timeout.
+
+use std::pin::{Pin, pin};
+use std::time::Duration;
+
+use kraftig_host::clock::Instant;
+use tokio::sync::futures::Notified;
+use tokio::time::sleep_until;
+
+use super::Fetch;
+use super::read::{PartitionRead, Read, Scope};
+use super::watch::Watch;
+
+/// Minimum duration of a check of the partitions that is followed by a pause.
+const LONG_CHECK: Duration = Duration::from_millis(1);
+/// The duration of the pause, as a multiple of the duration of the check.
+const PAUSE_FACTOR: u32 = 9;
+/// Delay before a waiting follower receives changes other than records: a new high watermark, which
+/// the next records may include, or new partitions to fetch, which may not have reached its
+/// metadata yet.
+const FOLLOWER_UPDATE_DELAY: Duration = Duration::from_millis(10);
+/// Maximum wait of a follower whose metadata may not have all partitions to fetch yet.
+const MAX_FOLLOWER_WAIT: Duration = Duration::from_millis(50);
+
+impl<'a> Fetch<'a> {
+    /// Returns the results for the response. `read` is the first check, which found too little.
+    /// `offline` and `leads_more` were created before it.
+    pub(super) async fn wait(
+        &self,
+        mut read: Read,
+        mut watch: Watch,
+        mut offline: Pin<&mut Notified<'a>>,
+        mut leads_more: Pin<&mut Notified<'a>>,
+    ) -> Vec<PartitionRead> {
+        let mut now = Instant::now();
+        let mut deadline = now + self.max_wait();
+        let mut may_lead_more = self.replica.is_some();
+        // A follower with new offsets has just appended records, which are about to be committed.
+        // One check after the delay costs less than a wakeup for each new high watermark.
+        let expects_commits = self.replica.is_some() && !self.request.topics.is_empty();
+        let mut commit_check = expects_commits.then(|| now + FOLLOWER_UPDATE_DELAY);
+        watch.subscribe(expects_commits);
+        let mut timer = pin!(sleep_until(commit_check.map_or(deadline, |at| at.min(deadline))));
+        let mut is_woken = false;
+        loop {
+            if read.has_news {
+                deadline = deadline.min(commit_check.unwrap_or(now + FOLLOWER_UPDATE_DELAY));
+            }
+            if now >= deadline {
+                return read.found;
+            }
+            commit_check = commit_check.filter(|at| now < *at);
+            let retry = read.withheld.map(|wait| Instant::now() + wait);
+            let next_check = retry.into_iter().chain(commit_check).fold(deadline, Instant::min);
+            if timer.deadline() != next_check {
+                timer.as_mut().reset(next_check);
+            }
+            // The result may be large, and is read again after the wait.
+            drop(read);
+            if is_woken && self.request.min_bytes > 1 {
+                pause_after_check(now.elapsed(), deadline).await;
+            }
+            let scope = tokio::select! {
+                () = watch.changed() => Scope::Changed,
+                () = &mut offline => {
+                    offline.set(self.replicas.directory_offline());
+                    Scope::All
+                }
+                () = &mut leads_more, if may_lead_more => {
+                    may_lead_more = false;
+                    deadline = deadline.min(Instant::now() + FOLLOWER_UPDATE_DELAY);
+                    Scope::All
+                }
+                () = &mut timer => Scope::All,
+            };
+            now = Instant::now();
+            if commit_check.is_some_and(|at| now >= at) {
+                watch.stop_ignoring_commits();
+            }
+            read = self.read(&mut watch, scope);
+            if read.enough {
+                return read.found;
+            }
+            is_woken = true;
+        }
+    }
+
+    fn max_wait(&self) -> Duration {
+        let ms = u64::try_from(self.request.max_wait_ms).unwrap_or_default();
+        if self.replica.is_some() && self.replicas.has_recent_leaderships() {
+            return Duration::from_millis(ms).min(MAX_FOLLOWER_WAIT);
+        }
+        Duration::from_millis(ms)
+    }
+}
+
+/// Pauses a fetch that has found some records, but not enough. With thousands of partitions, a
+/// check after each append would occupy a processor.
+async fn pause_after_check(took: Duration, deadline: Instant) {
+    if took >= LONG_CHECK {
+        sleep_until(deadline.min(Instant::now() + PAUSE_FACTOR * took)).await;
+    }
+}

@@ -1,0 +1,86 @@
+//! The state of a fetch's partitions between its checks, and its subscription to their changes.
+
+use std::future::pending;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use crate::storage::{Partition, Waiter};
+
+/// The partitions of a fetch. Dropping it ends the subscription.
+pub(super) struct Watch {
+    /// In the order of the session.
+    pub(super) partitions: Vec<Watched>,
+    is_replica: bool,
+    /// `None` unless the fetch waits.
+    waiter: Option<Arc<Waiter>>,
+}
+
+/// A partition of a fetch.
+#[derive(Default)]
+pub(super) struct Watched {
+    /// `None` if the first check did not find it on this node.
+    pub(super) partition: Option<Arc<Partition>>,
+    /// The value of [`Partition::changes`] at its last check.
+    pub(super) changes: u32,
+    /// Whether its last check contributed nothing to the response.
+    pub(super) is_idle: bool,
+    /// Whether the position of the follower was compared with its log.
+    pub(super) is_compared: bool,
+}
+
+impl Watched {
+    /// Whether the partition has changed since its last check.
+    pub(super) fn has_changed(&self) -> bool {
+        self.partition.as_ref().is_some_and(|partition| partition.changes() != self.changes)
+    }
+
+    /// Whether `found` is the partition of the first check. That one may have been deleted and
+    /// recreated with the same name.
+    pub(super) fn is(&self, found: Option<&Arc<Partition>>) -> bool {
+        self.partition.as_ref().map(Arc::as_ptr) == found.map(Arc::as_ptr)
+    }
+}
+
+impl Watch {
+    pub(super) fn new(is_replica: bool) -> Self {
+        Self { partitions: Vec::new(), is_replica, waiter: None }
+    }
+
+    /// Subscribes to all changes since the last check, possibly except new high watermarks.
+    pub(super) fn subscribe(&mut self, ignores_commits: bool) {
+        let waiter = Waiter { ignores_commits: ignores_commits.into(), ..Waiter::default() };
+        let waiter = Arc::new(waiter);
+        for watched in &self.partitions {
+            let Some(partition) = &watched.partition else { continue };
+            partition.subscribe(&waiter, self.is_replica);
+            if watched.has_changed() {
+                waiter.signal.notify_one();
+            }
+        }
+        self.waiter = Some(waiter);
+    }
+
+    /// Subscribes to new high watermarks, too. The next check finds those that were ignored.
+    pub(super) fn stop_ignoring_commits(&self) {
+        if let Some(waiter) = &self.waiter {
+            waiter.ignores_commits.store(false, Ordering::SeqCst);
+        }
+    }
+
+    /// Waits for a change that it is subscribed to.
+    pub(super) async fn changed(&self) {
+        match &self.waiter {
+            Some(waiter) => waiter.signal.notified().await,
+            None => pending().await,
+        }
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        let Some(waiter) = &self.waiter else { return };
+        for partition in self.partitions.iter().filter_map(|watched| watched.partition.as_ref()) {
+            partition.unsubscribe(waiter, self.is_replica);
+        }
+    }
+}
