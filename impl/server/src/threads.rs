@@ -164,7 +164,7 @@ impl Drop for Yielded {
 }
 
 /// Whether a disk blocks a thread.
-fn is_stalled() -> bool {
+pub(crate) fn is_stalled() -> bool {
     MONITOR.stalls.load(Ordering::SeqCst) > 0
 }
 

@@ -43,6 +43,8 @@ pub(super) enum Listeners {
 
 /// The node that handles the requests, and the function.
 pub(super) enum Handler {
+    /// The node that receives the request, together with the next ones: see `produce.rs`.
+    Produce,
     /// The node that receives the request.
     Node(for<'a> fn(Call<'a>) -> Reply<'a, Option<Answer>>),
     /// The active controller, which leads the quorum. Brokers forward requests of clients to it.
@@ -68,7 +70,7 @@ impl Api {
     pub(super) const fn new<R: Authorize>(listeners: Listeners, handler: Handler) -> Self {
         let (min_version, max_version) = (R::MIN_VERSION, R::MAX_VERSION);
         let waits_for = match handler {
-            Handler::Node(_) => WaitsFor::Nothing,
+            Handler::Produce | Handler::Node(_) => WaitsFor::Nothing,
             Handler::Controller { .. } => WaitsFor::Controller,
         };
         Self {
@@ -151,8 +153,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// Decodes the request. Afterwards only the request refers to the frame: this allows appending
-    /// records without a copy.
+    /// Decodes the request. Afterwards only the request refers to the frame.
     pub(super) fn decode<R: Request>(&mut self) -> Result<R, DecodeError> {
         let mut body = std::mem::replace(&mut self.body, Reader::new(Bytes::new()));
         R::decode(&mut body, self.version)

@@ -10,6 +10,7 @@ mod delegation_tokens;
 mod forward;
 mod handler;
 mod observed;
+mod produce;
 mod records;
 mod requests;
 mod table;
@@ -28,17 +29,19 @@ use kraftig_spec::sasl::{ScramHash, Secret, TokenOwner};
 use kraftig_wire::messages::add_partitions_to_txn_request::AddPartitionsToTxnRequest;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::fetch_request::FetchRequest;
-use kraftig_wire::messages::produce_request::ProduceRequest;
 use kraftig_wire::messages::request_header::RequestHeader;
 use kraftig_wire::messages::write_txn_markers_request::WriteTxnMarkersRequest;
-use kraftig_wire::{Reader, Request, Str, decode_request_header, encode_response_frame};
+use kraftig_wire::{Reader, Request, decode_request_header, encode_response_frame};
 use tokio::sync::Semaphore;
 
 use crate::broker::Broker;
 use crate::config::SocketConfig;
 use crate::controller::delegation_tokens::hmac as token_hmac;
 use crate::coordinator::{Coordinator, transactions};
-use crate::net::{Answer, RequestContext, RequestError, Service, TokenAccount, WaitsFor};
+use crate::net::{
+    Answer, Appending, Following, RequestContext, RequestError, Responses, Service, TokenAccount,
+    WaitsFor,
+};
 use crate::quotas::{self, ClientUsage};
 use crate::storage::now_ms;
 use authorization::{Access, OF_BROKERS_SINCE};
@@ -46,13 +49,6 @@ use handler::{Call, Handler, Listeners};
 pub(crate) use observed::Observer;
 pub(crate) use requests::{Phase, Requests};
 pub(crate) use table::documentation;
-
-/// Maximum number of topics and partitions without records in a Produce request. Each needs a
-/// hundred times its encoded size, but the memory for the request is reserved by its size.
-const MAX_EMPTY: usize = 1000;
-/// Less than the minimum size of a partition's records, counted for the partition and for its
-/// topic.
-const RECORDS_BYTES: usize = 32;
 
 /// Handles the requests of all listeners.
 pub(crate) struct Services {
@@ -119,16 +115,9 @@ impl Service for Services {
         // `Call::decode`.
         let is_forwarded = api.is_some_and(|api| api.is_forwarded_on(&context.listener));
         let request = if is_forwarded { frame.clone() } else { Bytes::new() };
-        let size = frame.len();
         let observed =
             self.observer.as_ref().and_then(|it| it.received(&self.broker, context, &frame));
-        let mut reader = match key {
-            Some(ProduceRequest::KEY) => {
-                let most = MAX_EMPTY + frame.len() / RECORDS_BYTES;
-                Reader::new(frame).with_elements(most)
-            }
-            _ => Reader::new(frame),
-        };
+        let mut reader = Reader::new(frame);
         let header = decode_request_header(&mut reader)?;
         let (key, version) = (header.request_api_key, header.request_api_version);
         let api = api.ok_or(RequestError::NotServed(key))?;
@@ -140,20 +129,16 @@ impl Service for Services {
             }
             return Err(RequestError::Version { name: api.name(), version });
         }
-        if context.client_id != header.client_id {
-            // Copied, because it outlives the frame.
-            context.client_id = header.client_id.as_ref().map(Str::detach);
-        }
+        context.set_client_id(header.client_id.as_ref());
         tracing::debug!("{} version {version} of {}", api.name(), context.peer);
         let mut counting = self.requests.count(key, version, context);
         let call = Call::new(self, context, &header, reader);
         drop(header);
         let usage = call.usage.clone();
-        if let Some(usage) = usage.as_ref().filter(|_| key == ProduceRequest::KEY) {
-            usage.set_produced(size);
-        }
         let mut answer = pin!(async {
             match api.handler {
+                // Connections pass these requests to `produce`.
+                Handler::Produce => Err(RequestError::NotServed(key)),
                 Handler::Node(answer) => answer(call).await,
                 Handler::Controller { forward, .. } if is_forwarded => {
                     let frame = forward(call, request).await?;
@@ -186,6 +171,16 @@ impl Service for Services {
             request.responded(&self.broker, response);
         }
         answer
+    }
+
+    fn produce<'a: 'b, 'b>(
+        self: &'a Arc<Self>,
+        context: &'b mut RequestContext,
+        first: Bytes,
+        following: Following<'b>,
+        responses: &'b mut Responses<'a>,
+    ) -> Appending<'b> {
+        Box::pin(produce::handle(self, context, first, following, responses))
     }
 
     fn disk_limit(&self, path: &Path) -> Option<Arc<Semaphore>> {

@@ -1,4 +1,4 @@
-//! Produce and Fetch, whose responses need special handling.
+//! Fetch, whose responses need special handling.
 
 use std::sync::Arc;
 
@@ -6,43 +6,11 @@ use bytes::Bytes;
 use kraftig_log::ReadSlice;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::fetch_response::FetchResponse;
-use kraftig_wire::messages::produce_request::ProduceRequest;
 
 use super::authorization::Verdict;
 use super::handler::Call;
 use crate::broker::fetch::{self, Fetched};
-use crate::broker::produce;
 use crate::net::{Answer, RequestError};
-
-/// Handles Produce. Returns no response for `acks=0`.
-pub(super) async fn produce(mut call: Call<'_>) -> Result<Option<Answer>, RequestError> {
-    let mut request: ProduceRequest = call.decode()?;
-    let is_silent = request.acks == 0;
-    let completion = match call.authorize(&mut request) {
-        Verdict::Continue(completion) => completion,
-        Verdict::Respond(_) if is_silent => return Err(RequestError::Unacknowledged),
-        Verdict::Respond(response) => {
-            return Ok(Some(call.encode::<ProduceRequest>(&response)?.into()));
-        }
-    };
-    let client = call.context.client_id.as_deref();
-    let leaders = call.broker.leaders(call.context);
-    let appended = |buffer| call.context.connection.release(buffer);
-    let (replicas, transactions) = (&call.broker.replicas, &call.broker.transactions);
-    let version = call.version;
-    let answer =
-        produce::handle(replicas, transactions, leaders, client, version, request, appended).await;
-    match answer {
-        produce::Answer::Response(mut response) => {
-            call.complete::<ProduceRequest>(completion, &mut response);
-            Ok(Some(call.encode::<ProduceRequest>(&response)?.into()))
-        }
-        // Some topics were refused.
-        produce::Answer::Silence if completion.is_some() => Err(RequestError::Unacknowledged),
-        produce::Answer::Silence => Ok(None),
-        produce::Answer::Close => Err(RequestError::Unacknowledged),
-    }
-}
 
 /// Handles Fetch. On a controller listener, it reads the metadata log.
 pub(super) async fn fetch(mut call: Call<'_>) -> Result<Option<Answer>, RequestError> {

@@ -71,6 +71,11 @@ impl Requests {
         }
     }
 
+    /// Returns whether metrics are enabled.
+    pub(super) fn are_counted(&self) -> bool {
+        !self.apis.is_empty()
+    }
+
     /// Counts a request, and measures the time until the result is dropped.
     pub(super) fn count(
         &self,
@@ -129,8 +134,13 @@ impl Counting<'_> {
     pub(super) fn measure<T>(&mut self, step: impl FnOnce() -> T) -> T {
         let begun = Instant::now();
         let result = step();
-        self.local += begun.elapsed();
+        self.add_local(begun.elapsed());
         result
+    }
+
+    /// Adds time during which the request's handler has run.
+    pub(super) fn add_local(&mut self, time: Duration) {
+        self.local += time;
     }
 }
 

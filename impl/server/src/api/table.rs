@@ -46,11 +46,7 @@ const NO_SASL: &str = "ILLEGAL_SASL_STATE on a listener without SASL";
 
 /// The table.
 static APIS: &[Row] = &[
-    // Their responses may contain more than a frame.
-    Api::new::<wire::produce_request::ProduceRequest>(
-        Brokers,
-        Handler::Node(|call| Box::pin(records::produce(call))),
-    )
+    Api::new::<wire::produce_request::ProduceRequest>(Brokers, Handler::Produce)
     .documented(
         "All codecs and `acks`, idempotent producers, transactions that their \
         coordinator confirms (KIP-890)",

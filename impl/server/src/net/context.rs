@@ -3,7 +3,7 @@
 use std::future::poll_fn;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 
@@ -39,6 +39,14 @@ impl RequestContext {
     /// Returns whether a broker has forwarded the request.
     pub fn is_forwarded(&self) -> bool {
         self.peer.port() == 0
+    }
+
+    /// Sets the client id to that of the current request.
+    pub(crate) fn set_client_id(&mut self, client_id: Option<&Str>) {
+        if self.client_id.as_ref() != client_id {
+            // Copied, because it outlives the frame.
+            self.client_id = client_id.map(Str::detach);
+        }
     }
 
     /// Returns the client's identity for the authorizer. It is stored for the next request of the
@@ -92,8 +100,6 @@ pub struct ConnectionContext {
     sending: Mutex<()>,
     /// Whether the current request has to stop waiting for other clients.
     is_cancelled: AtomicBool,
-    /// The receive buffer that the current request no longer needs.
-    released: std::sync::Mutex<Option<BytesMut>>,
     /// Notified when the connection closes.
     on_close: OnceLock<Arc<Notify>>,
     /// Milliseconds for which the connection is not read after the next response.
@@ -112,17 +118,6 @@ impl Drop for ConnectionContext {
 }
 
 impl ConnectionContext {
-    /// Makes the memory of a request available to others while the request is pending. Nothing else
-    /// may refer to its receive buffer.
-    pub(crate) fn release(&self, buffer: BytesMut) {
-        *self.released.lock().unwrap_or_else(PoisonError::into_inner) = Some(buffer);
-    }
-
-    /// Returns the buffer that was released since the last call.
-    pub(super) fn take_released(&self) -> Option<BytesMut> {
-        self.released.lock().unwrap_or_else(PoisonError::into_inner).take()
-    }
-
     /// Sets whether the current request has to stop waiting for other members of its group. The
     /// connection's task has to poll the request afterwards.
     pub(super) fn set_cancelled(&self, is_cancelled: bool) {

@@ -2,8 +2,9 @@
 //!
 //! Each connection has one task. It reads a request, processes it, sends the response, and then
 //! reads the next request, as in Kafka. So responses are in order, and pipelined requests wait in
-//! the socket. Only requests that [may overlap](Service::may_overlap) are processed concurrently.
-//! An invalid request can close only its own connection.
+//! the socket. There are two exceptions: a Produce request starts as soon as the previous one is
+//! appended ([`kraftig_spec::connection`]), and requests that [may overlap](Service::may_overlap)
+//! are processed concurrently. An invalid request can close only its own connection.
 
 mod allowed_topics;
 mod answer;
@@ -20,6 +21,7 @@ mod low_water;
 mod pipeline;
 mod pool;
 mod rate;
+mod responses;
 mod security;
 mod service;
 mod slot;
@@ -38,11 +40,13 @@ use tokio::task::{JoinHandle, JoinSet};
 use crate::config::{Listener, SocketConfig};
 pub use answer::Answer;
 pub use context::{ConnectionContext, Identity, ListenerContext, Principal, RequestContext};
+pub use frames::Following;
 pub use limits::Limits;
 pub(crate) use limits::{ListenerUsage, Usage};
 pub(crate) use pool::half_of_cores;
+pub use responses::{PendingResponse, Responses};
 pub use security::{SecuredListener, Security};
-pub use service::{RequestError, Service, TokenAccount, WaitsFor};
+pub use service::{Appending, RequestError, Service, TokenAccount, WaitsFor};
 
 /// Delay after a failed `accept`, for example because too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);

@@ -18,6 +18,7 @@ use tokio::time::sleep_until;
 
 use super::WaitsFor;
 use super::buffers::Buffers;
+use super::frames::READ_AHEAD_BYTES;
 use super::slot::{ConnectionSlot, GaveUp};
 
 /// Memory for a request and its response, as a multiple of the request's size. The worst case is
@@ -36,6 +37,8 @@ const LOOK: Duration = Duration::from_millis(100);
 const SHRINK_MS: u64 = 10;
 /// Bytes per permit of `Pool::waiting`.
 const UNIT: usize = 1 << 10;
+/// Buffers for reading ahead may use this fraction of the memory in addition.
+const READ_AHEAD_SHARE: usize = 32;
 
 /// Clients, other brokers (if they have a listener of their own) and controllers have separate
 /// pools, so that they cannot block each other.
@@ -61,6 +64,9 @@ pub(super) struct Pool {
     /// Memory for requests that wait for the controller, as much again as `memory`. Other requests
     /// are not blocked while the controller is unavailable.
     waiting: Semaphore,
+    /// A permit for each buffer of [`READ_AHEAD_BYTES`]. They are not part of `held`, because a
+    /// request that waits for memory must not hold any.
+    pub(super) read_ahead: Semaphore,
 }
 
 /// Maximum number of requests whose long computations run at the same time, each on its own thread.
@@ -81,7 +87,7 @@ pub(super) struct Cost {
     permits: u32,
     /// Bytes of `Pool::waiting` while the request waits for the controller.
     waiting: usize,
-    waits_for: WaitsFor,
+    pub(super) waits_for: WaitsFor,
 }
 
 impl Pool {
@@ -101,6 +107,7 @@ impl Pool {
             permits: Semaphore::new(max_permits),
             handshakes: Semaphore::new(max_permits),
             waiting: Semaphore::new((memory / UNIT).min(Semaphore::MAX_PERMITS)),
+            read_ahead: Semaphore::new(memory / READ_AHEAD_SHARE / READ_AHEAD_BYTES),
         }
     }
 

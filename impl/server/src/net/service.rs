@@ -1,6 +1,7 @@
 //! The interface between connections and the request handlers.
 
 use std::path::Path;
+use std::pin::Pin;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -12,7 +13,12 @@ use tokio::sync::Semaphore;
 
 use super::answer::Answer;
 use super::context::RequestContext;
+use super::frames::Following;
+use super::responses::Responses;
 use crate::config::SocketConfig;
+
+/// The append of Produce requests. An error closes the connection after the pending responses.
+pub type Appending<'a> = Pin<Box<dyn Future<Output = Result<(), RequestError>> + Send + 'a>>;
 
 /// Handles the requests of all connections.
 pub trait Service: Send + Sync + 'static {
@@ -31,12 +37,22 @@ pub trait Service: Send + Sync + 'static {
     fn only_reads(&self, key: i16) -> bool;
 
     /// Returns the response to the request in `frame`, or `None` if the request expects no
-    /// response. An error closes the connection.
+    /// response. An error closes the connection. Not called for Produce.
     fn answer(
         self: &Arc<Self>,
         context: &mut RequestContext,
         frame: Bytes,
     ) -> impl Future<Output = Result<Option<Answer>, RequestError>> + Send;
+
+    /// Appends the Produce request in `first`, and any number of the `following` ones. Adds their
+    /// responses to `responses`, in order. Afterwards nothing may refer to the frames.
+    fn produce<'a: 'b, 'b>(
+        self: &'a Arc<Self>,
+        context: &'b mut RequestContext,
+        first: Bytes,
+        following: Following<'b>,
+        responses: &'b mut Responses<'a>,
+    ) -> Appending<'b>;
 
     /// Returns the semaphore that limits the threads that read a file with records of a response.
     fn disk_limit(&self, path: &Path) -> Option<Arc<Semaphore>>;

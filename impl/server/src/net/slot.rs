@@ -5,12 +5,13 @@
 //! reading a response. So active clients get slots, however many others there are. Requests wait
 //! for memory (`limits/memory.rs`).
 
-use std::future::poll_fn;
+use std::future::{pending, poll_fn};
 use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::task::Poll;
+use std::time::Duration;
 
 use bytes::BytesMut;
 use kraftig_host::task::spawn;
@@ -95,7 +96,7 @@ impl Entry {
     /// Displaces the connection: it is closed as soon as it waits for its peer.
     pub(super) fn leave(&self) {
         self.leaving.store(true, Ordering::Relaxed);
-        self.leave.notify_one();
+        self.leave.notify_waiters();
     }
 }
 
@@ -200,15 +201,38 @@ impl ConnectionSlot {
 
     /// Waits until the connection is displaced.
     pub(super) async fn displaced(&self) {
+        let left = self.entry.leave.notified();
         if !self.entry.is_leaving() {
-            self.entry.leave.notified().await;
+            left.await;
+        }
+    }
+
+    /// Waits until the connection has waited for its peer for longer than
+    /// `connections.max.idle.ms`, or is displaced. One such future serves all requests of a
+    /// connection, so that they need not set a timer each.
+    pub(super) async fn given_up(&self) -> GaveUp {
+        let idle = async {
+            let Some(limit) = self.limits.idle else { return pending().await };
+            let mut idle = Duration::ZERO;
+            while idle <= limit {
+                sleep(limit.saturating_sub(idle) + Duration::from_millis(1)).await;
+                let since = self.entry.since.load(Ordering::Relaxed);
+                idle = Duration::from_millis(self.limits.now().saturating_sub(since));
+            }
+        };
+        tokio::select! {
+            biased;
+            () = self.displaced() => GaveUp::Displaced,
+            () = idle => GaveUp::Idle,
         }
     }
 
     /// Sets the memory of the connection, even if that exceeds the limit.
     pub(super) fn holds(&self, bytes: usize) {
         let bytes = bytes.saturating_sub(SMALL);
-        let held = self.entry.held.swap(bytes, Ordering::Relaxed);
+        // Only the connection's task changes it.
+        let held = self.entry.held();
+        self.entry.held.store(bytes, Ordering::Relaxed);
         if bytes != held && !self.pool().change(held, bytes) {
             self.limits.shrink(self.pool());
         }
@@ -217,7 +241,7 @@ impl ConnectionSlot {
     /// Makes the memory of a request available to other connections.
     pub(super) fn release(&self, buffer: BytesMut) {
         self.holds(0);
-        if self.pool().keep(buffer) {
+        if buffer.capacity() > SMALL && self.pool().keep(buffer) {
             let (limits, listener) = (self.limits.clone(), self.entry.listener);
             spawn(async move {
                 while limits.pool(listener).buffers.free_idle() {

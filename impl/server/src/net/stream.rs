@@ -35,23 +35,47 @@ impl ClientStream {
             Self::Tls(stream) => stream.tls.get_ref().0,
         }
     }
+
+    /// With `waits_for_all`, a pending read is not woken before it can fill `buffer`.
+    fn poll_receive(
+        &mut self,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+        waits_for_all: bool,
+    ) -> Poll<io::Result<()>> {
+        match self {
+            Self::Plain(stream) => stream.poll_read(context, buffer, waits_for_all),
+            Self::Tls(stream) if stream.has_space_for_records(buffer) => {
+                stream.poll_read_records(context, buffer, waits_for_all)
+            }
+            Self::Tls(stream) => stream.poll_read_record(context, buffer),
+        }
+    }
 }
 
 /// A reader must offer space for [`LARGE_READ_BYTES`] or more only if the client has to send them,
-/// as in the body of a frame.
+/// as in the body of a frame. Other readers use [`Available`].
 impl AsyncRead for ClientStream {
     fn poll_read(
         self: Pin<&mut Self>,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(stream) => stream.poll_read(context, buffer),
-            Self::Tls(stream) if stream.has_space_for_records(buffer) => {
-                stream.poll_read_records(context, buffer)
-            }
-            Self::Tls(stream) => stream.poll_read_record(context, buffer),
-        }
+        let waits_for_all = buffer.remaining() >= LARGE_READ_BYTES;
+        self.get_mut().poll_receive(context, buffer, waits_for_all)
+    }
+}
+
+/// Reads a stream as soon as it has any bytes, however large the buffer is.
+pub(super) struct Available<'a>(pub(super) &'a mut ClientStream);
+
+impl AsyncRead for Available<'_> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        self.get_mut().0.poll_receive(context, buffer, false)
     }
 }
 
@@ -71,11 +95,12 @@ impl Unencrypted {
         &mut self,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
+        waits_for_all: bool,
     ) -> Poll<io::Result<()>> {
         let read = Pin::new(&mut self.socket).poll_read(context, buffer);
         if read.is_ready() {
             self.low_water.received();
-        } else if buffer.remaining() >= LARGE_READ_BYTES {
+        } else if waits_for_all {
             self.low_water.wait_for(&self.socket, buffer.remaining(), context);
         } else {
             self.low_water.reset(&self.socket);
@@ -125,6 +150,7 @@ impl Encrypted {
         &mut self,
         context: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
+        waits_for_all: bool,
     ) -> Poll<io::Result<()>> {
         let (socket, session) = self.tls.get_mut();
         #[expect(clippy::large_stack_arrays, reason = "an idle connection needs no buffer")]
@@ -136,7 +162,11 @@ impl Encrypted {
         while buffer.filled().len() == filled && session.wants_read() {
             let mut received = ReadBuf::uninit(&mut space[..limit]);
             if Pin::new(&mut *socket).poll_read(context, &mut received)?.is_pending() {
-                self.low_water.wait_for(socket, limit, context);
+                if waits_for_all {
+                    self.low_water.wait_for(socket, limit, context);
+                } else {
+                    self.low_water.reset(socket);
+                }
                 return Poll::Pending;
             }
             self.low_water.received();

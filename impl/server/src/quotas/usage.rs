@@ -47,7 +47,15 @@ impl<'a> ClientUsage<'a> {
         }
     }
 
-    /// Sets the size of a Produce request. It is counted with the response.
+    /// Returns whether the client has a quota that applies to Produce requests.
+    pub(crate) fn limits_produce(&self) -> bool {
+        let user = &self.context.principal.name;
+        let client_id = self.context.client_id.as_deref().unwrap_or_default();
+        let has = |quota| find(&self.image.client_quotas, quota, user, client_id).is_some();
+        has(Quota::Produce) || has(Quota::Request)
+    }
+
+    /// Sets the size of a Produce request. It is counted by [`respond`](Self::respond).
     pub(crate) fn set_produced(&self, bytes: usize) {
         self.produced.store(bytes as u64, Ordering::Relaxed);
     }

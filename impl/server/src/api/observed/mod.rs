@@ -45,7 +45,7 @@ impl Observer {
         frame: &Bytes,
     ) -> Option<Box<Observed>> {
         lifecycle::received(broker, context, &self.first_client_request);
-        // A copy, so that the handler can append records from its frame as it does without a trace.
+        // A copy, so that the buffer of the frame is reused as it is without a trace.
         let frame = Bytes::copy_from_slice(frame);
         let header = decode_request_header(&mut Reader::new(frame.clone())).ok()?;
         let request = Observed {

@@ -257,3 +257,39 @@ async fn after_a_lack_of_disk_space_later_batches_are_retried_too() {
     let gap = node.produce("t", sequenced(1, 9, 0, 3000)).await;
     assert_eq!(gap.error_code, ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER.0);
 }
+
+#[tokio::test]
+async fn each_request_of_a_group_has_its_own_results() {
+    let node = Node::new();
+    let request = |batches: Vec<(i32, Vec<u8>)>| {
+        let data = |(index, batch): (i32, Vec<u8>)| PartitionProduceData {
+            index,
+            records: Some(batch.into()),
+        };
+        let partition_data = batches.into_iter().map(data).collect();
+        let topic = TopicProduceData { name: "t".into(), partition_data, ..Default::default() };
+        ProduceRequest { acks: 1, topic_data: vec![topic], ..Default::default() }
+    };
+    let requests = vec![
+        request(vec![(1, sequenced(2, 7, 0, 0)), (0, batch(3))]),
+        // A damaged batch, and a partition that does not exist.
+        request(vec![(0, batch(1)[..30].to_vec()), (2, batch(1)), (1, sequenced(1, 7, 0, 2))]),
+        // A duplicate.
+        request(vec![(1, sequenced(1, 7, 0, 2)), (0, batch(1))]),
+        // A gap in the sequence numbers.
+        request(vec![(1, sequenced(1, 7, 0, 4)), (1, sequenced(1, 7, 0, 3))]),
+    ];
+    let results = |produce: &produce::Produce| -> Vec<_> {
+        let results = produce.response.responses[0].partition_responses.iter();
+        results.map(|result| (result.index, result.error_code, result.base_offset)).collect()
+    };
+    assert_eq!(
+        node.append_all(8, requests).await.iter().map(results).collect::<Vec<_>>(),
+        [
+            vec![(1, 0, 0), (0, 0, 0)],
+            vec![(0, 87, -1), (2, 3, -1), (1, 0, 2)],
+            vec![(1, 0, 2), (0, 0, 3)],
+            vec![(1, 45, -1), (1, 0, 3)],
+        ]
+    );
+}

@@ -40,12 +40,11 @@ use kraftig_wire::messages::list_offsets_request::{
 use kraftig_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
-use kraftig_wire::messages::produce_response::PartitionProduceResponse;
+use kraftig_wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
 
 use crate::broker::dynamic_config::DynamicConfig;
 use crate::broker::fetch_sessions::FetchSessions;
 use crate::broker::leaders::Leaders;
-use crate::broker::produce::Answer;
 use crate::broker::transactions::Transactions;
 use crate::broker::{fetch, list_offsets, produce};
 use crate::config::Config;
@@ -54,6 +53,16 @@ use crate::storage::{LogDir, ReplicaManager, TopicRef, now_ms};
 
 const NODE: NodeId = NodeId(1);
 const LEADER_EPOCH: i32 = 3;
+
+/// What a producer receives.
+#[derive(Debug, PartialEq)]
+enum Answer {
+    Response(ProduceResponse),
+    /// No response, because of `acks=0`.
+    Silence,
+    /// The connection is closed, because a request with `acks=0` has failed.
+    Close,
+}
 
 /// The metadata of a test, and a replica manager that follows it.
 struct Node {
@@ -212,9 +221,22 @@ impl Node {
     }
 
     async fn ask_to_produce(&self, version: i16, request: ProduceRequest) -> Answer {
+        let mut produce = self.append_all(version, vec![request]).await.remove(0);
+        produce.wait(&self.replicas, self.leaders(), kraftig_host::clock::Instant::now()).await;
+        match (produce.has_response(), produce.has_failed()) {
+            (true, _) => Answer::Response(produce.into_response(self.leaders())),
+            (false, false) => Answer::Silence,
+            (false, true) => Answer::Close,
+        }
+    }
+
+    async fn append_all(
+        &self,
+        version: i16,
+        requests: Vec<ProduceRequest>,
+    ) -> Vec<produce::Produce> {
         let (replicas, transactions) = (&self.replicas, &self.transactions);
-        produce::handle(replicas, transactions, self.leaders(), None, version, request, |_| {})
-            .await
+        produce::append_all(replicas, transactions, self.leaders(), None, version, requests).await
     }
 
     /// Produces to a partition of "t" with `acks=all`.

@@ -393,3 +393,14 @@ async fn requests_to_a_remote_coordinator_are_batched() {
         assert_eq!(together.iter().collect::<BTreeSet<_>>().len(), together.len());
     }
 }
+
+#[tokio::test]
+async fn requests_of_a_group_are_verified_once() {
+    let mut node = Node::new();
+    let coordinator = coordinated(&mut node);
+    let requests = (0..3).map(|sequence| written(11, "tx", part(0, sequence)).1).collect();
+    let appended = node.append_all(11, requests).await;
+    let results = appended.iter().map(|one| &one.response.responses[0].partition_responses[0]);
+    assert_eq!(results.map(outcome).collect::<Vec<_>>(), [(0, 0, 0), (0, 1, 0), (0, 2, 0)]);
+    assert_eq!(coordinator.asked.lock().unwrap().len(), 1);
+}

@@ -142,7 +142,7 @@ impl Authentication {
         let is_of_sasl =
             [SaslHandshakeRequest::KEY, SaslAuthenticateRequest::KEY].map(Some).contains(&key);
         if self.state.is_ready() && !is_of_sasl {
-            // The handlers decode it. They need the only reference to the buffer.
+            // The handlers decode it.
             return Ok((None, Event::Request));
         }
         let mut reader = Reader::new(frame.clone());

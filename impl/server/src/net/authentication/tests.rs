@@ -12,7 +12,9 @@ use super::*;
 use crate::config::{
     ListenerSecurity, MechanismConfig, SaslConfig, SecurityProtocol, SocketConfig,
 };
-use crate::net::{ConnectionContext, ListenerContext, RequestError, WaitsFor};
+use crate::net::{
+    Appending, ConnectionContext, Following, ListenerContext, RequestError, Responses, WaitsFor,
+};
 
 /// A service without users of SCRAM. It receives no requests here.
 struct Nothing;
@@ -40,6 +42,16 @@ impl Service for Nothing {
         _: Bytes,
     ) -> Result<Option<Answer>, RequestError> {
         Ok(None)
+    }
+
+    fn produce<'a: 'b, 'b>(
+        self: &'a Arc<Self>,
+        _: &'b mut RequestContext,
+        _: Bytes,
+        _: Following<'b>,
+        _: &'b mut Responses<'a>,
+    ) -> Appending<'b> {
+        unreachable!("requests are not processed")
     }
 
     fn disk_limit(&self, _: &Path) -> Option<Arc<Semaphore>> {

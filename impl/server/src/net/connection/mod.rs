@@ -1,41 +1,42 @@
 //! The task of a connection: reads requests, has them processed, and sends the responses.
 
+mod ending;
+mod overlapping;
+
 use std::future::poll_fn;
 use std::io;
 use std::path::Path;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use kraftig_host::clock::Instant;
 use kraftig_host::net::{self, TcpStream};
 use kraftig_log::disk::DiskError;
+use kraftig_spec::connection::Kind;
+use kraftig_wire::Request;
+use kraftig_wire::messages::produce_request::ProduceRequest;
 use tokio::time::sleep;
 
 use super::answer::{Answer, SendError};
 use super::authentication::{Authentication, Receipt};
-use super::frames::{FrameError, Frames, Head};
-use super::pipeline::Pipeline;
+use super::frames::{FrameError, Frames, Head, READ_AHEAD_BYTES};
+use super::pool::Cost;
 use super::slot::{ConnectionSlot, GaveUp};
-use super::stream::ClientStream;
+use super::stream::{Available, ClientStream};
 use super::{
-    ConnectionContext, RequestContext, RequestError, SecuredListener, Service, WaitsFor,
-    buffer_size, handshake,
+    RequestContext, RequestError, Responses, SecuredListener, Service, WaitsFor, buffer_size,
+    handshake,
 };
 use crate::config::SocketConfig;
 use crate::threads::yield_now;
+use ending::{abandoned, pause};
+use overlapping::{answer_together, sent_ahead};
 
 /// Time after which a connection with further requests yields to others.
 const TIME_SLICE: Duration = Duration::from_micros(100);
-/// Maximum number of requests that are processed together with the first one. They take about as
-/// long as `TIME_SLICE`.
-const MAX_AHEAD: usize = 31;
-/// Interval of TCP probes to a client that has closed its sending side while its request is
-/// pending.
-const PROBE_INTERVAL: Duration = Duration::from_secs(5);
-/// How long a request may be pending after its client has disconnected.
-const TIME_FOR_EFFECT: Duration = Duration::from_secs(1);
 
 /// Why the node closes a connection.
 #[derive(Debug, thiserror::Error)]
@@ -73,7 +74,7 @@ pub(super) async fn serve<S: Service>(
         Ok(()) => {
             let accepted = handshake::accept(stream, &mut context, listener, slot).await;
             let Some(stream) = accepted else { return };
-            answer_all(stream, &mut context, listener, service, slot).await
+            Connection::new(stream, &mut context, listener, service, slot).run().await
         }
         Err(error) => Err(FrameError::Io(error).into()),
     };
@@ -100,67 +101,240 @@ pub(super) async fn serve<S: Service>(
     }
 }
 
-async fn answer_all<S: Service>(
-    mut stream: ClientStream,
-    context: &mut RequestContext,
-    listener: &Arc<SecuredListener>,
-    service: &Arc<S>,
-    slot: &ConnectionSlot,
-) -> Result<(), CloseReason> {
-    let max_bytes = usize::try_from(service.sockets().request_max_bytes).unwrap_or_default();
-    let mut frames = Frames::new(max_bytes);
-    let mut slice_start = Instant::now();
-    let connection = context.connection.clone();
-    let has_sasl = listener.config.sasl.is_some();
-    let mut authentication = has_sasl.then(|| Box::new(Authentication::new(listener.clone())));
-    loop {
-        let max_unauthenticated = authentication.as_ref().and_then(|one| one.max_frame_bytes());
-        if has_sasl {
-            frames.set_limit(max_unauthenticated.map_or(max_bytes, |max| max.min(max_bytes)));
+/// An established connection.
+struct Connection<'a, S> {
+    stream: ClientStream,
+    frames: Frames<'a>,
+    responses: Responses<'a>,
+    context: &'a mut RequestContext,
+    /// `None` on a listener without SASL.
+    authentication: Option<Box<Authentication>>,
+    listener: &'a Arc<SecuredListener>,
+    service: &'a Arc<S>,
+    slot: &'a ConnectionSlot,
+    /// The arrival of the first request since the connection has waited for one or has yielded.
+    slice_start: Option<Instant>,
+}
+
+impl<'a, S: Service> Connection<'a, S> {
+    fn new(
+        stream: ClientStream,
+        context: &'a mut RequestContext,
+        listener: &'a Arc<SecuredListener>,
+        service: &'a Arc<S>,
+        slot: &'a ConnectionSlot,
+    ) -> Self {
+        let has_sasl = listener.config.sasl.is_some();
+        Self {
+            stream,
+            frames: Frames::new(0),
+            responses: Responses::new(),
+            context,
+            authentication: has_sasl.then(|| Box::new(Authentication::new(listener.clone()))),
+            listener,
+            service,
+            slot,
+            slice_start: None,
         }
-        if let Some(time) = connection.take_pause() {
-            pause(time, &mut stream, &mut frames, slot).await?;
-        }
-        let Some(head) = frames.head(&mut stream, slot).await? else { return Ok(()) };
-        let Head { key, length: size } = head;
-        let waits_for = service.waits_for(key);
-        let cost = slot.pool().cost(key, size, waits_for);
-        let cost = cost.ok_or(CloseReason::TooLarge { key, size })?;
-        // All of it at once, before the rest is read. Otherwise requests that hold memory could
-        // wait for each other. Requests of unauthenticated clients are hardly decoded, and must not
-        // reserve the memory of others.
-        let reserved = if max_unauthenticated.is_some() { size } else { cost.held };
-        slot.hold(reserved).await?;
-        let mut frame = frames.body(head, &mut stream, slot).await?;
-        context.arrived = Instant::now();
-        if let Some(authentication) = &mut authentication {
-            match authentication.receive(context, frame, service).await {
-                Receipt::Request(request) => frame = request,
-                Receipt::Answer(answer) => {
-                    send(answer, &mut stream, service, slot).await?;
-                    between_requests(slot, &mut slice_start).await?;
-                    continue;
-                }
-                Receipt::Refuse { answer, delay, reason } => {
-                    let is_renewal = authentication.is_reauthentication();
-                    let action = if is_renewal { "re-authentication" } else { "authentication" };
-                    let local = stream.tcp().local_addr().ok();
-                    listener.failures.report(action, context.peer, local, &reason);
-                    slot.guard(sleep(delay)).await?;
-                    if let Some(answer) = answer {
-                        send(answer, &mut stream, service, slot).await?;
-                    }
-                    return Err(CloseReason::Unauthenticated);
-                }
-                Receipt::Expired => return Err(CloseReason::Expired),
+    }
+
+    /// Serves requests until one of the sides ends the connection, then sends the pending
+    /// responses.
+    async fn run(&mut self) -> Result<(), CloseReason> {
+        let ended = self.serve_requests().await;
+        // A response may have been sent in part, and a client that has stalled does not read any.
+        if !matches!(ended, Err(CloseReason::GaveUp(_) | CloseReason::Frame(FrameError::GaveUp(_))))
+        {
+            self.responses.close();
+            self.frames = Frames::new(0);
+            self.slot.holds(0);
+            while !self.responses.is_finished() {
+                self.send_next().await?;
             }
         }
-        if slot.is_disconnected() && service.only_reads(key) {
-            between_requests(slot, &mut slice_start).await?;
-            continue;
+        ended
+    }
+
+    async fn serve_requests(&mut self) -> Result<(), CloseReason> {
+        let (service, slot) = (self.service, self.slot);
+        let max_bytes = usize::try_from(service.sockets().request_max_bytes).unwrap_or_default();
+        let mut given_up = pin!(slot.given_up());
+        loop {
+            let max_unauthenticated =
+                self.authentication.as_ref().and_then(|it| it.max_frame_bytes());
+            self.frames.set_limit(max_unauthenticated.map_or(max_bytes, |max| max.min(max_bytes)));
+            let Some(head) = self.next_head(given_up.as_mut()).await? else { return Ok(()) };
+            let Head { key, length: size } = head;
+            let kind = if key == ProduceRequest::KEY { Kind::Produce } else { Kind::Other };
+            self.wait_until_startable(kind).await?;
+            let waits_for = service.waits_for(key);
+            let cost = slot.pool().cost(key, size, waits_for);
+            let cost = cost.ok_or(CloseReason::TooLarge { key, size })?;
+            // All of it at once, before the rest is read. Otherwise requests that hold memory could
+            // wait for each other. Requests of unauthenticated clients are hardly decoded, and must
+            // not reserve the memory of others.
+            let reserved = if max_unauthenticated.is_some() { size } else { cost.held };
+            if !slot.hold_more(reserved) {
+                // No response is sent during this wait.
+                self.wait_until_startable(Kind::Other).await?;
+                slot.hold(reserved).await?;
+            }
+            let frame = self.next_frame(head, kind, reserved).await?;
+            self.begin_request().await;
+            // Only small Produce requests gain from being read together.
+            let is_small = kind == Kind::Produce && size <= READ_AHEAD_BYTES / 2;
+            self.frames.set_read_ahead(is_small.then_some(&slot.pool().read_ahead));
+            let frame = match self.authentication {
+                // On the heap, because connections without SASL do not need it.
+                Some(_) => Box::pin(self.authenticate(frame)).await?,
+                None => Some(frame),
+            };
+            match frame {
+                Some(frame) if kind == Kind::Produce => self.produce(frame).await?,
+                Some(_) if slot.is_disconnected() && service.only_reads(key) => {}
+                Some(frame) => self.answer(key, frame, cost).await?,
+                None => {}
+            }
+            self.end_request().await?;
         }
+    }
+
+    /// Waits for the next request, and sends responses meanwhile. Returns `None` at the end of the
+    /// stream.
+    async fn next_head(
+        &mut self,
+        mut given_up: Pin<&mut impl Future<Output = GaveUp>>,
+    ) -> Result<Option<Head>, CloseReason> {
+        /// What has happened first.
+        enum Next {
+            Responses(BytesMut),
+            Head(Option<Head>),
+        }
+        loop {
+            let next = poll_fn(|context| -> Poll<Result<Next, CloseReason>> {
+                if let Poll::Ready(frames) = self.responses.poll_next(context)? {
+                    return Poll::Ready(Ok(Next::Responses(frames)));
+                }
+                let stream = &mut Available(&mut self.stream);
+                if let Poll::Ready(head) = self.frames.poll_head(stream, context)? {
+                    return Poll::Ready(Ok(Next::Head(head)));
+                }
+                self.slice_start = None;
+                if !self.responses.is_empty() {
+                    return Poll::Pending;
+                }
+                // An idle connection needs no memory for responses.
+                self.responses = Responses::new();
+                given_up.as_mut().poll(context).map(|reason| Err(reason.into()))
+            });
+            match next.await? {
+                Next::Responses(frames) => self.send_responses(frames, 0).await?,
+                Next::Head(head) => return Ok(head),
+            }
+        }
+    }
+
+    /// Waits for the frame of this head, for which `reserved` bytes are held. Sends responses
+    /// meanwhile, because the client may wait for them before it continues.
+    async fn next_frame(
+        &mut self,
+        head: Head,
+        kind: Kind,
+        reserved: usize,
+    ) -> Result<Bytes, CloseReason> {
+        let whole = match kind {
+            Kind::Produce => self.frames.following(1).next_if(|_| true),
+            Kind::Other => self.frames.next_whole(),
+        };
+        if let Some(frame) = whole {
+            return Ok(frame);
+        }
+        loop {
+            let frames = tokio::select! {
+                biased;
+                frames = poll_fn(|context| self.responses.poll_next(context)) => frames?,
+                frame = self.frames.body(head, &mut self.stream, self.slot) => return Ok(frame?),
+            };
+            self.send_responses(frames, reserved).await?;
+        }
+    }
+
+    /// Notes the arrival of a request. Yields to other connections if the time slice has ended.
+    async fn begin_request(&mut self) {
+        let now = Instant::now();
+        self.context.arrived = now;
+        if now - *self.slice_start.get_or_insert(now) > TIME_SLICE {
+            yield_now().await;
+            self.slice_start = Some(Instant::now());
+        }
+    }
+
+    /// Frees the memory of a request. Pauses the connection if its client has exceeded a quota, and
+    /// ends it if its slot is needed.
+    async fn end_request(&mut self) -> Result<(), CloseReason> {
+        self.slot.holds(0);
+        self.frames.release_if_empty();
+        if self.responses.is_empty() {
+            self.slot.served();
+        }
+        // `given_up` is not polled while further requests are there.
+        if self.slot.entry().is_leaving() {
+            self.wait_until_startable(Kind::Other).await?;
+            return Err(GaveUp::Displaced.into());
+        }
+        if let Some(time) = self.context.connection.take_pause() {
+            self.wait_until_startable(Kind::Other).await?;
+            Box::pin(pause(time, &mut self.stream, &mut self.frames, self.slot)).await?;
+            self.slot.waits();
+        }
+        Ok(())
+    }
+
+    /// Passes a frame to the authentication. Returns it if the service has to process it.
+    async fn authenticate(&mut self, frame: Bytes) -> Result<Option<Bytes>, CloseReason> {
+        let Self { stream, context, authentication, listener, service, slot, .. } = self;
+        let Some(authentication) = authentication else { return Ok(Some(frame)) };
+        match authentication.receive(context, frame, service).await {
+            Receipt::Request(request) => Ok(Some(request)),
+            Receipt::Answer(answer) => send(answer, stream, service, slot).await.map(|()| None),
+            Receipt::Refuse { answer, delay, reason } => {
+                let is_renewal = authentication.is_reauthentication();
+                let action = if is_renewal { "re-authentication" } else { "authentication" };
+                let local = stream.tcp().local_addr().ok();
+                listener.failures.report(action, context.peer, local, &reason);
+                slot.guard(sleep(delay)).await?;
+                if let Some(answer) = answer {
+                    send(answer, stream, service, slot).await?;
+                }
+                Err(CloseReason::Unauthenticated)
+            }
+            Receipt::Expired => Err(CloseReason::Expired),
+        }
+    }
+
+    /// Appends a Produce request and those that have arrived with it, and queues their responses.
+    /// They count as authenticated because the first one is.
+    async fn produce(&mut self, frame: Bytes) -> Result<(), RequestError> {
+        self.slot.works();
+        if !self.responses.is_empty() {
+            tracing::debug!(name: "overlap", "Produce of {} overlaps earlier ones", self.context.peer);
+        }
+        let buffer = frame.clone();
+        let following = self.frames.following(self.responses.startable(Kind::Produce) - 1);
+        self.service.produce(self.context, frame, following, &mut self.responses).await?;
+        // This fails for a frame in a shared buffer.
+        if let Ok(buffer) = buffer.try_into_mut() {
+            self.slot.release(buffer);
+        }
+        Ok(())
+    }
+
+    /// Processes a request of any other API, and sends its response.
+    async fn answer(&mut self, key: i16, frame: Bytes, cost: Cost) -> Result<(), CloseReason> {
+        let (service, slot) = (self.service, self.slot);
+        let Self { stream, frames, context, .. } = self;
         let (ahead, memory) = if service.may_overlap(key) {
-            sent_ahead(&frames, cost.held, service, slot)
+            sent_ahead(frames, cost.held, service, slot)
         } else {
             (0, 0)
         };
@@ -169,97 +343,66 @@ async fn answer_all<S: Service>(
             let requests = std::iter::once(frame).chain(others);
             let requests = requests.map(|frame| (context.clone(), frame)).collect();
             // On the heap, as idle connections do not need it.
-            Box::pin(answer_together(requests, memory, &mut stream, service, slot)).await?;
-            between_requests(slot, &mut slice_start).await?;
-            continue;
+            return Box::pin(answer_together(requests, memory, stream, service, slot)).await;
         }
+        let connection = context.connection.clone();
         let answer = {
-            let mut work = pin!(slot.pool().work(slot, cost, service.answer(context, frame)));
-            let answer = poll_fn(|context| {
-                let polled = work.as_mut().poll(context);
-                if let Some(buffer) = connection.take_released() {
-                    slot.release(buffer);
-                }
-                polled
-            });
-            if waits_for == WaitsFor::Others {
+            let request = pin!(service.answer(context, frame));
+            let work = pin!(slot.pool().work(slot, cost, request));
+            if cost.waits_for == WaitsFor::Others {
                 connection.set_cancelled(false);
                 tokio::select! {
                     biased;
-                    answer = answer => answer??,
+                    answer = work => answer??,
                     // It may be pending for days. The requests behind it are still processed.
-                    () = abandoned(&mut stream, &mut frames, &connection) => {
+                    () = abandoned(stream, frames, &connection) => {
                         slot.set_disconnected();
                         None
                     }
                     () = slot.displaced() => return Err(GaveUp::Displaced.into()),
                 }
             } else {
-                answer.await??
+                work.await??
             }
         };
-        slot.waits();
-        if let Some(answer) = answer {
-            slot.holds(answer.held(&stream));
-            send(answer, &mut stream, service, slot).await?;
-        }
-        between_requests(slot, &mut slice_start).await?;
-    }
-}
-
-/// Returns the number of received requests that can be processed together with one that holds
-/// `held` bytes, and the memory of all of them. It does not wait for memory.
-fn sent_ahead<S: Service>(
-    frames: &Frames,
-    mut held: usize,
-    service: &Arc<S>,
-    slot: &ConnectionSlot,
-) -> (usize, usize) {
-    let mut count = 0;
-    for Head { key, length } in frames.whole().take(MAX_AHEAD) {
-        let waits_for = service.waits_for(key);
-        let cost = slot.pool().cost(key, length, waits_for);
-        let Some(cost) = cost.filter(|_| service.may_overlap(key)) else { break };
-        held += cost.held;
-        count += 1;
-    }
-    if count > 0 && slot.hold_more(held) { (count, held) } else { (0, 0) }
-}
-
-/// Processes requests that may overlap. Responses that are ready at the same time are sent by one
-/// write.
-async fn answer_together<S: Service>(
-    requests: Vec<(RequestContext, Bytes)>,
-    held: usize,
-    stream: &mut ClientStream,
-    service: &Arc<S>,
-    slot: &ConnectionSlot,
-) -> Result<(), CloseReason> {
-    let answer = |(mut context, frame)| async move { service.answer(&mut context, frame).await };
-    let mut pipeline = Pipeline::new(requests.into_iter().map(answer));
-    loop {
+        let Some(answer) = answer else { return Ok(()) };
+        // Otherwise the time of the request would count as a stall if memory is short.
         slot.works();
-        let Some(first) = pipeline.next().await else { return Ok(()) };
-        let (mut answers, mut failed): (Option<Answer>, _) = (None, None);
-        let ready = std::iter::from_fn(|| pipeline.next_if_ready());
-        for result in std::iter::once(first).chain(ready) {
-            match (result, &mut answers) {
-                (Ok(Some(answer)), Some(answers)) => answers.push(answer),
-                (Ok(Some(answer)), None) => answers = Some(answer),
-                (Ok(None), _) => {}
-                (Err(error), _) => {
-                    failed = Some(error);
-                    break;
-                }
-            }
+        slot.holds(answer.held(stream));
+        send(answer, stream, service, slot).await
+    }
+
+    /// Sends responses until a request of this kind may start.
+    async fn wait_until_startable(&mut self, kind: Kind) -> Result<(), CloseReason> {
+        while self.responses.startable(kind) == 0 {
+            self.send_next().await?;
         }
-        if let Some(answers) = answers {
-            slot.holds(held + answers.held(stream));
-            pipeline.meanwhile(send(answers, stream, service, slot)).await?;
+        Ok(())
+    }
+
+    /// Waits for the next response, and sends it.
+    async fn send_next(&mut self) -> Result<(), CloseReason> {
+        self.slot.works();
+        let frames = poll_fn(|context| self.responses.poll_next(context)).await?;
+        self.send_responses(frames, 0).await
+    }
+
+    /// Sends the frames of responses to Produce requests, while the next request holds `reserved`
+    /// bytes.
+    async fn send_responses(
+        &mut self,
+        frames: BytesMut,
+        reserved: usize,
+    ) -> Result<(), CloseReason> {
+        let answer = Answer::from(frames);
+        self.slot.holds(reserved + answer.held(&self.stream));
+        send(answer, &mut self.stream, self.service, self.slot).await?;
+        self.slot.holds(reserved);
+        self.slot.served();
+        if !self.responses.is_empty() {
+            self.slot.works();
         }
-        if let Some(error) = failed {
-            return Err(error.into());
-        }
+        Ok(())
     }
 }
 
@@ -287,73 +430,6 @@ async fn send<S: Service>(
             Err(CloseReason::Read(error))
         }
     }
-}
-
-/// Stops reading the connection for some time, because its client has exceeded a quota. Ends
-/// earlier if the client has disconnected and sent no further requests.
-async fn pause(
-    time: Duration,
-    stream: &mut ClientStream,
-    frames: &mut Frames,
-    slot: &ConnectionSlot,
-) -> Result<(), GaveUp> {
-    let mut end = pin!(sleep(time));
-    tokio::select! {
-        () = &mut end => return Ok(()),
-        has_requests = ended_with_requests(stream, frames) => {
-            if !has_requests {
-                return Ok(());
-            }
-        }
-        () = slot.displaced() => return Err(GaveUp::Displaced),
-    }
-    tokio::select! {
-        () = end => Ok(()),
-        () = slot.displaced() => Err(GaveUp::Displaced),
-    }
-}
-
-/// Yields to other connections between two requests, and ends this one if its slot is needed.
-async fn between_requests(slot: &ConnectionSlot, slice_start: &mut Instant) -> Result<(), GaveUp> {
-    slot.served();
-    slot.holds(0);
-    if slot.entry().is_leaving() {
-        // `guard` does not notice it while further requests are there.
-        return Err(GaveUp::Displaced);
-    }
-    if slice_start.elapsed() > TIME_SLICE {
-        yield_now().await;
-        *slice_start = Instant::now();
-    }
-    Ok(())
-}
-
-/// Returns when the client of a pending request has disconnected, and the request has had time to
-/// take effect: the end of a transaction may wait for the previous one.
-async fn abandoned(stream: &mut ClientStream, frames: &mut Frames, connection: &ConnectionContext) {
-    if ended_with_requests(stream, frames).await {
-        // A consumer that closes leaves its group by the next request. Otherwise the group would
-        // have to wait for it.
-        connection.set_cancelled(true);
-        yield_now().await;
-    }
-    net::disconnected(stream.tcp(), PROBE_INTERVAL).await;
-    sleep(TIME_FOR_EFFECT).await;
-}
-
-/// Waits until the client has closed at least its sending side. Returns whether it has sent further
-/// requests before.
-async fn ended_with_requests(stream: &mut ClientStream, frames: &mut Frames) -> bool {
-    if let ClientStream::Tls(_) = stream {
-        // The end may be a `close_notify`, which only a read can distinguish from a request.
-        if frames.is_empty() && !frames.receive(stream).await.is_ok_and(|bytes| bytes > 0) {
-            return false;
-        }
-        net::finished_sending(stream.tcp()).await;
-        return true;
-    }
-    net::finished_sending(stream.tcp()).await;
-    !frames.is_empty() || net::unread_bytes(stream.tcp()).is_ok_and(|bytes| bytes > 0)
 }
 
 fn set_options(stream: &TcpStream, config: &SocketConfig) -> io::Result<()> {

@@ -1,5 +1,6 @@
 //! Tests with a service that responds as the test demands.
 
+mod produce;
 pub(in crate::net) mod tls;
 
 use rustix::net::sockopt;
@@ -8,7 +9,8 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::task::JoinHandle;
 
 use super::super::limits::tests::{admit, combined, limits};
-use super::super::{Limits, ListenerContext, Principal};
+use super::super::{Appending, Following, Limits, ListenerContext, Principal};
+use super::ending::PROBE_INTERVAL;
 use super::*;
 use crate::config::Config;
 
@@ -28,6 +30,8 @@ struct Echo {
     permits: [Semaphore; 4],
     begun: Mutex<Vec<u8>>,
     done: Mutex<Vec<u8>>,
+    /// The Produce requests that were appended together.
+    groups: Mutex<Vec<Vec<u8>>>,
 }
 
 impl Service for Echo {
@@ -56,11 +60,20 @@ impl Service for Echo {
         if key >= PAUSING {
             context.connection.pause(Duration::from_millis(key.unsigned_abs().into()));
         }
-        context.connection.release(frame.into());
         self.begun.lock().await.push(id);
         self.permits[usize::from(id)].acquire().await.unwrap().forget();
         self.done.lock().await.push(id);
         Ok(Some(Answer::from(bytes::BytesMut::from(&[id][..]))))
+    }
+
+    fn produce<'a: 'b, 'b>(
+        self: &'a Arc<Self>,
+        context: &'b mut RequestContext,
+        first: Bytes,
+        following: Following<'b>,
+        responses: &'b mut Responses<'a>,
+    ) -> Appending<'b> {
+        Box::pin(produce::append(self, context, first, following, responses))
     }
 
     fn disk_limit(&self, _: &Path) -> Option<Arc<Semaphore>> {
@@ -102,6 +115,7 @@ async fn connect(
         permits: std::array::from_fn(|_| Semaphore::new(0)),
         begun: Mutex::default(),
         done: Mutex::default(),
+        groups: Mutex::default(),
     });
     let socket = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = TcpStream::connect(socket.local_addr().unwrap()).await.unwrap();
@@ -144,17 +158,16 @@ async fn others_begin_when_the_one_before_them_is_answered() {
 }
 
 #[tokio::test]
-async fn a_request_that_waits_without_its_records_holds_no_memory() {
-    let limits = limits(8, 8 << 20, &[]);
-    let produce = [&100_000_u32.to_be_bytes()[..], &vec![0; 100_000]].concat();
-    let (mut client, service, _) = send(&limits, &produce).await;
-    while service.begun.lock().await.is_empty() {
-        yield_now().await;
-    }
-    assert_eq!(limits.pool(0).held(), 0);
-    assert!(limits.pool(0).buffers.take(100_000).is_some(), "others can use its buffer");
-    service.permits[0].add_permits(1);
-    assert_eq!(client.read_u8().await.unwrap(), 0);
+async fn an_idle_connection_is_closed() {
+    let limits = limits(8, 8 << 20, &[("connections.max.idle.ms", "101")]);
+    let (mut client, service, connection) = send(&limits, &frames(&[(OTHER, 1)])).await;
+    // The time of a request does not count.
+    sleep(Duration::from_millis(150)).await;
+    let responded = Instant::now();
+    service.permits[1].add_permits(1);
+    assert_eq!(client.read_u8().await.unwrap(), 1);
+    connection.await.unwrap();
+    assert!(responded.elapsed() >= Duration::from_millis(101));
 }
 
 #[tokio::test]
