@@ -71,8 +71,7 @@ fn refused(topic: TopicProduceData, error: ErrorCode) -> TopicProduceResponse {
         ..PartitionProduceResponse::default()
     };
     TopicProduceResponse {
-        // Copied, so that only the allowed records refer to the buffer of the request. Then they
-        // need not be copied.
+        // Copied, so that the buffer of the request can be reused while the response is pending.
         name: topic.name.detach(),
         topic_id: topic.topic_id,
         partition_responses: topic

@@ -18,7 +18,7 @@ use kraftig_log::disk::DiskError;
 use kraftig_spec::connection::Kind;
 use kraftig_wire::Request;
 use kraftig_wire::messages::produce_request::ProduceRequest;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::answer::{Answer, SendError};
 use super::authentication::{Authentication, Receipt};
@@ -31,12 +31,14 @@ use super::{
     handshake,
 };
 use crate::config::SocketConfig;
-use crate::threads::yield_now;
+use crate::threads::{is_stalled, yield_now};
 use ending::{abandoned, pause};
 use overlapping::{answer_together, sent_ahead};
 
 /// Time after which a connection with further requests yields to others.
 const TIME_SLICE: Duration = Duration::from_micros(100);
+/// Interval at which a request that waits because a disk is stalled checks whether it still is.
+const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Why the node closes a connection.
 #[derive(Debug, thiserror::Error)]
@@ -376,6 +378,14 @@ impl<'a, S: Service> Connection<'a, S> {
     async fn wait_until_startable(&mut self, kind: Kind) -> Result<(), CloseReason> {
         while self.responses.startable(kind) == 0 {
             self.send_next().await?;
+        }
+        // The request may need the stalled disk, and would hold back the responses before it.
+        while !self.responses.is_empty() && is_stalled() {
+            let next = poll_fn(|context| self.responses.poll_next(context));
+            let next = timeout(STALL_CHECK_INTERVAL, next).await;
+            if let Ok(frames) = next {
+                self.send_responses(frames?, 0).await?;
+            }
         }
         Ok(())
     }
