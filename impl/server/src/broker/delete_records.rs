@@ -88,8 +88,9 @@ pub async fn handle(
 /// Waits until the log start offsets of all live replicas are at least `offset`. Returns the lowest
 /// one.
 async fn followed(partition: &Partition, offset: i64) -> Result<i64, ErrorCode> {
-    let subscription = Subscription { partition, waiter: Arc::default() };
-    partition.subscribe(&subscription.waiter, true);
+    let waiter = Arc::new(Waiter { is_replica: true, ..Waiter::default() });
+    partition.subscribe(&waiter);
+    let subscription = Subscription { partition, waiter };
     loop {
         let low_watermark = partition.low_watermark()?;
         if low_watermark >= offset {
@@ -106,7 +107,7 @@ struct Subscription<'a> {
 
 impl Drop for Subscription<'_> {
     fn drop(&mut self) {
-        self.partition.unsubscribe(&self.waiter, true);
+        self.partition.unsubscribe(&self.waiter);
     }
 }
 

@@ -433,11 +433,13 @@ impl ReplicaManager {
             }
         }
         for made in made.chunk_by(|one, next| one.topic_id == next.topic_id) {
-            if let Some(topic) = topics.by_id.get_mut(&made[0].topic_id) {
+            let Some(topic) = topics.by_id.get_mut(&made[0].topic_id) else { continue };
+            let made = made.iter().map(|partition| (partition.index, partition.clone()));
+            if topic.partitions.is_empty() {
                 // Ascending insertions would leave the nodes of the tree half empty.
-                topic
-                    .partitions
-                    .append(&mut made.iter().map(|it| (it.index, it.clone())).collect());
+                topic.partitions = made.collect();
+            } else {
+                topic.partitions.extend(made);
             }
         }
     }

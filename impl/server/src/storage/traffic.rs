@@ -1,7 +1,7 @@
 //! Metrics of the client traffic and the ISR changes of partitions.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, OnceLock};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 
 use kraftig_spec::partition::Known;
 use kraftig_spec::types::NodeId;
@@ -151,16 +151,10 @@ pub(crate) struct Extent {
 
 /// The extent of a log at the last scrape that could read it.
 #[derive(Debug, Default)]
-pub(super) struct LastExtent(Mutex<Scraped>);
+pub(super) struct LastExtent(Mutex<Option<Arc<Extent>>>);
 
-/// An `Option<Extent>` that is small for an empty log.
-#[derive(Debug, Default)]
-enum Scraped {
-    #[default]
-    Nothing,
-    Empty,
-    Other(Box<Extent>),
-}
+/// The extent that all logs without a record share.
+static EMPTY: LazyLock<Arc<Extent>> = LazyLock::new(Arc::default);
 
 impl Partition {
     /// Returns the extent of the log, or `None` if there is no log or its directory is offline.
@@ -174,18 +168,9 @@ impl Partition {
             end_offset: log.end_offset(),
         };
         if let Some(extent) = self.with_free_log(|log| log.map(extent)) {
-            *last = match extent {
-                None => Scraped::Nothing,
-                Some(extent) if extent == Extent::default() => Scraped::Empty,
-                Some(extent) => Scraped::Other(Box::new(extent)),
-            };
+            *last = extent.map(|it| if it == **EMPTY { EMPTY.clone() } else { Arc::new(it) });
         }
-        let extent = match &*last {
-            Scraped::Nothing => None,
-            Scraped::Empty => Some(Extent::default()),
-            Scraped::Other(extent) => Some(**extent),
-        };
-        extent.filter(|_| !self.directory.is_offline())
+        last.as_deref().copied().filter(|_| !self.directory.is_offline())
     }
 }
 

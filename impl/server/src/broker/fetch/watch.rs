@@ -48,11 +48,11 @@ impl Watch {
 
     /// Subscribes to all changes since the last check, possibly except new high watermarks.
     pub(super) fn subscribe(&mut self, ignores_commits: bool) {
-        let waiter = Waiter { ignores_commits: ignores_commits.into(), ..Waiter::default() };
-        let waiter = Arc::new(waiter);
+        let (is_replica, ignores_commits) = (self.is_replica, ignores_commits.into());
+        let waiter = Arc::new(Waiter { is_replica, ignores_commits, ..Waiter::default() });
         for watched in &self.partitions {
             let Some(partition) = &watched.partition else { continue };
-            partition.subscribe(&waiter, self.is_replica);
+            partition.subscribe(&waiter);
             if watched.has_changed() {
                 waiter.signal.notify_one();
             }
@@ -80,7 +80,7 @@ impl Drop for Watch {
     fn drop(&mut self) {
         let Some(waiter) = &self.waiter else { return };
         for partition in self.partitions.iter().filter_map(|watched| watched.partition.as_ref()) {
-            partition.unsubscribe(waiter, self.is_replica);
+            partition.unsubscribe(waiter);
         }
     }
 }

@@ -5,6 +5,7 @@ mod appending;
 mod compaction;
 mod deleting;
 mod directories;
+mod empty_replicas;
 mod grouped_appends;
 mod lifecycle;
 mod log_dirs;

@@ -9,7 +9,7 @@ use super::*;
 use crate::storage::{FetchPosition, Isolation, Next, Partition, Reader, Taken, Wanted};
 
 /// Sets the leader and the ISR of a partition with two replicas.
-fn change(node: &mut Node, leader: i32, leader_epoch: i32, isr: &[i32]) {
+pub(super) fn change(node: &mut Node, leader: i32, leader_epoch: i32, isr: &[i32]) {
     change_topic(node, topic("r", 9, 1), leader, leader_epoch, isr);
 }
 
@@ -33,7 +33,7 @@ fn change_topic(
     node.change(|image| put(image, topic));
 }
 
-fn partition(node: &Node) -> Arc<Partition> {
+pub(super) fn partition(node: &Node) -> Arc<Partition> {
     node.replicas.find(TopicRef::Name("r"), 0).unwrap()
 }
 
@@ -49,7 +49,7 @@ fn replica_request(offset: i64, last_epoch: i32) -> FetchRequest {
     fetch
 }
 
-async fn fetch_as_replica(node: &Node, offset: i64, last_epoch: i32) -> PartitionData {
+pub(super) async fn fetch_as_replica(node: &Node, offset: i64, last_epoch: i32) -> PartitionData {
     let fetch = replica_request(offset, last_epoch);
     let mut answer =
         fetch::handle(&node.replicas, &node.sessions, node.leaders(), 17, fetch, |_, _| None).await;
@@ -175,7 +175,7 @@ fn next(node: &Node) -> FetchPosition {
 }
 
 /// Appends records from the leader in this epoch, with a high watermark beyond the log end offset.
-fn copy_from_leader(node: &Node, count: usize, epoch: i32) {
+pub(super) fn copy_from_leader(node: &Node, count: usize, epoch: i32) {
     let ask = next(node);
     let mut records = batch(count);
     set_base_offset_and_epoch(&mut records, ask.offset, epoch).unwrap();
@@ -187,7 +187,7 @@ fn copy_from_leader(node: &Node, count: usize, epoch: i32) {
     answer(node, outcome, &records);
 }
 
-fn answer(node: &Node, outcome: Fetched, records: &[u8]) -> Taken {
+pub(super) fn answer(node: &Node, outcome: Fetched, records: &[u8]) -> Taken {
     let ask = next(node);
     let (leader_epoch, offset) = (Epoch(ask.leader_epoch), Offset(ask.offset));
     let answer = FetchAnswer { leader_epoch, offset, outcome };

@@ -184,20 +184,26 @@ impl Fetcher {
 
     /// Updates the fetch positions of changed partitions.
     async fn update_positions(&mut self) {
+        let mut added = Vec::new();
         for (key, partition) in self.inbox.take() {
+            self.changed.insert(key);
+            if let Some(followed) = self.partitions.get_mut(&key) {
+                // The topic may have been deleted and recreated.
+                followed.partition = partition;
+                continue;
+            }
             let backoff = self.broker.config.replication.fetch_backoff / FIRST_BACKOFF;
             let new = Followed {
-                partition: partition.clone(),
+                partition,
                 wanted: None,
                 requested: None,
                 backoff,
                 high_watermark: i64::MAX,
             };
-            let followed = self.partitions.entry(key).or_insert(new);
-            // The topic may have been deleted and recreated.
-            followed.partition = partition;
-            self.changed.insert(key);
+            added.push((key, new));
         }
+        // Ascending insertions would leave the nodes of the tree half empty.
+        self.partitions.append(&mut added.into_iter().collect());
         let now = Instant::now();
         while self.paused.first().is_some_and(|(at, _)| *at <= now) {
             self.changed.extend(self.paused.pop_first().map(|(_, key)| key));

@@ -206,8 +206,8 @@ impl Partition {
         let end_offset = log.end_offset();
         state.last_write_failed = matches!(outcome, Err(LogError::Disk(_)));
         if end_offset > base_offset {
-            state.take(&self.cluster, Event::Grown);
-            state.waiters.notify(true);
+            state.take(self, Event::Grown);
+            self.notify_of_append();
         }
 
         let rolled = outcome.as_ref().is_ok_and(|appended| appended.rolled);

@@ -11,9 +11,12 @@ use tokio::sync::oneshot;
 pub(crate) type Commit = oneshot::Receiver<Result<(), ErrorCode>>;
 type Caller = oneshot::Sender<Result<(), ErrorCode>>;
 
-/// The pending writes of a partition, and their callers.
+/// The pending writes of a partition, and their callers. Allocated for the first write.
 #[derive(Debug, Default)]
-pub(super) struct DelayedProduces {
+pub(super) struct DelayedProduces(Option<Box<Writes>>);
+
+#[derive(Debug, Default)]
+struct Writes {
     pending: PendingWrites<Caller>,
     /// The number of writes at which those of closed callers are removed.
     prune_at: usize,
@@ -26,22 +29,27 @@ impl DelayedProduces {
     /// Adds a write that ends at `end`.
     pub(super) fn watch(&mut self, end: Offset) -> Commit {
         let (caller, commit) = oneshot::channel();
-        self.pending.add(end, caller);
-        if self.pending.iter().len() > self.prune_at {
-            self.pending.retain(|caller| !caller.is_closed());
-            self.prune_at = (2 * self.pending.iter().len()).max(MIN_PRUNE_AT);
+        let Writes { pending, prune_at } = &mut **self.0.get_or_insert_default();
+        pending.add(end, caller);
+        if pending.iter().len() > *prune_at {
+            pending.retain(|caller| !caller.is_closed());
+            *prune_at = (2 * pending.iter().len()).max(MIN_PRUNE_AT);
         }
         commit
     }
 
     /// Responds to the callers whose writes an effect of `replica` completes.
     pub(super) fn complete(&mut self, replica: &Replica, effect: Effect) {
-        self.pending.apply(replica, effect, respond);
+        if let Some(writes) = &mut self.0 {
+            writes.pending.apply(replica, effect, respond);
+        }
     }
 
     /// Fails all writes, because the log is closed.
     pub(super) fn fail(&mut self) {
-        self.pending.fail(respond);
+        if let Some(writes) = &mut self.0 {
+            writes.pending.fail(respond);
+        }
     }
 }
 
@@ -86,7 +94,7 @@ mod tests {
         for end in 1..1000 {
             drop(delayed.watch(Offset(end)));
         }
-        assert!(delayed.pending.iter().len() <= MIN_PRUNE_AT + 1);
+        assert!(delayed.0.as_ref().unwrap().pending.iter().len() <= MIN_PRUNE_AT + 1);
         complete(&mut delayed, Effect::HighWatermark(Offset::ZERO));
         assert_eq!(kept.blocking_recv(), Ok(Ok(())));
     }

@@ -146,7 +146,7 @@ impl Partition {
             // Truncation removes whole batches, so the log may be shorter than requested.
             state.step(&self.cluster, Event::NotAppended);
         }
-        state.apply_effects(&self.cluster, &effects);
+        state.apply_effects(self, &effects);
         Ok(taken)
     }
 }

@@ -2,53 +2,14 @@
 //! ISR.
 
 use kraftig_mutable::mutable;
-use kraftig_spec::partition::lag::Seen;
 use kraftig_spec::partition::{
-    AlterFailure, Altered, Answer, Effect, EpochEnd, Event, Fetch, FetchError, IsrRequest, Replica,
+    AlterFailure, Altered, Answer, Effect, EpochEnd, Event, Fetch, FetchError, IsrRequest,
 };
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
+use super::follower::{Follower, Progress, UNKNOWN};
 use super::{Partition, State};
-use crate::storage::cluster::Cluster;
-
-/// Stands for an unknown broker epoch or log start offset.
-const UNKNOWN: i64 = -1;
-
-/// A follower, as known from its fetches in this leader epoch.
-#[derive(Debug)]
-pub(super) struct Follower {
-    pub(super) id: NodeId,
-    /// The broker epoch of the process that fetched.
-    epoch: i64,
-    seen: Seen,
-    /// Its log start offset.
-    log_start: i64,
-}
-
-impl Follower {
-    fn new(id: NodeId, seen: Seen) -> Self {
-        Self { id, epoch: UNKNOWN, seen, log_start: UNKNOWN }
-    }
-
-    /// Returns the in-sync replicas that a new leader has to wait for.
-    pub(super) fn in_sync(replica: &Replica, cluster: &Cluster) -> Vec<Self> {
-        let others = replica.known().isr.iter().filter(|id| **id != replica.id());
-        let new = others.map(|id| Self::new(*id, Seen::nothing(cluster.clock())));
-        let mut all: Vec<_> = new.collect();
-        all.shrink_to_fit();
-        all
-    }
-
-    pub(super) fn keeps_up(&self, leader_end: Offset, cluster: &Cluster) -> bool {
-        self.seen.has_fetched()
-            && self.seen.keeps_up(leader_end, cluster.clock(), cluster.max_lag_ms)
-    }
-
-    pub(super) fn may_join(&self, cluster: &Cluster) -> bool {
-        cluster.may_join(self.id, self.epoch)
-    }
-}
 
 /// A fetch of a follower.
 #[derive(Clone, Copy, Debug)]
@@ -82,7 +43,7 @@ impl Partition {
             offset: end,
             last_epoch: (fetch.last_epoch >= 0).then_some(Epoch(fetch.last_epoch)),
         });
-        let effects = state.take(&self.cluster, event);
+        let effects = state.take(self, event);
         let answer = effects.iter().find_map(|effect| match effect {
             Effect::Answer(answer) => Some(*answer),
             _ => None,
@@ -97,18 +58,19 @@ impl Partition {
         let is_in_sync = state.replica.known().isr.contains(&fetch.from);
         let follower = state.follower(fetch.from);
         follower.epoch = fetch.broker_epoch;
-        follower.seen = follower.seen.fetched(end, leader_end, now);
-        let log_start = fetch.log_start.unwrap_or(follower.log_start);
-        let has_deleted = log_start > std::mem::replace(&mut follower.log_start, log_start);
+        let before = follower.progress();
+        let seen = before.seen.fetched(end, leader_end, now);
+        let log_start = fetch.log_start.unwrap_or(before.log_start);
+        follower.set_progress(Progress { seen, log_start });
         let is_ready = !is_in_sync
             && follower.keeps_up(leader_end, &self.cluster)
             && follower.may_join(&self.cluster);
-        if has_deleted {
+        if log_start > before.log_start {
             // `DeleteRecords` may wait for this log start offset.
-            state.wake();
+            self.wake();
         }
         if is_ready {
-            state.take(&self.cluster, Event::Add(fetch.from));
+            state.take(self, Event::Add(fetch.from));
             self.request_isr_change(state);
         }
         Ok(None)
@@ -117,7 +79,7 @@ impl Partition {
     /// Recomputes the high watermark after a change of the eligible replicas: a replica that was
     /// about to join the ISR may have become ineligible.
     pub(crate) fn recheck_high_watermark(&self) {
-        self.lock().take(&self.cluster, Event::Grown);
+        self.lock().take(self, Event::Grown);
     }
 
     /// Requests an ISR without the lagging replicas.
@@ -127,14 +89,14 @@ impl Partition {
         let state = &mut *guard;
         let Some(log) = state.log.as_ref().filter(|_| state.replica.is_leader()) else { return };
         let (end, now) = (Offset(log.end_offset()), self.cluster.clock());
-        let me = state.replica.id();
+        let (me, max_lag_ms) = (state.replica.id(), self.cluster.max_lag_ms);
         let isr = state.replica.known().isr.clone();
         let lags = |id: &NodeId| {
-            *id != me && !state.follower(*id).seen.keeps_up(end, now, self.cluster.max_lag_ms)
+            *id != me && !state.follower(*id).progress().seen.keeps_up(end, now, max_lag_ms)
         };
         let lagging: Vec<_> = isr.into_iter().filter(lags).collect();
         if !lagging.is_empty() {
-            state.take(&self.cluster, Event::Drop(lagging));
+            state.take(self, Event::Drop(lagging));
             self.request_isr_change(state);
         }
     }
@@ -164,7 +126,7 @@ impl Partition {
     ) -> (bool, bool) {
         let mut state = self.lock();
         let before = state.replica.known().isr.clone();
-        state.take(&self.cluster, Event::Altered(answer));
+        state.take(self, Event::Altered(answer));
         state.count_isr_change(&before, &self.cluster);
         let isr = &state.replica.known().isr;
         let has_changed = *isr != before;
@@ -187,10 +149,12 @@ impl Partition {
         let state = self.lock();
         let isr = state.replica.known().isr.iter().filter(|_| state.replica.is_leader());
         let followers = isr.filter_map(|id| state.followers.iter().find(|one| one.id == *id));
-        let has_it =
-            |one: &&Follower| one.seen.end.0 >= offset && (0..=offset).contains(&one.log_start);
+        let has_it = |one: &&Follower| {
+            let Progress { seen, log_start } = one.progress();
+            seen.end.0 >= offset && (0..=offset).contains(&log_start)
+        };
         let nearer = followers.filter(has_it).filter(|one| self.cluster.is_in(one.id, rack));
-        nearer.max_by_key(|one| one.seen.end).map(|one| one.id)
+        nearer.max_by_key(|one| one.progress().seen.end).map(|one| one.id)
     }
 
     /// Returns the lowest log start offset of all live replicas.
@@ -201,7 +165,7 @@ impl Partition {
         let me = state.replica.id();
         let others = state.replica.known().replicas.clone();
         let others = others.into_iter().filter(|id| *id != me && self.cluster.is_alive(*id));
-        Ok(others.map(|id| state.follower(id).log_start).min().map_or(start, |low| low.min(start)))
+        Ok(others.map(|id| state.follower(id).progress().log_start).fold(start, i64::min))
     }
 }
 
@@ -209,7 +173,8 @@ impl State {
     /// Returns the state of a follower. A new one counts as lagging from the start.
     fn follower(&mut self, id: NodeId) -> &mut Follower {
         let index = self.followers.iter().position(|one| one.id == id).unwrap_or_else(|| {
-            self.followers.push(Follower::new(id, Seen::nothing(i64::MIN)));
+            let known = std::mem::take(&mut self.followers).into_iter();
+            self.followers = known.chain([Follower::new(id, i64::MIN)]).collect();
             self.followers.len() - 1
         });
         &mut self.followers[index]

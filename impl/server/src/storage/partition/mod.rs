@@ -3,7 +3,9 @@
 
 mod append;
 mod delayed_produce;
+mod flush;
 mod follow;
+mod follower;
 mod lazy_log;
 mod lead;
 mod read;
@@ -13,11 +15,12 @@ mod view;
 mod waiters;
 
 use std::path::PathBuf;
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 
 use kraftig_log::disk::DiskError;
 use kraftig_log::partition_dir::replica_name;
-use kraftig_log::{FlushHandle, Log, LogError, Producer};
+use kraftig_log::{Log, LogError, Producer};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::{self, Topic};
 use kraftig_spec::partition::trace::Opened;
@@ -38,8 +41,8 @@ use delayed_produce::DelayedProduces;
 #[cfg(test)]
 pub(crate) use follow::Taken;
 pub(crate) use follow::{FetchPosition, Next};
+use follower::Follower;
 pub(super) use lazy_log::LazyLog;
-use lead::Follower;
 pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Wanted};
 pub(super) use view::View;
@@ -50,7 +53,8 @@ use waiters::Waiters;
 /// the disk finishes in this time.
 const SPINS: usize = 100;
 
-/// A replica of a partition on this node.
+/// A replica of a partition on this node. A broker may have very many without records, so the parts
+/// that these do not need are allocated on first use.
 #[derive(Debug)]
 pub(crate) struct Partition {
     pub(crate) topic: Arc<str>,
@@ -60,7 +64,11 @@ pub(crate) struct Partition {
     pub(crate) traffic: Traffic,
     pub(super) last_extent: LastExtent,
     cluster: Arc<Cluster>,
-    waiters: Arc<Waiters>,
+    /// The waiting fetches. They have their own lock, because a finished fetch removes itself and
+    /// must not wait for a disk, as users of the state may.
+    waiters: Mutex<Waiters>,
+    /// The number of notifications of the waiters. It may wrap around.
+    changes: AtomicU32,
     state: Mutex<State>,
 }
 
@@ -73,10 +81,9 @@ struct State {
     /// it is [shared](super::shared_replicas) with other partitions.
     replica: Arc<Replica>,
     /// The followers since this node became the leader, including those that have not fetched yet.
-    followers: Vec<Follower>,
+    followers: Box<[Follower]>,
     /// Callers that wait until records are committed.
     delayed: DelayedProduces,
-    waiters: Arc<Waiters>,
     /// Whether the last append failed with a disk error, such as a lack of disk space.
     last_write_failed: bool,
     /// Whether the log was truncated. A concurrent reader of the removed records may find other
@@ -143,14 +150,12 @@ impl Partition {
             };
             Box::new(tracer.replica(opened, log.as_mut(), &replica, config.compacted))
         });
-        let waiters = Arc::<Waiters>::default();
         let state = State {
             log,
             config,
             replica: Arc::new(replica),
-            followers: Vec::new(),
+            followers: Box::default(),
             delayed: DelayedProduces::default(),
-            waiters: waiters.clone(),
             last_write_failed: false,
             was_truncated: false,
             traced,
@@ -163,7 +168,8 @@ impl Partition {
             traffic: Traffic::default(),
             last_extent: LastExtent::default(),
             cluster,
-            waiters,
+            waiters: Mutex::default(),
+            changes: AtomicU32::new(0),
             state: Mutex::new(state),
         }
     }
@@ -255,7 +261,7 @@ impl Partition {
         let known = state.replica.known();
         if known.min_isr != config.min_insync_replicas {
             let known = Known { min_isr: config.min_insync_replicas, ..known.clone() };
-            state.take(&self.cluster, Event::Known(known));
+            state.take(self, Event::Known(known));
         }
         state.config = config;
         state.trace_log();
@@ -279,12 +285,12 @@ impl Partition {
         let mut state = self.lock();
         let epoch = state.replica.known().leader_epoch;
         let isr = state.replica.known().isr.clone();
-        state.take(&self.cluster, Event::Known(known));
+        state.take(self, Event::Known(known));
         state.count_isr_change(&isr, &self.cluster);
         if *state.replica.role() == Role::Follower && state.replica.known().leader_epoch > epoch {
             self.cluster.to_follow.add(self.key());
         }
-        state.wake();
+        self.wake();
     }
 
     /// Calls `work` with the log and the high watermark. Returns `None` if there is no log, if it
@@ -299,64 +305,6 @@ impl Partition {
     /// Calls `look` with the log, if there is one. Returns `None` if the partition is locked.
     pub(super) fn with_free_log<T>(&self, look: impl FnOnce(Option<&LazyLog>) -> T) -> Option<T> {
         self.lock_if_free().map(|state| look(state.log.as_ref()))
-    }
-
-    /// Whether the records below `end` are flushed.
-    pub(crate) fn is_flushed(&self, end: i64) -> bool {
-        let mut state = self.lock();
-        let is_flushed = !self.directory.is_offline()
-            && state.log.as_ref().is_some_and(|log| log.flushed_offset() >= end);
-        if is_flushed {
-            // Retention flushes too, but does not update the high watermark.
-            state.take(&self.cluster, Event::Grown);
-        }
-        is_flushed
-    }
-
-    /// Flushes all current records. Blocks, but the log can be used meanwhile.
-    pub(crate) fn flush(&self, now: i64) -> Result<(), ErrorCode> {
-        self.sync()?.map_or(Ok(()), |flush| self.register_flush(&flush, now))
-    }
-
-    /// The first step of a flush: waits for the disk without the lock. `None` if there is no log.
-    pub(super) fn sync(&self) -> Result<Option<FlushHandle>, ErrorCode> {
-        let flush = {
-            let mut state = self.lock();
-            let Some(log) = &mut state.log else {
-                return Ok(None);
-            };
-            self.build(log).flush_handle().map_err(|e| self.failed(e))?
-        };
-        match flush.sync() {
-            // The partition was deleted meanwhile, and its directory renamed.
-            Err(e) if e.is_not_found() && self.lock().log.is_none() => Ok(None),
-            Err(e) => Err(self.disk_failed(&e)),
-            Ok(()) => Ok(Some(flush)),
-        }
-    }
-
-    /// The second step of a flush. The log may have grown or been truncated since the first one.
-    pub(super) fn register_flush(&self, flush: &FlushHandle, now: i64) -> Result<(), ErrorCode> {
-        if self.directory.is_offline() {
-            // After a failed flush, the next one may succeed without having written the data.
-            return Err(ErrorCode::KAFKA_STORAGE_ERROR);
-        }
-        let mut state = self.lock();
-        let Some(log) = &mut state.log else {
-            return Ok(());
-        };
-        self.build(log).flushed(flush, now);
-        state.take(&self.cluster, Event::Grown);
-        Ok(())
-    }
-
-    /// Flushes if `flush.messages` or `flush.ms` says so. Blocks.
-    pub(crate) fn flush_if_due(&self, now: i64) {
-        let due = self.lock().log.as_ref().is_some_and(|log| log.flush_due(now));
-        if due && !self.directory.is_offline() {
-            // The failure has been logged, and the directory is offline.
-            let _ = self.flush(now);
-        }
     }
 
     pub(crate) fn offsets(&self) -> Option<Offsets> {
@@ -414,11 +362,11 @@ impl Partition {
         // The configuration may have changed while the log was created.
         log.set_config(state.config.log.clone());
         state.log = Some(log.into());
-        state.take(&self.cluster, Event::Grown);
+        state.take(self, Event::Grown);
         if *state.replica.role() == Role::Follower {
             self.cluster.to_follow.add(self.key());
         }
-        state.wake();
+        self.wake();
     }
 
     /// Removes the log from the partition in order to delete it, and wakes all waiting requests.
@@ -430,13 +378,22 @@ impl Partition {
         let mut state = self.lock();
         trace(&mut state);
         state.delayed.fail();
-        state.wake();
+        self.wake();
         state.log.take().map(|log| log.into_log(self.topic_id, || self.path()))
     }
 
     /// Whether a read may have returned too little, because the log was truncated meanwhile.
     pub(crate) fn was_truncated(&self) -> bool {
         self.lock().was_truncated
+    }
+
+    /// Whether the log is not built, the replica is shared, and no follower has an allocation.
+    #[cfg(test)]
+    pub(crate) fn is_compact(&self) -> bool {
+        let state = self.lock();
+        matches!(state.log, Some(LazyLog::Empty { .. }))
+            && Arc::strong_count(&state.replica) > 1
+            && state.followers.iter().all(Follower::is_packed)
     }
 }
 
@@ -457,9 +414,9 @@ impl State {
 
     /// Applies an event to the replica and notifies waiting requests of the result. Returns the
     /// effects for the log and the response.
-    fn take(&mut self, cluster: &Cluster, event: Event) -> Vec<Effect> {
-        let effects = self.step(cluster, event);
-        self.apply_effects(cluster, &effects);
+    fn take(&mut self, partition: &Partition, event: Event) -> Vec<Effect> {
+        let effects = self.step(&partition.cluster, event);
+        self.apply_effects(partition, &effects);
         effects
     }
 
@@ -499,18 +456,18 @@ impl State {
         }
     }
 
-    fn apply_effects(&mut self, cluster: &Cluster, effects: &[Effect]) {
+    fn apply_effects(&mut self, partition: &Partition, effects: &[Effect]) {
         for effect in effects {
             self.delayed.complete(&self.replica, *effect);
             match effect {
-                Effect::HighWatermark(_) => self.waiters.notify_of_commit(),
+                Effect::HighWatermark(_) => partition.notify_of_commit(),
                 Effect::Leads => {
-                    self.followers = Follower::in_sync(&self.replica, cluster);
+                    self.followers = Follower::in_sync(&self.replica, &partition.cluster);
                     if self.replica.known().replicas.len() > 1 {
-                        cluster.add_leadership();
+                        partition.cluster.add_leadership();
                     }
                 }
-                Effect::LeadsNoMore => self.followers = Vec::new(),
+                Effect::LeadsNoMore => self.followers = Box::default(),
                 Effect::Append
                 | Effect::Truncate(_)
                 | Effect::Restart(_)
@@ -518,11 +475,6 @@ impl State {
                 | Effect::Answer(_) => {}
             }
         }
-    }
-
-    fn wake(&self) {
-        self.waiters.notify(false);
-        self.waiters.notify(true);
     }
 }
 

@@ -40,7 +40,7 @@ impl Partition {
             Ok(count) => {
                 tracing::info!("{}-{}: deleted {count} expired segments", self.topic, self.index);
                 // A fetch may wait for a deleted offset, and the last stable offset may have moved.
-                state.wake();
+                self.wake();
             }
             Err(e) => {
                 self.failed(e);
@@ -114,7 +114,7 @@ impl Partition {
         let advanced = log.advance_start_to(offset, now);
         let start = log.start_offset();
         // A fetch may wait for a deleted offset, and the last stable offset may have moved.
-        state.wake();
+        self.wake();
         drop(guard);
         self.remove_deleted();
         advanced.map_err(|error| self.failed(error))?;

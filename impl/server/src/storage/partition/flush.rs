@@ -1,0 +1,71 @@
+//! Flushes of a partition's log. They wait for the disk without the partition's lock.
+
+use kraftig_log::FlushHandle;
+use kraftig_spec::partition::Event;
+use kraftig_wire::ErrorCode;
+
+use super::Partition;
+
+impl Partition {
+    /// Whether the records below `end` are flushed.
+    pub(crate) fn is_flushed(&self, end: i64) -> bool {
+        let mut state = self.lock();
+        let is_flushed = !self.directory.is_offline()
+            && state.log.as_ref().is_some_and(|log| log.flushed_offset() >= end);
+        if is_flushed {
+            // Retention flushes too, but does not update the high watermark.
+            state.take(self, Event::Grown);
+        }
+        is_flushed
+    }
+
+    /// Flushes all current records. Blocks, but the log can be used meanwhile.
+    pub(crate) fn flush(&self, now: i64) -> Result<(), ErrorCode> {
+        self.sync()?.map_or(Ok(()), |flush| self.register_flush(&flush, now))
+    }
+
+    /// The first step of a flush: waits for the disk without the lock. `None` if there is no log.
+    pub(in crate::storage) fn sync(&self) -> Result<Option<FlushHandle>, ErrorCode> {
+        let flush = {
+            let mut state = self.lock();
+            let Some(log) = &mut state.log else {
+                return Ok(None);
+            };
+            self.build(log).flush_handle().map_err(|e| self.failed(e))?
+        };
+        match flush.sync() {
+            // The partition was deleted meanwhile, and its directory renamed.
+            Err(e) if e.is_not_found() && self.lock().log.is_none() => Ok(None),
+            Err(e) => Err(self.disk_failed(&e)),
+            Ok(()) => Ok(Some(flush)),
+        }
+    }
+
+    /// The second step of a flush. The log may have grown or been truncated since the first one.
+    pub(in crate::storage) fn register_flush(
+        &self,
+        flush: &FlushHandle,
+        now: i64,
+    ) -> Result<(), ErrorCode> {
+        if self.directory.is_offline() {
+            // After a failed flush, the next one may succeed without having written the data.
+            return Err(ErrorCode::KAFKA_STORAGE_ERROR);
+        }
+        let mut state = self.lock();
+        let Some(log) = &mut state.log else {
+            return Ok(());
+        };
+        self.build(log).flushed(flush, now);
+        state.take(self, Event::Grown);
+        Ok(())
+    }
+
+    /// Flushes if `flush.messages` or `flush.ms` says so. Blocks.
+    pub(crate) fn flush_if_due(&self, now: i64) {
+        let due = self.lock().log.as_ref().is_some_and(|log| log.flush_due(now));
+        if due && !self.directory.is_offline() {
+            // The failure has been logged, and the directory is offline.
+            let _ = self.flush(now);
+        }
+    }
+}
