@@ -131,8 +131,9 @@ impl History {
             return Ok(());
         };
         match ErrorCode(response.error_code) {
+            // As in Kafka, a coordinator that is loading accepts every heartbeat, also that of a
+            // fenced member.
             ErrorCode::NONE => {
-                members.accepted(view, "heartbeat", &member, request.generation_id)?;
                 members.confirmed_classic(view, &member, request.generation_id);
                 Ok(())
             }
