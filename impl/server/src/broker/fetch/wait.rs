@@ -35,8 +35,8 @@ impl<'a> Fetch<'a> {
         let mut now = Instant::now();
         let mut deadline = now + self.max_wait();
         let mut may_lead_more = self.replica.is_some();
-        // A follower with new offsets has just appended records, which are about to be committed.
-        // One check after the delay costs less than a wakeup for each new high watermark.
+        // A follower that lists partitions has usually just appended records, which are about to be
+        // committed. One check after the delay costs less than a wakeup for each high watermark.
         let expects_commits = self.replica.is_some() && !self.request.topics.is_empty();
         let mut commit_check = expects_commits.then(|| now + FOLLOWER_UPDATE_DELAY);
         watch.subscribe(expects_commits);

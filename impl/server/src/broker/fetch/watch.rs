@@ -20,7 +20,7 @@ pub(super) struct Watch {
 pub(super) struct Watched {
     /// `None` if the first check did not find it on this node.
     pub(super) partition: Option<Arc<Partition>>,
-    /// The value of [`Partition::changes`] at its last check.
+    /// The value of [`Partition::changes`] at its last successful check.
     pub(super) changes: u32,
     /// Whether its last check contributed nothing to the response.
     pub(super) is_idle: bool,

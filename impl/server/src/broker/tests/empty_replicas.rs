@@ -36,9 +36,9 @@ async fn a_leader_is_compact_until_its_first_record() {
         assert_eq!(fetch_as_replica(&node, 0, -1).await.error_code, 0);
         look_at(&node).await;
     }
-    assert!(partition(&node).is_compact());
+    assert!(partition(&node).is_small());
     node.send("r", 1, batch(1)).await;
-    assert!(!partition(&node).is_compact());
+    assert!(!partition(&node).is_small());
     assert_eq!(fetch_as_replica(&node, 1, LEADER_EPOCH).await.high_watermark, 1);
 }
 
@@ -50,8 +50,8 @@ async fn a_follower_is_compact_until_its_first_record() {
     answer(&node, Fetched::Records { end: zero, high_watermark: zero, log_start: zero }, &[]);
     partition(&node).drop_lagging();
     node.replicas.clean(now_ms());
-    assert!(partition(&node).is_compact());
+    assert!(partition(&node).is_small());
     copy_from_leader(&node, 3, LEADER_EPOCH);
-    assert!(!partition(&node).is_compact());
+    assert!(!partition(&node).is_small());
     assert_eq!(partition(&node).offsets().map(|offsets| offsets.high_watermark), Some(3));
 }

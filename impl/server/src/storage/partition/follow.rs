@@ -131,7 +131,11 @@ impl Partition {
                 _ => continue,
             };
             taken.is_new |= matches!(effect, Effect::Restart(_));
-            state.was_truncated |= matches!(effect, Effect::Truncate(_) | Effect::Restart(_));
+            if matches!(effect, Effect::Truncate(_) | Effect::Restart(_)) {
+                state.was_truncated = true;
+                // The offset of a waiting consumer may be out of range.
+                self.wake();
+            }
             if let Err(error) = done {
                 state.step(&self.cluster, Event::NotAppended);
                 return Err(self.failed(error));

@@ -242,11 +242,13 @@ impl Partition {
         log.as_mut().ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)
     }
 
-    /// Returns the log if this node is the leader.
+    /// Returns the log in order to change it, if this node is the leader.
     fn leader_log<'a>(&self, state: &'a mut State) -> Result<&'a mut Log, ErrorCode> {
-        let leads = state.replica.is_leader();
-        self.log(&mut state.log)
-            .and_then(|log| if leads { Ok(log) } else { Err(ErrorCode::NOT_LEADER_OR_FOLLOWER) })
+        let log = self.lazy_log(&mut state.log)?;
+        if !state.replica.is_leader() {
+            return Err(ErrorCode::NOT_LEADER_OR_FOLLOWER);
+        }
+        Ok(self.build(log))
     }
 
     pub(crate) fn config(&self) -> Arc<TopicConfig> {
@@ -389,7 +391,7 @@ impl Partition {
 
     /// Whether the log is not built, the replica is shared, and no follower has an allocation.
     #[cfg(test)]
-    pub(crate) fn is_compact(&self) -> bool {
+    pub(crate) fn is_small(&self) -> bool {
         let state = self.lock();
         matches!(state.log, Some(LazyLog::Empty { .. }))
             && Arc::strong_count(&state.replica) > 1

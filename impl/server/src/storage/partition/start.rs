@@ -77,6 +77,9 @@ impl Partition {
         let before = log.start_offset();
         let advanced = log.advance_start_to(offset, now);
         let is_later = log.start_offset() > before;
+        if is_later {
+            self.wake();
+        }
         drop(guard);
         self.remove_deleted();
         advanced.map_err(|error| self.failed(error))?;
