@@ -172,6 +172,14 @@ def test_a_request_closes_the_connection_after_earlier_responses(client: Pipelin
     assert client.log_end() == 2
 
 
+def test_requests_that_wait_for_a_flush_keep_their_order(client: Pipeliner) -> None:
+    flushes = {"Name": "flush.messages", "ConfigOperation": 0, "Value": "1"}
+    altered = client.other.send("IncrementalAlterConfigs", 1, Resources=[{"ResourceType": 2, "ResourceName": client.topic, "Configs": [flushes]}])
+    assert altered["Responses"][0]["ErrorCode"] == 0
+    client.write(*(client.produce(Acks=acks) for acks in (1, -1, 0, 0, 1, 1)))
+    assert client.read(4) == [(0, 0), (0, 1), (0, 4), (0, 5)]
+
+
 def test_a_timeout_fails_only_its_own_request(client: Pipeliner) -> None:
     client.follower.pause()
     client.write(client.produce(TimeoutMs=1), client.produce())

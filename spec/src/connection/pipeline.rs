@@ -69,7 +69,7 @@ impl<P> Pipeline<P> {
     }
 }
 
-/// Returns whether the requests behind a Produce request have to wait for the result of its append.
+/// Returns whether a Produce request is the last of those that are appended together.
 ///
 /// With `acks=0`, a failure closes the connection, and no later request may be appended.
 #[mutable]

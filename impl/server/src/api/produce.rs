@@ -17,7 +17,7 @@ use super::observed::Observed;
 use super::requests::Counting;
 use super::{Services, table};
 use crate::broker::leaders::Leaders;
-use crate::broker::produce;
+use crate::broker::produce::{self, Produce};
 use crate::net::{Following, RequestContext, RequestError, Responses};
 use crate::quotas::ClientUsage;
 use crate::threads::is_stalled;
@@ -69,6 +69,7 @@ pub(super) async fn handle<'a>(
         usage.set_produced(size);
         usage.respond()
     });
+    let local = local / u32::try_from(appended.len()).unwrap_or(u32::MAX).max(1);
     for (mut produce, (mut reply, completion)) in appended.into_iter().zip(group.replies) {
         if let Some(counting) = &mut reply.counting {
             counting.add_local(local);
@@ -79,25 +80,26 @@ pub(super) async fn handle<'a>(
         {
             complete(&mut produce.response, &access);
         }
-        if !produce.has_response() {
-            // A failed flush closes the connection, and no later request may be appended then.
-            if produce.is_pending() {
-                Box::pin(produce.wait(&broker.replicas, leaders, Instant::now())).await;
+        let has_response = produce.has_response();
+        if !produce.is_pending() {
+            let frame = reply.finish(produce, leaders)?;
+            if has_response {
+                responses.push(frame);
             }
-            if produce.has_failed() {
-                return Err(RequestError::Unacknowledged);
-            }
-        } else if produce.is_pending() {
-            let (listener, now) = (context.listener.clone(), Instant::now());
-            let bytes = estimated_bytes(&produce.response);
-            let response = async move {
-                let leaders = Leaders { metadata: &broker.metadata, listener: &listener.name };
-                produce.wait(&broker.replicas, leaders, now).await;
-                reply.encode(&produce.into_response(leaders))
-            };
-            responses.push_pending(Box::pin(response), bytes);
+            continue;
+        }
+        let (listener, now) = (context.listener.clone(), Instant::now());
+        let bytes = estimated_bytes(&produce.response);
+        let response = Box::pin(async move {
+            let leaders = Leaders { metadata: &broker.metadata, listener: &listener.name };
+            produce.wait(&broker.replicas, leaders, now).await;
+            reply.finish(produce, leaders)
+        });
+        if has_response {
+            responses.push_pending(response, bytes);
         } else {
-            responses.push(reply.encode(&produce.into_response(leaders))?);
+            // A failed flush closes the connection, and no later request may be appended then.
+            responses.push_barrier(response);
         }
     }
     group.error.map_or(Ok(()), Err)
@@ -191,8 +193,18 @@ struct Reply<'a> {
 }
 
 impl Reply<'_> {
-    fn encode(self, response: &ProduceResponse) -> Result<BytesMut, RequestError> {
-        let frame = encode_response_frame(self.correlation_id, KEY, self.version, response)?;
+    /// Returns the frame of the response. With `acks=0` it is empty, and a failure is an error.
+    fn finish(self, produce: Produce, leaders: Leaders<'_>) -> Result<BytesMut, RequestError> {
+        if !produce.has_response() {
+            let has_failed = produce.has_failed();
+            return if has_failed {
+                Err(RequestError::Unacknowledged)
+            } else {
+                Ok(BytesMut::new())
+            };
+        }
+        let response = produce.into_response(leaders);
+        let frame = encode_response_frame(self.correlation_id, KEY, self.version, &response)?;
         if let Some(request) = &self.observed {
             request.responded(&self.services.broker, &frame.clone().into());
         }

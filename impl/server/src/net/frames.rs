@@ -52,7 +52,8 @@ pub(super) struct Head {
     pub(super) length: usize,
 }
 
-/// Reads frames from a stream. A call that waits can be cancelled and repeated.
+/// Reads frames from a stream. A call that waits can be cancelled, but has to be repeated before
+/// any other.
 #[derive(Debug)]
 pub(super) struct Frames<'a> {
     /// Received bytes of the next frames. Without any, it has no memory.

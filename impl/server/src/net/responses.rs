@@ -10,10 +10,10 @@ use super::RequestError;
 
 /// Maximum number of responses. Idempotent producers have five requests in flight.
 pub(super) const MAX_RESPONSES: usize = 32;
-/// Memory of the responses from which no further request starts.
+/// Memory of the responses from which no further group of requests starts.
 pub(super) const MAX_BYTES: usize = 256 << 10;
 
-/// The frame of a response. An error closes the connection.
+/// The frame of a response, which is empty with `acks=0`. An error closes the connection.
 type Outcome = Result<BytesMut, RequestError>;
 
 /// A response that waits for followers or a disk. It is polled only when the earlier ones are
@@ -54,6 +54,11 @@ impl<'a> Responses<'a> {
     pub fn push_pending(&mut self, response: PendingResponse<'a>, bytes: usize) {
         self.bytes += bytes;
         self.pipeline.push((Response::Pending(response), bytes));
+    }
+
+    /// Adds a response that has to be complete before any further request starts.
+    pub fn push_barrier(&mut self, response: PendingResponse<'a>) {
+        self.push_pending(response, MAX_BYTES);
     }
 
     /// Returns how many consecutive requests of a kind may start.

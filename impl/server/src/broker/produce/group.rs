@@ -17,7 +17,7 @@ use kraftig_wire::messages::produce_response::{
 use kraftig_wire::{ErrorCode, Str};
 use tokio::sync::Semaphore;
 
-use super::{Position, Produce, topic_ref};
+use super::{Flush, Position, Produce, topic_ref};
 use crate::broker::is_internal;
 use crate::broker::leaders::Leaders;
 use crate::broker::transactions::{Support, Transaction, Transactions, unverified};
@@ -37,6 +37,8 @@ static EXPANDING: Local<Semaphore> = Local::new(|| Semaphore::new(half_of_cores(
 /// Size of the validated batches at which they are appended. A batch in the codec of its topic may
 /// be much larger than in its request.
 const MAX_QUEUED_BYTES: usize = 256 << 10;
+/// Maximum number of partitions of a transactional request that are searched in the queue.
+const MAX_COMPARED: usize = 16;
 
 /// Appends the records of consecutive requests of a client. The results are the same as if each
 /// request was appended alone.
@@ -206,10 +208,12 @@ impl Group<'_> {
             }
             let append = async {
                 partition.append_all(&mut batches, self.now, |result| results.push(result));
+                let flush = Flush::start(&partition, results.iter().flatten());
                 for (place, result) in places.drain(..).zip(results.drain(..)) {
                     match result {
                         Ok(appended) => {
-                            self.requests[place.0].accept(place.1, &partition, appended)
+                            let request = &mut self.requests[place.0];
+                            request.accept(place.1, &partition, appended, flush.as_ref());
                         }
                         Err(refusal) => self.refuse(place, Some(&partition), refusal),
                     }
@@ -272,7 +276,15 @@ impl Group<'_> {
                 && header.is_transactional()
                 && (header.producer_id, header.producer_epoch) == (producer_id, epoch)
         };
-        if !self.queued.iter().all(continues_transaction) {
+        // For a further partition, it may wait for the coordinator.
+        let is_queued = |(partition, _): &(Arc<Partition>, i32)| {
+            self.queued.iter().any(|queued| Arc::ptr_eq(&queued.partition, partition))
+        };
+        let is_small = batches.len() <= MAX_COMPARED;
+        if !(is_small
+            && self.queued.iter().all(continues_transaction)
+            && batches.iter().all(is_queued))
+        {
             self.append_queued().await;
         }
         let support = Support::of_produce(self.version);

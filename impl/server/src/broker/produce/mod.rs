@@ -18,7 +18,7 @@ use kraftig_wire::messages::produce_response::{
     ProduceResponse, TopicProduceResponse,
 };
 use kraftig_wire::{ErrorCode, Str, Uuid};
-use tokio::task::JoinHandle;
+use tokio::sync::watch;
 use tokio::time::timeout_at;
 
 use super::leaders::Leaders;
@@ -42,7 +42,7 @@ pub struct Produce {
     acks: i16,
     timeout_ms: i32,
     /// The appends that have to be flushed before the response.
-    flushes: Vec<(Position, JoinHandle<Result<(), ErrorCode>>)>,
+    flushes: Vec<(Position, Flush)>,
     /// The appends that have to be replicated before the response.
     commits: Vec<(Position, Commit)>,
     /// The leaders to which the response refers the client (KIP-951).
@@ -69,7 +69,7 @@ impl Produce {
         appended: Instant,
     ) {
         for (position, flush) in take(&mut self.flushes) {
-            if let Err(error) = flush.await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR)) {
+            if let Err(error) = flush.result().await {
                 let result = self.result(position);
                 *result = refused(result.index, None, error.into());
             }
@@ -111,14 +111,17 @@ impl Produce {
     }
 
     /// Stores the result of an append, and what the response has to wait for.
-    fn accept(&mut self, position: Position, partition: &Arc<Partition>, mut appended: Appended) {
+    fn accept(
+        &mut self,
+        position: Position,
+        partition: &Partition,
+        mut appended: Appended,
+        flush: Option<&Flush>,
+    ) {
         partition.traffic.produced(None);
         self.commits.extend(appended.commit.take().map(|commit| (position, commit)));
-        // A complete segment is flushed in the background.
-        if appended.must_flush || appended.rolled {
-            let flush = spawn(flush(partition.clone(), appended.end_offset));
-            self.flushes.extend(appended.must_flush.then_some((position, flush)));
-        }
+        let flush = flush.filter(|_| appended.must_flush);
+        self.flushes.extend(flush.map(|flush| (position, flush.clone())));
         *self.result(position) = accepted(partition.index, &appended);
     }
 
@@ -149,6 +152,31 @@ impl Produce {
         self.leader_ids.push(leader.id);
         result.current_leader =
             LeaderIdAndEpoch { leader_id: leader.id, leader_epoch: leader.epoch };
+    }
+}
+
+/// A flush of a partition, for which several requests may wait.
+#[derive(Clone, Debug)]
+struct Flush(watch::Receiver<Option<Result<(), ErrorCode>>>);
+
+impl Flush {
+    /// Starts one flush for all of these appends, if any needs it. A complete segment is flushed
+    /// too, but no request waits for that.
+    fn start<'a>(
+        partition: &Arc<Partition>,
+        appends: impl Iterator<Item = &'a Appended>,
+    ) -> Option<Self> {
+        let due = appends.filter(|appended| appended.must_flush || appended.rolled);
+        let end = due.map(|appended| appended.end_offset).max()?;
+        let (sender, receiver) = watch::channel(None);
+        let flushed = flush(partition.clone(), end);
+        spawn(async move { sender.send_replace(Some(flushed.await)) });
+        Some(Self(receiver))
+    }
+
+    async fn result(mut self) -> Result<(), ErrorCode> {
+        let result = self.0.wait_for(Option::is_some).await.ok().and_then(|result| *result);
+        result.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
     }
 }
 

@@ -144,9 +144,8 @@ impl<'a, S: Service> Connection<'a, S> {
     /// responses.
     async fn run(&mut self) -> Result<(), CloseReason> {
         let ended = self.serve_requests().await;
-        // A response may have been sent in part, and a client that has stalled does not read any.
-        if !matches!(ended, Err(CloseReason::GaveUp(_) | CloseReason::Frame(FrameError::GaveUp(_))))
-        {
+        // Otherwise a response may have been sent in part.
+        if !matches!(ended, Err(CloseReason::GaveUp(_))) {
             self.responses.close();
             self.frames = Frames::new(0);
             self.slot.holds(0);
@@ -178,10 +177,11 @@ impl<'a, S: Service> Connection<'a, S> {
             let reserved = if max_unauthenticated.is_some() { size } else { cost.held };
             if !slot.hold_more(reserved) {
                 // No response is sent during this wait.
-                self.wait_until_startable(Kind::Other).await?;
+                self.send_all().await?;
                 slot.hold(reserved).await?;
             }
             let frame = self.next_frame(head, kind, reserved).await?;
+            self.wait_while_stalled(reserved).await?;
             self.begin_request().await;
             // Only small Produce requests gain from being read together.
             let is_small = kind == Kind::Produce && size <= READ_AHEAD_BYTES / 2;
@@ -281,11 +281,11 @@ impl<'a, S: Service> Connection<'a, S> {
         }
         // `given_up` is not polled while further requests are there.
         if self.slot.entry().is_leaving() {
-            self.wait_until_startable(Kind::Other).await?;
+            self.send_all().await?;
             return Err(GaveUp::Displaced.into());
         }
         if let Some(time) = self.context.connection.take_pause() {
-            self.wait_until_startable(Kind::Other).await?;
+            self.send_all().await?;
             Box::pin(pause(time, &mut self.stream, &mut self.frames, self.slot)).await?;
             self.slot.waits();
         }
@@ -379,12 +379,22 @@ impl<'a, S: Service> Connection<'a, S> {
         while self.responses.startable(kind) == 0 {
             self.send_next().await?;
         }
-        // The request may need the stalled disk, and would hold back the responses before it.
+        self.wait_while_stalled(0).await
+    }
+
+    /// Sends all pending responses.
+    async fn send_all(&mut self) -> Result<(), CloseReason> {
+        self.wait_until_startable(Kind::Other).await
+    }
+
+    /// Sends the pending responses while a disk is stalled. The next request, which holds
+    /// `reserved` bytes, may need that disk and would hold them back.
+    async fn wait_while_stalled(&mut self, reserved: usize) -> Result<(), CloseReason> {
         while !self.responses.is_empty() && is_stalled() {
             let next = poll_fn(|context| self.responses.poll_next(context));
             let next = timeout(STALL_CHECK_INTERVAL, next).await;
             if let Ok(frames) = next {
-                self.send_responses(frames?, 0).await?;
+                self.send_responses(frames?, reserved).await?;
             }
         }
         Ok(())

@@ -202,3 +202,14 @@ async fn a_connection_with_pending_responses_is_not_idle() {
     }
     connection.await.unwrap();
 }
+
+#[tokio::test]
+async fn a_client_that_stalls_within_a_request_receives_the_earlier_responses() {
+    let limits = limits(8, 8 << 20, &[("connections.max.idle.ms", "101")]);
+    let requests = [&sized(1, 3), &sized(2, 100_000)[..50]].concat();
+    let (mut client, service, connection) = send(&limits, &requests).await;
+    begun(&service, 1).await;
+    sleep(Duration::from_millis(150)).await;
+    complete(&mut client, &service, 1).await;
+    connection.await.unwrap();
+}
