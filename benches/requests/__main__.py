@@ -6,7 +6,9 @@
     python -m benches.requests --from FILE [--swap] [--require]
 
 Both sides run at the same time, with the same server.properties and their logs in memory. They receive the same requests in short alternating rounds, so
-that changes in the machine's speed affect both. Kafka is warmed up first, and the first round of a case does not count. The tables have the medians.
+that changes in the machine's speed affect both. The first round of a case does not count. The tables have the medians.
+
+Kafka is warmed up after its start, and again for each case until its compiler threads are nearly idle. Their CPU time is not counted.
 
 Each round has a new topic. Every response must be successful, and the end offsets must show every record. CPU time is that of all nodes of a side,
 including their background work. "16 x 5" means 16 connections with 5 requests in flight on each. Produce requests have acks=1 with one node, and acks=all
@@ -35,6 +37,7 @@ from tests.harness.assertions import eq
 from tests.harness.programs import KRAFTIG
 
 CALLGRIND_SCALE = 1 / 20
+CALM_SHARE, CALM_ROUNDS = 0.1, 2  # a JVM is warm if it compiles for less than this share of its CPU time, in so many consecutive rounds
 
 
 def run_round(servers: Servers, case: Case, args: argparse.Namespace) -> Result:
@@ -51,8 +54,10 @@ def run_round(servers: Servers, case: Case, args: argparse.Namespace) -> Result:
                 for node_id, profile in enumerate(profiles if args.profiles else [], 1):
                     (args.profiles / re.sub(r"\W+", "-", f"{case.name} {servers.side.name} {node_id}")).write_text(profile)
             else:
-                cpu_before = cpu_s(*servers.pids)
-                figures = send() | {"cpu_us": (cpu_s(*servers.pids) - cpu_before) / total * 1e6}
+                cpu_before, compiling_before = cpu_s(*servers.pids), servers.compiling_s()
+                figures = send()
+                cpu, compiling = cpu_s(*servers.pids) - cpu_before, servers.compiling_s() - compiling_before
+                figures |= {"cpu_us": (cpu - compiling) / total * 1e6, "compiling_share": compiling / cpu}
         eq(servers.end_offsets(topic, case.partitions), [end_offset] * case.partitions, f"{servers.side.name}: the end offsets after {case.name}")
     return {"requests": total, **figures}
 
@@ -63,7 +68,17 @@ def warm_up(kafka: Servers, setup: Setup, args: argparse.Namespace) -> None:
         run_round(kafka, next(cases), args)
 
 
+def warm_up_for(kafka: Servers, case: Case, args: argparse.Namespace) -> None:
+    end, calm_rounds = time.monotonic() + case.setup.jvm_warm_up_s * args.scale, 0
+    while calm_rounds < CALM_ROUNDS and time.monotonic() < end:
+        is_calm = run_round(kafka, case, args)["compiling_share"] < CALM_SHARE
+        calm_rounds = calm_rounds + 1 if is_calm else 0
+
+
 def alternate(sides: list[Servers], case: Case, args: argparse.Namespace) -> Rounds:
+    for servers in sides:
+        if not servers.side.program:
+            warm_up_for(servers, case, args)
     rounds: Rounds = {servers.side.name: [] for servers in sides}
     for number in range(1 + args.rounds):
         for servers in reversed(sides) if number % 2 else sides:

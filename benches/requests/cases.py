@@ -12,7 +12,7 @@ class Setup:
 
     name: str
     nodes: int
-    jvm_warm_up_s: float
+    jvm_warm_up_s: float  # after the start, and at most as long for each case
     delay_ms: int = 0  # in each direction between brokers
     has_tls: bool = False
 
@@ -63,7 +63,7 @@ class Case:
 
 ONE_NODE = Setup("one node", 1, jvm_warm_up_s=25)
 TLS = Setup("TLS", 1, jvm_warm_up_s=25, has_tls=True)
-REPLICATED = Setup("three replicas", 3, jvm_warm_up_s=40)
+REPLICATED = Setup("three replicas", 3, jvm_warm_up_s=60)
 DELAYED = Setup("three replicas 2 ms apart", 3, jvm_warm_up_s=15, delay_ms=2)
 
 TINY = Batch("100 B", 1, 100)

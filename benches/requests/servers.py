@@ -6,7 +6,7 @@ import re
 import ssl
 import subprocess
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -47,6 +47,7 @@ class Servers:
                 node.program = side.program
             else:
                 node.env = {"KAFKA_HEAP_OPTS": os.environ.get("KAFKA_HEAP_OPTS", "-Xmx1G -Xms1G")}  # as in Kafka's own scripts; tests use less
+                node.env["KAFKA_HEAP_OPTS"] += " -XX:-UseDynamicNumberOfCompilerThreads"  # otherwise some end, and their CPU time is unknown
             if setup.delay_ms:
                 delay_other_brokers(node, setup.delay_ms)
             if counts_instructions:
@@ -82,6 +83,15 @@ class Servers:
                 response = client.send("InitProducerId", 1, TransactionalId=None)
                 return None if response["ErrorCode"] else response
             return until("the broker has producer ids", init)["ProducerId"]
+
+    def compiling_s(self) -> float:
+        """Returns the CPU time of the JVMs' compiler threads."""
+        total_ns = 0
+        for thread in (thread for pid in self.pids for thread in Path(f"/proc/{pid}/task").iterdir()):
+            with suppress(FileNotFoundError, ProcessLookupError):  # it has ended
+                if "CompilerThre" in (thread / "comm").read_text():
+                    total_ns += int((thread / "schedstat").read_text().split()[0])
+        return total_ns / 1e9
 
     def control_callgrind(self, *command: str) -> None:
         for pid in self.pids:

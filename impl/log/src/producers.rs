@@ -196,7 +196,7 @@ pub(crate) fn snapshot_bytes(producers: &Producers) -> Vec<u8> {
         bytes.extend_from_slice(&producer.coordinator_epoch.to_be_bytes());
         bytes.extend_from_slice(&producer.current_transaction_first_offset.to_be_bytes());
     }
-    let crc = crc32c::crc32c(&bytes[6..]);
+    let crc = crc_fast::crc32_iscsi(&bytes[6..]);
     bytes[2..6].copy_from_slice(&crc.to_be_bytes());
     bytes
 }
@@ -204,7 +204,7 @@ pub(crate) fn snapshot_bytes(producers: &Producers) -> Vec<u8> {
 /// Parses a `.snapshot` file. Returns `None` if it is invalid.
 pub fn parse_snapshot(bytes: &[u8]) -> Option<Producers> {
     let (header, entries) = bytes.split_at_checked(HEADER)?;
-    let crc = crc32c::crc32c(&bytes[6..]);
+    let crc = crc_fast::crc32_iscsi(&bytes[6..]);
     let (entries, rest) = entries.as_chunks::<ENTRY>();
     let count = u32::from_be_bytes(header[6..10].try_into().ok()?);
     let whole = header[..2] == VERSION.to_be_bytes()

@@ -465,7 +465,7 @@ fn from(producer: i64, epoch: i16, sequence: i32, base: i64) -> Vec<u8> {
     bytes[43..51].copy_from_slice(&producer.to_be_bytes());
     bytes[51..53].copy_from_slice(&epoch.to_be_bytes());
     bytes[53..57].copy_from_slice(&sequence.to_be_bytes());
-    let crc = crc32c::crc32c(&bytes[21..]);
+    let crc = crc_fast::crc32_iscsi(&bytes[21..]);
     bytes[17..21].copy_from_slice(&crc.to_be_bytes());
     bytes
 }

@@ -198,7 +198,7 @@ fn renumber(batch: Bytes, (identity, sequence): (Identity, i32)) -> Bytes {
 }
 
 fn with_crc(mut bytes: BytesMut) -> Bytes {
-    let crc = crc32c::crc32c(&bytes[ATTRIBUTES_AT..]);
+    let crc = crc_fast::crc32_iscsi(&bytes[ATTRIBUTES_AT..]);
     bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
     bytes.freeze()
 }

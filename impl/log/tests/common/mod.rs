@@ -41,7 +41,7 @@ pub(crate) fn of_producer(batch: &[u8], id: i64, sequence: i32, attributes: i16)
     batch[43..51].copy_from_slice(&id.to_be_bytes());
     batch[51..53].copy_from_slice(&0_i16.to_be_bytes());
     batch[53..57].copy_from_slice(&sequence.to_be_bytes());
-    let crc = crc32c::crc32c(&batch[21..]);
+    let crc = crc_fast::crc32_iscsi(&batch[21..]);
     batch[17..21].copy_from_slice(&crc.to_be_bytes());
     batch
 }

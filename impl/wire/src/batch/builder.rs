@@ -131,7 +131,7 @@ impl BatchBuilder {
         header.put_i16(self.producer.1);
         header.put_i32(-1);
         header.put_i32(self.count);
-        let crc = crc32c::crc32c(&self.buf[ATTRIBUTES_AT..]);
+        let crc = crc_fast::crc32_iscsi(&self.buf[ATTRIBUTES_AT..]);
         self.buf[CRC_AT..CRC_AT + 4].copy_from_slice(&crc.to_be_bytes());
         self.buf.freeze()
     }

@@ -48,7 +48,7 @@ impl BatchHeader {
         header.put_i16(self.producer_epoch);
         header.put_i32(self.base_sequence);
         header.put_i32(self.record_count);
-        let crc = crc32c::crc32c(&bytes[ATTRIBUTES_AT..]);
+        let crc = crc_fast::crc32_iscsi(&bytes[ATTRIBUTES_AT..]);
         bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
         Ok(())
     }

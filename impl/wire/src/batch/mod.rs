@@ -207,8 +207,10 @@ impl BatchHeader {
             TimestampType::LogAppendTime => self.attributes | TIMESTAMP_TYPE_BIT,
         };
         self.max_timestamp = max_timestamp;
-        let of_header = crc32c::crc32c(&self.to_bytes()[ATTRIBUTES_AT..]);
-        self.crc = crc32c::crc32c_append(of_header, records);
+        let mut crc = crc_fast::Digest::new(crc_fast::CrcAlgorithm::Crc32Iscsi);
+        crc.update(&self.to_bytes()[ATTRIBUTES_AT..]);
+        crc.update(records);
+        self.crc = crc.finalize() as u32;
     }
 
     /// Returns the size of the complete batch in bytes.
@@ -280,7 +282,7 @@ fn whole(bytes: &[u8]) -> Result<(BatchHeader, &[u8]), BatchError> {
 /// Checks the checksum of the batch at the start of `bytes`.
 pub fn verify_crc(bytes: &[u8]) -> Result<(), BatchError> {
     let (header, batch) = whole(bytes)?;
-    let computed = crc32c::crc32c(&batch[ATTRIBUTES_AT..]);
+    let computed = crc_fast::crc32_iscsi(&batch[ATTRIBUTES_AT..]);
     if computed == header.crc {
         Ok(())
     } else {
@@ -371,7 +373,7 @@ impl Batch {
         bytes.extend_from_slice(&body);
         bytes[LENGTH_AT..LOG_OVERHEAD].copy_from_slice(&length.to_be_bytes());
         bytes[ATTRIBUTES_AT..ATTRIBUTES_AT + 2].copy_from_slice(&attributes.to_be_bytes());
-        let crc = crc32c::crc32c(&bytes[ATTRIBUTES_AT..]);
+        let crc = crc_fast::crc32_iscsi(&bytes[ATTRIBUTES_AT..]);
         bytes[CRC_AT..ATTRIBUTES_AT].copy_from_slice(&crc.to_be_bytes());
         Ok(bytes)
     }

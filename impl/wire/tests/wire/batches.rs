@@ -60,7 +60,7 @@ pub(crate) fn raw(attributes: i16, count: i32, base_timestamp: i64, body: &[u8])
     out.put_i32(tail.len() as i32 + 9);
     out.put_i32(-1);
     out.put_i8(2);
-    out.put_u32(crc32c::crc32c(&tail));
+    out.put_u32(crc_fast::crc32_iscsi(&tail));
     out.put_slice(&tail);
     out.freeze()
 }
