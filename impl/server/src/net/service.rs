@@ -124,3 +124,19 @@ pub enum RequestError {
     #[error("cannot send a response of more than 2 GiB. Lower fetch.max.bytes")]
     TooLarge,
 }
+
+/// Processes one Produce request without a connection. Returns the frame of its response, if any.
+#[cfg(test)]
+pub(crate) async fn produce_alone(
+    service: &Arc<impl Service>,
+    context: &mut RequestContext,
+    frame: Bytes,
+) -> Result<Option<Answer>, RequestError> {
+    let (mut frames, mut responses) = (super::frames::Frames::new(0), Responses::new());
+    service.produce(context, frame, frames.following(0), &mut responses).await?;
+    if responses.is_empty() {
+        return Ok(None);
+    }
+    let frame = std::future::poll_fn(|context| responses.poll_next(context)).await?;
+    Ok(Some(frame.into()))
+}

@@ -21,6 +21,7 @@ use kraftig_wire::messages::init_producer_id_request::InitProducerIdRequest;
 use kraftig_wire::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
+use kraftig_wire::messages::produce_request::ProduceRequest;
 use kraftig_wire::messages::request_header::RequestHeader;
 use kraftig_wire::messages::response_header::ResponseHeader;
 use kraftig_wire::{
@@ -30,7 +31,9 @@ use kraftig_wire_generator::schema::{self, Kind};
 
 use crate::api::{Services, table};
 use crate::dev::DevDirectory;
-use crate::net::{ConnectionContext, ListenerContext, Principal, RequestContext, Service};
+use crate::net::{
+    ConnectionContext, ListenerContext, Principal, RequestContext, Service, produce_alone,
+};
 use crate::{Node, ServerOptions};
 use frames::{Rng, messages, random_of};
 
@@ -83,7 +86,12 @@ impl Cluster {
         let mut frame = BytesMut::new();
         header.encode(&mut frame, header_version_request(key, version).unwrap()).unwrap();
         frame.extend_from_slice(body);
-        let answer = services.answer(&mut context, frame.freeze()).await.ok()??;
+        let answer = if key == ProduceRequest::KEY {
+            produce_alone(&services, &mut context, frame.freeze()).await
+        } else {
+            services.answer(&mut context, frame.freeze()).await
+        };
+        let answer = answer.ok()??;
         // Without the size field.
         let frame = Bytes::copy_from_slice(&answer.frame()[4..]);
         let mut reader = Reader::new(frame.clone());
