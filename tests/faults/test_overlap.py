@@ -7,6 +7,7 @@ The follower is paused, and stays in sync. So no request with acks=all completes
 import select
 import socket
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -36,6 +37,12 @@ class Pipeliner:
         assert self.other.create_topic(topic, replicas=[LEADER, FOLLOWER])["ErrorCode"] == 0
         cluster.in_sync(topic)
         until("the leader serves the partition", lambda: self.log_end() == 0)
+
+    def pause_follower(self) -> None:
+        """Returns when the signal has stopped all of its threads."""
+        self.follower.pause()
+        threads = Path(f"/proc/{self.follower.process.pid}/task")
+        until("the follower has stopped", lambda: all("\nState:\tT" in status.read_text() for status in threads.glob("*/status")))
 
     def produce(self, records: bytes | None = None, version: int = 7, **fields: object) -> Request:
         return "Produce", version, produce_fields(self.topic, records or batch(b"value")) | {"TimeoutMs": LIMIT_S * 1000} | fields
@@ -113,7 +120,7 @@ def client(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Pipelin
 
 
 def test_requests_are_appended_while_earlier_ones_wait(client: Pipeliner) -> None:
-    client.follower.pause()
+    client.pause_follower()
     for count in range(1, 6):
         client.write(client.produce())
         client.await_appends(count)
@@ -124,7 +131,7 @@ def test_requests_are_appended_while_earlier_ones_wait(client: Pipeliner) -> Non
 def test_each_request_of_a_group_has_its_own_result(client: Pipeliner) -> None:
     producer = init_producer(client.other)
     first, second, gap = (client.produce(batch(b"value", sequence=sequence, **producer)) for sequence in (0, 1, 5))
-    client.follower.pause()
+    client.pause_follower()
     client.write(first, client.produce(Acks=1), first, gap, client.produce(corrupt_batch()), client.produce(Acks=0), second)
     client.await_appends(4)
     client.follower.resume()
@@ -132,7 +139,7 @@ def test_each_request_of_a_group_has_its_own_result(client: Pipeliner) -> None:
 
 
 def test_another_request_waits_for_earlier_ones_and_is_not_overtaken(client: Pipeliner) -> None:
-    client.follower.pause()
+    client.pause_follower()
     client.write(client.produce(), client.produce(), client.list_offsets(), client.produce())
     client.await_appends(2)
     client.follower.resume()
@@ -147,7 +154,7 @@ def test_a_transaction_ends_after_its_records(client: Pipeliner) -> None:
     producer = init_producer(client.other, "overlap")
     writes = [client.produce(batch(b"value", attributes=TRANSACTIONAL, sequence=sequence, **producer), 12, TransactionalId="overlap") for sequence in range(3)]
     end = {"TransactionalId": "overlap", "ProducerId": producer["producer_id"], "ProducerEpoch": producer["producer_epoch"], "Committed": True}
-    client.follower.pause()
+    client.pause_follower()
     client.write(*writes, ("EndTxn", 5, end))
     client.await_appends(3)
     client.follower.resume()
@@ -162,7 +169,7 @@ def test_a_request_closes_the_connection_after_earlier_responses(client: Pipelin
     frame = encode_request(api, version, **fields)
     closing = frame if cause == "acks=0" else framed(frame[4:-10])
     api, version, fields = client.produce(Acks=1)
-    client.follower.pause()
+    client.pause_follower()
     client.write(client.produce(), client.produce(), then=closing + encode_request(api, version, **fields))
     client.await_appends(2)
     client.follower.resume()
@@ -181,7 +188,7 @@ def test_requests_that_wait_for_a_flush_keep_their_order(client: Pipeliner) -> N
 
 
 def test_a_timeout_fails_only_its_own_request(client: Pipeliner) -> None:
-    client.follower.pause()
+    client.pause_follower()
     client.write(client.produce(TimeoutMs=1), client.produce())
     assert client.read(1)[0][0] == REQUEST_TIMED_OUT
     client.follower.resume()
@@ -191,7 +198,7 @@ def test_a_timeout_fails_only_its_own_request(client: Pipeliner) -> None:
 def test_a_response_does_not_wait_for_an_incomplete_request(client: Pipeliner) -> None:
     api, version, fields = client.produce(batch(bytes(100_000)))
     frame = encode_request(api, version, **fields)
-    client.follower.pause()
+    client.pause_follower()
     client.write(client.produce(), then=frame[:1000])
     client.await_appends(1)
     client.follower.resume()
@@ -203,7 +210,7 @@ def test_a_response_does_not_wait_for_an_incomplete_request(client: Pipeliner) -
 
 def test_pending_responses_are_limited(client: Pipeliner) -> None:
     count = MAX_PENDING + 10
-    client.follower.pause()
+    client.pause_follower()
     client.write(*[client.produce()] * count)
     client.await_appends(MAX_PENDING)
     client.follower.resume()
@@ -213,7 +220,7 @@ def test_pending_responses_are_limited(client: Pipeliner) -> None:
 def test_a_client_that_closes_its_sending_side_receives_its_responses(client: Pipeliner) -> None:
     if not client.overlaps:
         pytest.skip("Kafka may close such a connection before it has responded")
-    client.follower.pause()
+    client.pause_follower()
     client.write(client.produce(), client.produce())
     client.connection.socket.shutdown(socket.SHUT_WR)
     client.await_appends(2)
