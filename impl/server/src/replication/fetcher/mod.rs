@@ -39,6 +39,10 @@ const FIRST_BACKOFF: u32 = 16;
 const MAX_FLUSH_WAIT: Duration = Duration::from_millis(100);
 /// Timeout for connecting to a leader, and for the authentication.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// A fetch adds this many partitions, or this fraction of those that are followed if that is more.
+/// Requests and responses for all at once would need more memory than the replicas themselves.
+const MIN_ADDED: usize = 1024;
+const ADDED_FRACTION: usize = 16;
 
 /// The partitions that a fetcher has to check.
 #[derive(Debug, Default)]
@@ -77,6 +81,8 @@ pub(super) struct Fetcher {
     leader: NodeId,
     inbox: Arc<Inbox>,
     partitions: BTreeMap<Key, Followed>,
+    /// Partitions that later fetches add.
+    to_add: BTreeMap<Key, Arc<Partition>>,
     /// Partitions whose fetch position may have changed.
     changed: BTreeSet<Key>,
     /// Failed partitions, by the time of their retry.
@@ -114,6 +120,7 @@ impl Fetcher {
             leader,
             inbox,
             partitions: BTreeMap::new(),
+            to_add: BTreeMap::new(),
             changed: BTreeSet::new(),
             paused: BTreeSet::new(),
             session: Session::default(),
@@ -128,6 +135,9 @@ impl Fetcher {
         loop {
             self.update_positions().await;
             if self.partitions.values().all(|followed| followed.wanted.is_none()) {
+                if !self.to_add.is_empty() {
+                    continue;
+                }
                 // The leader may remove the idle session.
                 self.restart();
                 let due = self.paused.first().map(|(at, _)| *at);
@@ -182,28 +192,30 @@ impl Fetcher {
         self.changed.extend(self.partitions.keys());
     }
 
+    /// Marks the partitions in the inbox as changed, and starts to follow some of the new ones.
+    fn take_inbox(&mut self) {
+        for (key, partition) in self.inbox.take() {
+            if let Some(followed) = self.partitions.get_mut(&key) {
+                // The replica may have been deleted and recreated.
+                followed.partition = partition;
+                self.changed.insert(key);
+            } else {
+                self.to_add.insert(key, partition);
+            }
+        }
+        let backoff = self.broker.config.replication.fetch_backoff / FIRST_BACKOFF;
+        for _ in 0..MIN_ADDED.max(self.partitions.len() / ADDED_FRACTION) {
+            let Some((key, partition)) = self.to_add.pop_first() else { break };
+            let (wanted, requested, high_watermark) = (None, None, i64::MAX);
+            let new = Followed { partition, wanted, requested, backoff, high_watermark };
+            self.partitions.insert(key, new);
+            self.changed.insert(key);
+        }
+    }
+
     /// Updates the fetch positions of changed partitions.
     async fn update_positions(&mut self) {
-        let mut added = Vec::new();
-        for (key, partition) in self.inbox.take() {
-            self.changed.insert(key);
-            if let Some(followed) = self.partitions.get_mut(&key) {
-                // The topic may have been deleted and recreated.
-                followed.partition = partition;
-                continue;
-            }
-            let backoff = self.broker.config.replication.fetch_backoff / FIRST_BACKOFF;
-            let new = Followed {
-                partition,
-                wanted: None,
-                requested: None,
-                backoff,
-                high_watermark: i64::MAX,
-            };
-            added.push((key, new));
-        }
-        // Ascending insertions would leave the nodes of the tree half empty.
-        self.partitions.append(&mut added.into_iter().collect());
+        self.take_inbox();
         let now = Instant::now();
         while self.paused.first().is_some_and(|(at, _)| *at <= now) {
             self.changed.extend(self.paused.pop_first().map(|(_, key)| key));
@@ -372,6 +384,9 @@ impl Fetcher {
         }
         let until = self.paused.first().map(|(at, _)| at.saturating_duration_since(Instant::now()));
         let mut wait = until.map_or(config.fetch_wait, |until| until.min(config.fetch_wait));
+        if !self.to_add.is_empty() {
+            wait = Duration::ZERO;
+        }
         if self.starts.is_busy() {
             // `DeleteRecords` waits until the leader has received the new log start offset of this
             // replica.
