@@ -212,3 +212,27 @@ async fn consecutive_batches_share_a_write() {
     assert_eq!(writes.load(Ordering::Relaxed), 1);
     assert_eq!(found(&leader.node.fetch_from("t", 0).await).len(), 6);
 }
+
+/// The group begins with a duplicate, whose original is flushed before the group's flush starts.
+#[tokio::test]
+async fn a_shared_flush_covers_each_request_of_its_group() {
+    let leader = Leader::new(&[("flush.messages", "1")], false);
+    let (node, partition) = (&leader.node, &leader.partition);
+    leader.append(&[(Source::Writer(None), sequenced(1, 9, 0, 0).into(), 1)]);
+    let earlier = partition.with_log(|log, _| log.flush_handle().unwrap()).unwrap();
+    earlier.sync().unwrap();
+    let request = |sequence: i32| {
+        let records = Some(sequenced(1, 9, 0, sequence).into());
+        let partition_data = vec![PartitionProduceData { index: 0, records }];
+        let topic = TopicProduceData { name: "t".into(), partition_data, ..Default::default() };
+        ProduceRequest { acks: 1, topic_data: vec![topic], ..Default::default() }
+    };
+    let group = node.append_all(8, (0..3).map(request).collect()).await;
+    partition.with_log(|log, _| log.flushed(&earlier, now_ms())).unwrap();
+    for (end, mut produce) in (1_i64..).zip(group) {
+        assert!(produce.is_pending(), "the request that ends at {end}");
+        produce.wait(&node.replicas, node.leaders(), kraftig_host::clock::Instant::now()).await;
+        assert!(!produce.has_failed());
+        assert!(partition.offsets().unwrap().flushed >= end, "the request that ends at {end}");
+    }
+}

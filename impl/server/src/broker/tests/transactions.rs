@@ -404,3 +404,22 @@ async fn requests_of_a_group_are_verified_once() {
     assert_eq!(results.map(outcome).collect::<Vec<_>>(), [(0, 0, 0), (0, 1, 0), (0, 2, 0)]);
     assert_eq!(coordinator.asked.lock().unwrap().len(), 1);
 }
+
+#[tokio::test]
+async fn earlier_requests_of_a_group_are_appended_before_a_wait_for_the_coordinator() {
+    let mut node = Node::new();
+    let coordinator = coordinated(&mut node);
+    assert_eq!(node.write(11, part(0, 0)).await, (0, 0));
+    let continuing = written(11, "tx", part(0, 1)).1;
+    let mut further = written(11, "tx", part(0, 0)).1;
+    further.topic_data[0].partition_data[0].index = 1;
+    let held = coordinator.held.lock().await;
+    let mut group = pin!(node.append_all(11, vec![continuing, further]));
+    while coordinator.asked.lock().unwrap().len() < 2 {
+        assert!(is_pending(&mut group).await);
+        tokio::task::yield_now().await;
+    }
+    assert_eq!(node.fetch_from("t", 0).await.high_watermark, 2);
+    drop(held);
+    assert!(soon(group).await.iter().all(|produce| !produce.has_failed()));
+}
