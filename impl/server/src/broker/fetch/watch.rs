@@ -84,3 +84,32 @@ impl Drop for Watch {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use super::*;
+    use crate::broker::tests::lone_partition;
+
+    #[tokio::test]
+    async fn a_change_between_the_check_and_the_subscription_is_not_missed() {
+        for is_changed in [false, true] {
+            let (partition, _directory) = lone_partition();
+            let mut watch = Watch::new(false);
+            watch.partitions.push(Watched {
+                partition: Some(partition.clone()),
+                changes: partition.changes(),
+                ..Watched::default()
+            });
+            if is_changed {
+                drop(partition.take_log());
+            }
+            watch.subscribe(false);
+            let changed = pin!(watch.changed());
+            let mut context = Context::from_waker(Waker::noop());
+            assert_eq!(changed.poll(&mut context).is_ready(), is_changed);
+        }
+    }
+}

@@ -306,6 +306,13 @@ impl Node {
     }
 }
 
+/// Returns an empty partition, and its log directory.
+pub(super) fn lone_partition() -> (Arc<crate::storage::Partition>, tempfile::TempDir) {
+    let node = Node::new();
+    let partition = node.replicas.find(TopicRef::Name("t"), 0).unwrap();
+    (partition, node.directory)
+}
+
 fn put(image: &mut Image, topic: Topic) {
     image.topic_ids.insert(topic.name.clone(), topic.id);
     image.topics.insert(topic.id, Arc::new(topic));

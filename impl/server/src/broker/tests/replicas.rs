@@ -363,6 +363,20 @@ async fn a_consumer_keeps_its_position_if_a_follower_has_lost_records() {
     assert_eq!(error(&node, 5).await, ErrorCode::NONE);
 }
 
+#[tokio::test]
+async fn a_waiting_consumer_learns_that_a_follower_has_truncated_its_position() {
+    let mut node = Node::new();
+    change(&mut node, 2, 4, &[1, 2]);
+    copy_from_leader(&node, 2, 3);
+    copy_from_leader(&node, 3, 4);
+    change(&mut node, 2, 6, &[1, 2]);
+    let at_end = FetchRequest { max_wait_ms: i32::MAX, ..request("r", &[(0, 5, i32::MAX)]) };
+    let mut waiting = pin!(node.fetch(at_end));
+    assert!(is_pending(&mut waiting).await);
+    answer(&node, Fetched::Diverging(EpochEnd { epoch: Epoch(3), end: Offset(9) }), &[]);
+    assert_ne!(soon(waiting).await.responses[0].partitions[0].error_code, 0);
+}
+
 /// KIP-279.
 #[tokio::test]
 async fn repeated_divergence_is_truncated_repeatedly() {
