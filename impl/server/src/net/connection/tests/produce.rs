@@ -9,6 +9,8 @@ const FAILING: u8 = 100;
 /// The request with this id pauses the connection for `PAUSE`. Its response is complete at once.
 const THROTTLED: u8 = 101;
 const PAUSE: Duration = Duration::from_millis(100);
+/// Like `THROTTLED`, but the pause outlasts the test.
+const SUSPENDED: u8 = 102;
 /// The response to the request with this id needs as much memory as all responses may.
 const LARGE: u8 = 0;
 
@@ -30,8 +32,8 @@ pub(super) async fn append<'a>(
         }
         groups.last_mut().unwrap().push(id);
         service.begun.lock().await.push(id);
-        if id == THROTTLED {
-            context.connection.pause(PAUSE);
+        if id == THROTTLED || id == SUSPENDED {
+            context.connection.pause(if id == THROTTLED { PAUSE } else { Duration::from_hours(1) });
             responses.push(BytesMut::from(&[id][..]));
             break;
         }
@@ -178,6 +180,17 @@ async fn a_pause_follows_the_pending_responses() {
     assert_eq!(client.read_u8().await.unwrap(), THROTTLED);
     complete(&mut client, &service, 2).await;
     assert!(began.elapsed() >= PAUSE);
+}
+
+#[tokio::test]
+async fn a_pause_delays_no_pending_response() {
+    let (mut client, service, _) = produce(&[1, SUSPENDED]).await;
+    begun(&service, 2).await;
+    let responses = async {
+        complete(&mut client, &service, 1).await;
+        assert_eq!(client.read_u8().await.unwrap(), SUSPENDED);
+    };
+    timeout(Duration::from_mins(1), responses).await.expect("responses before the pause");
 }
 
 #[tokio::test]
