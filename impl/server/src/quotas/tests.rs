@@ -72,6 +72,16 @@ fn produced_bytes_are_counted_once_for_each_client_id() {
 }
 
 #[test]
+fn produce_requests_are_limited_by_bytes_and_by_time() {
+    let (quotas, context) = (quotas(), context(Some("a")));
+    for (quota, applies) in [(Quota::Produce, true), (Quota::Request, true), (Quota::Fetch, false)]
+    {
+        let usage = ClientUsage::new(&quotas, image(&[(quota, 1000.0)]), &context);
+        assert_eq!(usage.limits_produce(), applies, "{}", quota.key());
+    }
+}
+
+#[test]
 fn consumers_above_their_quota_receive_nothing() {
     let (quotas, image) = (quotas(), image(&[(Quota::Fetch, 1000.0)]));
     let context = context(Some("a"));
