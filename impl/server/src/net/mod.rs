@@ -46,9 +46,9 @@ pub(crate) use limits::{ListenerUsage, Usage};
 pub(crate) use pool::half_of_cores;
 pub use responses::{PendingResponse, Responses};
 pub use security::{SecuredListener, Security};
-#[cfg(test)]
-pub(crate) use service::produce_alone;
 pub use service::{Appending, RequestError, Service, TokenAccount, WaitsFor};
+#[cfg(test)]
+pub(crate) use service::{produce_alone, produce_group};
 
 /// Delay after a failed `accept`, for example because too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);

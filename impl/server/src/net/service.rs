@@ -140,3 +140,19 @@ pub(crate) async fn produce_alone(
     let frame = std::future::poll_fn(|context| responses.poll_next(context)).await?;
     Ok(Some(frame.into()))
 }
+
+/// Appends a Produce request that has arrived together with the frames in `behind`. Returns how
+/// many of those are left, and whether a further request may start before a response is sent.
+#[cfg(test)]
+pub(crate) async fn produce_group(
+    service: &Arc<impl Service>,
+    context: &mut RequestContext,
+    first: Bytes,
+    mut behind: &[u8],
+) -> (usize, bool) {
+    let (mut frames, mut responses) = (super::frames::Frames::new(usize::MAX), Responses::new());
+    frames.receive(&mut behind).await.unwrap();
+    service.produce(context, first, frames.following(usize::MAX), &mut responses).await.unwrap();
+    let left = frames.whole().count();
+    (left, responses.startable(kraftig_spec::connection::Kind::Produce) > 0)
+}

@@ -3,6 +3,7 @@
 #[expect(dead_code, reason = "the functions for other tests")]
 #[path = "../../../../../wire/tests/wire/frames.rs"]
 mod frames;
+mod produce;
 mod responses;
 mod rules;
 
