@@ -148,8 +148,10 @@ impl Group<'_, '_> {
 
     fn decode_one(&mut self, frame: Bytes) -> Result<ProduceRequest, RequestError> {
         let Self { services, context, version, .. } = *self;
-        let observer = services.observer.as_ref();
-        let observed = observer.and_then(|it| it.received(&services.broker, context, &frame));
+        let observed = services
+            .observer
+            .as_ref()
+            .and_then(|it| it.received(&services.broker, context, &frame));
         let most = MAX_EMPTY + frame.len() / RECORDS_BYTES;
         let mut reader = Reader::new(frame).with_elements(most);
         let correlation_id = decode_request_header(&mut reader)?.correlation_id;

@@ -152,8 +152,8 @@ impl<'a> Frames<'a> {
             self.buffer = BytesMut::with_capacity(size);
         }
         self.buffer.extend_from_slice(&received);
-        let mut space = (&mut self.buffer).limit(size.saturating_sub(received.len()));
-        let read = pin!(stream.read_buf(&mut space)).poll(context);
+        let mut rest = (&mut self.buffer).limit(size.saturating_sub(received.len()));
+        let read = pin!(stream.read_buf(&mut rest)).poll(context);
         if !matches!(read, Poll::Ready(Ok(1..))) {
             self.release_buffer();
             self.buffer = received;
