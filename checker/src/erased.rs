@@ -136,6 +136,7 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
     fn test_walk(&self) {
         tests::fields_stay(self);
         tests::steps_differ(self);
+        tests::steps_are_drawn(self);
     }
 }
 

@@ -1,7 +1,7 @@
 //! Tests the descriptions of steps on a walk through each model.
 
 use kraftig_spec::model::quorum::{Bounds, QuorumModel};
-use kraftig_spec::model::{PathStep, Step, Walk};
+use kraftig_spec::model::{Mark, PathStep, Step, Walk};
 
 use crate::models;
 
@@ -56,6 +56,39 @@ pub(super) fn steps_differ<M: Walk>(model: &M) {
         }
         world = steps.swap_remove(depth * 7 % steps.len()).world;
     }
+}
+
+/// Each field must have a name, and each step must draw something, only in the lanes of nodes.
+pub(super) fn steps_are_drawn<M: Walk>(model: &M) {
+    let lanes = model.diagram_lanes();
+    let nodes = lanes.iter().take_while(|lane| lane.is_node).count();
+    assert!(lanes[nodes..].iter().all(|lane| !lane.is_node), "{lanes:?}");
+    let mut world = model.start_world();
+    let start = model.describe_step(None, &world);
+    assert_eq!(start.lanes.len(), lanes.len());
+    assert!(start.lanes.iter().flatten().all(|(name, _)| !name.is_empty()), "{start:?}");
+    let mut has_arrow = false;
+    for depth in 0..20 {
+        let mut moves = model.moves(&world);
+        for next in &moves {
+            let action = model.describe_step(Some(&next.event), &next.world).action;
+            let marks = model.draw_step(&world, &next.event, &next.world).marks;
+            assert!(!marks.is_empty(), "{action}");
+            for mark in marks {
+                has_arrow |= matches!(mark, Mark::Arrow(_));
+                let last = match mark {
+                    Mark::Arrow(arrow) => arrow.from.max(arrow.to),
+                    Mark::Note { lane, .. } | Mark::Crash { lane, .. } => lane,
+                };
+                assert!(last < nodes, "{action}");
+            }
+        }
+        if moves.is_empty() {
+            break;
+        }
+        world = moves.swap_remove(depth * 7 % moves.len()).world;
+    }
+    assert!(has_arrow, "{lanes:?}");
 }
 
 /// A step must not show changes of nodes that are not involved in it.

@@ -98,22 +98,29 @@ const GUIDE: Guide = Guide {
             one event.",
     notation: &[
         (
-            "process 1",
-            "the process on the machine of broker 1. 1b is another machine with the same id",
+            "offline, fenced, online, stopping",
+            "the state of a broker: in its own lane as its process has it, in the controller's as registered",
         ),
-        ("joins, serves, wants to stop", "the state of the process; empty if none runs"),
-        ("registration former", "the registration of the process was replaced or removed"),
-        ("metadata behind", "the process has not replayed its own registration yet"),
+        ("broker 1b", "another machine with the id of broker 1"),
         (
-            "clean stop of the last one",
+            "leader 1 isr 1+2 elr 3",
+            "the partition's leader, its in-sync replicas, and the eligible leader replicas (KIP-966)",
+        ),
+        ("last leader 1", "the broker that becomes leader if ISR and ELR are empty"),
+        (
+            "handover of 1",
+            "the leaderships of broker 1 have moved, and it may stop when the others have replayed that",
+        ),
+        ("registration outdated", "the registration of the process was replaced or removed"),
+        (
+            "last shutdown clean",
             "the log directory shows that the last registered process stopped cleanly",
         ),
-        ("records lacking", "the replica lacks records that it had as an in-sync replica"),
+        ("records missing", "the replica lacks records that it had as an in-sync replica"),
         (
-            "registration 1",
-            "the state of broker 1 in the controller (online, stopping, fenced or unregistered), and the registered process",
+            "may shut down",
+            "the process may end. Without --with restarts, it is shown as fenced until the next one registers",
         ),
-        ("leader 1, isr 1+2, elr 3", "the partition's state in the controller"),
-        ("under way", "a request that may arrive later, possibly more than once"),
+        ("delayed", "a request that may arrive later, possibly more than once"),
     ],
 };

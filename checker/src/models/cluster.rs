@@ -87,16 +87,25 @@ const GUIDE: Guide = Guide {
     about: "Brokers register, replicate a partition, and stop. Replicas and controller run the server's own functions, and processes go through \
             the stages of the server's broker; producers, crashes, missing heartbeats and lost responses are modelled. A step is one event.",
     notation: &[
-        ("Leader e2", "the role of the replica, and the leader epoch that the broker knows"),
-        ("log [0 0 2]", "the leader epoch of each record"),
-        ("hw 1", "high watermark: all entries before offset 1 are committed"),
-        ("process serves", "the state of the process: joins, serves, or wants to stop"),
         (
-            "registration online",
-            "the state of the broker in the controller: online, stopping or fenced",
+            "offline, fenced, online, stopping",
+            "the state of a broker: in its own lane as its process has it, in the controller's as registered",
         ),
-        ("elr 2", "eligible leaders outside the ISR (KIP-966)"),
+        (
+            "replica Follower e2 of 1",
+            "the role of the broker's replica, and the leader epoch and leader that it knows",
+        ),
+        ("log [e0 e0 e2]", "the leader epoch of each record"),
+        ("hw 1", "high watermark: all records before offset 1 are committed"),
+        (
+            "leader 1 isr 1+2 elr 3",
+            "the partition's leader, its in-sync replicas, and the eligible leader replicas (KIP-966)",
+        ),
         ("last leader 1", "the broker that becomes leader if ISR and ELR are empty"),
+        (
+            "handover of 1",
+            "the leaderships of broker 1 have moved, and it may stop when the others have replayed that",
+        ),
         ("committed", "the records below the high watermark of any leader so far"),
     ],
 };

@@ -186,21 +186,17 @@ const GUIDE: Guide = Guide {
             members are modelled. A step is one event: a request and its responses, which may be late or lost, a timeout, or a crash of a \
             member or the coordinator.",
     notation: &[
-        ("a, b", "the members; \"out\": it does not run, or has not sent a request yet"),
-        ("reads 0+1", "the partitions that a member reads"),
-        ("is to read 1", "its assignment, if it reads other partitions"),
+        ("offline", "the member does not run, or has not sent a request yet"),
         ("id b1", "an id of member b"),
         ("e2", "generation, or epoch"),
+        ("reads p0+p1", "the partitions that a member reads"),
+        ("assigned p1", "its assignment, if it reads other partitions"),
         (
-            "members a1:0 b1:1",
+            "members a1 has p0",
             "the members of the group, and the partitions that are assigned to each",
         ),
-        (
-            "members a1@2:0-1",
-            "with the consumer protocol also the epoch of each, and after a minus sign the partitions that it must revoke",
-        ),
-        ("offsets 0@2", "the committed offset of partition 0 is 2"),
-        ("log", "the state that the next coordinator would load from the log"),
-        ("under way", "requests that arrive later"),
+        ("offsets p0 at 2", "the committed offset of partition 0 is 2"),
+        ("coordinator's log", "the state that the next coordinator would load from the log"),
+        ("delayed", "requests that arrive later"),
     ],
 };

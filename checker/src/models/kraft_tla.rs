@@ -61,7 +61,7 @@ const GUIDE: Guide = Guide {
         ("Follower e2 of 3", "role, epoch, and the leader that the server knows"),
         ("log", "the entries, each with its epoch"),
         ("fetches from 1", "the server waits for a response of server 1"),
-        ("ends 1@2", "the followers' log end offsets that a leader knows: 2 for server 1"),
+        ("followers 1 at 2", "the followers' log end offsets that a leader knows: 2 for server 1"),
         ("v1", "a value of a client, and whether it is acknowledged"),
     ],
 };

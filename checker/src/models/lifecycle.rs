@@ -140,20 +140,29 @@ const GUIDE: Guide = Guide {
     about: "Brokers start, register with the controller, serve, and stop. Each process and the controller run the server's own functions; the \
             network, disks, timers and crashes are modelled. A step is the arrival of one message, or one event of a broker or the controller.",
     notation: &[
-        ("offline, fenced, online, stopping", "the state of a broker, as its own process sees it"),
-        ("e2", "the broker epoch: the offset of the registration in the metadata log"),
         (
-            "offset 1",
-            "the last offset of the metadata log, or the last one that a broker has replayed",
+            "offline, fenced, online, stopping",
+            "the state of a broker: in its own lane as its process has it, in the controller's as registered",
         ),
-        ("file e2", "the log directory has the file of a clean shutdown, with this broker epoch"),
+        ("e2", "the broker epoch: the offset of the registration in the metadata log"),
+        ("replayed offset 1", "the last offset of the metadata log that a broker has replayed"),
+        (
+            "clean shutdown file e2",
+            "the log directory has the file of a clean shutdown, with this broker epoch",
+        ),
         (
             "records unflushed",
             "the process has stopped serving, and a power loss would lose records",
         ),
         ("records lost", "a power loss has lost records since the replica was last in sync"),
-        ("1 online, 2 fenced", "the states of the brokers in the controller"),
-        ("of 1 isr 1+2 elr 3", "the leader, the ISR and the eligible leader replicas"),
-        ("Heartbeat of 1, response to 2", "the messages that are sent, and have not arrived"),
+        (
+            "leader 1 isr 1+2 elr 3",
+            "the partition's leader, its in-sync replicas, and the eligible leader replicas (KIP-966)",
+        ),
+        (
+            "handover of 1",
+            "the leaderships of broker 1 have moved, and it may stop when the others have replayed that",
+        ),
+        ("in flight", "the messages that are sent, and have not arrived"),
     ],
 };

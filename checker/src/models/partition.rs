@@ -180,14 +180,21 @@ const GUIDE: Guide = Guide {
     notation: &[
         ("Leader e2", "role, and the leader epoch that the broker knows"),
         ("Follower e2 of 3", "it follows broker 3"),
-        ("log [0 0 2]", "the leader epoch of each record"),
-        ("hw 1", "high watermark: all entries before offset 1 are committed"),
-        ("isr 1+2, asks for 1+2+3", "the ISR that a leader knows, and the ISR that it requests"),
         (
-            "2@1 3@0",
-            "the followers' log end offsets that a leader knows: 1 for broker 2, 0 for broker 3",
+            "log [e0 e0|e2]",
+            "the leader epoch of each record. If there is a bar, the records after it are not flushed",
         ),
-        ("elr 3", "eligible leaders outside the ISR (KIP-966)"),
+        ("0:twin", "a record with the offset and the leader epoch of another one"),
+        ("hw 1", "high watermark: all records before offset 1 are committed"),
+        (
+            "isr 1+2, requested isr 1+2+3",
+            "the ISR that a leader knows, and the ISR that it requests",
+        ),
+        ("followers 2 at 1", "the log end offset that a leader knows: 1 for broker 2"),
+        (
+            "leader 1 isr 1+2 elr 3",
+            "the partition's leader, its in-sync replicas, and the eligible leader replicas (KIP-966)",
+        ),
         ("last leader 1", "the broker that becomes leader if ISR and ELR are empty"),
         ("committed", "the records below the high watermark of any leader so far"),
     ],

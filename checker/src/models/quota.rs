@@ -41,8 +41,9 @@ const GUIDE: Guide = Guide {
     about: "Connections that share a limit send or fetch records, and are not read while they are paused. The meter and the choice of the \
             quota are the server's own functions. A step is a request, or time that passes.",
     notation: &[
-        ("paused for", "seconds until the connection is read again"),
-        ("last bytes", "size of the connection's last request or response"),
-        ("bytes ahead", "accepted bytes beyond the limit, in the worst interval until now"),
+        ("paused for", "the time until the connection is read again"),
+        ("last request", "size of the connection's last request or response"),
+        ("beyond the limit", "accepted bytes beyond the limit, in the worst interval until now"),
+        ("unused for", "the time since bytes were last accepted"),
     ],
 };

@@ -52,7 +52,7 @@ const GUIDE: Guide = Guide {
             the client's proofs, and has a server that does not know the client's password. The server runs its own functions. \
             A step is one frame, an authentication to the attacker's server, or a second that passes.",
     notation: &[
-        ("until second", "end of the session; none: no limit"),
+        ("session ends at", "the end of the session, if it has a limit"),
         ("nonce", "the last nonce of SCRAM: the client's part, and a number of the server"),
         ("alice to act as mallory", "the client requests the authorization id mallory"),
     ],

@@ -53,8 +53,12 @@ const GUIDE: Guide = Guide {
     about: "A producer sends batches to the leader of one partition. The producer runs the functions of kraftig's client, and the leader \
             those of the server. A step is a new batch, a request, a response or a fault.",
     notation: &[
-        ("bc@1.2", "a batch with the records b and c, in epoch 1, with sequence number 2"),
-        ("b?", "the leader may have written b"),
+        ("a, b, c", "the records, in the order in which the application adds them"),
+        (
+            "bc (e1, sequence 2)",
+            "a batch with the records b and c, its producer epoch and its sequence number",
+        ),
+        ("log [0:a 1:bc]", "the batches, each after its producer epoch"),
         ("sequence broken", "a batch was given up, so the producer needs a new epoch"),
         ("sequence in doubt", "the same, and a late request may still close the gap"),
     ],

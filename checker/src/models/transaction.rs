@@ -128,23 +128,17 @@ const GUIDE: Guide = Guide {
             producers and partitions are modelled. A step is one event: a request and its response, which may be late or lost, a timeout, or a \
             crash of a producer or the coordinator.",
     notation: &[
-        (
-            "a, b",
-            "processes with the transactional id; \"out\": it does not run, or has not sent a request yet",
-        ),
-        ("e2", "producer epoch 2 of producer id 1"),
-        ("2:e0", "producer epoch 0 of producer id 2"),
+        ("producer a, producer b", "processes with the transactional id"),
+        ("offline", "the producer does not run, or has not received an epoch yet"),
+        ("e2, e0 (id 2)", "a producer epoch, with its producer id unless that is 1"),
         (
             "t0, t1",
-            "transactions that a client, message or log still refers to; their numbers are reused afterwards",
+            "transactions that a producer, message or log still refers to; their numbers are reused afterwards",
         ),
-        ("acknowledged 0+1", "partitions that acknowledged the producer's record"),
-        ("Ongoing for e2 partitions 0", "the transaction's state in the coordinator's log"),
-        ("waits for 1", "partition 1 has not acknowledged the transaction marker yet"),
-        (
-            "partition 0: e2 t0",
-            "the producer's latest epoch in the partition, and its open transactions there",
-        ),
-        ("under way", "requests that arrive later"),
+        ("written to 0+1", "the partitions that have acknowledged the producer's record"),
+        ("Ongoing e2, partitions 0", "the transaction's state in the coordinator's log"),
+        ("markers due 1", "partition 1 has not acknowledged the transaction marker yet"),
+        ("open t0", "the partition has records of t0, and no marker for them"),
+        ("delayed", "requests that arrive later"),
     ],
 };

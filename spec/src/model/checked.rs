@@ -1,6 +1,7 @@
 //! The adapter of a [`System`] to [`stateright::Model`] and to the search engine.
 
 use super::bytes::Bytes;
+use super::diagram::{Drawing, Lane};
 use super::explorable::{Explorable, FAULTS, Path, PathStep, Witness};
 use super::named::{KnownBug, Named, SafetyProperty, Situation};
 use super::proof::{self, AbstractStep, Explanation};
@@ -181,8 +182,8 @@ impl<S: System> Walk for Checked<S> {
     type World = S::World;
     type Event = S::Action;
 
-    fn lanes(&self) -> Vec<String> {
-        self.system.lanes()
+    fn diagram_lanes(&self) -> Vec<Lane> {
+        self.system.diagram_lanes()
     }
 
     fn start_world(&self) -> S::World {
@@ -207,6 +208,11 @@ impl<S: System> Walk for Checked<S> {
         PathStep { action, message, lanes: self.system.describe_state(state) }
     }
 
+    /// Actions do not contain their responses, so models compute them again, with the same bugs.
+    fn draw_step(&self, before: &S::World, event: &S::Action, after: &S::World) -> Drawing {
+        S::Mutant::within(self.mutants, || self.system.draw_step(before, *event, after))
+    }
+
     fn named(&self, state: &S::World, _: &S::World) -> S::World {
         state.clone()
     }
@@ -223,7 +229,9 @@ impl<S: System> Walk for Checked<S> {
         after: &S::World,
     ) -> Option<String> {
         match S::Property::named(property) {
-            Some(property) => Some(self.system.describe_violation(property, before, *event, after)),
+            Some(property) => Some(S::Mutant::within(self.mutants, || {
+                self.system.describe_violation(property, before, *event, after)
+            })),
             None => Some(self.explain(before, event, after)?.broken?.to_string()),
         }
     }

@@ -141,17 +141,29 @@ pub struct PathStep {
     pub lanes: Vec<Vec<(&'static str, String)>>,
 }
 
-/// Formats the non-empty fields of a lane on one line. Well-known names are abbreviated.
+/// Formats the non-empty fields of a lane on one line. Well-known fields are abbreviated, and
+/// commas separate the others.
 pub fn brief(fields: &[(&'static str, String)]) -> String {
-    let short = |(name, value): &(&'static str, String)| match *name {
-        _ if value.is_empty() => None,
-        // The log itself marks the end of its flushed part with a bar.
-        "flushed" => None,
-        "" | "role" | "ends" => Some(value.clone()),
-        "epoch" => Some(format!("e{value}")),
-        "leader" => Some(format!("of {value}")),
-        "high watermark" => Some(format!("hw {value}")),
-        name => Some(format!("{name} {value}")),
-    };
-    fields.iter().filter_map(short).collect::<Vec<_>>().join(" ")
+    let has_role = fields.first().is_some_and(|(name, _)| *name == "role");
+    let (mut line, mut was_short) = (String::new(), true);
+    for (name, value) in fields.iter().filter(|(_, value)| !value.is_empty()) {
+        let (text, is_short) = match *name {
+            // The log itself marks the end of its flushed part with a bar.
+            "flushed" => continue,
+            "" | "role" => (value.clone(), true),
+            "epoch" => (format!("e{value}"), true),
+            "leader" if has_role => (format!("of {value}"), true),
+            "high watermark" => (format!("hw {value}"), true),
+            "leader" | "voted" | "votes" | "log" | "isr" | "elr" => {
+                (format!("{name} {value}"), true)
+            }
+            name => (format!("{name} {value}"), false),
+        };
+        if !line.is_empty() {
+            line.push_str(if is_short && was_short { " " } else { ", " });
+        }
+        line.push_str(&text);
+        was_short = is_short;
+    }
+    line
 }

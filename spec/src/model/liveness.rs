@@ -1,9 +1,11 @@
 //! Liveness properties, and the fairness that they assume.
 
 use super::checked::{Checked, Following};
+use super::diagram::Diagram;
 use super::explorable::{Explorable, Path};
 use super::named::Named;
 use super::system::System;
+use super::walk::draw_path;
 
 /// A model with liveness properties, which are checked under weak fairness of groups of actions.
 ///
@@ -99,8 +101,13 @@ impl<S: Liveness> LivenessModel<S> {
 
     /// Describes a path with known states.
     pub fn describe(&self, path: &[(Option<Following<S>>, S::World)]) -> Path {
+        self.draw(path).into_path()
+    }
+
+    /// Draws a path with known states.
+    pub fn draw(&self, path: &[(Option<Following<S>>, S::World)]) -> Diagram {
         let states: Vec<S::World> = path.iter().map(|(_, state)| state.clone()).collect();
-        self.0.describe_path(&states)
+        draw_path(&self.0, &states)
     }
 }
 

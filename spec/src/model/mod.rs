@@ -10,6 +10,7 @@ mod text;
 mod bytes;
 mod cache;
 mod checked;
+mod diagram;
 mod explorable;
 mod liveness;
 mod metadata;
@@ -37,12 +38,13 @@ pub mod sender;
 pub mod transaction;
 
 pub use checked::Checked;
+pub use diagram::{Arrow, Diagram, Drawing, Lane, LogEntry, Mark, Transit, is_leader, log_entries};
 pub use explorable::{Explorable, FAULTS, Path, PathStep, StepProperty, Witness, brief};
 pub use liveness::{
     Condition, Kind, Live, Liveness, LivenessModel, LivenessProperty, TemporalProperty,
 };
 pub use named::{KnownBug, Named, SafetyProperty, Situation};
 pub use system::{System, Transition};
-pub use walk::{Move, Step, Walk, follow};
+pub use walk::{Move, Step, Walk, draw_path, follow};
 
 aliases_of!(model);

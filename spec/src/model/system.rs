@@ -4,6 +4,7 @@ use std::fmt;
 use std::hash::Hash;
 
 use super::bytes::Bytes;
+use super::diagram::{Drawing, Lane};
 use super::named::{KnownBug, SafetyProperty, Situation};
 use super::proof::{AbstractStep, Explanation};
 
@@ -61,12 +62,25 @@ pub trait System: Clone + fmt::Debug + Send + Sync + Sized + 'static {
     /// The number of faults in an action, at most 3: crashes, timeouts, and lost or late messages.
     fn faults(action: Self::Action) -> u8;
 
-    /// The names of the lanes in which reports show a state.
-    fn lanes(&self) -> Vec<String>;
+    /// The lanes in which reports show a state. Those of nodes come first.
+    fn diagram_lanes(&self) -> Vec<Lane>;
+    /// The names of the lanes.
+    fn lanes(&self) -> Vec<String> {
+        self.diagram_lanes().into_iter().map(|lane| lane.name).collect()
+    }
     /// The fields of each lane.
     fn describe_state(&self, state: &Self::World) -> Vec<Fields>;
     /// Describes an action.
     fn describe_action(&self, action: Self::Action) -> String;
+    /// Draws an action. The default has no messages, only a note in the first lane.
+    fn draw_step(
+        &self,
+        _before: &Self::World,
+        action: Self::Action,
+        _after: &Self::World,
+    ) -> Drawing {
+        Drawing::default().note(0, self.describe_action(action)).fault_if(Self::faults(action) > 0)
+    }
     /// The lanes of the sender and the receiver, if an action concerns a message.
     fn message_lanes(&self, _action: Self::Action) -> Option<(usize, usize)> {
         None

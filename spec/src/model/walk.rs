@@ -1,5 +1,6 @@
 //! Step-by-step execution of a model in which nodes keep their names.
 
+use super::diagram::{Diagram, Drawing, Lane};
 use super::explorable::{Explorable, Path, PathStep};
 use super::proof::{AbstractStep, Explanation, explain_path};
 
@@ -14,8 +15,13 @@ pub trait Walk: Explorable {
     /// An event, with the same names.
     type Event;
 
-    /// The names of the lanes in which steps are shown.
-    fn lanes(&self) -> Vec<String>;
+    /// The lanes in which steps are shown. Those of nodes come first.
+    fn diagram_lanes(&self) -> Vec<Lane>;
+
+    /// The names of the lanes.
+    fn lanes(&self) -> Vec<String> {
+        self.diagram_lanes().into_iter().map(|lane| lane.name).collect()
+    }
 
     /// The initial world of every walk.
     fn start_world(&self) -> Self::World;
@@ -25,6 +31,9 @@ pub trait Walk: Explorable {
 
     /// Describes a world, and the event that led to it. Without an event it is the start.
     fn describe_step(&self, event: Option<&Self::Event>, world: &Self::World) -> PathStep;
+
+    /// Draws an event.
+    fn draw_step(&self, before: &Self::World, event: &Self::Event, after: &Self::World) -> Drawing;
 
     /// Returns the state of a search that has this world's names, unlike the canonical `state` of
     /// the same world.
@@ -147,6 +156,19 @@ pub fn follow<M: Walk>(model: &M, path: &[M::State]) -> (Vec<usize>, Path) {
         world = after;
     }
     (indices, Path { lanes: model.lanes(), steps })
+}
+
+/// Draws the steps that [`follow`] finds for a path of a search.
+pub fn draw_path<M: Walk>(model: &M, path: &[M::State]) -> Diagram {
+    let mut world = model.start_world();
+    let mut steps = vec![(model.describe_step(None, &world), Drawing::default())];
+    for next in path.iter().skip(1) {
+        let (_, event, after) = to(model, &world, next);
+        let drawing = model.draw_step(&world, &event, &after);
+        steps.push((model.describe_step(Some(&event), &after), drawing));
+        world = after;
+    }
+    Diagram::new(model.diagram_lanes(), steps)
 }
 
 /// Names what violates a property at the end of a path ([`Walk::describe_violating_step`]).

@@ -89,10 +89,13 @@ const GUIDE: Guide = Guide {
             "nodes that granted their vote or pre-vote; enough: a majority, including a response that has yet to arrive",
         ),
         (
-            "2@1 3@0",
+            "followers 2 at 1, 3 at 0",
             "the followers' log end offsets that a leader knows: 1 for node 2, 0 for node 3",
         ),
-        ("from 1, snapshot 2", "the log starts at offset 1; the latest snapshot ends at offset 2"),
+        (
+            "log start 1, snapshot 2",
+            "the log starts at offset 1; the latest snapshot ends at offset 2",
+        ),
         (
             "directory 2, given up 1+3",
             "the node uses its second disk; it rejects messages of nodes 1 and 3",

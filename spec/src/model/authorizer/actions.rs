@@ -42,31 +42,43 @@ pub(super) fn successors(model: &Authorizer, state: State, enabled: Violations) 
     let is_known = |number: &u8| state.numbers().any(|known| known == *number);
     let additions = (0..ACLS).filter(|number| has_place && !is_known(number)).map(Action::Add);
     let step = |action| {
-        let mut index = before.clone();
-        let (Action::Add(number) | Action::Remove(number)) = action;
-        let acl = &model.acls[usize::from(number)];
-        match action {
-            Action::Add(_) => index.insert(acl.clone()),
-            Action::Remove(_) => index.remove(acl),
-        }
-        let next = state.after(action);
-        let acls = model.acls_of(next);
-        let new_index = &index_of(&acls);
-        let acls: &Vec<&Acl> = &acls.iter().map(AsRef::as_ref).collect();
-        let change = Change { action, acl, acls, index: &index, new_index };
-        let (mut violations, mut seen) = (Check::change(&change), 0);
-        for (query, &was_allowed) in queries().zip(&allowed) {
-            let decision = query.decide(&index, &rules);
-            violations |= Check::query(&change, query, &decision, was_allowed);
-            seen |= Witness::of(&decision, was_allowed, acl);
-        }
-        let next = State { violations: violations & enabled, ..next };
+        let (violations, seen) = with_change(model, state, &before, action, |change| {
+            let (mut violations, mut seen) = (Check::change(change), 0);
+            for (query, &was_allowed) in queries().zip(&allowed) {
+                let decision = query.decide(change.index, &rules);
+                violations |= Check::query(change, query, &decision, was_allowed);
+                seen |= Witness::of(&decision, was_allowed, change.acl);
+            }
+            (violations, seen)
+        });
+        let next = State { violations: violations & enabled, ..state.after(action) };
         Transition { action, next, seen, is_fault: false }
     };
     additions.chain(state.numbers().map(Action::Remove)).map(step).collect()
 }
 
-fn index_of(acls: &[Arc<Acl>]) -> Acls {
+/// Applies an action to a state with the index `before`, and passes the result to `inspect`.
+pub(super) fn with_change<T>(
+    model: &Authorizer,
+    state: State,
+    before: &Acls,
+    action: Action,
+    inspect: impl FnOnce(&Change<'_>) -> T,
+) -> T {
+    let mut index = before.clone();
+    let (Action::Add(number) | Action::Remove(number)) = action;
+    let acl = &model.acls[usize::from(number)];
+    match action {
+        Action::Add(_) => index.insert(acl.clone()),
+        Action::Remove(_) => index.remove(acl),
+    }
+    let acls = model.acls_of(state.after(action));
+    let new_index = &index_of(&acls);
+    let acls: &Vec<&Acl> = &acls.iter().map(AsRef::as_ref).collect();
+    inspect(&Change { action, acl, acls, index: &index, new_index })
+}
+
+pub(super) fn index_of(acls: &[Arc<Acl>]) -> Acls {
     let mut index = Acls::default();
     for acl in acls {
         index.insert(acl.clone());

@@ -2,23 +2,96 @@
 
 use std::fmt;
 
-use super::acl::{acl, text};
-use super::actions::Action;
-use super::bounds::Bounds;
+use super::acl::{CLIENTS, QUERIED_OPERATIONS, Query, TOPICS, acl, queries, text};
+use super::actions::{Action, Change, index_of, with_change};
+use super::invariants::{Check, Property};
 use super::model::Authorizer;
-use super::state::State;
+use super::state::{MOST, State};
+use crate::authorizer::properties::scan;
+use crate::authorizer::{Decision, ResourceType, Rule, Rules, authorize_any};
 use crate::model::system::Fields;
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    (1..=bounds.acls).map(|number| format!("ACL {number}")).collect()
-}
+/// The names of the authorizer's fields.
+const ACL_NAMES: [&str; MOST] = ["ACL 1", "ACL 2", "ACL 3", "ACL 4"];
 
-/// The fields of each lane.
+/// The fields of the operator, the authorizer and the clients. Only the authorizer has a state.
 pub(super) fn state_fields(model: &Authorizer, state: State) -> Vec<Fields> {
     let texts = model.acls_of(state).into_iter().map(|acl| text(&acl));
     let texts = texts.chain(std::iter::repeat(String::new()));
-    texts.take(model.bounds.acls.into()).map(|text| vec![("", text)]).collect()
+    let acls = ACL_NAMES.into_iter().zip(texts).take(model.bounds.acls.into());
+    vec![Vec::new(), acls.collect(), Vec::new()]
+}
+
+/// Describes what violates a property in a step.
+pub(super) fn violation(
+    model: &Authorizer,
+    property: Property,
+    state: State,
+    action: Action,
+) -> String {
+    let (before, rules) = (index_of(&model.acls_of(state)), Rules::default());
+    with_change(model, state, &before, action, |change| {
+        let found = queries().find_map(|query| {
+            let was_allowed = query.decide(&before, &rules).is_allowed;
+            let decision = query.decide(change.index, &rules);
+            let violations = Check::query(change, query, &decision, was_allowed);
+            (violations & property.bit() != 0).then_some((query, decision))
+        });
+        let Some((query, decision)) = found else {
+            return match any_topic(change).filter(|_| property == Property::AnyMeansSome) {
+                Some(text) => text,
+                None => format!("the index after the change of {}", text(change.acl)),
+            };
+        };
+        let Query { client, operation, resource_type, name } = query;
+        let decision = decision_text(&decision);
+        match property {
+            Property::IndexFindsAll => {
+                let scanned = scan(change.acls, &rules, client, operation, resource_type, name);
+                format!("{query}, which is {decision}, but in a scan {}", decision_text(&scanned))
+            }
+            Property::DefaultNeedsNoAcl => format!("{query}, which that setting allows"),
+            _ => format!("{query}, which is {decision}"),
+        }
+    })
+}
+
+/// Describes a client whose permission for any topic contradicts those for each.
+fn any_topic(change: &Change<'_>) -> Option<String> {
+    let (rules, resource_type) = (Rules::default(), ResourceType::Topic);
+    let mut pairs =
+        CLIENTS.into_iter().flat_map(|client| QUERIED_OPERATIONS.map(|it| (client, it)));
+    pairs.find_map(|(client, operation)| {
+        let any = authorize_any(change.index, &rules, client, operation, resource_type).is_allowed;
+        let allowed = TOPICS.into_iter().find(|&name| {
+            Query { client, operation, resource_type, name }.decide(change.index, &rules).is_allowed
+        });
+        let client = format!("{}@{}", client.principal, client.host);
+        match (any, allowed) {
+            (true, None) => {
+                Some(format!("{client}, which may {operation:?} \"any topic\", but no single one"))
+            }
+            (false, Some(name)) => Some(format!(
+                "{client}, which may {operation:?} the topic {name}, but not \"any topic\""
+            )),
+            _ => None,
+        }
+    })
+}
+
+pub(super) fn decision_text(decision: &Decision<'_>) -> String {
+    let result = if decision.is_allowed { "allowed" } else { "denied" };
+    match decision.rule {
+        Rule::Acl(acl) => format!("{result} by {}", text(acl)),
+        Rule::SuperUser | Rule::DefaultAllow | Rule::DefaultDeny => format!("{result} by default"),
+    }
+}
+
+impl fmt::Display for Query {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { client, operation, resource_type, name } = self;
+        write!(f, "{}@{} {operation:?} {resource_type:?} {name}", client.principal, client.host)
+    }
 }
 
 impl fmt::Display for Action {

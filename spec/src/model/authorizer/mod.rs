@@ -20,6 +20,7 @@ mod acl;
 mod actions;
 mod bounds;
 mod display;
+mod drawing;
 pub(crate) mod invariants;
 mod model;
 mod state;

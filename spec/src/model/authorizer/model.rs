@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use super::acl::{ACLS, acl, text};
+use super::acl::{ACLS, acl};
 use super::actions::{Action, Transition, successors};
 use super::bounds::{Bounds, BoundsError};
-use super::display;
 use super::invariants::{Property, Violations};
 use super::state::State;
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::authorizer::mutant;
 use crate::controller::record::Acl;
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 
 /// The model of the authorizer within bounds.
 pub type AuthorizerModel = Checked<Authorizer>;
@@ -65,17 +65,26 @@ impl System for Authorizer {
         0
     }
 
-    fn describe_violation(&self, _: Property, _: &State, action: Action, _: &State) -> String {
-        let (Action::Add(number) | Action::Remove(number)) = action;
-        format!("the ACL {}", text(&self.acls[usize::from(number)]))
+    fn describe_violation(
+        &self,
+        property: Property,
+        before: &State,
+        action: Action,
+        _: &State,
+    ) -> String {
+        display::violation(self, property, *before, action)
     }
 
     fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
-        display::lanes(self.bounds)
+    fn diagram_lanes(&self) -> Vec<Lane> {
+        ["operator", "authorizer", "clients"].map(Lane::node).into()
+    }
+
+    fn draw_step(&self, before: &State, action: Action, _: &State) -> Drawing {
+        drawing::step(self, *before, action)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

@@ -130,6 +130,15 @@ pub(super) struct Successors<'a> {
 const NEW_RUN: u8 = 9;
 
 impl<'a> Successors<'a> {
+    pub(super) fn new(
+        bounds: Bounds,
+        controller: &'a Controller,
+        enabled: Violations,
+        state: &'a State,
+    ) -> Self {
+        Self { bounds, controller, enabled, state, found: Vec::new() }
+    }
+
     /// Returns the successors that differ from the present state.
     pub(super) fn successors(
         bounds: Bounds,
@@ -148,7 +157,7 @@ impl<'a> Successors<'a> {
         enabled: Violations,
         state: &'a State,
     ) -> Vec<(Transition, Change)> {
-        let mut successors = Self { bounds, controller, enabled, state, found: Vec::new() };
+        let mut successors = Self::new(bounds, controller, enabled, state);
         for machine in 0..bounds.machines() {
             successors.process(machine);
         }
@@ -316,7 +325,7 @@ impl<'a> Successors<'a> {
     }
 
     /// The requests that a process can send.
-    fn requests(&self, at: u8, machine: Machine, stage: Stage) -> Vec<Late> {
+    pub(super) fn requests(&self, at: u8, machine: Machine, stage: Stage) -> Vec<Late> {
         if stage == Stage::Registering {
             let process = Process { machine: at, run: machine.run };
             return vec![Late::Registration { process, found: machine.found }];
@@ -414,7 +423,7 @@ impl<'a> Successors<'a> {
 }
 
 /// The events that a request causes at the controller.
-fn inputs(state: &State, request: Late, bounds: Bounds) -> Vec<Input> {
+pub(super) fn inputs(state: &State, request: Late, bounds: Bounds) -> Vec<Input> {
     match request {
         Late::Heartbeat { broker, replayed, stops, is_former } => {
             vec![Input::Heartbeat { broker, is_present: !is_former, replayed, stops }]

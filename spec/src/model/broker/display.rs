@@ -1,106 +1,138 @@
 //! States, actions and violations as text.
 
 use super::actions::{Action, Request};
-use super::bounds::Bounds;
+use super::bounds::{Bounds, Switch};
 use super::invariants::{Check, Property};
 use super::model::BrokerLifecycle;
-use super::state::{Epoch, Late, Machine, Registered, State, broker_on};
+use super::state::{Epoch, Known, Late, Registered, State, broker_on};
 use crate::broker::Stage;
-use crate::model::set::Set;
+use crate::model::Lane;
+use crate::model::set::{MAX_BROKERS, Set};
 use crate::model::system::Fields;
-use crate::model::text::{id_text, name_brokers};
+use crate::model::text::{join, name_brokers, partition_fields, text};
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let brokers = bounds.brokers;
-    let processes = (0..bounds.machines()).map(|at| format!("process {}", machine(at, brokers)));
-    let registrations = (1..=brokers).map(|id| format!("registration {id}"));
-    let beside = ["partition", "under way"].map(str::to_owned);
-    processes.chain(registrations).chain(beside).collect()
+/// The names of the controller's fields for the registrations.
+const REGISTRATIONS: [&str; MAX_BROKERS] =
+    ["broker 1", "broker 2", "broker 3", "broker 4", "broker 5"];
+
+/// A lane for each machine, the controller's, and the network's if requests can be delayed.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let machines = (0..bounds.machines()).map(|at| machine(at, bounds.brokers));
+    let brokers = machines.map(|name| Lane::node(format!("broker {name}")));
+    let network = bounds.has(Switch::Late).then(|| Lane::other("network"));
+    brokers.chain([Lane::node("controller")]).chain(network).collect()
 }
 
 /// The fields of each lane.
 pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
-    let brokers = bounds.brokers;
-    let machines = 0..bounds.machines();
     let mut lanes: Vec<_> =
-        machines.map(|at| process_fields(*state.machine(at), at, brokers)).collect();
-    lanes.extend((0..brokers).map(|id| registration_fields(state.registered(id), brokers)));
-    let partition = &state.known.partition;
-    lanes.push(vec![
-        ("leader", id_text(partition.leader)),
-        ("isr", partition.isr.text()),
-        ("elr", partition.elr.text()),
-        ("last leader", id_text(partition.last_known)),
-    ]);
-    let late = state.late.map_or("", |late| Request::of(late).noun());
-    lanes.push(vec![("", late.to_owned())]);
+        (0..bounds.machines()).map(|at| state.process_fields(at, bounds)).collect();
+    lanes.push(state.controller_fields(bounds, None));
+    if bounds.has(Switch::Late) {
+        let late = state.late.map(|late| {
+            let sender = machine(state.sender(late), bounds.brokers);
+            format!("{} of {sender}", Request::of(late).name())
+        });
+        lanes.push(vec![("delayed", text(late))]);
+    }
     lanes
 }
 
-fn process_fields(machine: Machine, at: u8, brokers: u8) -> Fields {
-    let stage = match machine.stage {
-        None => "",
-        Some(Stage::Registering) => "registers",
-        Some(Stage::Joining) => "joins",
-        Some(Stage::Serving) => "serves",
-        Some(Stage::Leaving) => "wants to stop",
-        Some(Stage::Stopping) => "stops",
-    };
-    let former = if machine.epoch == Epoch::Former { "former" } else { "" };
-    let found = match machine.found {
-        Epoch::None => "",
-        Epoch::Former => "a former one",
-        Epoch::Present => "the last one",
-    };
-    let own = Set::of(broker_on(at, brokers));
-    let behind = if machine.epoch == Epoch::Present && machine.replayed.and(own).is_empty() {
-        "behind"
-    } else {
-        ""
-    };
-    vec![
-        ("role", stage.to_owned()),
-        ("registration", former.to_owned()),
-        ("metadata", behind.to_owned()),
-        ("clean stop of", found.to_owned()),
-        ("records", if machine.lacks { "lacking" } else { "" }.to_owned()),
-    ]
-}
-
-/// The state of a broker in the controller.
-pub(in crate::model) fn registration_text(broker: Option<Registered>) -> &'static str {
-    match broker {
-        None => "unregistered",
-        Some(Registered { is_fenced: true, .. }) => "fenced",
-        Some(Registered { stops: true, .. }) => "stopping",
-        Some(_) => "online",
-    }
-}
-
-fn registration_fields(broker: Option<Registered>, brokers: u8) -> Fields {
-    let state = registration_text(broker);
-    let by = broker.map_or_else(String::new, |broker| {
-        let by = machine(broker.process.machine, brokers);
-        if broker.process.run == 1 { by } else { format!("{by}, ended") }
-    });
-    vec![("role", state.to_owned()), ("process", by)]
-}
-
 impl State {
-    /// The stage of a broker's process and the state of its registration, for the cluster model.
-    pub(in crate::model) fn broker_fields(&self, id: u8, brokers: u8) -> Fields {
-        let first = |mut fields: Fields| fields.swap_remove(0).1;
+    /// The fields of the process on a machine. The first is the state of its broker.
+    pub(in crate::model) fn process_fields(&self, at: u8, bounds: Bounds) -> Fields {
+        let (machine, id) = (self.machine(at), broker_on(at, bounds.brokers));
+        let is_unfenced = self.runs(id) == Some(at) && !self.is_fenced(id);
+        let status = match machine.stage {
+            None => "offline",
+            Some(Stage::Registering) => "offline (registering)",
+            Some(Stage::Serving) if is_unfenced => "online",
+            Some(Stage::Joining | Stage::Serving) => "fenced",
+            Some(Stage::Leaving | Stage::Stopping) => "stopping",
+        };
+        let shutdown = match machine.found {
+            Epoch::None => "",
+            Epoch::Former => "clean, of an earlier registration",
+            Epoch::Present => "clean",
+        };
+        let replays = bounds.has(Switch::Replays) && machine.epoch == Epoch::Present;
+        let unreplayed = self.waits().with(Set::of(id)).without(machine.replayed);
+        let unreplayed = unreplayed.iter().filter(|_| replays).map(|other| {
+            if other == id {
+                "its registration".to_owned()
+            } else {
+                format!("the handover of {}", other + 1)
+            }
+        });
         vec![
-            ("process", first(process_fields(*self.machine(id), id, brokers))),
-            ("registration", first(registration_fields(self.registered(id), brokers))),
+            ("role", status.to_owned()),
+            ("registration", text((machine.epoch == Epoch::Former).then_some("outdated"))),
+            ("has not replayed", join(unreplayed, " and ")),
+            ("last shutdown", shutdown.to_owned()),
+            ("records", text(machine.lacks.then_some("missing"))),
         ]
     }
+
+    /// The fields of the controller, with the leader epoch if the model has one.
+    pub(in crate::model) fn controller_fields(&self, bounds: Bounds, epoch: Option<i8>) -> Fields {
+        let mut fields = self.known.fields(bounds.brokers, epoch);
+        for (id, (_, status)) in (0..bounds.brokers).zip(&mut fields) {
+            let Some(Registered { process, .. }) = self.registered(id) else { continue };
+            if process.machine != id {
+                status.push_str(" as 1b");
+            }
+            if self.runs(id).is_none() {
+                status.push_str(" (process ended)");
+            }
+        }
+        fields
+    }
+
+    /// The machine that has sent a request. A heartbeat does not contain it: that of a former
+    /// registration counts as one of the broker's own machine.
+    pub(super) fn sender(&self, request: Late) -> u8 {
+        match request {
+            Late::Registration { process, .. } => process.machine,
+            Late::Heartbeat { broker, is_former, .. } => {
+                let registered = self.registered(broker).filter(|_| !is_former);
+                registered.map_or(broker, |it| it.process.machine)
+            }
+        }
+    }
 }
 
-/// The name of a machine: the number of its broker, or a letter for the rival.
+impl Known {
+    /// The state of each broker, the partition, and the handovers that brokers wait for.
+    pub(in crate::model) fn fields(&self, brokers: u8, epoch: Option<i8>) -> Fields {
+        let status = |id| match self.registered(id) {
+            None => "unregistered",
+            Some(Registered { is_fenced: true, .. }) => "fenced",
+            Some(Registered { stops: true, .. }) => "stopping",
+            Some(_) => "online",
+        };
+        let handovers = self.waits().iter().map(|id| {
+            let is_behind = |it: Registered| {
+                it.is_online() && it.session.is_none_or(|session| !session.replayed.contains(id))
+            };
+            let others = Set::first(brokers).without(Set::of(id));
+            match others.filter(|other| self.registered(other).is_some_and(is_behind)) {
+                Set::NONE => format!("of {} replayed by all", id + 1),
+                behind => format!("of {} not replayed by {}", id + 1, behind.text()),
+            }
+        });
+        let mut fields: Fields = (0..brokers)
+            .zip(REGISTRATIONS)
+            .map(|(id, name)| (name, status(id).to_owned()))
+            .collect();
+        fields.extend(partition_fields(self.partition, epoch));
+        fields.push(("handover", join(handovers, "; ")));
+        fields
+    }
+}
+
+/// The name of a machine: the number of its broker, with a letter for the rival.
 fn machine(machine: u8, brokers: u8) -> String {
     if machine < brokers { (machine + 1).to_string() } else { "1b".to_owned() }
 }
@@ -108,27 +140,29 @@ fn machine(machine: u8, brokers: u8) -> String {
 /// Describes an action in a cluster with this number of brokers.
 pub(super) fn action_text(action: Action, brokers: u8) -> String {
     let name = |at: u8| machine(at, brokers);
+    let route = |by: u8, what: Request| {
+        let wish = if what == Request::Leave { ", wants to shut down" } else { "" };
+        format!("{} {} -> controller{wish}", what.name(), name(by))
+    };
     match action {
         Action::Start(by) => format!("{} starts", name(by)),
         Action::Restart { by, cleanly } => {
             let how = if cleanly { "stops" } else { "crashes" };
             format!("{} {how}, and its next process registers", name(by))
         }
-        Action::Ask { by, what, is_answered } => {
-            let loss = if is_answered { "" } else { ", the answer is lost" };
-            format!("{} {}{loss}", name(by), what.text())
+        Action::Ask { by, what, is_answered: true } => route(by, what),
+        Action::Ask { by, what, is_answered: false } => {
+            format!("{}; the response is lost", route(by, what))
         }
-        Action::Delay { by, what } => {
-            format!("{} {}, which is delayed", name(by), what.text())
-        }
-        Action::Late(what) => format!("the late {} arrives", what.noun()),
+        Action::Delay { by, what } => format!("{}; it is delayed", route(by, what)),
+        Action::Late(what) => format!("the delayed {} arrives", what.name()),
         Action::Replay(by) => format!("{} replays the metadata", name(by)),
-        Action::Stop(by) => format!("{} is asked to stop", name(by)),
-        Action::GiveUp(by) => format!("{} hears nothing, and stops", name(by)),
+        Action::Stop(by) => format!("{} receives a signal to stop", name(by)),
+        Action::GiveUp(by) => format!("{} gives up its controlled shutdown", name(by)),
         Action::Crash(by) => format!("{} crashes", name(by)),
-        Action::Expire(id) => format!("the session of {} is over", id + 1),
+        Action::Expire(id) => format!("the session of {} expires", id + 1),
         Action::Probe { id, finding } => format!("{} {}", id + 1, finding.name()),
-        Action::Unregister(id) => format!("{} is unregistered", id + 1),
+        Action::Unregister(id) => format!("an operator unregisters {}", id + 1),
         Action::Failover => "another controller becomes active".to_owned(),
         Action::Join(id) => format!("{} joins the ISR", id + 1),
         Action::Elect(id) => format!("{} is elected", id + 1),
@@ -137,19 +171,10 @@ pub(super) fn action_text(action: Action, brokers: u8) -> String {
 }
 
 impl Request {
-    fn text(self) -> &'static str {
+    fn name(self) -> &'static str {
         match self {
-            Self::Registration => "registers",
-            Self::Heartbeat => "sends a heartbeat",
-            Self::Leave => "asks whether it may stop",
-        }
-    }
-
-    fn noun(self) -> &'static str {
-        match self {
-            Self::Registration => "registration",
-            Self::Heartbeat => "heartbeat",
-            Self::Leave => "wish to stop",
+            Self::Registration => "Registration",
+            Self::Heartbeat | Self::Leave => "Heartbeat",
         }
     }
 }

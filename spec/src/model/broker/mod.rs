@@ -25,6 +25,7 @@ mod bounds;
 mod bytes;
 mod controller;
 mod display;
+mod drawing;
 pub(crate) mod invariants;
 mod liveness;
 mod model;
@@ -34,7 +35,8 @@ mod symmetry;
 mod witnesses;
 
 pub(super) use controller::{Change, Controller, Input, Outcome, Silence};
-pub(super) use display::{describe_violation, registration_text};
+pub(super) use display::describe_violation;
+pub(super) use drawing::{draw_probe, reply_text};
 pub(super) use state::{Epoch, Known, Machine, Process, Registered, Replayed};
 pub(super) use symmetry::signature;
 

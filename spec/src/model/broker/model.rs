@@ -5,14 +5,14 @@ use std::sync::Arc;
 use super::actions::{Action, Successors, Transition};
 use super::bounds::{Bounds, BoundsError};
 use super::controller::Controller;
-use super::display;
 use super::invariants::{Property, Violations};
 use super::state::{Known, State};
 use super::symmetry::{canonical, settled};
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::broker::mutant;
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 
 /// The model of broker lifecycles within bounds.
 pub type BrokerModel = Checked<BrokerLifecycle>;
@@ -83,8 +83,12 @@ impl System for BrokerLifecycle {
         display::action_text(action, self.bounds.brokers)
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(self, before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

@@ -9,15 +9,12 @@ use super::broker::{Broker, Handling};
 use super::invariants::records;
 use super::producers::{Acknowledgement, Write};
 use super::state::State;
+use crate::model::Lane;
 use crate::model::set::{Set, number};
 use crate::model::system::Fields;
-use crate::model::text::id_text;
+use crate::model::text::{cluster_lanes, id_text, join, text};
 
 display_as_debug!(State);
-
-fn list(items: impl Iterator<Item = impl ToString>) -> String {
-    items.map(|item| item.to_string()).collect::<Vec<_>>().join(" ")
-}
 
 impl fmt::Display for Write {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -36,7 +33,7 @@ impl fmt::Display for Write {
 
 impl fmt::Display for Acknowledgement {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}", self.write, self.offset)
+        write!(f, "{} at offset {}", self.write, self.offset)
     }
 }
 
@@ -63,7 +60,7 @@ impl fmt::Display for Action {
                 if let Some(successor) = successor {
                     write!(f, " and {} is elected", successor + 1)?;
                 }
-                write!(f, ", restarts with log end {end} and hw {high_watermark}")?;
+                write!(f, ", restarts with log end {end} and high watermark {high_watermark}")?;
                 write_snapshot(f, snapshot)
             }
         }
@@ -89,27 +86,27 @@ fn write_snapshot(f: &mut fmt::Formatter<'_>, offset: u8) -> fmt::Result {
     if offset == 0 { Ok(()) } else { write!(f, "; has a snapshot at {offset}") }
 }
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let brokers = (1..=bounds.brokers).map(|id| format!("broker {id}"));
-    brokers.chain(["controller", "producers", "consumers"].map(str::to_owned)).collect()
+/// The lanes of the producers, the brokers, the controller and the consumers.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let nodes = [Lane::node("producers")].into_iter().chain(cluster_lanes(bounds.brokers));
+    nodes.chain([Lane::other("consumers")]).collect()
 }
 
 /// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
     let State { controller, producers, .. } = state;
-    let mut lanes: Vec<_> = state.brokers.iter().map(broker_fields).collect();
+    let mut lanes = vec![vec![
+        ("acknowledged", join(&producers.acknowledged, ", ")),
+        ("decided", join(producers.decisions.iter().flatten(), " ")),
+    ]];
+    lanes.extend(state.brokers.iter().map(broker_fields));
     lanes.push(vec![
-        ("epoch", controller.epoch.to_string()),
         ("leader", id_text(Some(controller.leader))),
+        ("epoch", controller.epoch.to_string()),
         ("isr", controller.isr.text()),
         ("elr", controller.candidates.without(controller.isr).text()),
     ]);
-    lanes.push(vec![
-        ("acked", list(producers.acknowledged.iter())),
-        ("decided", list(producers.decisions.iter().flatten())),
-    ]);
-    lanes.push(vec![("read", list(state.read.iter()))]);
+    lanes.push(vec![("have read", join(&state.read, " "))]);
     lanes
 }
 
@@ -128,11 +125,11 @@ fn broker_fields(broker: &Broker) -> Fields {
         ("epoch", broker.leader_epoch().to_string()),
         ("leader", id_text(leader)),
         ("isr", isr.text()),
-        ("pending", list(broker.pending.iter().map(|(_, pending)| pending))),
-        ("log", format!("[{}]", list(log))),
+        ("pending", join(broker.pending.iter().map(|(_, pending)| pending), ", ")),
+        ("log", format!("[{}]", join(log, " "))),
         ("high watermark", broker.high_watermark().to_string()),
-        ("lso", list(stable.into_iter())),
-        ("returns", list(records(broker, reads.returned))),
-        ("skips", list(records(broker, reads.skipped))),
+        ("last stable offset", text(stable)),
+        ("read_committed returns", join(records(broker, reads.returned), " ")),
+        ("read_committed skips", join(records(broker, reads.skipped), " ")),
     ]
 }

@@ -29,6 +29,7 @@ mod broker;
 mod bytes;
 mod consumers;
 mod display;
+mod drawing;
 mod invariants;
 mod model;
 mod mutant;

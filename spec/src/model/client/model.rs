@@ -8,11 +8,11 @@ use super::invariants::{Check, Property, Violations};
 use super::producers::Producers;
 use super::state::{Controller, State};
 use super::witnesses::{Step, Witness};
-use super::{display, mutant};
+use super::{display, drawing, mutant, summary};
 use crate::model::set::Set;
 use crate::model::system::Fields;
 use crate::model::text::name_brokers;
-use crate::model::{Checked, System, Transition};
+use crate::model::{Checked, Drawing, Lane, System, Transition};
 
 /// The model of a partition's clients within bounds.
 pub type ClientModel = Checked<Clients>;
@@ -108,15 +108,25 @@ impl System for Clients {
     ) -> String {
         let violates = |id| self.violations_of(after, id) & property.bit() != 0;
         let violators = Set::first(self.bounds.brokers).filter(violates);
-        name_brokers(violators, Check::ALL[property as usize].violation)
+        let text = name_brokers(violators, Check::ALL[property as usize].violation);
+        let difference =
+            violators.iter().find_map(|id| summary::difference(after.broker(id), self.bounds));
+        match difference.filter(|_| property == Property::StateMatchesLog) {
+            Some(difference) => format!("{text}: {difference}"),
+            None => text,
+        }
     }
 
     fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::bounds::{Bounds, Switch};
 use super::broker::Broker;
+use crate::model::text::join;
 use crate::producer::Entry;
 
 #[derive(Default, PartialEq)]
@@ -29,6 +30,21 @@ struct Producer {
 
 /// Whether the state of a broker is the one that follows from its log.
 pub(super) fn matches_log(broker: &Broker, bounds: Bounds) -> bool {
+    let [of_log, of_state] = summaries(broker, bounds);
+    of_log == of_state
+}
+
+/// Describes the first part of a broker's state that does not follow from its log.
+pub(super) fn difference(broker: &Broker, bounds: Bounds) -> Option<String> {
+    let [of_log, of_state] = summaries(broker, bounds).map(|summary| summary.parts());
+    let ((name, wanted), (_, found)) =
+        of_log.into_iter().zip(of_state).find(|(one, other)| one != other)?;
+    let list = |items: String| if items.is_empty() { "none".to_owned() } else { items };
+    Some(format!("its {name} are ({}) instead of ({})", list(found), list(wanted)))
+}
+
+/// The summary of a broker's log, and that of its state.
+fn summaries(broker: &Broker, bounds: Bounds) -> [Summary; 2] {
     let mut both = [Summary::of_log(broker, bounds), Summary::of_state(broker)];
     if bounds.has(Switch::Snapshots) {
         // A snapshot has only the last batch of each producer.
@@ -36,10 +52,29 @@ pub(super) fn matches_log(broker: &Broker, bounds: Bounds) -> bool {
             producer.batches.drain(..producer.batches.len().saturating_sub(1));
         }
     }
-    both[0] == both[1]
+    both
 }
 
 impl Summary {
+    /// The name and the text of each part.
+    fn parts(&self) -> [(&'static str, String); 4] {
+        let epochs =
+            self.epochs.iter().map(|(epoch, start)| format!("e{epoch} from offset {start}"));
+        let open = self.open.keys().map(|start| format!("from offset {start}"));
+        let aborted =
+            self.aborted.iter().map(|(_, start, end)| format!("offsets {start} to {end}"));
+        let producers = self.producers.iter().map(|(id, producer)| {
+            let offsets = join(producer.batches.iter().map(|(_, offset)| offset), " ");
+            format!("id {id} e{} with batches at [{offsets}]", producer.epoch)
+        });
+        [
+            ("leader epochs", join(epochs, ", ")),
+            ("open transactions", join(open, ", ")),
+            ("aborted transactions", join(aborted, ", ")),
+            ("producers", join(producers, ", ")),
+        ]
+    }
+
     fn of_log(broker: &Broker, bounds: Bounds) -> Self {
         let mut summary = Self::default();
         for (offset, stored) in (0..).zip(&broker.log) {

@@ -5,36 +5,34 @@ use super::bounds::Bounds;
 use super::invariants::Property;
 use super::model::Cluster;
 use super::state::State;
+use crate::model::Lane;
 use crate::model::broker::Action as Life;
 use crate::model::set::Set;
 use crate::model::system::Fields;
-use crate::model::text::{id_text, name_brokers};
+use crate::model::text::{cluster_lanes, name_brokers};
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let brokers = (1..=bounds.brokers).map(|id| format!("broker {id}"));
-    brokers.chain(["controller", "committed"].map(str::to_owned)).collect()
+/// The lanes of the brokers, the controller and the committed records.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let mut lanes = cluster_lanes(bounds.brokers);
+    lanes.push(Lane::other("committed"));
+    lanes
 }
 
-/// The fields of each lane.
+/// The fields of each lane. The role of a broker is the state of its process.
 pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
-    let brokers = bounds.brokers;
+    let State { lifecycle, replicas, .. } = state;
     let broker = |id| {
-        let replica = state.replicas.replica_fields(id);
-        replica.into_iter().chain(state.lifecycle.broker_fields(id, brokers)).collect()
+        let mut fields = lifecycle.process_fields(id, bounds.lifecycle());
+        let mut replica = replicas.replica_fields(id, false);
+        replica[0].0 = "replica";
+        fields.extend(replica);
+        fields
     };
-    let mut lanes: Vec<_> = (0..brokers).map(broker).collect();
-    let leadership = state.replicas.leadership();
-    lanes.push(vec![
-        ("leader", id_text(leadership.leader)),
-        ("epoch", state.replicas.leader_epoch().to_string()),
-        ("isr", leadership.isr.text()),
-        ("elr", leadership.elr.text()),
-        ("last leader", id_text(leadership.last_known)),
-    ]);
-    lanes.push(vec![("", state.replicas.committed_text())]);
+    let mut lanes: Vec<_> = (0..bounds.brokers).map(broker).collect();
+    lanes.push(lifecycle.controller_fields(bounds.lifecycle(), Some(replicas.leader_epoch())));
+    lanes.push(replicas.committed_fields());
     lanes
 }
 

@@ -9,7 +9,7 @@ use super::{display, mutant};
 use crate::model::set::Set;
 use crate::model::symmetry::{Signature, smallest};
 use crate::model::system::Fields;
-use crate::model::{Checked, SafetyProperty, System, broker, partition};
+use crate::model::{Checked, Drawing, Lane, SafetyProperty, System, broker, partition};
 
 /// The model of a cluster within bounds.
 pub type ClusterModel = Checked<Cluster>;
@@ -98,8 +98,20 @@ impl System for Cluster {
         }
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    /// Both models have the same lanes for the brokers and the controller.
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        match action {
+            Action::Life(action) => {
+                self.lifecycle.draw_step(&before.lifecycle, action, &after.lifecycle)
+            }
+            Action::Replica(action) => {
+                self.replicas.draw_step(&before.replicas, action, &after.replicas)
+            }
+        }
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

@@ -3,11 +3,13 @@
 use std::fmt;
 
 use super::actions::Action;
+use super::invariants::Property;
 use super::state::{Outcome, Request, Response, State};
 use crate::model::system::Fields;
+use crate::model::text::{counted, join};
 
 /// The names of the lanes.
-pub(super) const LANES: [&str; 3] = ["client", "connection", "partition"];
+pub(super) const LANES: [&str; 3] = ["client", "broker", "partition"];
 
 /// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
@@ -16,31 +18,46 @@ pub(super) fn state_fields(state: &State) -> Vec<Fields> {
     let status = match (state.is_closed, state.pipeline.is_closing) {
         (true, _) => "closed",
         (false, true) => "closing",
-        (false, false) => "",
+        (false, false) => "open",
     };
     vec![
-        vec![("received", list(&state.responses))],
+        vec![("received", join(&state.responses, ", "))],
         vec![
-            ("", status.to_owned()),
-            ("unread", list(unread)),
-            ("pending", list(&state.pipeline.pending)),
+            ("connection", status.to_owned()),
+            ("unread", join(unread, ", ")),
+            ("pending", join(&state.pipeline.pending, ", ")),
         ],
-        vec![
-            ("log", list(state.log.iter().map(|number| format!("#{}", number + 1)))),
-            ("high watermark", state.high_watermark.to_string()),
-        ],
+        vec![("log", log(state)), ("high watermark", state.high_watermark.to_string())],
     ]
 }
 
-fn list(items: impl IntoIterator<Item = impl fmt::Display>) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
+/// Describes what violates a property.
+pub(super) fn violation(property: Property, state: &State) -> String {
+    let responses = join(&state.responses, ", ");
+    match property {
+        Property::AppendsAreSequential => format!("the log {}", log(state)),
+        Property::ResponsesAreInOrder | Property::ReadSeesAcknowledged => {
+            format!("the responses {responses}")
+        }
+        Property::PendingAreBounded => {
+            let (count, limit) = (state.pipeline.pending.len(), state.pipeline.max_pending);
+            format!("{count} pending responses, with a limit of {limit}")
+        }
+        Property::CloseFollowsResponses => {
+            "the broker, which closes before it has responded".to_owned()
+        }
+    }
+}
+
+fn log(state: &State) -> String {
+    format!("[{}]", join(state.log.iter().map(|number| format!("#{}", number + 1)), " "))
 }
 
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self::Produce { acks, is_valid } = *self else { return f.write_str("read") };
         let acks = if acks == -1 { "all".to_owned() } else { acks.to_string() };
-        write!(f, "{}write with acks={acks}", if is_valid { "" } else { "refused " })
+        write!(f, "{}write with acks={acks}", if is_valid { "" } else { "invalid " })
     }
 }
 
@@ -48,8 +65,8 @@ impl fmt::Display for Response {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "#{} ", self.request + 1)?;
         match self.outcome {
-            Outcome::Committed(offset) => write!(f, "commit at {offset}"),
-            Outcome::Appended(offset) => write!(f, "append at {offset}"),
+            Outcome::Committed(offset) => write!(f, "committed at {offset}"),
+            Outcome::Appended(offset) => write!(f, "appended at {offset}"),
             Outcome::Failed => f.write_str("error"),
             Outcome::HighWatermark(offset) => write!(f, "high watermark {offset}"),
         }
@@ -59,8 +76,10 @@ impl fmt::Display for Response {
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Send(request) => write!(f, "the client sends a {request}"),
-            Self::Start(count) => write!(f, "{count} request(s) start"),
+            Self::Send(request) => write!(f, "the client sends: {request}"),
+            Self::Start(count) => {
+                write!(f, "the broker starts {}", counted(count, "request", "requests"))
+            }
             Self::Commit => f.write_str("a record is committed"),
             Self::Fail(request) => write!(f, "#{} fails while it waits", request + 1),
             Self::Respond => f.write_str("a response is sent"),

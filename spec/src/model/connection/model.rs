@@ -2,13 +2,13 @@
 
 use super::actions::Action;
 use super::bounds::{Bounds, BoundsError};
-use super::display;
 use super::invariants::{Check, Property, Violations};
 use super::state::State;
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::connection::{Pipeline, mutant};
 use crate::model::system::Fields;
-use crate::model::{System, Transition};
+use crate::model::{Drawing, Lane, System, Transition};
 
 /// A client's connection to the leader of a partition.
 #[derive(Clone, Copy, Debug)]
@@ -67,16 +67,26 @@ impl System for Connection {
         u8::from(matches!(action, Action::Fail(_)))
     }
 
-    fn describe_violation(&self, _: Property, _: &State, _: Action, _: &State) -> String {
-        "the connection".to_owned()
+    fn describe_violation(
+        &self,
+        property: Property,
+        _: &State,
+        _: Action,
+        after: &State,
+    ) -> String {
+        display::violation(property, after)
     }
 
     fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
-        display::LANES.map(str::to_owned).into()
+    fn diagram_lanes(&self) -> Vec<Lane> {
+        display::LANES.map(Lane::node).into()
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

@@ -44,6 +44,9 @@ impl Action {
     }
 }
 
+/// Receives each effect of the core in an action.
+type Observer<'a> = &'a mut dyn FnMut(&Effect<Output>);
+
 fn offset(end: u8) -> Offset {
     Offset(end.into())
 }
@@ -97,40 +100,41 @@ impl State {
     }
 
     /// Applies an action. Returns the witnesses that it reaches.
-    pub(super) fn apply(&mut self, action: Action) -> u64 {
+    pub(super) fn apply(&mut self, action: Action, observe: Observer<'_>) -> u64 {
         self.faults += u8::from(action.is_fault());
         match action {
             Action::Elect(at) => self.elect(at),
             Action::Follow(at) => self.follow(at),
             Action::Commit(at) => self.commit(at),
-            Action::ReportLeadership(at) => self.report_leadership(at),
+            Action::ReportLeadership(at) => self.report_leadership(at, observe),
             Action::ReportCommit(at) => {
                 let node = self.node(at);
                 node.driver.committed = node.high_watermark;
                 let end = offset(node.high_watermark);
                 let is_early = node.driver.appended.is_some_and(|it| offset(it) == end);
-                Witness::CommitBeforeAppend.when(is_early) | self.step(at, Event::Committed { end })
+                Witness::CommitBeforeAppend.when(is_early)
+                    | self.step(at, Event::Committed { end }, observe)
             }
-            Action::Load(at) => self.load(at),
-            Action::Decide(at, request) => self.decide(at, request),
-            Action::Append(at) => self.append(at),
+            Action::Load(at) => self.load(at, observe),
+            Action::Decide(at, request) => self.decide(at, request, observe),
+            Action::Append(at) => self.append(at, observe),
             Action::ReportAppend(at) => {
                 let end = offset(self.node(at).driver.appended.take().unwrap_or_default());
-                self.step(at, Event::Appended { end })
+                self.step(at, Event::Appended { end }, observe)
             }
             Action::FailAppend(at, written) => {
                 let node = self.node(at);
                 let records = std::mem::take(&mut node.driver.unappended);
                 node.log.extend(&records[..written.into()]);
-                self.step(at, Event::AppendFailed)
+                self.step(at, Event::AppendFailed, observe)
             }
             Action::LoseReplicas(at) => {
                 self.node(at).driver.lacks_replicas = true;
-                self.step(at, Event::LacksReplicas)
+                self.step(at, Event::LacksReplicas, observe)
             }
             Action::RegainReplicas(at) => {
                 self.node(at).driver.lacks_replicas = false;
-                self.step(at, Event::HasReplicas)
+                self.step(at, Event::HasReplicas, observe)
             }
             Action::Restart(at) => {
                 let node = self.node(at);
@@ -178,25 +182,25 @@ impl State {
         Witness::EndSurvived.when(is_inherited && self.epoch > 1)
     }
 
-    fn report_leadership(&mut self, at: u8) -> u64 {
+    fn report_leadership(&mut self, at: u8, observe: Observer<'_>) -> u64 {
         let node = self.node(at);
-        let Some(epoch) = node.leads else { return self.step(at, Event::Resigned) };
+        let Some(epoch) = node.leads else { return self.step(at, Event::Resigned, observe) };
         let returns = node.driver.speculative.as_ref().is_some_and(|state| *state != node.log);
         let event =
             Event::Elected { epoch: Epoch(epoch.into()), end: offset(node.log.len() as u8) };
-        Witness::LeadershipReturned.when(returns) | self.step(at, event)
+        Witness::LeadershipReturned.when(returns) | self.step(at, event, observe)
     }
 
-    fn load(&mut self, at: u8) -> u64 {
+    fn load(&mut self, at: u8, observe: Observer<'_>) -> u64 {
         let node = self.node(at);
         let end = node.driver.loading.take().unwrap_or_default();
         node.driver.speculative = Some(node.log[..end.into()].to_vec());
         let is_uncommitted = usize::from(end) > self.committed.len();
         Witness::LoadedUncommitted.when(is_uncommitted)
-            | self.step(at, Event::Loaded { end: offset(end) })
+            | self.step(at, Event::Loaded { end: offset(end) }, observe)
     }
 
-    fn decide(&mut self, at: u8, request: Request) -> u64 {
+    fn decide(&mut self, at: u8, request: Request, observe: Observer<'_>) -> u64 {
         self.requests += 1;
         let id = self.requests;
         let driver = &mut self.node(at).driver;
@@ -210,17 +214,17 @@ impl State {
         let output = Output { kind, state: state.clone() };
         let mut seen = Witness::Batched.when(driver.unappended.len() > 1);
         if writes {
-            seen |= self.step(at, Event::Wrote);
+            seen |= self.step(at, Event::Wrote, observe);
         }
         self.node(at).driver.outputs += 1;
-        seen | self.step(at, Event::Output(kind, output))
+        seen | self.step(at, Event::Output(kind, output), observe)
     }
 
-    fn append(&mut self, at: u8) -> u64 {
+    fn append(&mut self, at: u8, observe: Observer<'_>) -> u64 {
         let node = self.node(at);
         let records = std::mem::take(&mut node.driver.unappended);
         if !node.is_current() {
-            return self.step(at, Event::AppendFailed);
+            return self.step(at, Event::AppendFailed, observe);
         }
         node.log.extend(records);
         node.driver.appended = Some(node.log.len() as u8);
@@ -228,10 +232,11 @@ impl State {
     }
 
     /// Passes an event to the core of a node, and executes the effects.
-    fn step(&mut self, at: u8, event: Event<Output>) -> u64 {
+    fn step(&mut self, at: u8, event: Event<Output>, observe: Observer<'_>) -> u64 {
         let epoch = self.node(at).epoch();
         let mut seen = 0;
         for effect in coordinator::step(&mut self.node(at).core, event) {
+            observe(&effect);
             let driver = &mut self.nodes[usize::from(at)].driver;
             match effect {
                 Effect::Load { end } => driver.loading = Some(end.0 as u8),

@@ -3,14 +3,23 @@
 use std::fmt;
 
 use super::actions::Action;
+use super::bounds::Bounds;
 use super::state::{Node, Output, Record, Request, State};
 use crate::coordinator::{Access, Kind};
+use crate::model::Lane;
 use crate::model::system::Fields;
+use crate::model::text::{counted, join, text};
 
 display_as_debug!(State);
 
-pub(super) fn node(at: u8) -> String {
-    format!("n{}", at + 1)
+fn node(at: u8) -> String {
+    format!("node {}", at + 1)
+}
+
+/// The lanes of the clients, the nodes and the committed records.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let nodes = (0..bounds.nodes).map(|at| Lane::node(node(at)));
+    [Lane::node("clients")].into_iter().chain(nodes).chain([Lane::other("committed")]).collect()
 }
 
 impl fmt::Display for Request {
@@ -25,42 +34,63 @@ impl fmt::Display for Request {
     }
 }
 
-impl fmt::Display for Action {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (at, text) = match *self {
+impl Action {
+    /// Returns the acting node, and what it does.
+    pub(super) fn parts(self) -> (u8, String) {
+        let (at, text) = match self {
             Self::Elect(at) => (at, "is elected"),
             Self::Follow(at) => (at, "follows the leader"),
             Self::Commit(at) => (at, "advances its high watermark"),
             Self::ReportLeadership(at) => (at, "notices the change of its leadership"),
             Self::ReportCommit(at) => (at, "notices the high watermark"),
             Self::Load(at) => (at, "loads its log"),
-            Self::Decide(at, request) => return write!(f, "{} decides on a {request}", node(at)),
+            Self::Decide(at, request) => return (at, format!("decides on a {request}")),
             Self::Append(at) => (at, "appends its records"),
             Self::ReportAppend(at) => (at, "notices the append"),
             Self::FailAppend(at, written) => {
-                return write!(f, "{} fails to append after {written} record(s)", node(at));
+                return (
+                    at,
+                    format!("fails to append, writes {}", counted(written, "record", "records")),
+                );
             }
             Self::LoseReplicas(at) => (at, "lacks replicas"),
             Self::RegainReplicas(at) => (at, "has enough replicas"),
             Self::Restart(at) => (at, "restarts"),
         };
+        (at, text.to_owned())
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (at, text) = self.parts();
         write!(f, "{} {text}", node(at))
     }
 }
 
-fn records(records: &[Record]) -> String {
-    let texts: Vec<_> = records.iter().map(|it| format!("{}{}", it.value, it.id)).collect();
-    format!("[{}]", texts.join(" "))
+impl fmt::Display for Record {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{}", self.value, self.id)
+    }
 }
 
-fn output(output: &Output) -> String {
-    let kind = match output.kind {
-        Kind::Response => "response",
-        Kind::KeepAlive => "heartbeat",
-        Kind::Rejection => "rejection",
-        Kind::Action => "marker",
-    };
-    format!("{kind}@{}", output.state.len())
+fn records(records: &[Record]) -> String {
+    format!("[{}]", join(records, " "))
+}
+
+impl fmt::Display for Output {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let kind = match self.kind {
+            Kind::Response => "response",
+            Kind::KeepAlive => "heartbeat response",
+            Kind::Rejection => "rejection",
+            Kind::Action => "marker",
+        };
+        match &self.state[..] {
+            [] => write!(f, "{kind} based on no records"),
+            state => write!(f, "{kind} based on {}", join(state, " ")),
+        }
+    }
 }
 
 fn node_fields(node: &Node) -> Fields {
@@ -70,14 +100,15 @@ fn node_fields(node: &Node) -> Fields {
         Access::ReadOnly => "read-only",
         Access::ReadWrite => "active",
     };
-    let epoch = node.epoch().map(|epoch| format!(" in epoch {epoch}")).unwrap_or_default();
+    let epoch = text(node.epoch().map(|epoch| format!(" in e{epoch}")));
     vec![
-        ("leads", node.leads.map(|epoch| format!("epoch {epoch}")).unwrap_or_default()),
+        ("role", if node.leads.is_some() { "Leader" } else { "Follower" }.to_owned()),
+        ("epoch", text(node.leads)),
         ("log", records(&node.log)),
         ("high watermark", node.high_watermark.to_string()),
         ("coordinator", format!("{access}{epoch}")),
-        ("state", node.driver.speculative.as_deref().map(records).unwrap_or_default()),
-        ("held", node.core.held().map(output).collect::<Vec<_>>().join(", ")),
+        ("state", text(node.driver.speculative.as_deref().map(records))),
+        ("holds back", join(node.core.held(), "; ")),
     ]
 }
 
@@ -86,10 +117,12 @@ fn acknowledged(state: &State) -> String {
     records(longest.map(Vec::as_slice).unwrap_or_default())
 }
 
-/// Returns the fields of each node, and those of the log.
+/// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
-    let log = vec![("committed", records(&state.committed)), ("acknowledged", acknowledged(state))];
-    state.nodes.iter().map(node_fields).chain([log]).collect()
+    let mut lanes = vec![vec![("acknowledged", acknowledged(state))]];
+    lanes.extend(state.nodes.iter().map(node_fields));
+    lanes.push(vec![("log", records(&state.committed))]);
+    lanes
 }
 
 /// Describes what is committed and acknowledged, and the speculative states.
@@ -98,6 +131,8 @@ pub(super) fn states(state: &State) -> String {
     let loaded = (0..).zip(&state.nodes).filter_map(|(at, it)| {
         Some(format!("{} has {}", node(at), records(it.driver.speculative.as_ref()?)))
     });
-    let log = format!("{committed} is committed, {acknowledged} is acknowledged");
+    let log = format!(
+        "the last step, after which {committed} is committed, {acknowledged} is acknowledged"
+    );
     [log].into_iter().chain(loaded).collect::<Vec<_>>().join(", ")
 }

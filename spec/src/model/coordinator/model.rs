@@ -2,13 +2,13 @@
 
 use super::actions::Action;
 use super::bounds::{Bounds, BoundsError};
-use super::display;
 use super::invariants::{Check, Property, Violations};
 use super::state::State;
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::coordinator::mutant;
 use crate::model::system::Fields;
-use crate::model::{Checked, System, Transition};
+use crate::model::{Checked, Drawing, Lane, System, Transition};
 
 /// The model of coordinators within bounds.
 pub type CoordinatorModel = Checked<Coordinators>;
@@ -45,7 +45,7 @@ impl System for Coordinators {
     fn successors(&self, state: &State, enabled: u64) -> Vec<Transition<Action, State>> {
         let step = |action: Action| {
             let mut next = State { violations: 0, ..state.clone() };
-            let seen = next.apply(action);
+            let seen = next.apply(action, &mut |_| {});
             let of_nodes = next.nodes.iter().fold(0, |all, node| all | Check::node(&next, node));
             next.violations = (next.violations | of_nodes) & enabled as Violations;
             Transition { action, next, seen, is_fault: action.is_fault() }
@@ -75,8 +75,12 @@ impl System for Coordinators {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
-        (0..self.bounds.nodes).map(display::node).chain(["log".to_owned()]).collect()
+    fn diagram_lanes(&self) -> Vec<Lane> {
+        display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

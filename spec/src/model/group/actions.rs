@@ -102,6 +102,16 @@ impl Stepped {
 }
 
 impl<'a> Successors<'a> {
+    pub(super) fn new(
+        bounds: Bounds,
+        table: &'a Table,
+        enabled: Violations,
+        state: &'a State,
+    ) -> Self {
+        let (group, log) = (table.get(state.group), table.get(state.log));
+        Self { bounds, table, enabled, state, group, log, found: Vec::new() }
+    }
+
     pub(super) fn successors(
         bounds: Bounds,
         table: &'a Table,
@@ -111,8 +121,7 @@ impl<'a> Successors<'a> {
         if state.violations != 0 {
             return Vec::new();
         }
-        let (group, log) = (table.get(state.group), table.get(state.log));
-        let mut successors = Self { bounds, table, enabled, state, group, log, found: Vec::new() };
+        let mut successors = Self::new(bounds, table, enabled, state);
         for number in 0..usize::from(bounds.members) {
             successors.member(number);
         }
@@ -130,7 +139,7 @@ impl<'a> Successors<'a> {
     }
 
     /// An id that no member, request, timer or group refers to.
-    fn free_id(&self, number: usize) -> Option<Id> {
+    pub(super) fn free_id(&self, number: usize) -> Option<Id> {
         let State { members, late, timers, .. } = self.state;
         let timed = (timers >> 3 | timers >> 19 | timers >> 35) as u16;
         let known = members.iter().fold(timed, |ids, member| ids | member.knows());
@@ -140,7 +149,7 @@ impl<'a> Successors<'a> {
     }
 
     /// A newly started member.
-    fn started(&self, number: usize) -> Option<Member> {
+    pub(super) fn started(&self, number: usize) -> Option<Member> {
         if self.bounds.speaks == Protocol::Consumer {
             let id = self.free_id(number)?;
             return Some(Member { turn: Turn::Reads, id, fields_set: ALL, ..Member::default() });

@@ -5,20 +5,22 @@ use std::fmt;
 use super::actions::Action;
 use super::bounds::Bounds;
 use super::model::Members;
-use super::request::{MEMBERS, letter, mask, timer_at};
+use super::request::{MEMBERS, Mask, letter, mask, timer_at};
 use super::state::State;
 use super::table::CachedGroup;
 use crate::group::{Kind, Timer};
+use crate::model::Lane;
 use crate::model::system::Fields;
-use crate::model::text::bits_text;
+use crate::model::text::{join, text};
 use crate::model::walk::name_violators;
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let members = (0..usize::from(bounds.members)).map(|number| letter(number).to_string());
-    members.chain(["coordinator", "log", "under way"].map(str::to_owned)).collect()
+/// The lanes of the members, the coordinator, its log and the network.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let members = (0..bounds.members).map(|number| format!("member {}", name(number)));
+    let nodes = members.chain(["coordinator".to_owned()]).map(Lane::node);
+    nodes.chain(["coordinator's log", "network"].map(Lane::other)).collect()
 }
 
 /// The fields of each lane.
@@ -26,67 +28,86 @@ pub(super) fn state_fields(model: &Members, state: &State) -> Vec<Fields> {
     let members = 0..usize::from(model.bounds.members);
     let mut lanes: Vec<_> = members.map(|number| member_fields(state, number)).collect();
     let timers = (0..64).filter(|at| state.timers >> at & 1 == 1).map(timer_at);
-    let timers: Vec<_> = timers.map(|timer| format!("{timer:?}").to_lowercase()).collect();
+    let timers = timers.map(|timer| match timer {
+        Timer::Join => "join".to_owned(),
+        Timer::Sync => "sync".to_owned(),
+        Timer::Assignment => "assignment".to_owned(),
+        Timer::Session(id) => format!("session of {id}"),
+        Timer::Pending(id) => format!("join of {id}"),
+        Timer::Revocation(id) => format!("revocation of {id}"),
+    });
     let mut group = group_fields(&model.table.get(state.group));
-    group.push(("timers", timers.join(" ").replace('"', "")));
-    lanes.push(group);
-    lanes.push(group_fields(&model.table.get(state.log)));
-    let late =
-        state.late.iter().map(|it| format!("{} {} {}", it.kind.name(), it.id.text(), it.epoch));
-    lanes.push(vec![("", late.collect::<Vec<_>>().join("; "))]);
+    group.push(("timers", join(timers, ", ")));
+    let late = state.late.iter().map(|it| format!("{} of {}", it.kind.name(), name(it.member)));
+    let network = vec![("delayed", join(late, "; "))];
+    lanes.extend([group, group_fields(&model.table.get(state.log)), network]);
     lanes
 }
 
 fn member_fields(state: &State, number: usize) -> Fields {
     let member = &state.members[number];
-    let generation = if member.epoch > 0 { member.epoch.to_string() } else { String::new() };
+    let target = member.reads_in_the_end();
     vec![
         ("role", member.turn.name().to_owned()),
+        ("epoch", text((member.epoch > 0).then_some(member.epoch))),
         ("id", member.id.text().to_string()),
-        ("epoch", generation),
-        ("reads", bits_text(member.owned)),
-        (
-            "is to read",
-            if member.target == member.owned { String::new() } else { bits_text(member.target) },
-        ),
+        ("reads", text((member.owned != 0).then(|| partitions(member.owned)))),
+        ("assigned", text((target != member.owned).then(|| partitions(target)))),
     ]
+}
+
+/// Formats a set of partitions: "p0+p2".
+pub(super) fn partitions(set: Mask) -> String {
+    let all = (0..8).filter(|at| set >> at & 1 == 1).map(|at| format!("p{at}"));
+    if set == 0 { "nothing".to_owned() } else { join(all, "+") }
 }
 
 fn group_fields(cached: &CachedGroup) -> Fields {
     let (state, members) = match &cached.group.kind {
         Kind::Classic(_) => {
             let known = cached.group.describe_classic();
-            let members = known.iter().flat_map(|known| &known.members).map(|member| {
-                let reads = bits_text(member.assignment.first().copied().unwrap_or(0));
-                format!("{}:{reads}", member.id)
+            let members = known.iter().flat_map(|known| &known.members).map(|member| match member
+                .assignment
+                .first()
+            {
+                None | Some(0) => member.id.to_string(),
+                Some(assigned) => format!("{} has {}", member.id, partitions(*assigned)),
             });
-            (known.as_ref().map_or("", |known| known.state), members.collect::<Vec<_>>())
+            (known.as_ref().map_or("", |known| known.state), join(members, ", "))
         }
         Kind::Consumer(consumer) => {
             let members = consumer.members.iter().map(|(id, member)| {
                 let current = &member.current;
-                let mut reads = bits_text(mask(&current.assigned));
-                if !current.revoking.is_empty() {
-                    reads += "-";
-                    reads += &bits_text(mask(&current.revoking));
-                }
-                format!("{id}@{}:{reads}", current.epoch)
+                let revoking = match mask(&current.revoking) {
+                    0 => String::new(),
+                    revoking => format!(" and must revoke {}", partitions(revoking)),
+                };
+                let assigned = partitions(mask(&current.assigned));
+                format!("{id} e{} has {assigned}{revoking}", current.epoch)
             });
-            ("Consumer", members.collect())
+            ("active", join(members, ", "))
         }
-        Kind::None | Kind::Other(_) => ("no group", Vec::new()),
+        Kind::None | Kind::Other(_) => ("no group", String::new()),
     };
-    let offsets: Vec<_> =
-        cached.offsets.iter().enumerate().filter(|(_, offset)| **offset != 0).collect();
-    let offsets: Vec<_> = offsets.iter().map(|(at, offset)| format!("{at}@{offset}")).collect();
-    let generation =
-        if cached.generation > 0 { cached.generation.to_string() } else { String::new() };
+    let offsets = cached.offsets.iter().enumerate().filter(|(_, offset)| **offset != 0);
     vec![
         ("role", state.to_owned()),
-        ("epoch", generation),
-        ("members", members.join(" ")),
-        ("offsets", offsets.join(" ")),
+        ("epoch", text((cached.generation > 0).then_some(cached.generation))),
+        ("members", members),
+        ("offsets", join(offsets.map(|(at, offset)| format!("p{at} at {offset}")), ", ")),
     ]
+}
+
+/// Describes that a timer of the coordinator fires.
+pub(super) fn timeout_text(timer: &Timer) -> String {
+    match timer {
+        Timer::Join => "the time to join ends".to_owned(),
+        Timer::Sync => "the time to sync ends".to_owned(),
+        Timer::Assignment => "the assignment may be computed again".to_owned(),
+        Timer::Session(id) => format!("the session of {id} expires"),
+        Timer::Pending(id) => format!("{id} has not joined in time"),
+        Timer::Revocation(id) => format!("{id} has not revoked in time"),
+    }
 }
 
 fn name(member: u8) -> char {
@@ -97,7 +118,7 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lost = match *self {
             Self::Starts(by) => return write!(f, "{} starts", name(by)),
-            Self::Dies(by) => return write!(f, "{} dies", name(by)),
+            Self::Dies(by) => return write!(f, "{} crashes", name(by)),
             Self::GivesUp(by) => return write!(f, "{} gives up waiting", name(by)),
             Self::Settles(by) => return write!(f, "{} adopts its assignment", name(by)),
             Self::Delays { kind, by } => {
@@ -106,25 +127,18 @@ impl fmt::Display for Action {
             Self::Expires => return f.write_str("old offsets expire"),
             Self::Fails => return f.write_str("the coordinator fails, another replays the log"),
             Self::Asks { kind, by, again, lost } => {
-                write!(f, "{} of {}", kind.name(), name(by))?;
+                write!(f, "{} {} -> coordinator", kind.name(), name(by))?;
                 if again {
-                    f.write_str(", will arrive again")?;
+                    f.write_str("; a copy is delayed")?;
                 }
                 lost
             }
             Self::Arrives { kind, by, lost } => {
-                write!(f, "a late {} of {} arrives", kind.name(), name(by))?;
+                write!(f, "a delayed {} of {} arrives", kind.name(), name(by))?;
                 lost
             }
             Self::Fires { timer, lost } => {
-                match timer_at(timer) {
-                    Timer::Join => f.write_str("the time to join ends"),
-                    Timer::Sync => f.write_str("the time to sync ends"),
-                    Timer::Assignment => f.write_str("the assignment may be computed again"),
-                    Timer::Session(id) => write!(f, "the session of {id} ends"),
-                    Timer::Pending(id) => write!(f, "{id} has not joined in time"),
-                    Timer::Revocation(id) => write!(f, "{id} has not given up partitions in time"),
-                }?;
+                f.write_str(&timeout_text(&timer_at(timer)))?;
                 lost
             }
         };

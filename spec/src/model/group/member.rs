@@ -17,17 +17,17 @@ named_enum! {
     pub(super) enum Turn {
         /// It does not run.
         #[default]
-        Out = "out",
+        Out = "offline",
         /// It has to send `JoinGroup`, possibly again.
         Joins = "has to join",
         /// It waits for the response to `JoinGroup`.
-        AwaitsGeneration = "joins",
+        AwaitsGeneration = "joining",
         /// It has to send `SyncGroup`.
         Syncs = "has to sync",
         /// It waits for the response to `SyncGroup`.
-        AwaitsAssignment = "syncs",
+        AwaitsAssignment = "syncing",
         /// It is in the group. A running member of the consumer protocol is always in this state.
-        Reads = "member",
+        Reads = "consuming",
     }
 }
 

@@ -24,6 +24,7 @@ mod actions;
 mod bounds;
 mod bytes;
 mod display;
+mod drawing;
 pub(crate) mod invariants;
 mod liveness;
 mod member;

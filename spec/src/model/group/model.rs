@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use super::actions::{Action, Successors, Transition};
 use super::bounds::{Bounds, BoundsError};
-use super::display;
 use super::invariants::{Check, Property, Violations};
 use super::state::State;
 use super::table::Table;
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::group::{Group, mutant};
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 
 /// The model of a group within bounds. Its states refer to groups in its own cache, so that they
 /// are valid only for this model and its clones.
@@ -75,8 +75,12 @@ impl System for Members {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(self, before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

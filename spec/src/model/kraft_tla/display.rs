@@ -45,28 +45,28 @@ pub(super) fn lanes(bounds: Bounds, state: &State) -> Vec<Vec<(&'static str, Str
         1 => format!("{message}"),
         count => format!("{message} ({count} times)"),
     });
-    lanes.push(vec![("under way", in_flight.collect::<Vec<_>>().join("; "))]);
+    lanes.push(vec![("in flight", in_flight.collect::<Vec<_>>().join("; "))]);
     lanes
 }
 
 fn server(bounds: Bounds, server: Server) -> Vec<(&'static str, String)> {
-    let name = |id: u64| if id == 0 { "-".to_owned() } else { id.to_string() };
+    let name = |id: u64| if id == 0 { String::new() } else { id.to_string() };
     let ids = 1..=bounds.servers;
     let has = |id: &u8| server.get(VOTES) >> (id - 1) & 1 == 1;
     let votes = ids.clone().filter(|id| server.role() == Role::Candidate && has(id));
     let votes: Vec<_> = votes.map(|id| id.to_string()).collect();
-    let ends = ids.filter(|_| server.role() == Role::Leader);
-    let ends = ends.map(|id| format!("{id}@{}", server.get(end_of(usize::from(id) - 1))));
+    let ends = ids.filter(|id| server.role() == Role::Leader && *id != server.leader());
+    let ends = ends.map(|id| format!("{id} at {}", server.get(end_of(usize::from(id) - 1))));
     vec![
         ("role", format!("{:?}", server.role())),
         ("epoch", server.epoch().to_string()),
-        ("leader", name(u64::from(server.leader()))),
+        ("leader", name(if server.role() == Role::Leader { 0 } else { server.leader().into() })),
         ("voted", name(server.get(VOTED))),
         ("log", log(server)),
         ("high watermark", server.high_watermark().to_string()),
         ("fetches from", name(server.get(FETCH_TARGET))),
         ("votes", votes.join(", ")),
-        ("ends", ends.collect::<Vec<_>>().join(", ")),
+        ("followers", ends.collect::<Vec<_>>().join(", ")),
     ]
 }
 
@@ -100,19 +100,27 @@ impl fmt::Debug for Server {
 
 impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let get = |field| self.get(field);
-        let (kind, from, to, epoch) = (self.kind(), self.from(), self.to(), self.epoch());
-        write!(f, "{kind:?} {from} -> {to}, epoch {epoch}")?;
+        write!(f, "{:?} {} -> {}, {}", self.kind(), self.from(), self.to(), Content(*self))
+    }
+}
+
+/// The fields of a message, without its kind and its servers.
+pub(super) struct Content(pub(super) Message);
+
+impl fmt::Display for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let get = |field| self.0.get(field);
+        write!(f, "epoch {}", self.0.epoch())?;
         let leader = match get(message::LEADER) {
             0 => String::new(),
             leader => format!(", leader {leader}"),
         };
-        match kind {
+        match self.0.kind() {
             Kind::VoteRequest | Kind::FetchRequest => {
                 write!(f, ", log ends at {} in epoch {}", get(OFFSET), get(LAST))
             }
             Kind::VoteResponse => {
-                f.write_str(if get(DETAIL) == GRANTED { ", given" } else { ", not given" })?;
+                f.write_str(if get(DETAIL) == GRANTED { ", granted" } else { ", rejected" })?;
                 f.write_str(&leader)
             }
             Kind::BeginQuorumRequest | Kind::BeginQuorumResponse => Ok(()),

@@ -26,6 +26,7 @@ mod actions;
 mod bounds;
 mod bytes;
 mod display;
+mod drawing;
 mod field;
 mod invariants;
 mod message;

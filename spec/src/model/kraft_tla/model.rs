@@ -11,9 +11,9 @@ use super::invariants::Property;
 use super::server::Server;
 use super::state::State;
 use super::symmetry::Renamings;
-use super::{display, witnesses};
+use super::{display, drawing, witnesses};
 use crate::model::walk::{describe_violation, distinct, follow};
-use crate::model::{Explorable, Move, Path, PathStep, Walk, Witness};
+use crate::model::{Drawing, Explorable, Lane, Move, Path, PathStep, Walk, Witness};
 
 /// The model of the quorum according to the public `TLA+` specification, within bounds.
 pub struct KraftTla {
@@ -163,9 +163,9 @@ impl Walk for KraftTla {
     type World = State;
     type Event = Action;
 
-    fn lanes(&self) -> Vec<String> {
-        let servers = (1..=self.bounds.servers).map(|id| format!("server {id}"));
-        servers.chain(["clients", "network"].map(str::to_owned)).collect()
+    fn diagram_lanes(&self) -> Vec<Lane> {
+        let servers = (1..=self.bounds.servers).map(|id| Lane::node(format!("server {id}")));
+        servers.chain(["clients", "network"].map(Lane::other)).collect()
     }
 
     fn start_world(&self) -> State {
@@ -188,6 +188,10 @@ impl Walk for KraftTla {
         let message = event.and_then(|event| event.message);
         let message = message.map(|it| (usize::from(it.from()) - 1, usize::from(it.to()) - 1));
         PathStep { action, message, lanes: display::lanes(self.bounds, state) }
+    }
+
+    fn draw_step(&self, before: &State, event: &Action, after: &State) -> Drawing {
+        drawing::step(before, *event, after)
     }
 
     fn named(&self, world: &State, _: &State) -> State {

@@ -6,17 +6,19 @@ use super::invariants::Check;
 use super::properties::Property;
 use super::state::{Broker, Message, Request, Response, State, Work};
 use crate::broker::{Phase, Status, Timer};
-use crate::model::broker::{describe_violation, registration_text};
+use crate::model::Lane;
+use crate::model::broker::{describe_violation, reply_text};
 use crate::model::set::Set;
 use crate::model::system::Fields;
-use crate::model::text::{id_text, name_brokers};
+use crate::model::text::{cluster_lanes, id_text, name_brokers, text};
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let brokers = (1..=bounds.brokers).map(|id| format!("broker {id}"));
-    brokers.chain(["controller", "partition", "in flight"].map(str::to_owned)).collect()
+/// The lanes of the brokers, the controller and the network.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let mut lanes = cluster_lanes(bounds.brokers);
+    lanes.push(Lane::other("network"));
+    lanes
 }
 
 /// The lanes of the sender and the receiver of a message.
@@ -35,18 +37,10 @@ pub(super) fn message_lanes(action: Action, bounds: Bounds) -> Option<(usize, us
 
 /// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
-    let registration =
-        |id: u8| format!("{} {}", id + 1, registration_text(state.controller.registered(id)));
-    let registrations: Vec<_> = state.ids().map(registration).collect();
-    let partition = state.controller.partition;
+    let mut controller = state.controller.fields(state.ids().end, None);
+    controller.push(("last offset", (state.log_end - 1).to_string()));
     let mut lanes: Vec<_> = state.brokers.iter().map(broker_fields).collect();
-    lanes.push(vec![("", registrations.join(", ")), ("offset", (state.log_end - 1).to_string())]);
-    lanes.push(vec![
-        ("leader", id_text(partition.leader)),
-        ("isr", partition.isr.text()),
-        ("elr", partition.elr.text()),
-    ]);
-    lanes.push(vec![("", in_flight(state))]);
+    lanes.extend([controller, vec![("in flight", in_flight(state))]]);
     lanes
 }
 
@@ -59,12 +53,12 @@ fn broker_fields(broker: &Broker) -> Fields {
         Status::Stopping => "stopping",
     };
     let phase = match process.map(|process| process.core.phase) {
-        Some(Phase::New | Phase::Starting) => " (starting)",
-        Some(Phase::Registering) => " (registering)",
-        Some(Phase::CatchingUp) => " (catching up)",
-        Some(Phase::Unfenced) => " (awaits metadata)",
-        Some(Phase::Flushing) => " (flushing)",
-        Some(Phase::Exited) => " (exiting)",
+        Some(Phase::New | Phase::Starting) => "starting",
+        Some(Phase::Registering) => "registering",
+        Some(Phase::CatchingUp) => "catching up",
+        Some(Phase::Unfenced) => "awaiting metadata",
+        Some(Phase::Flushing) => "flushing",
+        Some(Phase::Exited) => "exiting",
         Some(Phase::Fenced | Phase::Serving | Phase::ControlledShutdown) | None => "",
     };
     let offset = process.map(|process| process.applied.end.0 - 1).filter(|offset| *offset >= 0);
@@ -75,16 +69,13 @@ fn broker_fields(broker: &Broker) -> Fields {
         (false, _) => "",
     };
     vec![
-        ("role", format!("{status}{phase}")),
-        ("epoch", number(process.and_then(|process| process.epoch))),
-        ("offset", number(offset)),
-        ("file", number(broker.disk.clean_shutdown.map(|epoch| format!("e{epoch}")))),
+        ("role", status.to_owned()),
+        ("epoch", text(process.and_then(|process| process.epoch))),
+        ("phase", phase.to_owned()),
+        ("replayed offset", text(offset)),
+        ("clean shutdown file", text(broker.disk.clean_shutdown.map(|epoch| format!("e{epoch}")))),
         ("records", records.to_owned()),
     ]
-}
-
-fn number(value: Option<impl ToString>) -> String {
-    value.map_or_else(String::new, |value| value.to_string())
 }
 
 fn in_flight(state: &State) -> String {
@@ -139,17 +130,17 @@ pub(super) fn action_text(action: Action) -> String {
     }
 }
 
-fn work_text(work: Work) -> &'static str {
+pub(super) fn work_text(work: Work) -> &'static str {
     match work {
-        Work::TakeCleanShutdown => "takes the file of a clean shutdown",
+        Work::TakeCleanShutdown => "removes the clean shutdown file",
         Work::StopServing => "stops serving",
         Work::FlushLogs => "flushes its logs",
-        Work::WriteCleanShutdown(_) => "writes the file of a clean shutdown",
+        Work::WriteCleanShutdown(_) => "writes the clean shutdown file",
         Work::Exit => "exits",
     }
 }
 
-fn timeout_text(timer: Timer) -> &'static str {
+pub(super) fn timeout_text(timer: Timer) -> &'static str {
     match timer {
         Timer::Registration => "gives up its registration",
         Timer::RegistrationRetry => "retries its registration",
@@ -159,7 +150,7 @@ fn timeout_text(timer: Timer) -> &'static str {
     }
 }
 
-fn name(message: Message) -> &'static str {
+pub(super) fn name(message: Message) -> &'static str {
     if message.is_registration() { "Registration" } else { "Heartbeat" }
 }
 
@@ -171,7 +162,7 @@ fn route(id: &str, message: Message) -> String {
     }
 }
 
-fn request_text(request: Request) -> String {
+pub(super) fn request_text(request: Request) -> String {
     match request {
         Request::Registration { previous_epoch: None, .. } => "no clean shutdown".to_owned(),
         Request::Registration { previous_epoch: Some(epoch), .. } => {
@@ -184,14 +175,14 @@ fn request_text(request: Request) -> String {
     }
 }
 
-fn response_text(response: Response) -> String {
+pub(super) fn response_text(response: Response) -> String {
     match response {
-        Response::Registered(epoch) => format!("e{epoch}"),
-        Response::DuplicateId => "DUPLICATE_BROKER_REGISTRATION".to_owned(),
-        Response::StaleEpoch => "STALE_BROKER_EPOCH".to_owned(),
-        Response::Heartbeat { should_shut_down: true, .. } => "may shut down".to_owned(),
-        Response::Heartbeat { is_fenced: true, .. } => "fenced".to_owned(),
-        Response::Heartbeat { is_fenced: false, .. } => "not fenced".to_owned(),
+        Response::Registered(epoch) => format!("registered as e{epoch}"),
+        Response::DuplicateId => "rejected: duplicate id".to_owned(),
+        Response::StaleEpoch => "rejected: stale epoch".to_owned(),
+        Response::Heartbeat { is_fenced, should_shut_down, .. } => {
+            reply_text(is_fenced, should_shut_down).to_owned()
+        }
     }
 }
 

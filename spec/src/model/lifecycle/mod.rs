@@ -38,6 +38,7 @@ mod bounds;
 mod bytes;
 mod controller;
 mod display;
+mod drawing;
 mod invariants;
 mod liveness;
 mod model;

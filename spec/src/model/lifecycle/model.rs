@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use super::actions::{Action, Transition, successors};
 use super::bounds::{Bounds, BoundsError, Switch};
-use super::display;
 use super::properties::Property;
 use super::state::{Broker, Remaining, Response, State};
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::broker::mutant;
 use crate::model::broker::{Controller, Known};
 use crate::model::set::{Names, Renamed};
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 
 /// The model of the broker lifecycle within bounds.
 pub type LifecycleModel = Checked<Lifecycle>;
@@ -91,8 +91,12 @@ impl System for Lifecycle {
         action.is_fault().into()
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, _: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

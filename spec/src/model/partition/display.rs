@@ -3,85 +3,89 @@
 use std::fmt;
 
 use super::actions::{Action, Brings};
-use super::bounds::Bounds;
+use super::bounds::{Bounds, Switch};
 use super::invariants::{Check, Property};
 use super::model::Replicas;
 use super::node::Role;
 use super::state::State;
+use crate::model::Lane;
 use crate::model::set::Set;
 use crate::model::system::Fields;
-use crate::model::text::{id_text, name_brokers};
+use crate::model::text::{
+    cluster_lanes, counted, id_text, join, name_brokers, partition_fields, text,
+};
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let brokers = (1..=bounds.brokers).map(|id| format!("broker {id}"));
-    brokers.chain(["controller", "committed", "under way"].map(str::to_owned)).collect()
+/// The lanes of the brokers, the controller, the committed records and the network.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let mut lanes = cluster_lanes(bounds.brokers);
+    lanes.push(Lane::other("committed"));
+    lanes.extend(has_delays(bounds).then(|| Lane::other("network")));
+    lanes
+}
+
+fn has_delays(bounds: Bounds) -> bool {
+    [Switch::LateFetch, Switch::LateAlter, Switch::LateAnswers].into_iter().any(|it| bounds.has(it))
 }
 
 /// The fields of each lane.
 pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
+    let has_flushes = bounds.has(Switch::Flushes);
     let brokers = 0..bounds.brokers;
-    let mut lanes: Vec<_> = brokers.map(|id| state.replica_fields(id)).collect();
+    let mut lanes: Vec<_> = brokers.map(|id| state.replica_fields(id, has_flushes)).collect();
     let partition = &state.partition;
-    lanes.push(vec![
-        ("leader", id_text(partition.leader)),
-        ("epoch", partition.epoch.to_string()),
-        ("isr", partition.isr.text()),
-        ("elr", partition.elr.text()),
-        ("last leader", id_text(partition.last_known)),
+    let mut controller = partition_fields(state.leadership(), Some(partition.epoch));
+    controller.extend([
         ("adding", partition.adding.text()),
         ("removing", partition.removing.text()),
         ("fenced", state.long.fenced.text()),
     ]);
-    lanes.push(vec![("", state.committed_text())]);
-    let fetch = state.late_fetch.map(|late| format!("fetch of {} at {}", late.by + 1, late.offset));
-    let alter = state
-        .late_alter
-        .map(|late| format!("AlterPartition of {}: {}", late.leader + 1, late.isr.text()));
-    let late = fetch.into_iter().chain(alter).collect::<Vec<_>>().join("; ");
-    lanes.push(vec![("", late)]);
+    lanes.extend([controller, state.committed_fields()]);
+    if has_delays(bounds) {
+        let fetch = state.late_fetch.map(|late| format!("Fetch of {}", late.by + 1));
+        let alter = state.late_alter.map(|late| format!("AlterPartition of {}", late.leader + 1));
+        let response = state.late_answer.map(|late| format!("response to {}", late.to + 1));
+        lanes.push(vec![("delayed", join([fetch, alter, response].into_iter().flatten(), "; "))]);
+    }
     lanes
 }
 
 impl State {
-    /// The fields of a replica.
-    pub(in crate::model) fn replica_fields(&self, id: u8) -> Fields {
+    /// The fields of a replica. The first is its role.
+    pub(in crate::model) fn replica_fields(&self, id: u8, has_flushes: bool) -> Fields {
         let node = self.node(id);
-        let (mut role, mut leader, mut isr, mut requested, mut peers) =
-            ("Idle", String::new(), String::new(), String::new(), String::new());
-        match &node.role {
-            _ if self.long.down.contains(id) => role = "down",
-            Role::Idle => {}
-            Role::Follower(of) => (role, leader) = ("Follower", (of + 1).to_string()),
-            Role::Leader(leading) => {
-                (role, isr) = ("Leader", leading.isr.text());
-                requested =
-                    leading.pending_isr.map_or_else(String::new, |pending| pending.isr.text());
-                let known = leading.peers.iter().enumerate();
-                let known = known
-                    .filter_map(|(id, peer)| Some(format!("{}@{}", id + 1, peer.as_ref()?.end)));
-                peers = known.collect::<Vec<_>>().join(" ");
-            }
-        }
-        let epoch = if node.epoch < 0 { String::new() } else { node.epoch.to_string() };
+        let (role, leader) = match node.role {
+            _ if self.long.down.contains(id) => ("offline", None),
+            Role::Idle => ("Idle", None),
+            Role::Follower(leader) => ("Follower", Some(leader)),
+            Role::Leader(_) => ("Leader", None),
+        };
+        let leading = node.leading();
+        let peers = leading.into_iter().flat_map(|leading| (1_u8..).zip(leading.peers));
+        let peers = peers.filter_map(|(id, peer)| Some(format!("{id} at {}", peer?.end)));
+        let requested = leading.and_then(|leading| leading.pending_isr);
         vec![
             ("role", role.to_owned()),
-            ("epoch", epoch),
-            ("leader", leader),
-            ("log", node.log.text()),
+            ("epoch", text((node.epoch >= 0).then_some(node.epoch))),
+            ("leader", id_text(leader)),
+            ("log", node.log.text(has_flushes.then_some(node.flushed))),
             ("high watermark", node.high_watermark.to_string()),
-            ("isr", isr),
-            ("asks for", requested),
-            ("", peers),
+            ("isr", text(leading.map(|leading| leading.isr.text()))),
+            ("requested isr", text(requested.map(|pending| pending.isr.text()))),
+            ("followers", join(peers, ", ")),
         ]
     }
 
-    /// Describes the committed records.
-    pub(in crate::model) fn committed_text(&self) -> String {
-        self.committed.text()
+    /// The field of the committed records.
+    pub(in crate::model) fn committed_fields(&self) -> Fields {
+        vec![("log", self.committed.text(None))]
     }
+}
+
+/// Formats a number of records.
+pub(super) fn records(count: u8) -> String {
+    counted(count, "record", "records")
 }
 
 impl fmt::Display for Action {
@@ -91,49 +95,45 @@ impl fmt::Display for Action {
             Self::Fence(who) => write!(f, "{} is fenced", name(who)),
             Self::Unfence(who) => write!(f, "{} is unfenced", name(who)),
             Self::Elect(who) => write!(f, "{} is elected", name(who)),
-            Self::Reassign(to) => {
-                write!(f, "the replicas are to be {}", Set(to).text())
-            }
+            Self::Reassign(to) => write!(f, "the partition is reassigned to {}", Set(to).text()),
             Self::Cancel => f.write_str("the reassignment is cancelled"),
             Self::Learn { by, before: false } => write!(f, "{} replays the metadata", name(by)),
             Self::Learn { by, before: true } => {
-                write!(f, "{} replays the metadata but for the last change", name(by))
+                write!(f, "{} replays the metadata without the last change", name(by))
             }
             Self::Restart { by, keeps, cleanly } => {
                 let how = if cleanly { "stops" } else { "crashes" };
-                write!(f, "{} {how} and starts again, {keeps} records are left", name(by))
+                write!(f, "{} {how}, restarts with {}", name(by), records(keeps))
             }
             Self::Crash { by, keeps } => {
-                write!(f, "{} crashes, {keeps} records are left", name(by))
+                write!(f, "{} crashes, keeps {}", name(by), records(keeps))
             }
             Self::Register(who) => write!(f, "{} registers", name(who)),
-            Self::Produce(by) => write!(f, "{} takes a record", name(by)),
+            Self::Produce(by) => write!(f, "{} appends a record", name(by)),
             Self::Flush(by) => write!(f, "{} flushes", name(by)),
             Self::Fetch { by, brings } => {
                 write!(f, "{} fetches, ", name(by))?;
                 match brings {
-                    None => f.write_str("the answer is lost"),
-                    Some(Brings::Records(count)) => write!(f, "gets {count} records"),
+                    None => f.write_str("the response is lost"),
+                    Some(Brings::Records(count)) => write!(f, "gets {}", records(count)),
                     Some(Brings::Difference) => {
                         f.write_str("gets the offset at which the logs diverge")
                     }
                 }
             }
-            Self::DelayFetch(by) => write!(f, "{} fetches, which is delayed", name(by)),
-            Self::LateFetch => f.write_str("the late fetch arrives"),
-            Self::DelayAnswer(to) => write!(f, "an answer to {} is delayed", name(to)),
-            Self::LateAnswer(to) => write!(f, "the late answer to {} arrives", name(to)),
+            Self::DelayFetch(by) => write!(f, "a Fetch of {} is delayed", name(by)),
+            Self::LateFetch => f.write_str("the delayed Fetch arrives"),
+            Self::DelayAnswer(to) => write!(f, "a response to {} is delayed", name(to)),
+            Self::LateAnswer(to) => write!(f, "the delayed response to {} arrives", name(to)),
             Self::Add { by, who } => write!(f, "{} wants {} in the ISR", name(by), name(who)),
             Self::Drop { by, who } => write!(f, "{} wants {} out of the ISR", name(by), name(who)),
             Self::Alter { by, is_refused } => {
-                write!(f, "AlterPartition of {}", name(by))?;
-                f.write_str(if is_refused { ", refused" } else { "" })
+                write!(f, "AlterPartition {} -> controller", name(by))?;
+                f.write_str(if is_refused { ", rejected" } else { "" })
             }
-            Self::DelayAlter(by) => write!(f, "AlterPartition of {}, which is delayed", name(by)),
-            Self::LateAlter => f.write_str("the late AlterPartition arrives"),
-            Self::Expire(by) => {
-                write!(f, "no AlterPartition of {} is under way any more", name(by))
-            }
+            Self::DelayAlter(by) => write!(f, "an AlterPartition of {} is delayed", name(by)),
+            Self::LateAlter => f.write_str("the delayed AlterPartition arrives"),
+            Self::Expire(by) => write!(f, "the AlterPartition of {} expires", name(by)),
             Self::Calm => f.write_str("nothing fails any more"),
         }
     }

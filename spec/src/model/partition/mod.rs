@@ -23,6 +23,7 @@ mod bounds;
 mod bytes;
 mod controller;
 mod display;
+mod drawing;
 mod in_cluster;
 pub(crate) mod invariants;
 mod late;

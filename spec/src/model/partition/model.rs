@@ -10,11 +10,11 @@ use super::node::Node;
 use super::state::State;
 use super::symmetry::{canonical, ranked};
 use super::witnesses::Witness;
-use super::{display, proved};
+use super::{display, drawing, proved};
 use crate::model::proof::AbstractStep;
 use crate::model::set::{BROKERS, Set};
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 use crate::partition::mutant;
 
 /// The model of a partition within bounds.
@@ -108,8 +108,12 @@ impl System for Replicas {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(self.bounds, before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

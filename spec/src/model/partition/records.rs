@@ -1,5 +1,8 @@
 //! A log of the model: each record is represented by its leader epoch.
 
+use std::ops::Range;
+
+use crate::model::text::join;
 use crate::partition::{EpochEnd, Log};
 use crate::types::{Epoch, Offset};
 
@@ -54,12 +57,18 @@ impl Records {
         both.take_while(|offset| self.at(*offset) == other.at(*offset)).count() as u8
     }
 
-    pub(super) fn text(self) -> String {
+    /// Formats the records as their epochs, with a bar after the flushed ones if their end is
+    /// given.
+    pub(super) fn text(self, flushed: Option<u8>) -> String {
         let one = |offset| {
             let (epoch, is_twin) = self.at(offset).expect("it is in the log");
-            format!("{epoch}{}", if is_twin { "'" } else { "" })
+            if is_twin { format!("{epoch}:twin") } else { format!("e{epoch}") }
         };
-        format!("[{}]", (0..self.end).map(one).collect::<Vec<_>>().join(" "))
+        let part = |offsets: Range<u8>| join(offsets.map(one), " ");
+        match flushed.map(|flushed| flushed.min(self.end)) {
+            Some(flushed) => format!("[{}|{}]", part(0..flushed), part(flushed..self.end)),
+            None => format!("[{}]", part(0..self.end)),
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use super::network::{Network, label};
 use super::state::{Node, World, index};
 use super::value::{Value, decode_voters};
 use crate::model::explorable::brief;
+use crate::model::text::{join, text};
 use crate::model::walk::name_violators;
 use crate::quorum::properties::{self, Entry, NodeView, Property};
 use crate::quorum::{Role, State, VoterChange};
@@ -65,7 +66,7 @@ impl fmt::Display for MessageLabel {
     }
 }
 
-fn voter_change(change: VoterChange) -> String {
+pub(super) fn voter_change(change: VoterChange) -> String {
     match change {
         VoterChange::Add { key, .. } => format!("adds {} to the voters", key.id),
         VoterChange::Remove(key) => format!("removes {} from the voters", key.id),
@@ -89,9 +90,12 @@ fn crash_text(node: NodeId, crash: Option<CrashPoint>) -> String {
 /// The fields of each node, and those of the remaining state.
 pub(super) fn lanes(world: &World) -> Vec<Vec<(&'static str, String)>> {
     let mut lanes: Vec<_> = world.nodes.iter().map(|node| node.fields()).collect();
-    lanes.push(vec![("", world.committed_text()), ("crashes left", text(world.crashes_left))]);
+    lanes.push(vec![("log", world.committed_text()), ("crashes left", text(world.crashes_left))]);
     if world.network != Network::Rpc {
-        lanes.push(vec![("", join(world.messages.iter().map(|message| label(message)), "; "))]);
+        lanes.push(vec![(
+            "in flight",
+            join(world.messages.iter().map(|message| label(message)), "; "),
+        )]);
     }
     lanes
 }
@@ -116,10 +120,10 @@ pub(super) fn message_lanes(action: Action) -> Option<(usize, usize)> {
     Some((index(from), index(to)))
 }
 
-/// The followers' log end offsets that a leader knows, as `2@1 3@0`.
+/// The followers' log end offsets that a leader knows, as `2 at 1, 3 at 0`.
 pub(super) fn follower_ends(role: &Role) -> String {
     let Role::Leader { progress, .. } = role else { return String::new() };
-    join(progress.iter().map(|(id, known)| format!("{id}@{}", known.end)), " ")
+    join(progress.iter().map(|(id, known)| format!("{id} at {}", known.end)), ", ")
 }
 
 /// The name of a role in Kafka.
@@ -165,20 +169,16 @@ impl Node {
             ("log", format!("[{}|{}]", entries(flushed), entries(unflushed))),
             ("flushed", log.flushed.to_string()),
             ("high watermark", text(*high_watermark)),
-            ("from", text(snapshot.map(|(start, _)| start))),
+            ("log start", text(snapshot.map(|(start, _)| start))),
             ("snapshot", text(snapshot.map(|(_, latest)| latest))),
             ("may know", text((self.known > Offset::ZERO).then_some(self.known))),
             ("loads", text(download)),
             ("votes", text(votes)),
-            ("ends", follower_ends(role)),
+            ("followers", follower_ends(role)),
             ("directory", text((directory > FIRST).then_some(directory))),
             ("given up", join(config.outside.iter().map(|key| key.id), "+")),
         ]
     }
-}
-
-pub(super) fn text(value: Option<impl ToString>) -> String {
-    value.map(|value| value.to_string()).unwrap_or_default()
 }
 
 impl fmt::Display for Node {
@@ -203,10 +203,6 @@ impl World {
     pub fn committed_text(&self) -> String {
         format!("[{}]", entries(&self.committed))
     }
-}
-
-pub(super) fn join(items: impl IntoIterator<Item = impl ToString>, separator: &str) -> String {
-    items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(separator)
 }
 
 fn entries(log: &[Entry<Value>]) -> String {

@@ -22,6 +22,7 @@ mod actions;
 mod bounds;
 mod directory;
 mod display;
+mod drawing;
 mod effects;
 mod invariants;
 mod liveness;

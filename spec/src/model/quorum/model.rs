@@ -6,17 +6,17 @@ use std::sync::Arc;
 
 use super::actions::{Action, Successor};
 use super::bounds::{Bounds, BoundsError};
-use super::display;
 use super::network::Network;
 use super::packing::{Memos, Packed, pack_unrenamed};
 use super::proved::{self, UNPROVED};
 use super::snapshots::Snapshots;
 use super::state::World;
 use super::witnesses::{self, Witness};
+use super::{display, drawing};
 use crate::model::explorable::each_by_value;
 use crate::model::proof::{self, AbstractStep, Explanation};
 use crate::model::walk::{describe_violation, distinct, explanations, follow};
-use crate::model::{self, Explorable, Move, Path, PathStep, Walk};
+use crate::model::{self, Drawing, Explorable, Lane, Move, Path, PathStep, Walk};
 use crate::quorum::mutant::{self, Mutants};
 use crate::quorum::properties::{Property, Violations};
 
@@ -305,11 +305,11 @@ impl Walk for QuorumModel {
     type World = World;
     type Event = Action;
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         let world = self.initial_world();
-        let nodes = world.nodes.iter().map(|node| format!("node {}", node.id()));
-        let in_flight = (world.network != Network::Rpc).then(|| "under way".to_owned());
-        nodes.chain(["committed".to_owned()]).chain(in_flight).collect()
+        let nodes = world.nodes.iter().map(|node| Lane::node(format!("node {}", node.id())));
+        let in_flight = (world.network != Network::Rpc).then(|| Lane::other("network"));
+        nodes.chain([Lane::other("committed")]).chain(in_flight).collect()
     }
 
     fn start_world(&self) -> World {
@@ -330,6 +330,10 @@ impl Walk for QuorumModel {
         let action = event.map_or_else(|| "start".to_owned(), Action::to_string);
         let message = event.and_then(|event| display::message_lanes(*event));
         PathStep { action, message, lanes: display::lanes(world) }
+    }
+
+    fn draw_step(&self, before: &World, event: &Action, after: &World) -> Drawing {
+        drawing::step(before, *event, after)
     }
 
     fn named(&self, world: &World, state: &Packed) -> Packed {

@@ -4,42 +4,88 @@ use std::fmt;
 
 use super::actions::Action;
 use super::bounds::Bounds;
-use super::entities::{ENTITIES, text};
-use super::state::State;
+use super::entities::{self, ENTITIES};
+use super::invariants::Property;
+use super::state::{LONG_S, State, WINDOWS_S};
+use crate::model::Lane;
 use crate::model::system::Fields;
+use crate::model::text::{counted, join, text};
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
+/// The lanes of the connections and the broker.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
     let connections = (1..=bounds.connections).map(|number| format!("connection {number}"));
-    connections.chain(["limit", "quotas"].map(str::to_owned)).collect()
+    connections.chain(["broker".to_owned()]).map(Lane::node).collect()
+}
+
+pub(super) fn bytes(count: u8) -> String {
+    counted(count, "byte", "bytes")
 }
 
 /// The fields of each lane.
 pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
-    let number = |number: u8| if number == 0 { String::new() } else { number.to_string() };
+    let seconds = |count: u8| text((count > 0).then(|| format!("{count} s")));
+    let size = |count: u8| text((count > 0).then(|| bytes(count)));
     let connections = state.connections.iter().take(bounds.connections.into());
     let mut lanes: Vec<_> = connections
-        .map(|it| vec![("paused for", number(it.paused_s)), ("last bytes", number(it.last))])
+        .map(|it| vec![("paused for", seconds(it.paused_s)), ("last request", size(it.last))])
         .collect();
-    lanes.push(vec![
-        ("bytes per second", number(state.limit())),
-        ("bytes ahead", number(state.ahead)),
-    ]);
     let entities = (0..ENTITIES).filter(|entity| state.entities >> entity & 1 == 1);
-    lanes.push(vec![("", entities.map(text).collect::<Vec<_>>().join("; "))]);
+    let unused = if state.unused_s == LONG_S { "long".to_owned() } else { seconds(state.unused_s) };
+    lanes.push(vec![
+        ("limit", format!("{}/s", bytes(state.limit()))),
+        ("beyond the limit", size(state.ahead)),
+        ("unused for", unused),
+        ("quotas", join(entities.map(entities::text), "; ")),
+    ]);
     lanes
 }
 
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match *self {
-            Self::Change { entity } => write!(f, "the quota of {} is changed", text(entity)),
-            Self::Produce { by, bytes } => write!(f, "{} sends {bytes} byte(s)", by + 1),
-            Self::Consume { by, bytes } => write!(f, "{} fetches {bytes} byte(s)", by + 1),
+            Self::Change { entity } => {
+                write!(f, "the quota of {} is changed", entities::text(entity))
+            }
+            Self::Produce { by, bytes: count } => write!(f, "{} sends {}", by + 1, bytes(count)),
+            Self::Consume { by, bytes: count } => write!(f, "{} fetches {}", by + 1, bytes(count)),
             Self::Lower => f.write_str("the limit is lowered"),
             Self::Wait { seconds } => write!(f, "{seconds} s pass"),
         }
     }
+}
+
+/// Describes what violates a property in a step.
+pub(super) fn violation(property: Property, action: Action, after: &State) -> String {
+    let (Action::Produce { by, .. } | Action::Consume { by, .. }) = action else {
+        return match entities::limit(after.entities) {
+            Some(limit) => format!(
+                "the broker, which applies the quota of {} with the scope {:?} to the user alice with the client id app",
+                entities::text(limit.value as u8),
+                limit.scope
+            ),
+            None => "the broker, which applies no quota to the user alice with the client id app"
+                .to_owned(),
+        };
+    };
+    let (number, pause) = (by + 1, after.connections[usize::from(by)].paused_s);
+    let how = match property {
+        Property::AverageIsKept => {
+            let allowed = after.limit() * WINDOWS_S + after.last();
+            format!(
+                "which exceeds the limit by {} instead of at most {allowed}",
+                bytes(after.ahead)
+            )
+        }
+        Property::PausesAreShort => {
+            let allowed = WINDOWS_S + after.last().div_ceil(after.limit());
+            format!("paused for {pause} s instead of at most {allowed} s")
+        }
+        Property::UnusedQuotaServes => "which receives no records".to_owned(),
+        Property::ModestUseIsFree | Property::MostSpecificApplies => {
+            format!("paused for {pause} s")
+        }
+    };
+    format!("connection {number}, {how}")
 }

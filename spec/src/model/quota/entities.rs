@@ -36,14 +36,13 @@ pub(super) fn text(entity: u8) -> String {
     };
     let (user, client_id) = names(entity);
     let parts = [part("user", user, USER), part("client id", client_id, CLIENT_ID)];
-    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    parts.into_iter().flatten().collect::<Vec<_>>().join(" with ")
 }
 
 /// Returns whether the most specific of some entities applies to the client. `entities` has a bit
 /// for each.
 pub(super) fn most_specific_applies(entities: u8) -> bool {
     let all = (0..ENTITIES).filter(|entity| entities >> entity & 1 == 1);
-    let quotas: ClientQuotas = all.clone().map(quota).collect();
     let expected = all.max().map(|entity| Limit {
         value: entity.into(),
         scope: match names(entity) {
@@ -52,7 +51,14 @@ pub(super) fn most_specific_applies(entities: u8) -> bool {
             _ => Scope::UserAndClientId,
         },
     });
-    find(&quotas, Quota::Produce, USER, CLIENT_ID) == expected
+    limit(entities) == expected
+}
+
+/// Returns the limit of the client. Its value is the number of the entity that applies.
+pub(super) fn limit(entities: u8) -> Option<Limit> {
+    let all = (0..ENTITIES).filter(|entity| entities >> entity & 1 == 1);
+    let quotas: ClientQuotas = all.map(quota).collect();
+    find(&quotas, Quota::Produce, USER, CLIENT_ID)
 }
 
 /// Returns a quota whose value is the number of its entity.

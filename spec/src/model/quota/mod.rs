@@ -19,6 +19,7 @@ mod actions;
 mod bounds;
 mod bytes;
 mod display;
+mod drawing;
 mod entities;
 pub(crate) mod invariants;
 mod model;

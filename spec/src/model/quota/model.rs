@@ -2,13 +2,12 @@
 
 use super::actions::{Action, Transition};
 use super::bounds::{Bounds, BoundsError};
-use super::display;
-use super::entities::text;
 use super::invariants::{Property, Violations};
 use super::state::{HIGH, LONG_S, State, Used};
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 use crate::quota::{Meter, mutant};
 
 /// The model of quotas within bounds.
@@ -77,22 +76,19 @@ impl System for Quotas {
         action: Action,
         after: &State,
     ) -> String {
-        match action {
-            Action::Produce { by, .. } | Action::Consume { by, .. } => {
-                let pause = after.connections[usize::from(by)].paused_s;
-                format!("connection {}, paused for {pause} s", by + 1)
-            }
-            Action::Change { entity } => format!("the quota of {}", text(entity)),
-            Action::Lower | Action::Wait { .. } => property.name().to_owned(),
-        }
+        display::violation(property, action, after)
     }
 
     fn describe_action(&self, action: Action) -> String {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(self.bounds, before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

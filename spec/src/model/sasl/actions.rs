@@ -144,15 +144,8 @@ impl Authentication {
         let mut connection = connection.clone();
         let token =
             if let Event::Token(Secret(token)) = &event { token.clone() } else { Vec::new() };
-        let now_ms = i64::from(state.clock) * SECOND_MS;
-        let mut decision = step(&mut connection.server, &self.rules, event, now_ms);
-        let mut new_nonce = None;
-        if let Decision::LookUp(lookup) = &decision {
-            let nonce = state.nonces.to_string();
-            let found = self.accounts.find(lookup, state.clock, nonce.clone());
-            decision = step(&mut connection.server, &self.rules, Event::Found(found), now_ms);
-            new_nonce = matches!(frame, Frame::First { .. }).then_some(nonce);
-        }
+        let (decision, nonce) = self.decide(state, &mut connection, event);
+        let new_nonce = nonce.filter(|_| matches!(frame, Frame::First { .. }));
         let (broken, seen) = connection.observe(
             number,
             frame,
@@ -185,8 +178,24 @@ impl Authentication {
         Some((next, seen))
     }
 
+    /// Returns the server's decision on an event. If it needs credentials, also returns the nonce
+    /// that is created with them.
+    pub(super) fn decide(
+        &self,
+        state: &State,
+        connection: &mut Connection,
+        event: Event,
+    ) -> (Decision, Option<String>) {
+        let now_ms = i64::from(state.clock) * SECOND_MS;
+        let decision = step(&mut connection.server, &self.rules, event, now_ms);
+        let Decision::LookUp(lookup) = &decision else { return (decision, None) };
+        let nonce = state.nonces.to_string();
+        let found = self.accounts.find(lookup, state.clock, nonce.clone());
+        (step(&mut connection.server, &self.rules, Event::Found(found), now_ms), Some(nonce))
+    }
+
     /// Returns the event for a frame.
-    fn event(&self, connection: &Connection, frame: Frame, proofs: &Proofs) -> Event {
+    pub(super) fn event(&self, connection: &Connection, frame: Frame, proofs: &Proofs) -> Event {
         let name = |account: Option<Account>| account.map_or("", Account::name);
         let token = match frame {
             Frame::ApiVersions => return Event::ApiVersions { is_supported: true },
@@ -255,7 +264,7 @@ fn is_proof(frame: Frame) -> bool {
 }
 
 /// Returns the nonce in a message of SCRAM.
-fn nonce_of(message: &[u8]) -> Option<&str> {
+pub(super) fn nonce_of(message: &[u8]) -> Option<&str> {
     let text = str::from_utf8(message).ok()?;
     text.split(',').find_map(|attribute| attribute.strip_prefix("r="))
 }

@@ -5,16 +5,18 @@ use std::fmt;
 use super::actions::{Action, Frame};
 use super::bounds::Bounds;
 use super::connection::{Connection, Stage};
+use super::drawing::SERVER;
 use super::model::Authentication;
 use super::state::{ATTACKER, State};
+use crate::model::Lane;
 use crate::model::system::Fields;
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let clients = (0..usize::from(bounds.connections)).map(|it| client(it).to_owned());
-    clients.chain(["time".to_owned()]).collect()
+/// The lanes of the client, the server, and the attacker if there is one.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let names = ["client", "server", "attacker"].into_iter();
+    names.take(usize::from(bounds.connections) + 1).map(Lane::node).collect()
 }
 
 /// The fields of each lane.
@@ -23,7 +25,7 @@ pub(super) fn state_fields(model: &Authentication, state: &State) -> Vec<Fields>
     let mut lanes: Vec<_> = connections
         .map(|fingerprint| connection_fields(&model.connections.get(*fingerprint)))
         .collect();
-    lanes.push(vec![("second", state.clock.to_string())]);
+    lanes.insert(SERVER, vec![("time", format!("{} s", state.clock))]);
     lanes
 }
 
@@ -35,9 +37,9 @@ fn connection_fields(connection: &Connection) -> Fields {
         Stage::Closed => ("closed", None),
     };
     vec![
-        ("state", stage.to_owned()),
+        ("role", stage.to_owned()),
         ("user", connection.user.clone().unwrap_or_default()),
-        ("until second", until.map(|until| until.to_string()).unwrap_or_default()),
+        ("session ends at", until.map(|until| format!("{until} s")).unwrap_or_default()),
         ("nonce", connection.nonce.clone().unwrap_or_default()),
     ]
 }

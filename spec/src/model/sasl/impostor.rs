@@ -9,7 +9,7 @@ use crate::sasl::{ClientExchange, ExchangeError, Login, Mechanism};
 
 /// Lets the client authenticate to the attacker's server.
 pub(super) fn meet_impostor(state: &State, enabled: Violations) -> Transition {
-    let is_accepted = authenticate() == Ok(None);
+    let is_accepted = is_accepted();
     let violations = Check::impostor(is_accepted) & enabled;
     Transition {
         action: Action::MeetImpostor,
@@ -17,6 +17,11 @@ pub(super) fn meet_impostor(state: &State, enabled: Violations) -> Transition {
         seen: Witness::ImpostorFails.when(!is_accepted),
         is_fault: false,
     }
+}
+
+/// Whether the client accepts the attacker's server.
+pub(super) fn is_accepted() -> bool {
+    authenticate() == Ok(None)
 }
 
 /// Returns the client's response to the last message of the attacker's server.

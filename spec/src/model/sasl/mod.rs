@@ -23,6 +23,7 @@ mod actions;
 mod bounds;
 mod connection;
 mod display;
+mod drawing;
 mod impostor;
 pub(crate) mod invariants;
 mod model;

@@ -6,14 +6,14 @@ use super::account::Accounts;
 use super::actions::{Action, Proofs, Steps, Transition};
 use super::bounds::{Bounds, BoundsError};
 use super::connection::{Connection, SESSION_SECONDS};
-use super::display;
 use super::display::client;
 use super::invariants::{Check, Property, Violations};
 use super::state::{SECOND_MS, State};
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::model::cache::{Memo, Parts};
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 use crate::sasl::{Mechanism, Rules, mutant};
 
 /// The model of the authentication within bounds. Its states refer to connections in its own cache,
@@ -94,8 +94,12 @@ impl System for Authentication {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, _: &State) -> Drawing {
+        drawing::step(self, before, action)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

@@ -3,27 +3,24 @@
 use std::fmt;
 
 use super::actions::Action;
-use super::state::{Batch, State};
+use super::state::{Batch, MAX_RECORDS, State};
 use crate::model::system::Fields;
+use crate::model::text::{counted, join};
 use crate::sender::Response;
 use crate::sender::state::{self, Numbering, Status};
 
 display_as_debug!(State);
 
-fn letters(records: impl IntoIterator<Item = usize>) -> String {
+pub(super) fn letters(records: impl IntoIterator<Item = usize>) -> String {
     records.into_iter().map(|record| char::from(b'a' + record as u8)).collect()
 }
 
-fn list(items: impl Iterator<Item = String>) -> String {
-    items.collect::<Vec<_>>().join(", ")
-}
-
-fn response_text(response: Response) -> String {
+pub(super) fn response_text(response: Response) -> String {
     match response {
-        Response::Written(offset) => return format!("written at {offset}"),
+        Response::Written(offset) => return format!("written at offset {offset}"),
         Response::NotSent => "not sent",
         Response::Unknown => "timed out",
-        Response::Unavailable => "refused for a moment",
+        Response::Unavailable => "unavailable",
         Response::OutOfOrder => "out of order",
         Response::TooLarge => "too large",
         Response::Rejected => "rejected",
@@ -33,7 +30,7 @@ fn response_text(response: Response) -> String {
 
 impl fmt::Display for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}@{}.{}", letters(self.records()), self.epoch, self.sequence)
+        write!(f, "{} (e{}, sequence {})", letters(self.records()), self.epoch, self.sequence)
     }
 }
 
@@ -44,7 +41,7 @@ impl fmt::Display for Action {
             Self::Add(records) => write!(f, "a batch of {records} records is added"),
             Self::Send(batch) => write!(f, "the producer sends {batch}"),
             Self::Arrive(batch) => write!(f, "the leader receives {batch}"),
-            Self::ArriveLate(batch) => write!(f, "the leader receives the late {batch}"),
+            Self::ArriveLate(batch) => write!(f, "the leader receives the delayed {batch}"),
             Self::Respond(batch, response) => {
                 write!(
                     f,
@@ -58,7 +55,9 @@ impl fmt::Display for Action {
             Self::LoseResponse(batch) => write!(f, "the response to {batch} is lost"),
             Self::Expire(first) => write!(f, "the batch with {} expires", letters([first.into()])),
             Self::LowerLimit => f.write_str("the limit is lowered to one record"),
-            Self::Truncate(batches) => write!(f, "an unclean election keeps {batches} batch(es)"),
+            Self::Truncate(batches) => {
+                write!(f, "an unclean election keeps {}", counted(batches, "batch", "batches"))
+            }
             Self::Restart => f.write_str("the leader restarts, and remembers only the last batch"),
             Self::Forget => f.write_str("the leader forgets the idle producer"),
         }
@@ -76,11 +75,11 @@ fn queued_text(batch: &state::Batch) -> String {
         Status::Finished(Err(_)) => "failed",
     };
     let is_delivered = matches!(batch.status, Status::Finished(Ok(_)));
-    let doubt = if batch.may_be_written && !is_delivered { "?" } else { "" };
-    format!("{}{doubt} {status}", letters(first..first + batch.records as usize))
+    let doubt = if batch.may_be_written && !is_delivered { " (may be written)" } else { "" };
+    format!("{} {status}{doubt}", letters(first..first + batch.records as usize))
 }
 
-/// Returns the fields of the producer, the network and the leader.
+/// Returns the fields of the producer, the leader and the network.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
     let numbering = match state.sender.numbering {
         Numbering::Intact => "",
@@ -88,37 +87,52 @@ pub(super) fn state_fields(state: &State) -> Vec<Fields> {
         Numbering::InDoubt => "in doubt",
     };
     let in_flight = state.in_flight.iter().map(|exchange| match exchange.response {
-        Some(response) => format!("{} {}", exchange.batch, response_text(response)),
+        Some(response) => format!(
+            "response to {}: {}",
+            letters(exchange.batch.records()),
+            response_text(response)
+        ),
         None => exchange.batch.to_string(),
     });
-    let batches = |batches: &[Batch]| list(batches.iter().map(Batch::to_string));
+    let log = state
+        .leader
+        .log
+        .iter()
+        .map(|batch| format!("{}:{}", batch.epoch, letters(batch.records())));
     let limit = if state.leader.has_low_limit { "1 record" } else { "" };
     vec![
         vec![
             ("epoch", state.sender.epoch.to_string()),
             ("sequence", numbering.to_owned()),
-            ("batches", list(state.sender.batches.iter().map(queued_text))),
+            ("batches", join(state.sender.batches.iter().map(queued_text), ", ")),
         ],
-        vec![("in flight", list(in_flight)), ("late", batches(&state.late))],
-        vec![("log", batches(&state.leader.log)), ("limit", limit.to_owned())],
+        vec![("log", format!("[{}]", join(log, " "))), ("batch limit", limit.to_owned())],
+        vec![("in flight", join(in_flight, "; ")), ("delayed", join(&state.late, "; "))],
     ]
 }
 
 /// Describes the log after a step.
 pub(super) fn log(_before: &State, after: &State) -> String {
-    format!("the log has {}", letters(after.leader.records()))
+    format!("the log, which has the records {}", letters(after.leader.records()))
+}
+
+/// The records that a step reports to the application.
+pub(super) fn newly_reported(before: &State, after: &State) -> impl Iterator<Item = usize> {
+    (0..MAX_RECORDS)
+        .filter(|it| after.histories[*it].is_reported && !before.histories[*it].is_reported)
 }
 
 /// Names the records that a step reports.
 pub(super) fn new_reports(before: &State, after: &State) -> String {
-    let is_new =
-        |it: &usize| after.histories[*it].is_reported && !before.histories[*it].is_reported;
-    let reported = letters((0..after.sender.next_position() as usize).filter(is_new));
+    let reported = letters(newly_reported(before, after));
     format!("the report of {reported}; the log has \"{}\"", letters(after.leader.records()))
 }
 
 /// Names the records without a report.
 pub(super) fn missing_reports(state: &State) -> String {
     let added = 0..state.sender.next_position() as usize;
-    format!("no report of {}", letters(added.filter(|it| !state.histories[*it].is_reported)))
+    format!(
+        "the producer, which will never report {}",
+        letters(added.filter(|it| !state.histories[*it].is_reported))
+    )
 }

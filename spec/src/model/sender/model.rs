@@ -2,12 +2,12 @@
 
 use super::actions::Action;
 use super::bounds::{Bounds, BoundsError};
-use super::display;
 use super::invariants::{Check, Property, Violations};
 use super::state::State;
 use super::witnesses::Witness;
+use super::{display, drawing};
 use crate::model::system::Fields;
-use crate::model::{Checked, System, Transition};
+use crate::model::{Checked, Drawing, Lane, System, Transition};
 use crate::sender::mutant;
 
 /// The model of a producer's sender within bounds.
@@ -75,8 +75,12 @@ impl System for Senders {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
-        ["producer", "network", "leader"].map(str::to_owned).into()
+    fn diagram_lanes(&self) -> Vec<Lane> {
+        vec![Lane::node("producer"), Lane::node("leader"), Lane::other("network")]
+    }
+
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

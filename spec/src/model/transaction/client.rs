@@ -10,17 +10,17 @@ named_enum! {
     pub(super) enum Turn {
         /// It does not run.
         #[default]
-        Out = "out",
+        Out = "offline",
         /// It needs a producer id and an epoch.
-        Starts = "starts",
+        Starts = "starting",
         /// It writes records, or is ready to.
-        Writes = "writes",
+        Writes = "writing",
         /// It commits.
-        Commits = "commits",
+        Commits = "committing",
         /// It aborts.
-        Aborts = "aborts",
+        Aborts = "aborting",
         /// It needs a new epoch, because the result of a batch is unknown.
-        Bumps = "wants another epoch",
+        Bumps = "needs a new epoch",
     }
 }
 

@@ -7,20 +7,20 @@ use super::bounds::Bounds;
 use super::bytes::mask;
 use super::client::Request;
 use super::state::{ATTEMPTS, Attempt, PARTITIONS, State};
+use crate::model::Lane;
 use crate::model::system::Fields;
-use crate::model::text::bits_text;
+use crate::model::text::{bits_text, join, text};
 use crate::model::walk::name_violators;
 use crate::transaction::Producer;
 
 display_as_debug!(State);
 
-/// The names of the lanes.
-pub(super) fn lanes(bounds: Bounds) -> Vec<String> {
-    let producers = (0..bounds.producers).map(|number| name(number).to_string());
+/// The lanes of the producers, the coordinator, the partitions, the outcomes and the network.
+pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
+    let producers = (0..bounds.producers).map(|number| format!("producer {}", name(number)));
     let partitions = (0..PARTITIONS).map(|number| format!("partition {number}"));
-    let coordinator = std::iter::once("coordinator".to_owned());
-    let late = std::iter::once("under way".to_owned());
-    producers.chain(coordinator).chain(partitions).chain(late).collect()
+    let nodes = producers.chain(["coordinator".to_owned()]).chain(partitions);
+    nodes.map(Lane::node).chain(["transactions", "network"].map(Lane::other)).collect()
 }
 
 /// The fields of each lane.
@@ -28,45 +28,60 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
     let clients = state.clients.iter().take(bounds.producers.into());
     let mut lanes: Vec<_> = clients
         .map(|client| {
-            let attempt = client.attempt.map(|at| format!("t{at}")).unwrap_or_default();
             vec![
                 ("role", client.turn.name().to_owned()),
-                ("is", client.producer.map(epoch).unwrap_or_default()),
-                ("in", attempt),
-                ("acknowledged", bits_text(client.acknowledged)),
+                ("epoch", text(client.producer.map(epoch_field))),
+                ("transaction", text(client.attempt.map(|at| format!("t{at}")))),
+                ("written to", bits_text(client.acknowledged)),
             ]
         })
         .collect();
     let value = state.transaction.value();
-    let partitions = value.map(|value| bits_text(mask(&value.partitions)));
-    let waits = value.map(|_| bits_text(mask(&state.transaction.unmarked)));
     lanes.push(vec![
-        ("role", value.map_or("unknown id", |value| value.state.name()).to_owned()),
-        ("for", value.map(|value| epoch(value.producer)).unwrap_or_default()),
-        ("partitions", partitions.unwrap_or_default()),
-        ("waits for", waits.unwrap_or_default()),
+        ("role", value.map_or("no producer", |value| value.state.name()).to_owned()),
+        ("epoch", text(value.map(|value| epoch_field(value.producer)))),
+        ("partitions", text(value.map(|value| bits_text(mask(&value.partitions))))),
+        ("markers due", text(value.map(|_| bits_text(mask(&state.transaction.unmarked))))),
     ]);
     for logs in &state.logs {
-        let known = logs.iter().enumerate().filter(|(_, log)| log.epoch >= 0);
-        let known = known.map(|(id, log)| {
-            let producer = Producer { id: id as i64 + 1, epoch: log.epoch };
-            let open = (0..8).filter(|at| log.open >> at & 1 == 1).map(|at| format!(" t{at}"));
-            format!("{}{}", epoch(producer), open.collect::<String>())
-        });
-        lanes.push(vec![("", known.collect::<Vec<_>>().join("; "))]);
+        let known = (1..).zip(logs).filter(|(_, log)| log.epoch >= 0);
+        let epochs = known.map(|(id, log)| epoch_field(Producer { id, epoch: log.epoch }));
+        let open = logs.iter().fold(0, |open, log| open | log.open);
+        let open = (0..ATTEMPTS).filter(|at| open >> at & 1 == 1).map(|at| format!("t{at}"));
+        lanes.push(vec![("producer epoch", join(epochs, ", ")), ("open", join(open, " "))]);
     }
-    let late: Vec<_> = state.late.iter().map(ToString::to_string).collect();
-    lanes.push(vec![("", late.join("; "))]);
+    let outcomes = (0..ATTEMPTS).filter_map(|at| outcome(at, state.attempts[at]));
+    lanes.push(vec![("outcomes", join(outcomes, "; "))]);
+    lanes.push(vec![("delayed", join(&state.late, "; "))]);
     lanes
+}
+
+/// Describes how a transaction has ended so far, if its end has begun.
+fn outcome(number: usize, attempt: Attempt) -> Option<String> {
+    let marked = |how: &str, partitions: u8| {
+        (partitions != 0).then(|| format!("{how} in partition {}", bits_text(partitions)))
+    };
+    let parts = [
+        attempt.is_wanted.then(|| "commit requested".to_owned()),
+        attempt.is_acknowledged.then(|| "acknowledged".to_owned()),
+        marked("committed", attempt.committed),
+        marked("aborted", attempt.aborted),
+    ];
+    let parts = join(parts.into_iter().flatten(), ", ");
+    (!parts.is_empty()).then(|| format!("t{number}: {parts}"))
 }
 
 fn name(producer: u8) -> char {
     char::from(b'a' + producer)
 }
 
-fn epoch(producer: Producer) -> String {
-    let Producer { id, epoch } = producer;
-    if id == 1 { format!("e{epoch}") } else { format!("{id}:e{epoch}") }
+/// Formats the epoch of a producer, with its id unless that is the first one.
+fn epoch_field(Producer { id, epoch }: Producer) -> String {
+    if id == 1 { epoch.to_string() } else { format!("{epoch} (id {id})") }
+}
+
+pub(super) fn epoch(producer: Producer) -> String {
+    format!("e{}", epoch_field(producer))
 }
 
 impl fmt::Display for Request {
@@ -74,19 +89,21 @@ impl fmt::Display for Request {
         match *self {
             Self::Init(None) => f.write_str("InitProducerId"),
             Self::Init(Some(producer)) => write!(f, "InitProducerId after {}", epoch(producer)),
-            Self::Add(producer, at) => write!(f, "AddPartitionsToTxn {at} {}", epoch(producer)),
+            Self::Add(producer, at) => {
+                write!(f, "AddPartitionsToTxn {} for partition {at}", epoch(producer))
+            }
             Self::Write(write) => {
-                let checked = if write.is_checked { ", checked" } else { "" };
+                let verified = if write.is_checked { "verified " } else { "" };
                 let (at, producer) = (write.partition, epoch(write.producer));
-                write!(f, "Produce to {at} {producer} t{}{checked}", write.attempt)
+                write!(f, "{verified}Produce {producer} t{} to partition {at}", write.attempt)
             }
             Self::End(producer, attempt, commits) => {
                 let what = if commits { "commit" } else { "abort" };
-                write!(f, "EndTxn {what} {} t{attempt}", epoch(producer))
+                write!(f, "EndTxn {} {what} t{attempt}", epoch(producer))
             }
             Self::Mark(mark) => {
                 let what = if mark.commits { "commit" } else { "abort" };
-                write!(f, "{what} marker to {} {}", mark.partition, epoch(mark.producer))
+                write!(f, "{what} marker {} to partition {}", epoch(mark.producer), mark.partition)
             }
         }
     }
@@ -96,25 +113,25 @@ impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let way = match *self {
             Self::Starts(by) => return write!(f, "{} starts", name(by)),
-            Self::Dies(by) => return write!(f, "{} dies", name(by)),
-            Self::Arrives(request) => return write!(f, "a late {request} arrives"),
-            Self::TimesOut => return f.write_str("the transaction has had its time"),
+            Self::Dies(by) => return write!(f, "{} crashes", name(by)),
+            Self::Arrives(request) => return write!(f, "a delayed {request} arrives"),
+            Self::TimesOut => return f.write_str("the transaction times out"),
             Self::Fails => return f.write_str("the coordinator fails, another replays the log"),
             Self::Asks { by, request, way } => {
-                write!(f, "{request} of {}", name(by))?;
+                write!(f, "{} sends {request}", name(by))?;
                 way
             }
             Self::Tells { request, way } => {
-                write!(f, "{request}")?;
+                write!(f, "the coordinator sends the {request}")?;
                 way
             }
         };
         f.write_str(match way {
             Way::Answered => "",
-            Way::AnswerLost => "; its answer is lost",
-            Way::Failed => " fails",
-            Way::Delayed => " is delayed",
-            Way::AppendedLater => " is checked, and will be appended later",
+            Way::AnswerLost => "; the response is lost",
+            Way::Failed => "; it fails",
+            Way::Delayed => "; it is delayed",
+            Way::AppendedLater => "; it is verified, and will be appended later",
         })
     }
 }

@@ -28,6 +28,7 @@ mod bytes;
 mod client;
 mod display;
 mod draft;
+mod drawing;
 pub(crate) mod invariants;
 mod liveness;
 mod model;

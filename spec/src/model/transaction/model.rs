@@ -6,10 +6,10 @@ use super::bytes::TIMEOUT_MS;
 use super::invariants::{Check, Property, Violations};
 use super::state::State;
 use super::witnesses::Witness;
-use super::{display, mutant, proved};
+use super::{display, drawing, mutant, proved};
 use crate::model::proof::AbstractStep;
 use crate::model::system::Fields;
-use crate::model::{Checked, System};
+use crate::model::{Checked, Drawing, Lane, System};
 use crate::transaction::Producer;
 
 /// The model of a transactional id within bounds.
@@ -104,8 +104,12 @@ impl System for Transactions {
         action.to_string()
     }
 
-    fn lanes(&self) -> Vec<String> {
+    fn diagram_lanes(&self) -> Vec<Lane> {
         display::lanes(self.bounds)
+    }
+
+    fn draw_step(&self, before: &State, action: Action, _: &State) -> Drawing {
+        drawing::step(self.bounds, before, action)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {

@@ -4,9 +4,11 @@ use std::fmt;
 
 use super::actions::LiveAction;
 use super::state::{Entry, LiveWorld, Member, NodeSet, ValueStatus};
-use crate::model::quorum::display::{follower_ends, join, role_name, text};
+use crate::model::quorum::display::{follower_ends, role_name};
+use crate::model::quorum::drawing::crash_text;
 use crate::model::quorum::state::{id, index};
-use crate::model::{Path, PathStep};
+use crate::model::text::{join, text};
+use crate::model::{Diagram, Drawing, Lane, PathStep, Transit};
 use crate::quorum::{Contact, Role, State};
 
 impl fmt::Display for LiveAction {
@@ -29,12 +31,42 @@ impl fmt::Display for LiveAction {
     }
 }
 
-/// Describes a path: the initial world, and each action with the resulting world.
-pub(super) fn path(path: &[(Option<LiveAction>, LiveWorld)]) -> Path {
+/// Draws a path: the initial world, and each action with the resulting world.
+pub(super) fn diagram(path: &[(Option<LiveAction>, LiveWorld)]) -> Diagram {
     let nodes = path.first().map_or(0, |(_, start)| start.members.len());
-    let mut lanes: Vec<_> = (0..nodes).map(|node| format!("node {}", id(node))).collect();
-    lanes.push("links down".to_owned());
-    Path { lanes, steps: path.iter().map(|(action, world)| step(*action, world)).collect() }
+    let nodes = (0..nodes).map(|node| Lane::node(format!("node {}", id(node))));
+    let steps = path
+        .iter()
+        .map(|(action, world)| (step(*action, world), action.map(drawing).unwrap_or_default()));
+    Diagram::new(nodes.chain([Lane::other("environment")]).collect(), steps.collect())
+}
+
+fn drawing(action: LiveAction) -> Drawing {
+    let note = |node, text: String| Drawing::default().note(index(node), text);
+    match action {
+        LiveAction::Rpc(from, to, kind) | LiveAction::Lose(from, to, kind) => {
+            let is_lost = matches!(action, LiveAction::Lose(..));
+            Drawing::default()
+                .request(index(from), index(to), kind, Transit::Delivered)
+                .response(index(to), index(from), "", Transit::lost_if(is_lost))
+                .fault_if(is_lost)
+        }
+        LiveAction::Crash(node, keeps) => Drawing::default().crash(index(node), crash_text(keeps)),
+        LiveAction::Flush(node) => note(node, "has flushed".into()),
+        LiveAction::Timer(node, _) => note(node, "times out".into()),
+        LiveAction::Early(node, _) => note(node, "times out too early".into()).fault_if(true),
+        LiveAction::Cut(node, other) => {
+            note(node, format!("loses its link to {other}")).fault_if(true)
+        }
+        LiveAction::Isolate(node) => note(node, "is cut off".into()).fault_if(true),
+        LiveAction::Mend(node, other) => note(node, format!("regains its link to {other}")),
+        LiveAction::Unreachable(node, leader) => {
+            Drawing::default().request(index(node), index(leader), "connect", Transit::Lost)
+        }
+        LiveAction::Propose(node) => note(node, "appends a value".into()),
+        LiveAction::Add(node, other) => note(node, format!("adds {other} to the voters")),
+        LiveAction::Remove(node, other) => note(node, format!("removes {other} from the voters")),
+    }
 }
 
 fn step(action: Option<LiveAction>, world: &LiveWorld) -> PathStep {
@@ -49,11 +81,11 @@ fn step(action: Option<LiveAction>, world: &LiveWorld) -> PathStep {
     let down = pairs.filter(|(one, other)| one < other && !world.linked(*one, *other));
     let status = match world.status {
         ValueStatus::None => "",
-        ValueStatus::Pending => "open",
-        ValueStatus::Decided => "known",
+        ValueStatus::Pending => "pending",
+        ValueStatus::Decided => "decided",
     };
     lanes.push(vec![
-        ("", join(down.map(|(one, other)| format!("{}-{}", id(one), id(other))), " ")),
+        ("links down", join(down.map(|(one, other)| format!("{}-{}", id(one), id(other))), " ")),
         ("faults left", world.faults.to_string()),
         ("values left", text((world.values > 0).then_some(world.values))),
         ("value", status.to_owned()),
@@ -69,9 +101,10 @@ fn ids(nodes: NodeSet) -> String {
 }
 
 fn entries(log: &[Entry]) -> String {
-    let entry = |Entry { epoch, value, voters }: &Entry| {
-        let voters = text((*voters != NodeSet::NONE).then(|| format!("({})", ids(*voters))));
-        format!("{epoch}{}{voters}", if *value { "v" } else { "" })
+    let entry = |Entry { epoch, value, voters }: &Entry| match (*value, *voters == NodeSet::NONE) {
+        (true, _) => format!("{epoch}:v"),
+        (false, true) => format!("{epoch}:L"),
+        (false, false) => format!("{epoch}:V{}", ids(*voters)),
     };
     join(log.iter().map(entry), " ")
 }
@@ -80,8 +113,8 @@ impl Member {
     fn fields(&self) -> Vec<(&'static str, String)> {
         let State { election, role, log, high_watermark, .. } = &self.state;
         let contact = match role {
-            Role::Follower { contact: Contact::Fetched, .. } => "it",
-            Role::Follower { contact: Contact::Lost | Contact::Silent, .. } => "nothing more",
+            Role::Follower { contact: Contact::Fetched, .. } => "established",
+            Role::Follower { contact: Contact::Lost | Contact::Silent, .. } => "lost",
             _ => "",
         };
         let (granted, refused) = match role {
@@ -99,14 +132,14 @@ impl Member {
             ("role", role_name(role).to_owned()),
             ("epoch", election.epoch.to_string()),
             ("leader", text(election.leader.filter(|_| !self.state.is_leader()))),
-            ("hears", contact.to_owned()),
+            ("contact", contact.to_owned()),
             ("voted", text(election.voted.map(|voted| voted.id))),
             ("log", format!("[{}|{}]", entries(flushed), entries(unflushed))),
             ("high watermark", text(*high_watermark)),
             ("votes", granted),
             ("refused", refused),
             ("acknowledged", acknowledged),
-            ("ends", follower_ends(role)),
+            ("followers", follower_ends(role)),
         ]
     }
 }

@@ -5,7 +5,7 @@ use super::properties::LivenessProperty;
 use super::state::LiveWorld;
 use super::{bytes, display};
 use crate::model::quorum::state::index;
-use crate::model::{self, Explorable, Live, Path, TemporalProperty};
+use crate::model::{self, Diagram, Explorable, Live, Path, TemporalProperty};
 use crate::quorum::mutant::{self, Mutants};
 
 /// Bounds of the explored state space. They limit faults, but not the steps that follow them.
@@ -66,7 +66,12 @@ impl LiveModel {
     /// Describes a path with known actions: the initial world, and each action with the resulting
     /// world.
     pub fn describe(&self, path: &[(Option<LiveAction>, LiveWorld)]) -> Path {
-        display::path(path)
+        self.draw(path).into_path()
+    }
+
+    /// Draws a path with known actions.
+    pub fn draw(&self, path: &[(Option<LiveAction>, LiveWorld)]) -> Diagram {
+        display::diagram(path)
     }
 
     /// The bounds of the model.
@@ -125,7 +130,7 @@ impl Explorable for LiveModel {
             let (action, next) = step.expect("a path consists of steps");
             (Some(action), next)
         });
-        display::path(&start.into_iter().chain(steps).collect::<Vec<_>>())
+        self.describe(&start.into_iter().chain(steps).collect::<Vec<_>>())
     }
 }
 

@@ -1,0 +1,55 @@
+//! Steps in sequence diagrams. The lanes are the clients, and the nodes after them.
+
+use super::actions::Action;
+use super::state::State;
+use crate::coordinator::{Effect, Failure};
+use crate::model::{Drawing, Transit};
+
+const CLIENTS: usize = 0;
+
+/// Draws a step, and the outputs that it releases or fails.
+pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
+    let (at, text) = action.parts();
+    let (at, node) = (usize::from(at), usize::from(at) + 1);
+    let drawing = Drawing::default().fault_if(action.is_fault());
+    let leader = before.nodes.iter().position(|it| it.leads == Some(before.epoch));
+    let mut drawing = match (action, leader) {
+        (Action::Decide(_, request), _) => drawing.request(
+            CLIENTS,
+            node,
+            format!("{request}{}", after.requests),
+            Transit::Delivered,
+        ),
+        (Action::Follow(_), Some(leader)) => {
+            let (old, new) = (&before.nodes[at].log, &after.nodes[at].log);
+            let label = match new.get(old.len()) {
+                Some(record) => record.to_string(),
+                None if new.len() < old.len() => "the logs diverge".to_owned(),
+                None => format!("leader of e{}", before.epoch),
+            };
+            drawing.request(node, leader + 1, "Fetch", Transit::Delivered).response(
+                leader + 1,
+                node,
+                label,
+                Transit::Delivered,
+            )
+        }
+        (Action::Restart(_), _) => drawing.crash(node, "crashes, restarts"),
+        _ => drawing.note(node, text),
+    };
+    before.clone().apply(action, &mut |effect| {
+        let label = match effect {
+            Effect::Release(output) => output.to_string(),
+            Effect::Fail(_, Failure::NotActive) => "error: not active".to_owned(),
+            Effect::Fail(_, Failure::AppendFailed) => "error: the append failed".to_owned(),
+            Effect::Fail(_, Failure::LacksReplicas) => "error: too few replicas".to_owned(),
+            Effect::AllCommitted => {
+                drawing = std::mem::take(&mut drawing).note(node, "shows its state to readers");
+                return;
+            }
+            Effect::Load { .. } | Effect::Unload => return,
+        };
+        drawing = std::mem::take(&mut drawing).response(node, CLIENTS, label, Transit::Delivered);
+    });
+    drawing
+}
