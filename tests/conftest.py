@@ -1,5 +1,6 @@
 """Fixtures and options of all system tests. docs/testing.md explains how to run them."""
 
+import os
 import signal
 
 import pytest
@@ -22,6 +23,9 @@ def pytest_addoption(parser):
 def pytest_configure():
     # pytest stops the run at a KeyboardInterrupt. After a SystemExit it would go on with the next test.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # They would apply to every tool that a test runs.
+    for variable in ("KRAFTIG_BOOTSTRAP_SERVER", "KRAFTIG_COMMAND_CONFIG"):
+        os.environ.pop(variable, None)
 
 
 def pytest_report_header():

@@ -35,9 +35,9 @@ def record_prefix(value_size: int, offset_delta: int = 0) -> bytes:
     return varint(len(fields) + value_size + 1) + fields
 
 
-def batch_of(payload: bytes, count: int = 1, attributes: int = 0, producer_id: int = -1, producer_epoch: int = -1, sequence: int = -1) -> bytes:
+def batch_of(payload: bytes, count: int = 1, attributes: int = 0, producer_id: int = -1, producer_epoch: int = -1, sequence: int = -1, age_s: int = 0) -> bytes:
     """Returns a batch around encoded, and possibly compressed, records."""
-    now = int(time.time() * 1000)
+    now = int((time.time() - age_s) * 1000)
     checked = struct.pack(">hiqqqhii", attributes, count - 1, now, now, producer_id, producer_epoch, sequence, count) + payload
     return struct.pack(">qiibI", 0, CRC_START - LOG_OVERHEAD + len(checked), -1, 2, crc32c(checked)) + checked
 

@@ -6,12 +6,12 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory, Parser, Subcommand};
 use tracing::Level;
 
-use crate::arguments::{self, Translated};
+use crate::arguments::{self, Translated, environment};
 use crate::logging;
 use crate::output::{Failure, Output};
 use crate::{
     completions, container, dev, dump_log, features, install_tools, metadata_quorum, names,
-    playground, quickstart, quorum, server, storage, successors, tools,
+    playground, quickstart, quorum, server, status, storage, successors, tools,
 };
 
 /// An Apache Kafka 4.2 node: broker, controller, or both.
@@ -31,7 +31,10 @@ The same with a configuration of your own, as with Kafka's scripts:
   kraftig server start config/combined.properties
 
 A topic, with the flags of kafka-topics.sh:
-  kraftig topics --bootstrap-server localhost:9092 --create --topic greetings --partitions 3";
+  kraftig topics --bootstrap-server localhost:9092 --create --topic greetings --partitions 3
+
+-b is short for --bootstrap-server. Two variables replace the flags that every tool repeats:
+  export KRAFTIG_BOOTSTRAP_SERVER=localhost:9092 KRAFTIG_COMMAND_CONFIG=client.properties";
 
 #[derive(Subcommand)]
 enum Command {
@@ -41,6 +44,16 @@ enum Command {
     /// Start and stop nodes (kafka-server-start.sh, kafka-server-stop.sh)
     #[command(subcommand)]
     Server(server::Server),
+    /// Show whether a cluster is healthy, and the next command for each problem
+    ///
+    /// Checks the quorum, every broker, partitions, reassignments, disks, the lag of groups and
+    /// hanging transactions, as far as the user may see them. It also works with Kafka's brokers,
+    /// and ends within 3 s. The exit status is 0 if there is no problem, else 1.
+    #[command(after_help = "\
+Examples:
+  kraftig status
+  kraftig status -b broker1:9092,broker2:9092 --command-config client.properties --watch")]
+    Status(status::Status),
     /// Print the contents of log files (kafka-dump-log.sh)
     ///
     /// The output is that of Kafka's tool. Inconsistencies between a file and its log are reported
@@ -123,6 +136,9 @@ impl Cli {
     pub(crate) fn read() -> Self {
         let args = names::command_line(std::env::args_os());
         let Translated { args, warnings, requests_version } = arguments::translate(args)
+            .and_then(|mut translated| {
+                environment::add_flags(&mut translated.args).map(|()| translated)
+            })
             .unwrap_or_else(|why| {
                 logging::write(Level::ERROR, &format!("error: {why}"));
                 std::process::exit(1)
@@ -177,6 +193,7 @@ impl Cli {
         match self.command {
             Command::Storage(command) => command.run(out),
             Command::Server(command) => command.run(out),
+            Command::Status(command) => command.run(out),
             Command::DumpLog(command) => command.run(out),
             Command::MetadataQuorum(command) => command.run(out),
             Command::Features(command) => command.run(out),

@@ -22,7 +22,7 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Args)]
 pub(crate) struct Brokers {
     /// Brokers to contact: HOST:PORT,...
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required = true)]
+    #[arg(short = 'b', long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required = true)]
     bootstrap_server: Vec<HostPort>,
     /// A client's properties file, for example with security.protocol or default.api.timeout.ms
     #[arg(long, value_name = "FILE")]
@@ -57,7 +57,7 @@ pub(crate) fn report_delays() {
 #[expect(clippy::struct_field_names, reason = "the fields have the names of the flags")]
 pub(crate) struct Bootstrap {
     /// Brokers to contact: HOST:PORT,...
-    #[arg(long, value_delimiter = ',', value_parser = address)]
+    #[arg(short = 'b', long, value_delimiter = ',', value_parser = address)]
     bootstrap_server: Vec<HostPort>,
     /// Controllers to contact: HOST:PORT,...
     #[arg(long, value_delimiter = ',', value_parser = address)]

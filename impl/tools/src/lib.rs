@@ -22,8 +22,10 @@ mod playground;
 mod quickstart;
 mod quorum;
 mod server;
+mod status;
 mod storage;
 mod successors;
+mod survey;
 #[allow(clippy::doc_markdown, reason = "many comments are help texts, which are not Markdown")]
 mod tools;
 

@@ -171,7 +171,7 @@ pub(crate) fn write(level: Level, message: &str) {
 
 /// Escapes the characters that end a line, control a terminal or reorder text. The escapes are
 /// those of JSON, so a JSON text keeps its meaning.
-fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut line = String::with_capacity(text.len());
     for character in text.chars() {
         match character {

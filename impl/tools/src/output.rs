@@ -41,6 +41,18 @@ impl Output {
         }
     }
 
+    /// Writes a text with its control characters. The caller has escaped the names in it.
+    pub(crate) fn write_unescaped(&mut self, text: &str) {
+        if self.error.is_none() {
+            self.error = io::stdout().write_all(text.as_bytes()).err();
+        }
+    }
+
+    /// Returns whether further output is dropped.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.error.is_some()
+    }
+
     /// Writes a line that Kafka's tool prints for programs. It is omitted on a terminal.
     pub(crate) fn line_for_programs(&mut self, text: impl Display) {
         if !Self::is_terminal() {

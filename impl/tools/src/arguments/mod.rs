@@ -13,6 +13,8 @@
 //!
 //! Everything else that is wrong remains as it is, so that `clap` reports it.
 
+pub(crate) mod environment;
+
 use std::collections::VecDeque;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt as _;

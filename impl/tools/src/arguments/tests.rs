@@ -94,3 +94,47 @@ fn the_version_is_requested_only_by_a_flag() {
     assert!(translated("topics --list --version").unwrap().requests_version);
     assert!(!translated("topics --topic=--version").unwrap().requests_version);
 }
+
+#[test]
+fn every_command_with_brokers_has_the_short_flag() {
+    fn check(command: &Command) {
+        for flag in command.get_arguments().filter(|flag| long(flag) == "bootstrap-server") {
+            assert_eq!(flag.get_short(), Some('b'), "{}", command.get_name());
+        }
+        command.get_subcommands().for_each(check);
+    }
+    check(&Cli::command());
+}
+
+#[test]
+fn variables_stand_for_flags_that_are_missing() {
+    let with_variables = |call: &str, servers: &str, config: &str| {
+        let mut args = translated(call).unwrap().args;
+        environment::add_values(&mut args, Some(servers.as_ref()), Some(config.as_ref()))?;
+        Ok::<_, String>(args[1..].join(OsStr::new(" ")).into_string().unwrap())
+    };
+    for (call, expected) in [
+        ("topics --list", "topics CONFIG SERVER --list"),
+        ("topics -b x:1 --config a=b", "topics CONFIG --bootstrap-server=x:1 --config=a=b"),
+        ("status -bx:1 --command-config f", "status -bx:1 --command-config f"),
+        ("features describe", "features CONFIG SERVER describe"),
+        ("cluster cluster-id", "cluster cluster-id CONFIG SERVER"),
+        ("cluster cluster-id --config f", "cluster cluster-id SERVER --config=f"),
+        ("acls --bootstrap-controller x:1", "acls CONFIG --bootstrap-controller=x:1"),
+        ("console-consumer --consumer.config f", "console-consumer SERVER --consumer.config=f"),
+        ("quorum explain", "quorum explain CONFIG --bootstrap-controller=a:1,b:2"),
+        ("quorum explain --bootstrap-server x:1", "quorum explain CONFIG --bootstrap-server x:1"),
+        ("metadata-quorum add-controller", "metadata-quorum SERVER add-controller"),
+        ("producer-perf-test", "producer-perf-test CONFIG"),
+        ("storage random-uuid", "storage random-uuid"),
+        ("help topics", "help topics"),
+    ] {
+        let expected = expected.replace("CONFIG", "--command-config=/dev/null");
+        let expected = expected.replace("SERVER", "--bootstrap-server=a:1,b:2");
+        assert_eq!(with_variables(call, "a:1, b:2", "/dev/null"), Ok(expected));
+    }
+    let error = with_variables("topics", "a", "/dev/null").unwrap_err();
+    assert_eq!(error, "KRAFTIG_BOOTSTRAP_SERVER: a is not HOST:PORT.");
+    let error = with_variables("topics", "a:1", "/no/such/file").unwrap_err();
+    assert_eq!(error, "KRAFTIG_COMMAND_CONFIG: /no/such/file does not exist.");
+}

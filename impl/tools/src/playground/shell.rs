@@ -10,6 +10,7 @@ use std::{env, fs, thread};
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
+use crate::arguments::environment;
 use crate::output::{Failure, Output, fail};
 
 /// Maximum time until the cluster reaches an expected state. The cleaner runs once a minute.
@@ -106,6 +107,8 @@ impl<'a> Shell<'a> {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", line]).current_dir(&self.directory).stdin(Stdio::null());
         command.env("PATH", &self.path).env("LC_ALL", "C");
+        // The user's credentials are those of another cluster.
+        command.env_remove(environment::COMMAND_CONFIG);
         command
     }
 }

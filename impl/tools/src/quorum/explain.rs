@@ -18,7 +18,7 @@ use crate::output::{Failure, Output};
 pub(crate) struct Explain {
     /// Controllers to query. The voters that they report are queried too. A broker refers to its
     /// controllers
-    #[arg(long, value_delimiter = ',', required = true, value_name = "HOST:PORT,...", value_parser = address)]
+    #[arg(short = 'b', long, visible_alias = "bootstrap-server", value_delimiter = ',', required = true, value_name = "HOST:PORT,...", value_parser = address)]
     bootstrap_controller: Vec<HostPort>,
     /// A client's properties file, for example with security.protocol
     #[arg(long, value_name = "FILE")]

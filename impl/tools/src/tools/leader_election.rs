@@ -34,7 +34,7 @@ The file contains partitions, for example:
     .args(["topic", "all_topic_partitions", "path_to_json_file"])))]
 pub(crate) struct LeaderElection {
     /// Brokers to contact: HOST:PORT,...
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required = true)]
+    #[arg(short = 'b', long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required = true)]
     bootstrap_server: Vec<HostPort>,
     /// A client's properties file, for example with security.protocol or default.api.timeout.ms
     #[arg(long, value_name = "FILE")]

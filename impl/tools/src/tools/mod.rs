@@ -51,6 +51,7 @@ use clap::{Command, Subcommand};
 
 use crate::output::{Failure, Output};
 use crate::{arguments, successors};
+pub(crate) use consumer_groups::classic_assignment;
 
 macro_rules! table {
     ($($module:ident::$tool:ident,)*) => {

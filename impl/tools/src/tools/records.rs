@@ -17,7 +17,7 @@ use crate::output::{Failure, Output, fail};
 #[derive(Args)]
 pub(super) struct Connection {
     /// Brokers to contact: HOST:PORT,...
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required = true)]
+    #[arg(short = 'b', long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required = true)]
     bootstrap_server: Vec<HostPort>,
     /// A client's properties file
     #[arg(long, value_name = "FILE")]

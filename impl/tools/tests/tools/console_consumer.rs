@@ -231,3 +231,36 @@ fn internal_topics_are_decoded() {
         running.stop();
     }
 }
+
+#[test]
+fn the_last_records_are_those_of_all_partitions() {
+    let node = Node::start();
+    assert_eq!(node.run("topics --create --topic orders --partitions 3").1, 0);
+    let record = |(timestamp, partition): (i64, i32)| {
+        let value = timestamp.to_string();
+        json!({ "partition": partition, "timestamp": timestamp, "value": value }).to_string() + "\n"
+    };
+    let records: String = (1..).zip([0, 1, 0, 0, 1, 0]).map(record).collect();
+    let flags = "--topic orders --json --reader-property parse.partition=true";
+    assert_eq!(produce(&node, flags, &records).1, 0);
+    for (flags, expected) in [
+        ("--last 3", "4\n5\n6\n"),
+        ("--last 100", "1\n2\n3\n4\n5\n6\n"),
+        ("--last 1 --partition 1", "5\n"),
+        ("--last 1 --partition 2", ""),
+        ("--last 1 --command-property group.id=readers", "6\n"),
+    ] {
+        let call = format!("console-consumer --topic orders {flags}");
+        assert_eq!(node.run(&call), (expected.to_owned(), 0), "{flags}");
+    }
+    assert_eq!(node.run("consumer-groups --list"), (String::new(), 0));
+    for (flags, expected) in [
+        ("--topic returns --last 1", "The topic returns does not exist."),
+        ("--topic orders --last 1 --partition 3", "has no partition 3."),
+        ("--topic orders --last 0", "invalid value '0'"),
+        ("--topic orders --last 1 --group readers", "cannot be used with"),
+    ] {
+        let (_, error, status) = finish(&mut consumer(&node, flags));
+        assert!(error.contains(expected) && status == 1, "{flags}: {error}");
+    }
+}

@@ -58,16 +58,20 @@ async fn begin(client: &Client) -> i64 {
     id
 }
 
-#[test]
-fn an_open_transaction_is_described_and_aborted() {
-    let node = Node::start();
-    assert_eq!(node.run("topics --create --topic orders --partitions 1").1, 0);
+fn begin_on(node: &Node) -> i64 {
     let address = node.0.bootstrap_servers();
     let (host, port) = address.rsplit_once(':').unwrap();
     let address = HostPort { host: host.to_owned(), port: port.parse().unwrap() };
     let client = Client::new(Bootstrap::Brokers(vec![address]), Options::default());
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let producer = runtime.block_on(begin(&client));
+    runtime.block_on(begin(&client))
+}
+
+#[test]
+fn an_open_transaction_is_described_and_aborted() {
+    let node = Node::start();
+    assert_eq!(node.run("topics --create --topic orders --partitions 1").1, 0);
+    let producer = begin_on(&node);
 
     let width = producer.to_string().len().max("ProducerId".len());
     let table = format!(
@@ -101,4 +105,21 @@ fn an_open_transaction_is_described_and_aborted() {
     let terminate = "transactions forceTerminateTransaction --transactionalId payments";
     assert_eq!(node.run(terminate), (String::new(), 0));
     assert_ne!(json("list")[0]["transactionState"], "Ongoing");
+}
+
+#[test]
+fn the_last_records_are_found_before_markers_and_aborted_records() {
+    let node = Node::start();
+    assert_eq!(node.run("topics --create --topic orders").1, 0);
+    assert_eq!(super::console::produce(&node, "--topic orders", "x\ny\nz\n").1, 0);
+    begin_on(&node);
+    let last = |flags: &str| node.run(&format!("console-consumer --topic orders --last 2{flags}"));
+    let check = || {
+        assert_eq!(last(""), ("z\na\n".to_owned(), 0));
+        assert_eq!(last(" --isolation-level read_committed"), ("y\nz\n".to_owned(), 0));
+    };
+    check();
+    let abort = "transactions abort --topic orders --partition 0 --start-offset 3";
+    assert_eq!(node.run(abort), (String::new(), 0));
+    check();
 }

@@ -3,6 +3,7 @@
 mod buffer;
 mod format;
 mod formatter;
+mod last;
 mod printer;
 
 use std::fs::File;
@@ -13,7 +14,7 @@ use std::process::ExitCode;
 use std::str::FromStr;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, value_parser};
 use kraftig_client::{Properties, Source, Start};
 use kraftig_server::config;
 use kraftig_wire::Str;
@@ -25,11 +26,13 @@ use crate::logging;
 use crate::output::{Failure, Output, fail};
 use buffer::Buffer;
 use formatter::{Class, Formatter};
+use last::Last;
 use printer::Printer;
 
 const EXAMPLES: &str = "\
 Examples:
   kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --from-beginning
+  kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --last 10
   kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --group readers --max-messages 10
   kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --partition 0 --offset 42
   kraftig console-consumer --bootstrap-server localhost:9092 --topic orders --formatter-property print.key=true
@@ -38,6 +41,9 @@ Examples:
 
 Properties of the format: print.timestamp, print.partition, print.offset, print.epoch, print.headers, print.key, print.value, key.separator,
 line.separator, headers.separator, null.literal, key.deserializer, value.deserializer, headers.deserializer";
+
+/// Maximum value of `--last`. The offsets of that many records of each partition are in memory.
+const MAX_LAST: i64 = 1_000_000;
 
 /// Print the records of topics (kafka-console-consumer.sh)
 #[derive(Args)]
@@ -72,6 +78,14 @@ pub(crate) struct ConsoleConsumer {
     /// Start with the first record, unless the group has committed offsets
     #[arg(long)]
     from_beginning: bool,
+    /// Print this number of the newest records, and exit. Partitions are merged by timestamp
+    #[arg(
+        long,
+        value_name = "COUNT",
+        value_parser = value_parser!(u32).range(1..=MAX_LAST),
+        conflicts_with_all = ["include", "offset", "from_beginning", "group", "max_messages"]
+    )]
+    last: Option<u32>,
     /// The consumer group. It continues at its committed offsets
     #[arg(long, value_name = "ID")]
     group: Option<String>,
@@ -175,6 +189,10 @@ impl ConsoleConsumer {
         let properties = self.consumer_properties()?;
         let undecided = Undecided::default();
         let result = block_on(async {
+            if let Some(count) = self.last {
+                let last = self.last(count, properties.clone(), printer.timeout);
+                return Box::pin(last.print(&mut printer)).await.map(|()| ExitCode::SUCCESS);
+            }
             let source = self.source(&undecided)?;
             let mut consumer = consuming::open(&self.connection, &properties, source)?;
             let result = printer.run(&mut consumer).await;
@@ -186,6 +204,21 @@ impl ConsoleConsumer {
             out.line("shutdown_complete");
         }
         result.and_then(|status| undecided.check().map(|()| status))
+    }
+
+    fn last(&self, count: u32, mut properties: Properties, timeout: Duration) -> Last<'_> {
+        // A look at the end of a topic must not move the offsets of the file's group.
+        properties.remove("group.id");
+        // The oldest records may be deleted before they are fetched.
+        properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
+        Last {
+            connection: &self.connection,
+            properties,
+            topic: Str::from(self.topic.as_deref().unwrap_or_default()),
+            partition: self.partition,
+            count: count as usize,
+            timeout,
+        }
     }
 
     fn format_properties(&self) -> Result<Properties, Failure> {
@@ -213,7 +246,7 @@ impl ConsoleConsumer {
                 ));
             }
         }
-        if self.partition.is_some() && properties.contains_key("group.id") {
+        if self.partition.is_some() && self.last.is_none() && properties.contains_key("group.id") {
             return fail("A group assigns the partitions: omit --partition, or group.id.");
         }
         if self.from_beginning {

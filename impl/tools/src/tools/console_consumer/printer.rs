@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use kraftig_client::{Consumer, Event, Fetched};
+use kraftig_client::{Consumer, Event, Fetched, Partition};
 use tokio::time::Instant;
 use tracing::Level;
 
@@ -90,11 +90,7 @@ impl<W: Write> Printer<W> {
             let offset = record.offset;
             let format = |out: &mut Vec<u8>| self.formatter.write(fetched, &record, out);
             if let Err(why) = self.buffer.push(partition, offset, format) {
-                let text = format!("Cannot print {topic}-{index} at offset {offset}: {why}");
-                if !self.skips_errors {
-                    return fail(text + ". To continue, use --skip-message-on-error.");
-                }
-                logging::write(Level::ERROR, &text);
+                skip_or_fail(self.skips_errors, partition, offset, &why)?;
                 // As in Kafka, the record counts for --max-messages.
                 self.buffer.push(partition, offset, |_| io::Result::Ok(()))?;
             }
@@ -110,10 +106,30 @@ impl<W: Write> Printer<W> {
         for (partition, offset) in unwritten {
             consumer.seek(&partition, offset);
         }
-        if error.kind() != io::ErrorKind::BrokenPipe {
-            return fail(format!("Cannot write the output: {error}"));
-        }
-        logging::write(Level::WARN, "Unable to write to standard out, closing consumer.");
-        Ok(false)
+        stop_writing(&error).map(|()| false)
     }
+}
+
+/// Reports a record that cannot be formatted. Fails unless such records are skipped.
+pub(super) fn skip_or_fail(
+    skips_errors: bool,
+    (topic, index): &Partition,
+    offset: i64,
+    why: &io::Error,
+) -> Result<(), Failure> {
+    let text = format!("Cannot print {topic}-{index} at offset {offset}: {why}");
+    if !skips_errors {
+        return fail(text + ". To continue, use --skip-message-on-error.");
+    }
+    logging::write(Level::ERROR, &text);
+    Ok(())
+}
+
+/// Reports an error of the output. Fails unless its reader has closed it.
+pub(super) fn stop_writing(error: &io::Error) -> Result<(), Failure> {
+    if error.kind() != io::ErrorKind::BrokenPipe {
+        return fail(format!("Cannot write the output: {error}"));
+    }
+    logging::write(Level::WARN, "Unable to write to standard out, closing consumer.");
+    Ok(())
 }

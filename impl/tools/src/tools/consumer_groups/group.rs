@@ -155,7 +155,7 @@ fn sorted(topics: impl Iterator<Item = (Str, Vec<i32>)>) -> Vec<Partition> {
 }
 
 /// Decodes the assignment that a member has computed for another one. It starts with its version.
-fn classic_assignment(member: &ClassicMember) -> Result<Vec<Partition>, Failure> {
+pub(crate) fn classic_assignment(member: &ClassicMember) -> Result<Vec<Partition>, Failure> {
     let bytes = &member.member_assignment;
     let Some(version) = bytes.first_chunk().map(|version| i16::from_be_bytes(*version)) else {
         return Ok(Vec::new());

@@ -19,6 +19,7 @@ use kraftig_client::{Client, HostPort, Options};
 use kraftig_wire::ErrorCode;
 use regex::Regex;
 
+pub(crate) use self::group::classic_assignment;
 use self::list::{States, Types};
 use self::topics::Topic;
 use super::cluster_groups::{self, is_consumer_group};
@@ -48,7 +49,7 @@ Examples:
 #[command(group(ArgGroup::new("selection").args(["group", "all_groups"])))]
 pub(crate) struct ConsumerGroups {
     /// Brokers to contact: HOST:PORT,...
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required_unless_present = "validate_regex")]
+    #[arg(short = 'b', long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required_unless_present = "validate_regex")]
     bootstrap_server: Vec<HostPort>,
     /// A client's properties file, for example with security.protocol or request.timeout.ms
     #[arg(long, value_name = "FILE")]

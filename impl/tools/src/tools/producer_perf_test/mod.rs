@@ -19,6 +19,7 @@ use tracing::Level;
 use super::pace::Pace;
 use super::perf_metrics;
 use super::records::{block_on, check_delivered, client_config, client_options, merge, property};
+use crate::arguments::environment;
 use crate::client::address;
 use crate::logging;
 use crate::output::{Failure, Output, fail};
@@ -36,7 +37,7 @@ Examples:
 #[command(group(ArgGroup::new("payload").required(true).args(["record_size", "payload_file", "payload_monotonic"])))]
 pub(crate) struct ProducerPerfTest {
     /// Brokers to contact: HOST:PORT,... [default: bootstrap.servers in the configuration]
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address)]
+    #[arg(short = 'b', long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address)]
     bootstrap_server: Vec<HostPort>,
     /// The topic
     #[arg(long, value_name = "NAME")]
@@ -187,8 +188,11 @@ impl ProducerPerfTest {
     }
 
     fn bootstrap(&self, properties: &Properties) -> Result<Bootstrap, Failure> {
-        let listed =
-            properties.get("bootstrap.servers").filter(|_| self.bootstrap_server.is_empty());
+        let listed = match properties.get("bootstrap.servers") {
+            _ if !self.bootstrap_server.is_empty() => None,
+            Some(listed) => Some(listed.clone()),
+            None => environment::bootstrap_servers().map_err(Failure)?,
+        };
         let addresses = match listed {
             Some(listed) => {
                 let addresses = listed.split(',').map(|text| address(text.trim()));

@@ -1,0 +1,102 @@
+//! The variables that stand for `--bootstrap-server` and `--command-config`.
+//!
+//! They are added to the command line. `clap` could read them, but it would report a conflict
+//! with `--bootstrap-controller` and with the former names of `--command-config`.
+
+use std::env;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
+use clap::{Arg, Command, CommandFactory as _};
+
+use super::{long, split_value, tidy_list};
+use crate::cli::Cli;
+use crate::client::address;
+
+pub(crate) const BOOTSTRAP_SERVER: &str = "KRAFTIG_BOOTSTRAP_SERVER";
+pub(crate) const COMMAND_CONFIG: &str = "KRAFTIG_COMMAND_CONFIG";
+
+/// Returns the value of a variable, unless it is empty.
+fn variable(name: &str) -> Option<OsString> {
+    env::var_os(name).filter(|value| !value.is_empty())
+}
+
+/// Returns the addresses in [`BOOTSTRAP_SERVER`], with commas between them.
+pub(crate) fn bootstrap_servers() -> Result<Option<String>, String> {
+    variable(BOOTSTRAP_SERVER).as_deref().map(addresses).transpose()
+}
+
+fn addresses(value: &OsStr) -> Result<String, String> {
+    let list = tidy_list(&value.to_string_lossy());
+    for entry in list.split(',') {
+        address(entry).map_err(|why| format!("{BOOTSTRAP_SERVER}: {why}."))?;
+    }
+    Ok(list)
+}
+
+/// Adds the flags of the variables to a translated command line, if the command has these flags
+/// and the line lacks them.
+pub(crate) fn add_flags(args: &mut Vec<OsString>) -> Result<(), String> {
+    add_values(args, variable(BOOTSTRAP_SERVER).as_deref(), variable(COMMAND_CONFIG).as_deref())
+}
+
+pub(super) fn add_values(
+    args: &mut Vec<OsString>,
+    servers: Option<&OsStr>,
+    config: Option<&OsStr>,
+) -> Result<(), String> {
+    let has = |words: &[&str]| args.iter().any(|arg| words.iter().any(|word| arg == word));
+    if servers.is_none() && config.is_none() || has(&["-h", "--help"]) {
+        return Ok(());
+    }
+    // Its `bootstrap.servers` has priority over the variable, so it reads the variable itself.
+    let servers = servers.filter(|_| !has(&["producer-perf-test"]));
+    // Its file is that of the new controller, not that of a client.
+    let config = config.filter(|_| !has(&["add-controller"]));
+    let program = Cli::command();
+    let mut command = &program;
+    let mut index = 1;
+    while let Some(word) = args.get(index) {
+        index += 1;
+        let Some(subcommand) = command.find_subcommand(word) else {
+            // Only flags precede a subcommand, and the translation has joined them to their values.
+            if word.as_bytes().starts_with(b"-") { continue } else { break }
+        };
+        command = subcommand;
+        let lacked = |is_flag: fn(&&Arg) -> bool| {
+            command.get_arguments().find(is_flag).filter(|flag| !is_replaced(command, flag, args))
+        };
+        let servers = servers.zip(lacked(|flag| flag.get_short() == Some('b')));
+        let config = config.zip(lacked(|flag| long(flag) == "command-config"));
+        if let Some((value, flag)) = servers {
+            args.insert(index, format!("--{}={}", long(flag), addresses(value)?).into());
+        }
+        if let Some((file, _)) = config {
+            if !Path::new(file).exists() {
+                return Err(format!("{COMMAND_CONFIG}: {} does not exist.", file.display()));
+            }
+            let mut flag = OsString::from("--command-config=");
+            flag.push(file);
+            args.insert(index, flag);
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether the command line has a flag, or another one that is used instead.
+fn is_replaced(command: &Command, flag: &Arg, args: &[OsString]) -> bool {
+    let is_given = |other: &Arg| {
+        let names = other.get_long_and_visible_aliases().unwrap_or_default();
+        args.iter().any(|arg| match split_value(arg).0.as_bytes() {
+            [b'-', b'-', name @ ..] => names.iter().any(|it| it.as_bytes() == name),
+            [b'-', short, ..] => other.get_short() == Some(char::from(*short)),
+            _ => false,
+        })
+    };
+    command.get_arguments().filter(|other| is_given(other)).any(|other| {
+        other == flag
+            || command.get_arg_conflicts_with(other).contains(&flag)
+            || flag.get_short() == Some('b') && long(other) == "bootstrap-controller"
+    })
+}

@@ -1,0 +1,176 @@
+//! Finds the brokers, and queries whether they respond, and their disks.
+
+use std::collections::BTreeMap;
+
+use kraftig_client::{ConnectionError, HostPort};
+use kraftig_wire::ErrorCode;
+use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
+use kraftig_wire::messages::describe_cluster_response::DescribeClusterBroker;
+use kraftig_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
+
+use super::gaps::{Gaps, Subject};
+use super::nodes::{NoResult, Stage, join_all, join_until};
+use super::{Broker, BrokerState, Disk, Topic};
+
+/// The cluster according to the first broker that has responded.
+#[derive(Clone)]
+pub(super) struct Cluster {
+    pub(super) id: String,
+    /// The address of that broker.
+    pub(super) contact: HostPort,
+    pub(super) brokers: BTreeMap<i32, Registration>,
+}
+
+#[derive(Clone)]
+pub(super) struct Registration {
+    pub(super) address: HostPort,
+    rack: Option<String>,
+    pub(super) is_fenced: bool,
+}
+
+/// Queries the bootstrap addresses and the brokers of the previous survey at once. The error is
+/// that of each bootstrap address.
+pub(super) async fn discover(
+    stage: Stage<'_>,
+    bootstrap: &[HostPort],
+    previous: Option<&Cluster>,
+) -> Result<Cluster, Vec<NoResult>> {
+    let mut queries: Vec<_> = bootstrap.iter().map(|at| describe(stage, at, None)).collect();
+    if let Some(Cluster { id, brokers, .. }) = previous {
+        // The metadata of a fenced broker may be outdated.
+        let others =
+            brokers.values().filter(|it| !it.is_fenced && !bootstrap.contains(&it.address));
+        queries.extend(others.map(|it| describe(stage, &it.address, Some(id.as_str()))));
+    }
+    let mut errors = Vec::new();
+    for result in join_until(queries, Result::is_ok).await {
+        match result {
+            Ok(cluster) => return Ok(cluster),
+            Err(why) => errors.push(why),
+        }
+    }
+    errors.truncate(bootstrap.len());
+    Err(errors)
+}
+
+async fn describe(
+    stage: Stage<'_>,
+    address: &HostPort,
+    expected_id: Option<&str>,
+) -> Result<Cluster, NoResult> {
+    let request = DescribeClusterRequest { include_fenced_brokers: true, ..Default::default() };
+    let response = match stage.send(address, &request).await {
+        // Brokers before Kafka 4.0 cannot list the fenced ones.
+        Err(NoResult::Connection(ConnectionError::Encode(_))) => {
+            stage.send(address, &DescribeClusterRequest::default()).await?
+        }
+        result => result?,
+    };
+    NoResult::check(response.error_code)?;
+    if expected_id.is_some_and(|id| response.cluster_id != id) {
+        return Err(NoResult::Response(ErrorCode::INCONSISTENT_CLUSTER_ID));
+    }
+    let registration = |broker: &DescribeClusterBroker| {
+        let port = u16::try_from(broker.port).unwrap_or_default();
+        let address = HostPort { host: broker.host.to_string(), port };
+        let rack = broker.rack.as_ref().map(ToString::to_string);
+        (broker.broker_id, Registration { address, rack, is_fenced: broker.is_fenced })
+    };
+    Ok(Cluster {
+        id: response.cluster_id.to_string(),
+        contact: address.clone(),
+        brokers: response.brokers.iter().map(registration).collect(),
+    })
+}
+
+/// The responses of a registered broker.
+pub(super) struct Reading {
+    id: i32,
+    registration: Registration,
+    probe: Result<(), NoResult>,
+    disks: Result<Vec<Disk>, NoResult>,
+}
+
+/// Queries every broker. The metadata alone is not enough: without a quorum, no broker is fenced.
+pub(super) async fn query(stage: Stage<'_>, cluster: &Cluster) -> Vec<Reading> {
+    let queries = cluster.brokers.iter().map(|(id, it)| query_one(stage, &cluster.id, *id, it));
+    let queries: Vec<_> = queries.collect();
+    join_all(queries).await
+}
+
+async fn query_one(
+    stage: Stage<'_>,
+    cluster_id: &str,
+    id: i32,
+    registration: &Registration,
+) -> Reading {
+    let address = &registration.address;
+    let probe = describe(stage, address, Some(cluster_id)).await.map(drop);
+    let disks = match &probe {
+        Ok(()) => disks(stage, address).await,
+        Err(why) => Err(why.clone()),
+    };
+    Reading { id, registration: registration.clone(), probe, disks }
+}
+
+async fn disks(stage: Stage<'_>, address: &HostPort) -> Result<Vec<Disk>, NoResult> {
+    // The sizes of the partitions are not needed, and there may be many.
+    let request = DescribeLogDirsRequest { topics: Some(Vec::new()) };
+    let response = stage.send(address, &request).await?;
+    NoResult::check(response.error_code)?;
+    let known = |bytes: i64| Some(bytes).filter(|bytes| *bytes >= 0);
+    let disks = response.results.iter().map(|directory| Disk {
+        path: directory.log_dir.to_string(),
+        failed: directory.error_code != 0,
+        total_bytes: known(directory.total_bytes),
+        free_bytes: known(directory.usable_bytes),
+    });
+    Ok(disks.collect())
+}
+
+impl Reading {
+    pub(super) fn into_broker(self, gaps: &mut Gaps) -> Broker {
+        let Self { id, registration, probe, disks } = self;
+        let state = match &probe {
+            Ok(()) if registration.is_fenced => BrokerState::Fenced,
+            Ok(()) => BrokerState::Online,
+            Err(NoResult::Timeout) => BrokerState::Silent,
+            Err(why) if why.is_refused() => BrokerState::Down,
+            Err(_) => BrokerState::Unreachable,
+        };
+        Broker {
+            id,
+            address: Some(registration.address.to_string()),
+            rack: registration.rack,
+            state,
+            fenced: registration.is_fenced,
+            error: probe.err().map(|why| why.to_string()),
+            leaders: 0,
+            replicas: 0,
+            disks: gaps.accept(Subject::Disks, Some(id), disks).unwrap_or_default(),
+        }
+    }
+}
+
+/// Counts the replicas of each broker, and adds the brokers that are only known as replicas.
+pub(super) fn with_replicas(brokers: Vec<Broker>, topics: &[Topic]) -> Vec<Broker> {
+    let mut brokers: BTreeMap<i32, Broker> = brokers.into_iter().map(|it| (it.id, it)).collect();
+    for partition in topics.iter().flat_map(|topic| &topic.partitions) {
+        for &id in &partition.replicas {
+            let broker = brokers.entry(id).or_insert_with(|| Broker {
+                id,
+                address: None,
+                rack: None,
+                state: BrokerState::Down,
+                fenced: true,
+                error: Some("is fenced or not registered".to_owned()),
+                leaders: 0,
+                replicas: 0,
+                disks: Vec::new(),
+            });
+            broker.replicas += 1;
+            broker.leaders += usize::from(partition.leader == Some(id));
+        }
+    }
+    brokers.into_values().collect()
+}

@@ -1,0 +1,318 @@
+//! Decides what is a problem, and describes it in a sentence with the next command.
+
+use std::fmt::Display;
+use std::path::Path;
+
+use kraftig_client::HostPort;
+use kraftig_wire::ErrorCode;
+
+use super::gaps::{Gaps, Subject};
+use super::groups::MARKER_LAG;
+use super::nodes::NoResult;
+use super::words::{bytes, count, list, quoted, shortened};
+use super::{Broker, BrokerState, Finding, Group, Limits, PartitionState, Survey, VoterState};
+
+/// The free space below which a disk counts as full. A node with less does not recover from a full
+/// metadata disk.
+const MIN_FREE_BYTES: i64 = 32 << 20;
+/// The share of free space below which a disk gets a note.
+const LOW_FREE_PERCENT: i64 = 10;
+/// Maximum length of a group id in a sentence.
+const MAX_NAME_CHARS: usize = 60;
+
+/// Creates the commands that findings suggest.
+pub(super) struct Commands<'a> {
+    /// A broker that responds, if there is one.
+    pub(super) broker: &'a HostPort,
+    pub(super) command_config: Option<&'a Path>,
+}
+
+impl Commands<'_> {
+    fn with_flag(&self, tool: &str, flag: &str, addresses: &str, arguments: &str) -> String {
+        let file = self.command_config.map(|file| quoted(&file.to_string_lossy()));
+        let config = file.map(|file| format!(" --command-config {file}")).unwrap_or_default();
+        let command = format!("kraftig {tool} {flag} {}{config} {arguments}", quoted(addresses));
+        command.trim_end().to_owned()
+    }
+
+    fn tool(&self, tool: &str, arguments: &str) -> String {
+        self.with_flag(tool, "-b", &self.broker.to_string(), arguments)
+    }
+
+    /// Returns a command that waits longer for one broker, and reports why.
+    fn contact(&self, address: &str) -> String {
+        self.with_flag("cluster cluster-id", "-b", address, "")
+    }
+
+    fn explain(&self, addresses: &str) -> String {
+        self.with_flag("quorum explain", "--bootstrap-controller", addresses, "")
+    }
+
+    fn describe_group(&self, group: &Group) -> String {
+        let separator = if group.id.starts_with('-') { '=' } else { ' ' };
+        self.tool("consumer-groups", &format!("--describe --group{separator}{}", quoted(&group.id)))
+    }
+}
+
+/// Returns the problem that no bootstrap address leads to a broker. `details` replaces the errors.
+pub(super) fn no_broker(
+    failures: &[(&HostPort, NoResult)],
+    details: Option<String>,
+    commands: &Commands<'_>,
+) -> Finding {
+    let is_controller =
+        |why: &NoResult| matches!(why, NoResult::Response(ErrorCode::MISMATCHED_ENDPOINT_TYPE));
+    let (sentence, command) = if let Some((at, _)) = failures.iter().find(|it| is_controller(&it.1))
+    {
+        let sentence = format!("{at} is the port of a controller. Use -b with that of a broker.");
+        (sentence, commands.explain(&at.to_string()))
+    } else {
+        let reasons = || list(failures.iter().map(|(address, why)| format!("{address} {why}")));
+        let reasons = details.unwrap_or_else(reasons);
+        let sentence = format!("No broker responds: {}.", reasons.trim_end_matches('.'));
+        if failures.iter().all(|(_, why)| why.is_refused()) {
+            let sentence = format!("{sentence} Start one, or name others with -b.");
+            (sentence, "kraftig server start server.properties".to_owned())
+        } else {
+            (sentence, commands.contact(&commands.broker.to_string()))
+        }
+    };
+    Finding { kind: "no-broker", sentence, command }
+}
+
+/// Returns the problems, the most serious one first, and the notes.
+pub(super) fn of(
+    survey: &Survey,
+    gaps: &Gaps,
+    limits: Limits,
+    commands: &Commands<'_>,
+) -> (Vec<Finding>, Vec<Finding>) {
+    let mut findings = Findings { survey, commands, problems: Vec::new(), notes: Vec::new() };
+    findings.quorum();
+    findings.brokers();
+    for broker in &survey.brokers {
+        findings.disks(broker, gaps);
+    }
+    findings.partitions();
+    findings.transactions();
+    findings.groups(limits);
+    findings.timeouts(gaps, limits);
+    findings.reassignments();
+    (findings.problems, findings.notes)
+}
+
+struct Findings<'a> {
+    survey: &'a Survey,
+    commands: &'a Commands<'a>,
+    problems: Vec<Finding>,
+    notes: Vec<Finding>,
+}
+
+impl Findings<'_> {
+    fn problem(&mut self, kind: &'static str, sentence: String, command: String) {
+        self.problems.push(Finding { kind, sentence, command });
+    }
+
+    fn note(&mut self, kind: &'static str, sentence: String, command: String) {
+        self.notes.push(Finding { kind, sentence, command });
+    }
+
+    fn quorum(&mut self) {
+        let Some(quorum) = &self.survey.quorum else { return };
+        let addresses: Vec<&str> =
+            quorum.voters.iter().filter_map(|voter| voter.address.as_deref()).collect();
+        let command = if addresses.is_empty() {
+            self.commands.explain(&self.commands.broker.to_string())
+        } else {
+            self.commands.explain(&addresses.join(","))
+        };
+        let named = |state: VoterState| -> Vec<String> {
+            quorum.voters.iter().filter(|it| it.state == state).map(super::Voter::name).collect()
+        };
+        if quorum.leader_id.is_none() {
+            let lost = named(VoterState::Unreachable);
+            let cause = match lost.len() {
+                0 => String::new(),
+                _ => format!(", and {} cannot be reached", subject("controller", &lost)),
+            };
+            let sentence = format!(
+                "The quorum has no leader{cause}. No failed broker is replaced until it has one."
+            );
+            return self.problem("no-quorum", sentence, command);
+        }
+        let absent = named(VoterState::NotFetching);
+        if !absent.is_empty() {
+            let present = quorum.voters.len() - absent.len();
+            let margin = match present.saturating_sub(quorum.voters.len() / 2 + 1) {
+                0 => "One more failure stops the quorum".to_owned(),
+                spare => format!("The quorum survives {}", count(spare, "more failure")),
+            };
+            let (who, verb) = (subject("Controller", &absent), choose(absent.len(), "does", "do"));
+            let sentence = format!("{who} {verb} not fetch from the leader. {margin}.");
+            self.problem("controller-down", sentence, command);
+        }
+    }
+
+    fn brokers(&mut self) {
+        for broker in &self.survey.brokers {
+            let Broker { id, state, .. } = broker;
+            let place = broker.address.as_ref().map(|it| format!(" at {it}")).unwrap_or_default();
+            let what = broker.error.as_deref().unwrap_or("is fenced").trim_end_matches('.');
+            let contact = self.commands.contact(broker.address.as_deref().unwrap_or_default());
+            let (kind, advice, command) = match state {
+                BrokerState::Online => continue,
+                BrokerState::Fenced => (
+                    "broker-fenced",
+                    "It is starting or stopping, or cannot reach the active controller",
+                    self.commands.tool("metadata-quorum", "describe --replication"),
+                ),
+                BrokerState::Down => (
+                    "broker-down",
+                    "Read its log, and start it on its machine",
+                    "kraftig server start server.properties".to_owned(),
+                ),
+                BrokerState::Silent => {
+                    ("broker-silent", "It is frozen, overloaded or cut off", contact)
+                }
+                BrokerState::Unreachable => {
+                    ("broker-unreachable", "Check its advertised.listeners", contact)
+                }
+            };
+            self.problem(kind, format!("Broker {id}{place} {what}. {advice}."), command);
+        }
+    }
+
+    fn disks(&mut self, broker: &Broker, gaps: &Gaps) {
+        let id = broker.id;
+        let command = self.commands.tool("log-dirs", &format!("--describe --broker-list {id}"));
+        if broker.state == BrokerState::Online && gaps.has_timeout(Subject::Disks, Some(id)) {
+            let sentence =
+                format!("Broker {id} does not describe its disks in time. One may have stalled.");
+            self.problem("disk-stalled", sentence, command.clone());
+        }
+        for disk in &broker.disks {
+            let name = format!("The log directory {} of broker {id}", disk.path);
+            if disk.failed {
+                let sentence = format!("{name} has failed. Repair it, and restart the broker.");
+                self.problem("disk-failed", sentence, command.clone());
+            } else if let (Some(free), Some(total)) = (disk.free_bytes, disk.total_bytes) {
+                let space = format!("{} of {} are free", bytes(free), bytes(total));
+                if free < MIN_FREE_BYTES {
+                    self.problem("disk-full", format!("{name} is full: {space}."), command.clone());
+                } else if free < total / 100 * LOW_FREE_PERCENT {
+                    let sentence = format!("{name} is nearly full: {space}.");
+                    self.note("disk-low", sentence, command.clone());
+                }
+            }
+        }
+    }
+
+    fn partitions(&mut self) {
+        for (state, kind, what, flag) in [
+            (PartitionState::Offline, "partitions-offline", "offline", "unavailable"),
+            (
+                PartitionState::UnderMinIsr,
+                "partitions-under-min-isr",
+                "below min.insync.replicas, so writes with acks=all fail",
+                "under-min-isr",
+            ),
+            (
+                PartitionState::UnderReplicated,
+                "partitions-under-replicated",
+                "short of in-sync replicas",
+                "under-replicated",
+            ),
+        ] {
+            let mut affected = Vec::new();
+            for topic in &self.survey.topics {
+                let partitions = topic.partitions.iter().filter(|it| it.state == state);
+                affected.extend(partitions.map(|partition| (topic, partition)));
+            }
+            affected.sort_by_key(|(topic, _)| topic.internal);
+            let Some((topic, first)) = affected.first() else { continue };
+            // The filters of `topics` rely on the metadata, which may not show the failure.
+            let is_in_metadata = match state {
+                PartitionState::Offline => first.leader.is_none(),
+                _ => first.isr.len() < first.replicas.len(),
+            };
+            let selection = if is_in_metadata {
+                format!("--{flag}-partitions")
+            } else {
+                format!("--topic {}", quoted(&topic.name))
+            };
+            let names =
+                list(affected.iter().map(|(topic, it)| format!("{}-{}", topic.name, it.index)));
+            let (number, verb) =
+                (count(affected.len(), "partition"), choose(affected.len(), "is", "are"));
+            let command = self.commands.tool("topics", &format!("--describe {selection}"));
+            self.problem(kind, format!("{number} {verb} {what}: {names}."), command);
+        }
+    }
+
+    fn transactions(&mut self) {
+        for it in self.survey.hanging_transactions.iter().flatten() {
+            let sentence = format!(
+                "A transaction of producer {} hangs in {}-{}. Consumers with read_committed stop at offset {}.",
+                it.producer_id, it.topic, it.partition, it.start_offset
+            );
+            let place = format!("--topic {} --partition {}", quoted(&it.topic), it.partition);
+            let command = self.commands.tool("transactions", &format!("find-hanging {place}"));
+            self.problem("transaction-hanging", sentence, command);
+        }
+    }
+
+    fn groups(&mut self, limits: Limits) {
+        let name = |group: &Group| shortened(&group.id, MAX_NAME_CHARS);
+        for group in self.survey.groups.iter().filter(|group| group.stuck) {
+            let lags = group.offsets.iter().filter_map(|it| it.lag);
+            let sentence = format!(
+                "Group {} is stuck or far behind: it has not read {}, and the first is older than {} s.",
+                name(group),
+                count(lags.fold(0, i64::saturating_add), "record"),
+                limits.max_lag.as_secs()
+            );
+            self.problem("group-stuck", sentence, self.commands.describe_group(group));
+        }
+        let is_idle = |group: &&Group| {
+            group.members == Some(0) && group.offsets.iter().any(|it| it.lag > Some(MARKER_LAG))
+        };
+        let idle: Vec<&Group> = self.survey.groups.iter().filter(is_idle).collect();
+        if let Some(first) = idle.first() {
+            let names: Vec<String> = idle.iter().map(|group| name(group)).collect();
+            let (who, verb) = (subject("Group", &names), choose(names.len(), "has", "have"));
+            let sentence = format!("{who} {verb} unread records, but no members.");
+            self.note("group-without-members", sentence, self.commands.describe_group(first));
+        }
+    }
+
+    /// A cluster is not healthy just because its responses came too late to show a problem.
+    fn timeouts(&mut self, gaps: &Gaps, limits: Limits) {
+        let online = self.survey.brokers.iter().filter(|it| it.state == BrokerState::Online);
+        let mut brokers = online.map(|broker| Some(broker.id)).chain([None]);
+        let subjects = [Subject::Partitions, Subject::Groups, Subject::Transactions];
+        if brokers.any(|broker| subjects.into_iter().any(|it| gaps.has_timeout(it, broker))) {
+            let ms = limits.timeout.as_millis();
+            let sentence =
+                format!("Some responses took over {ms} ms. The cluster is overloaded, or large.");
+            let command = self.commands.tool("status", &format!("--timeout-ms {}", ms * 4));
+            self.problem("incomplete", sentence, command);
+        }
+    }
+
+    fn reassignments(&mut self) {
+        let Some(moving @ [_, ..]) = self.survey.reassignments.as_deref() else { return };
+        let names = list(moving.iter().map(|it| format!("{}-{}", it.topic, it.partition)));
+        let (number, verb) = (count(moving.len(), "partition"), choose(moving.len(), "is", "are"));
+        let sentence = format!("{number} {verb} moving to other brokers: {names}.");
+        self.note("reassignments", sentence, self.commands.tool("reassign-partitions", "--list"));
+    }
+}
+
+/// Returns `controller 2` or `controllers 2 and 3`.
+fn subject(noun: &str, names: &[impl Display]) -> String {
+    format!("{noun}{} {}", choose(names.len(), "", "s"), list(names))
+}
+
+fn choose(count: usize, singular: &'static str, plural: &'static str) -> &'static str {
+    if count == 1 { singular } else { plural }
+}

@@ -1,0 +1,253 @@
+//! Queries the groups, their lag, and whether they are stuck.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kraftig_client::HostPort;
+use kraftig_wire::Str;
+use kraftig_wire::messages::consumer_group_describe_request::ConsumerGroupDescribeRequest;
+use kraftig_wire::messages::describe_groups_request::DescribeGroupsRequest;
+use kraftig_wire::messages::list_groups_request::ListGroupsRequest;
+use kraftig_wire::messages::list_groups_response::ListedGroup;
+use kraftig_wire::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use kraftig_wire::messages::offset_fetch_response::OffsetFetchResponseGroup;
+
+use super::brokers::Cluster;
+use super::gaps::{Gaps, Subject};
+use super::nodes::{NoResult, Stage, join_all};
+use super::partitions::{self, Key};
+use super::{Group, GroupOffset};
+use crate::tools::classic_assignment;
+
+/// Maximum number of groups in a request.
+const MAX_REQUEST_GROUPS: usize = 500;
+/// The lag that a group can have in a partition after it has read all records. Some clients do not
+/// commit the offset of the marker that ends a transaction.
+pub(super) const MARKER_LAG: i64 = 1;
+
+/// The responses of a coordinator about a group.
+pub(super) struct Reading {
+    listed: ListedGroup,
+    members: Option<usize>,
+    /// The partitions of the members.
+    assigned: BTreeSet<Key>,
+    offsets: OffsetFetchResponseGroup,
+}
+
+/// Queries each broker that is not fenced for the groups that the user may list.
+pub(super) async fn query(
+    stage: Stage<'_>,
+    cluster: &Cluster,
+) -> Vec<(i32, Result<Vec<Reading>, NoResult>)> {
+    let brokers = cluster.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
+    let (ids, queries): (Vec<i32>, Vec<_>) =
+        brokers.map(|(id, broker)| (*id, query_coordinator(stage, &broker.address))).unzip();
+    let results = join_all(queries).await;
+    ids.into_iter().zip(results).collect()
+}
+
+async fn query_coordinator(stage: Stage<'_>, broker: &HostPort) -> Result<Vec<Reading>, NoResult> {
+    let response = stage.send(broker, &ListGroupsRequest::default()).await?;
+    NoResult::check(response.error_code)?;
+    let mut readings = Vec::new();
+    for listed in response.groups.chunks(MAX_REQUEST_GROUPS) {
+        let mut groups = BTreeMap::new();
+        for listed in listed {
+            let reading = Reading {
+                members: (listed.group_state == "Empty").then_some(0),
+                listed: listed.clone(),
+                assigned: BTreeSet::new(),
+                offsets: OffsetFetchResponseGroup::default(),
+            };
+            groups.insert(listed.group_id.clone(), reading);
+        }
+        add_classic_members(stage, broker, &mut groups).await?;
+        add_consumer_members(stage, broker, &mut groups).await?;
+        add_offsets(stage, broker, &mut groups).await?;
+        readings.extend(groups.into_values());
+    }
+    Ok(readings)
+}
+
+/// Returns the groups of a type whose members are unknown. Brokers before Kafka 3.8 have only
+/// classic groups, and return no type.
+fn to_describe(groups: &BTreeMap<Str, Reading>, group_type: &str) -> Vec<Str> {
+    let has_type = |group: &&Reading| match group.listed.group_type.as_str() {
+        "" => group_type == "classic",
+        listed => listed.eq_ignore_ascii_case(group_type),
+    };
+    let groups = groups.values().filter(|group| group.members.is_none()).filter(has_type);
+    groups.map(|group| group.listed.group_id.clone()).collect()
+}
+
+async fn add_classic_members(
+    stage: Stage<'_>,
+    broker: &HostPort,
+    groups: &mut BTreeMap<Str, Reading>,
+) -> Result<(), NoResult> {
+    let request =
+        DescribeGroupsRequest { groups: to_describe(groups, "classic"), ..Default::default() };
+    if request.groups.is_empty() {
+        return Ok(());
+    }
+    let response = stage.send(broker, &request).await?;
+    for described in response.groups.into_iter().filter(|it| it.error_code == 0) {
+        let Some(group) = groups.get_mut(&described.group_id) else { continue };
+        group.listed.group_state = described.group_state;
+        group.members = Some(described.members.len());
+        if described.protocol_type == "consumer" {
+            let assignments = described.members.iter().filter_map(|it| classic_assignment(it).ok());
+            group.assigned.extend(assignments.flatten());
+        }
+    }
+    Ok(())
+}
+
+async fn add_consumer_members(
+    stage: Stage<'_>,
+    broker: &HostPort,
+    groups: &mut BTreeMap<Str, Reading>,
+) -> Result<(), NoResult> {
+    let group_ids = to_describe(groups, "consumer");
+    if group_ids.is_empty() {
+        return Ok(());
+    }
+    let request = ConsumerGroupDescribeRequest { group_ids, ..Default::default() };
+    let response = stage.send(broker, &request).await?;
+    for described in response.groups.into_iter().filter(|it| it.error_code == 0) {
+        let Some(group) = groups.get_mut(&described.group_id) else { continue };
+        group.listed.group_state = described.group_state;
+        group.members = Some(described.members.len());
+        for topic in described.members.iter().flat_map(|it| &it.assignment.topic_partitions) {
+            let keys = topic.partitions.iter().map(|index| (topic.topic_name.clone(), *index));
+            group.assigned.extend(keys);
+        }
+    }
+    Ok(())
+}
+
+async fn add_offsets(
+    stage: Stage<'_>,
+    broker: &HostPort,
+    groups: &mut BTreeMap<Str, Reading>,
+) -> Result<(), NoResult> {
+    let all_topics = groups.keys().map(|id| OffsetFetchRequestGroup {
+        group_id: id.clone(),
+        topics: None,
+        ..OffsetFetchRequestGroup::default()
+    });
+    let request = OffsetFetchRequest { groups: all_topics.collect(), ..Default::default() };
+    for offsets in stage.send(broker, &request).await?.groups {
+        if let Some(group) = groups.get_mut(&offsets.group_id) {
+            group.offsets = offsets;
+        }
+    }
+    Ok(())
+}
+
+/// A group, and the partitions in which it should make progress.
+pub(super) struct Candidate {
+    pub(super) group: Group,
+    /// The committed offsets of the partitions with lag that its members read.
+    pub(super) lagging: Vec<(Key, i64)>,
+}
+
+/// Returns the groups with their lag, sorted by id.
+pub(super) fn with_lag(
+    readings: Vec<(i32, Result<Vec<Reading>, NoResult>)>,
+    partitions: &partitions::Reading,
+    gaps: &mut Gaps,
+) -> Vec<Candidate> {
+    // A group that moves to another coordinator may be listed twice.
+    let mut groups = BTreeMap::new();
+    for (id, result) in readings {
+        for reading in gaps.accept(Subject::Groups, Some(id), result).unwrap_or_default() {
+            if let Err(why) = NoResult::check(reading.offsets.error_code)
+                && why.is_denied()
+            {
+                gaps.add(Subject::Groups, Some(id), why);
+            }
+            groups.insert(reading.listed.group_id.clone(), reading.candidate(id, partitions));
+        }
+    }
+    groups.into_values().collect()
+}
+
+impl Reading {
+    fn candidate(&self, coordinator: i32, partitions: &partitions::Reading) -> Candidate {
+        let mut committed = BTreeMap::new();
+        for topic in &self.offsets.topics {
+            // Newer versions have no names, older ones no ids.
+            let by_id = partitions.names.get(&topic.topic_id).filter(|_| topic.name.is_empty());
+            for it in topic.partitions.iter().filter(|it| it.committed_offset >= 0) {
+                let key = (by_id.unwrap_or(&topic.name).clone(), it.partition_index);
+                if partitions.exists(&key) {
+                    committed.insert(key, it.committed_offset);
+                }
+            }
+        }
+        // A group keeps the offsets of topics that it has left. During a rebalance, the partitions
+        // that it is going to read are unknown.
+        let is_stable = self.listed.group_state == "Stable";
+        let has_members = self.members.is_some_and(|count| count > 0);
+        let (mut offsets, mut lagging) = (Vec::new(), Vec::new());
+        for (key, committed) in committed {
+            let lag = partitions.end(&key).map(|end| end.saturating_sub(committed).max(0));
+            offsets.push(GroupOffset {
+                topic: key.0.to_string(),
+                partition: key.1,
+                committed,
+                lag,
+            });
+            let is_read = has_members && (!is_stable || self.assigned.contains(&key));
+            if is_read && lag > Some(MARKER_LAG) {
+                lagging.push((key, committed));
+            }
+        }
+        let lag = offsets.iter().try_fold(0, |sum: i64, it| Some(sum.saturating_add(it.lag?)));
+        let group = Group {
+            id: self.listed.group_id.to_string(),
+            state: self.listed.group_state.to_string(),
+            coordinator,
+            members: self.members,
+            lag: lag.filter(|_| !offsets.is_empty()),
+            stuck: false,
+            records_per_second: None,
+            offsets,
+        };
+        Candidate { group, lagging }
+    }
+}
+
+/// Marks the groups that have not read records from before `limit_ms`.
+///
+/// Brokers do not report when a group has committed, and clients commit too rarely to wait for it.
+/// The timestamps of the unread records show how long they have been waiting.
+pub(super) async fn mark_stuck(
+    stage: Stage<'_>,
+    cluster: &Cluster,
+    partitions: &partitions::Reading,
+    candidates: &mut [Candidate],
+    limit_ms: i64,
+) -> Vec<(i32, NoResult)> {
+    let lagging = candidates.iter().flat_map(|it| &it.lagging).map(|(key, _)| key);
+    let shares = partitions.by_leader(cluster, lagging);
+    let queries: Vec<_> =
+        shares.iter().map(|share| partitions::offsets(stage, share, limit_ms, false)).collect();
+    let results = join_all(queries).await;
+    let (mut first_recent, mut failures) = (BTreeMap::new(), Vec::new());
+    for (share, result) in shares.iter().zip(results) {
+        match result {
+            Ok(offsets) => first_recent.extend(offsets),
+            Err(why) => failures.push((share.leader, why)),
+        }
+    }
+    for Candidate { group, lagging } in candidates {
+        group.stuck = lagging.iter().any(|(key, committed)| match first_recent.get(key) {
+            // All records are old.
+            Some(Ok(..0)) => true,
+            Some(Ok(offset)) => offset - committed > MARKER_LAG,
+            Some(Err(_)) | None => false,
+        });
+    }
+    failures
+}

@@ -1,0 +1,281 @@
+//! Queries the topics, the offsets of their partitions, and reassignments.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kraftig_client::HostPort;
+use kraftig_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
+use kraftig_wire::messages::list_offsets_request::{
+    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
+};
+use kraftig_wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
+use kraftig_wire::messages::metadata_request::MetadataRequest;
+use kraftig_wire::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
+use kraftig_wire::{ErrorCode, Str, Uuid};
+
+use super::brokers::Cluster;
+use super::gaps::{Gaps, Subject};
+use super::nodes::{NoResult, Stage, join_all};
+use super::{Broker, Partition, PartitionCounts, PartitionState, Reassignment, Topic};
+
+/// The timestamp in a request for the end offset.
+const LATEST: i64 = -1;
+const TOPIC_RESOURCE: i8 = 2;
+
+/// The topic and the index of a partition.
+pub(super) type Key = kraftig_client::Partition;
+/// The offset of each partition, or its error.
+type Offsets = BTreeMap<Key, Result<i64, ErrorCode>>;
+
+/// The metadata, and the responses of the leaders.
+#[derive(Default)]
+pub(super) struct Reading {
+    topics: Vec<MetadataResponseTopic>,
+    pub(super) names: BTreeMap<Uuid, Str>,
+    leaders: BTreeMap<Key, i32>,
+    ends: Offsets,
+    /// The partitions with an open transaction.
+    pub(super) unstable: Vec<Key>,
+    failures: Vec<(i32, NoResult)>,
+}
+
+/// Queries the topics that the user may describe, and the end offsets of their partitions.
+pub(super) async fn query(stage: Stage<'_>, cluster: &Cluster) -> Result<Reading, NoResult> {
+    let request =
+        MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+    let response = stage.send(&cluster.contact, &request).await?;
+    NoResult::check(response.error_code)?;
+    let mut reading = Reading { topics: response.topics, ..Reading::default() };
+    for topic in &reading.topics {
+        let name = topic.name.clone().unwrap_or_default();
+        let key = |it: &MetadataResponsePartition| (name.clone(), it.partition_index);
+        reading.leaders.extend(topic.partitions.iter().map(|it| (key(it), it.leader_id)));
+        reading.names.insert(topic.topic_id, name);
+    }
+    let shares = reading.by_leader(cluster, reading.leaders.keys());
+    let queries: Vec<_> = shares.iter().map(|share| ends(stage, share)).collect();
+    let results = join_all(queries).await;
+    for (share, result) in shares.iter().zip(results) {
+        match result {
+            Ok((ends, unstable)) => {
+                reading.ends.extend(ends);
+                reading.unstable.extend(unstable);
+            }
+            Err(why) => reading.failures.push((share.leader, why)),
+        }
+    }
+    Ok(reading)
+}
+
+/// Some of the partitions of one leader.
+pub(super) struct Share {
+    pub(super) leader: i32,
+    pub(super) address: HostPort,
+    /// Sorted.
+    partitions: Vec<Key>,
+}
+
+impl Share {
+    /// Returns the indexes of the partitions of each topic.
+    pub(super) fn topics(&self) -> Vec<(Str, Vec<i32>)> {
+        let topics = self.partitions.chunk_by(|one, other| one.0 == other.0);
+        topics.map(|keys| (keys[0].0.clone(), keys.iter().map(|key| key.1).collect())).collect()
+    }
+}
+
+/// Returns the high watermarks, and the partitions whose last stable offset is lower.
+async fn ends(stage: Stage<'_>, share: &Share) -> Result<(Offsets, Vec<Key>), NoResult> {
+    let ends = offsets(stage, share, LATEST, false).await?;
+    let stable = offsets(stage, share, LATEST, true).await?;
+    let unstable = stable.into_iter().filter(
+        |(key, stable)| matches!((stable, ends.get(key)), (Ok(stable), Some(Ok(end))) if stable < end),
+    );
+    let unstable = unstable.map(|(key, _)| key).collect();
+    Ok((ends, unstable))
+}
+
+/// Returns the first offset with this timestamp or a later one, or -1 if there is none.
+pub(super) async fn offsets(
+    stage: Stage<'_>,
+    share: &Share,
+    timestamp: i64,
+    reads_committed: bool,
+) -> Result<Offsets, NoResult> {
+    let partition = |partition_index| ListOffsetsPartition {
+        partition_index,
+        current_leader_epoch: -1,
+        timestamp,
+    };
+    let topics = share.topics().into_iter().map(|(name, indexes)| ListOffsetsTopic {
+        name,
+        partitions: indexes.into_iter().map(partition).collect(),
+    });
+    let request = ListOffsetsRequest {
+        replica_id: -1,
+        isolation_level: reads_committed.into(),
+        topics: topics.collect(),
+        ..ListOffsetsRequest::default()
+    };
+    let mut offsets = Offsets::new();
+    for topic in stage.send(&share.address, &request).await?.topics {
+        for it in topic.partitions {
+            let offset =
+                if it.error_code == 0 { Ok(it.offset) } else { Err(ErrorCode(it.error_code)) };
+            offsets.insert((topic.name.clone(), it.partition_index), offset);
+        }
+    }
+    Ok(offsets)
+}
+
+impl Reading {
+    /// Splits partitions among their leaders. Those without a leader are omitted.
+    pub(super) fn by_leader<'a>(
+        &self,
+        cluster: &Cluster,
+        partitions: impl IntoIterator<Item = &'a Key>,
+    ) -> Vec<Share> {
+        let mut shares: BTreeMap<i32, BTreeSet<&Key>> = BTreeMap::new();
+        for key in partitions {
+            if let Some(leader) = self.leaders.get(key) {
+                shares.entry(*leader).or_default().insert(key);
+            }
+        }
+        let share = |(leader, keys): (i32, BTreeSet<&Key>)| {
+            let address = cluster.brokers.get(&leader)?.address.clone();
+            Some(Share { leader, address, partitions: keys.into_iter().cloned().collect() })
+        };
+        shares.into_iter().filter_map(share).collect()
+    }
+
+    pub(super) fn exists(&self, key: &Key) -> bool {
+        self.leaders.contains_key(key)
+    }
+
+    pub(super) fn end(&self, key: &Key) -> Option<i64> {
+        self.ends.get(key)?.ok()
+    }
+
+    /// Returns the topics. A broker that does not respond neither leads nor is in sync, even if the
+    /// metadata says so.
+    pub(super) fn topics(
+        &self,
+        brokers: &[Broker],
+        reassignments: &[Reassignment],
+        gaps: &mut Gaps,
+    ) -> Vec<Topic> {
+        let responding = responding(brokers);
+        for (id, why) in self.failures.iter().filter(|(id, _)| responding.contains(id)) {
+            gaps.add(Subject::Partitions, Some(*id), why.clone());
+        }
+        let adding: BTreeMap<(&str, i32), usize> =
+            reassignments.iter().map(|it| ((&*it.topic, it.partition), it.adding.len())).collect();
+        let partition = |name: &Str, it: &MetadataResponsePartition| {
+            let index = it.partition_index;
+            let end = self.ends.get(&(name.clone(), index)).copied();
+            let added = adding.get(&(name.as_str(), index)).copied().unwrap_or_default();
+            let is_unreadable = end == Some(Err(ErrorCode::KAFKA_STORAGE_ERROR));
+            let state = if !responding.contains(&it.leader_id) || is_unreadable {
+                PartitionState::Offline
+            } else if in_sync(&it.isr_nodes, &responding) + added < it.replica_nodes.len() {
+                PartitionState::UnderReplicated
+            } else {
+                PartitionState::Healthy
+            };
+            Partition {
+                index,
+                state,
+                leader: Some(it.leader_id).filter(|id| *id >= 0),
+                replicas: it.replica_nodes.clone(),
+                isr: it.isr_nodes.clone(),
+                end_offset: end.and_then(Result::ok),
+            }
+        };
+        let topic = |topic: &MetadataResponseTopic| {
+            let name = topic.name.clone().unwrap_or_default();
+            let mut partitions: Vec<_> =
+                topic.partitions.iter().map(|it| partition(&name, it)).collect();
+            partitions.sort_by_key(|partition| partition.index);
+            let internal = topic.is_internal;
+            Topic { name: name.to_string(), internal, records_per_second: None, partitions }
+        };
+        let mut topics: Vec<Topic> = self.topics.iter().map(topic).collect();
+        topics.sort_by(|one, other| one.name.cmp(&other.name));
+        topics
+    }
+}
+
+fn responding(brokers: &[Broker]) -> BTreeSet<i32> {
+    brokers.iter().filter(|broker| broker.error.is_none()).map(|broker| broker.id).collect()
+}
+
+fn in_sync(isr: &[i32], responding: &BTreeSet<i32>) -> usize {
+    isr.iter().filter(|id| responding.contains(id)).count()
+}
+
+/// Marks the under-replicated partitions that are below `min.insync.replicas`. If the user may not
+/// read that key, they remain under-replicated.
+pub(super) async fn mark_under_min_isr(
+    stage: Stage<'_>,
+    broker: &HostPort,
+    brokers: &[Broker],
+    topics: &mut [Topic],
+) {
+    let is_short = |partition: &Partition| partition.state == PartitionState::UnderReplicated;
+    let short = topics.iter().filter(|topic| topic.partitions.iter().any(is_short));
+    let resources = short.map(|topic| DescribeConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: Str::from(&topic.name),
+        configuration_keys: Some(vec![Str::from_static("min.insync.replicas")]),
+    });
+    let request = DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
+    if request.resources.is_empty() {
+        return;
+    }
+    let Ok(response) = stage.send(broker, &request).await else { return };
+    let responding = responding(brokers);
+    for result in response.results {
+        let value = result.configs.first().and_then(|it| it.value.as_ref()?.parse::<usize>().ok());
+        let found = topics.binary_search_by(|topic| (*topic.name).cmp(&*result.resource_name));
+        let (Some(min_isr), Ok(index)) = (value, found) else { continue };
+        for partition in topics[index].partitions.iter_mut().filter(|it| is_short(it)) {
+            if in_sync(&partition.isr, &responding) < min_isr {
+                partition.state = PartitionState::UnderMinIsr;
+            }
+        }
+    }
+}
+
+pub(super) fn count(topics: &[Topic]) -> PartitionCounts {
+    let mut counts = PartitionCounts::default();
+    for partition in topics.iter().flat_map(|topic| &topic.partitions) {
+        counts.total += 1;
+        match partition.state {
+            PartitionState::Healthy => {}
+            PartitionState::UnderReplicated => counts.under_replicated += 1,
+            PartitionState::UnderMinIsr => counts.under_min_isr += 1,
+            PartitionState::Offline => counts.offline += 1,
+        }
+    }
+    counts
+}
+
+/// Queries the active controller for the partitions that are moving.
+pub(super) async fn reassignments(
+    stage: Stage<'_>,
+    broker: &HostPort,
+) -> Result<Vec<Reassignment>, NoResult> {
+    let response = stage.send(broker, &ListPartitionReassignmentsRequest::default()).await?;
+    NoResult::check(response.error_code)?;
+    let mut reassignments = Vec::new();
+    for topic in response.topics {
+        reassignments.extend(topic.partitions.into_iter().map(|it| Reassignment {
+            topic: topic.name.to_string(),
+            partition: it.partition_index,
+            adding: it.adding_replicas,
+            removing: it.removing_replicas,
+        }));
+    }
+    reassignments.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
+    Ok(reassignments)
+}
