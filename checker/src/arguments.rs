@@ -1,12 +1,14 @@
 //! The parts of the command line that several commands share.
 
 use std::ffi::OsString;
+use std::sync::Arc;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use kraftig_checker::engine::free_memory;
 use kraftig_spec::model::Named;
 
+use crate::erased::AnyModel;
 use crate::models::{self, Changes, Flags, Instance, Model, names};
 
 /// A model with its flags, and the arguments `A` of a command. Each model is a subcommand.
@@ -20,6 +22,15 @@ pub(crate) struct Selection<A> {
 impl<A> Selection<A> {
     pub(crate) fn instantiate(&self) -> Result<Instance, String> {
         self.flags.instantiate(&self.changes)
+    }
+
+    /// Creates the same model without its known bugs, if it has any.
+    pub(crate) fn correct_model(&self) -> Result<Option<Arc<dyn AnyModel>>, String> {
+        if self.changes.mutants.is_empty() {
+            return Ok(None);
+        }
+        let changes = Changes { mutants: Vec::new(), without: self.changes.without.clone() };
+        Ok(Some(self.flags.instantiate(&changes)?.model.into()))
     }
 }
 

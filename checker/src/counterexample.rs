@@ -3,40 +3,43 @@
 use std::fmt::Write as _;
 
 use kraftig_spec::model::proof::{self, Explanation};
-use kraftig_spec::model::{Path, PathStep, brief};
+use kraftig_spec::model::{Diagram, Drawing, Lane, PathStep, brief};
 use serde_json::{Value, json};
 
+use crate::bug_effect::BugEffect;
 use crate::pre_votes::PreVotes;
 
-/// A behaviour that violates a property.
+/// A behaviour that violates a property. Without `why` and `begins`, it is any path to be drawn.
 pub(crate) struct Counterexample {
     /// The violated property and the number of steps.
     pub(crate) title: String,
     /// The meaning of the violated property and the nodes that violate it, or empty if unknown.
     pub(crate) why: String,
     /// The initial state and each step.
-    pub(crate) path: Path,
+    pub(crate) path: Diagram,
     /// For an infinite behaviour, the step after which its loop begins: the last step leads back to
     /// there. If this is the last step, the behaviour ends there.
     pub(crate) begins: Option<usize>,
+    /// The step in which a known bug takes effect, if that is known.
+    pub(crate) bug: Option<BugEffect>,
 }
 
 impl Counterexample {
     /// Creates a counterexample from a path whose last state violates a property.
-    pub(crate) fn new(title: String, why: String, mut path: Path) -> Self {
+    pub(crate) fn new(title: String, why: String, mut path: Diagram) -> Self {
         PreVotes::correct(&mut path.steps);
-        Self { title, why, path, begins: None }
+        Self { title, why, path, begins: None, bug: None }
     }
 
     /// Creates a counterexample for a liveness property from a path whose loop begins after step
     /// `begins`.
-    pub(crate) fn lasso(property: &str, path: Path, begins: usize) -> Self {
+    pub(crate) fn lasso(property: &str, path: Diagram, begins: usize) -> Self {
         let then = match path.steps.len() - 1 - begins {
             0 => "then nothing happens any more".to_owned(),
             steps => format!("then a loop of {steps}"),
         };
         let title = format!("{property} is broken: {begins} steps, {then}");
-        Self { title, why: String::new(), path, begins: Some(begins) }
+        Self { title, why: String::new(), path, begins: Some(begins), bug: None }
     }
 
     /// Returns the number of steps.
@@ -49,27 +52,35 @@ impl Counterexample {
         self.begins.filter(|begins| *begins < self.last())
     }
 
+    /// Describes the violation for a report that has shown its path already.
+    pub(crate) fn as_repetition(&self) -> String {
+        let why = self.why.lines().next().unwrap_or_default();
+        format!("The same path: {}. {why}", self.title).trim_end().to_owned()
+    }
+
     /// Formats the counterexample as text.
     pub(crate) fn text(&self) -> String {
-        let Self { title, why, path: Path { lanes, steps }, begins } = self;
-        let part = |steps: &[PathStep]| Path { lanes: lanes.clone(), steps: steps.to_vec() };
+        let Self { title, why, path: Diagram { lanes, steps, .. }, begins, bug } = self;
         let Some(begins) = *begins else {
-            let title = if why.is_empty() { title.clone() } else { format!("{title}.\n{why}") };
-            return table(&title, &self.path);
+            let mut title = if why.is_empty() { title.clone() } else { format!("{title}.\n{why}") };
+            if let Some(BugEffect { step, instead }) = bug {
+                let _ = write!(title, "\nThe known bug takes effect in step {step}. {instead}");
+            }
+            return table(0, &title, lanes, steps);
         };
-        let stem = table(title, &part(&steps[..=begins]));
+        let stem = table(0, title, lanes, &steps[..=begins]);
         let Some(begins) = self.round() else {
             return format!("{stem}\nso it stays for ever: nothing happens any more\n");
         };
-        let mut around = part(&steps[begins..]);
-        "here it begins".clone_into(&mut around.steps[0].action);
-        format!("{stem}\n{}", table_from(begins, "the loop, for ever", &around))
+        let mut around = steps[begins..].to_vec();
+        "here it begins".clone_into(&mut around[0].0.action);
+        format!("{stem}\n{}", table(begins, "the loop, for ever", lanes, &around))
     }
 
     /// Returns the steps as JSON.
     pub(crate) fn json(&self) -> Value {
-        let Self { title, why, path, begins } = self;
-        let actions: Vec<_> = path.steps.iter().skip(1).map(|step| &step.action).collect();
+        let Self { title, why, path, begins, .. } = self;
+        let actions: Vec<_> = path.steps.iter().skip(1).map(|(step, _)| &step.action).collect();
         match begins {
             None => json!({ "title": title, "why": why, "steps": actions }),
             Some(begins) => {
@@ -78,6 +89,31 @@ impl Counterexample {
             }
         }
     }
+}
+
+/// Returns the first counterexample with each path, and the others with the same path.
+pub(crate) fn distinct(all: &[Counterexample]) -> Vec<(&Counterexample, Vec<&Counterexample>)> {
+    let mut groups: Vec<(&Counterexample, Vec<_>)> = Vec::new();
+    for it in all {
+        let is_same = |first: &Counterexample| first.path == it.path && first.begins == it.begins;
+        match groups.iter_mut().find(|(first, _)| is_same(first)) {
+            Some((_, same)) => same.push(it),
+            None => groups.push((it, Vec::new())),
+        }
+    }
+    groups
+}
+
+/// Formats the counterexamples for the top of a report, each path once.
+pub(crate) fn text_of_all(all: &[Counterexample]) -> String {
+    let mut text = String::new();
+    for (first, same) in distinct(all) {
+        let _ = writeln!(text, "{}", first.text());
+        for other in same {
+            let _ = writeln!(text, "{}\n", other.as_repetition());
+        }
+    }
+    text
 }
 
 /// Explains a violated property and names the nodes that violate it.
@@ -108,23 +144,20 @@ pub(crate) fn in_proof(property: &str, explanations: &[Explanation]) -> String {
     text
 }
 
-/// Formats a path as a table: each step, and the columns that it changed.
-pub(crate) fn table(title: &str, path: &Path) -> String {
-    table_from(0, title, path)
-}
-
-/// The same as [`table`], but numbers the steps from `first`.
-fn table_from(first: usize, title: &str, path: &Path) -> String {
-    let before = [None].into_iter().chain(path.steps.iter().map(Some));
-    let steps = before.zip(&path.steps).map(|(before, step)| row(before, step));
-    let rows: Vec<_> = [heading(&path.lanes)].into_iter().chain(steps).collect();
+/// Formats a path as a table: each step, and the columns that it changed. The steps are numbered
+/// from `first`.
+fn table(first: usize, title: &str, lanes: &[Lane], steps: &[(PathStep, Drawing)]) -> String {
+    let steps = steps.iter().map(|(step, _)| step);
+    let before = [None].into_iter().chain(steps.clone().map(Some));
+    let steps = before.zip(steps).map(|(before, step)| row(before, step));
+    let rows: Vec<_> = [heading(lanes)].into_iter().chain(steps).collect();
     let colon = if title.ends_with('.') { "" } else { ":" };
     format!("{title}{colon}\n\n{}", render(first, &rows))
 }
 
-fn heading(lanes: &[String]) -> Vec<String> {
+fn heading(lanes: &[Lane]) -> Vec<String> {
     let first = [String::new(), "what happens".to_owned()];
-    first.into_iter().chain(lanes.iter().cloned()).collect()
+    first.into_iter().chain(lanes.iter().map(|lane| lane.name.clone())).collect()
 }
 
 fn row(before: Option<&PathStep>, after: &PathStep) -> Vec<String> {
@@ -169,7 +202,7 @@ fn render(first: usize, rows: &[Vec<String>]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kraftig_spec::model::Explorable;
+    use kraftig_spec::model::draw_path;
     use kraftig_spec::model::quorum::{Bounds, QuorumModel};
 
     use super::*;
@@ -182,30 +215,29 @@ mod tests {
             let mut found = model.transitions(&states[step]);
             states.push(found.swap_remove(step * 7 % found.len()).next);
         }
-        let path = model.describe_path(&states);
+        let path = draw_path(&model, &states);
 
-        assert_eq!(path.lanes, ["node 1", "node 2", "node 3", "committed"]);
         assert_eq!(path.steps.len(), 13);
         for steps in path.steps.windows(2) {
-            assert_ne!(steps[0].lanes, steps[1].lanes, "{} changes nothing", steps[1].action);
+            assert_ne!(steps[0].0.lanes, steps[1].0.lanes, "{} changes nothing", steps[1].0.action);
         }
-        let table = table("twelve steps", &path);
+        let table = table(0, "twelve steps", &path.lanes, &path.steps);
         // Every step must be listed with its changes.
         assert!(table.lines().any(|line| line.starts_with("12 ")), "{table}");
         assert!(table.contains("times out") && table.contains("log ["), "{table}");
     }
 
-    fn step(action: &str, epoch: &str) -> PathStep {
+    fn step(action: &str, epoch: &str) -> (PathStep, Drawing) {
         let lanes = vec![vec![("epoch", epoch.to_owned())]];
-        PathStep { action: action.to_owned(), message: None, lanes }
+        (PathStep { action: action.to_owned(), message: None, lanes }, Drawing::default())
     }
 
     #[test]
     fn a_loop_is_separate_from_its_stem() {
         let steps = vec![step("start", "0"), step("a", "1"), step("b", "2"), step("c", "1")];
-        let path = Path { lanes: vec!["node 1".to_owned()], steps };
+        let path = Diagram::new(vec![Lane::node("node 1")], steps);
         let title = "never".to_owned();
-        let mut it = Counterexample { title, why: String::new(), path, begins: Some(1) };
+        let mut it = Counterexample { title, why: String::new(), path, begins: Some(1), bug: None };
         let wanted = "\
 never:
 
@@ -243,12 +275,13 @@ the loop, for ever:
                 vec![("", "[]".to_owned())],
             ],
         };
-        let steps = vec![
+        let steps = [
             step("start", "1", "[|]"),
             step("1 times out; 1 crashes", "2", "[|]"),
             step("1 appends", "2", "[|2:v1]"),
         ];
-        let path = Path { lanes: vec!["node 1".to_owned(), "committed".to_owned()], steps };
+        let steps = steps.map(|step| (step, Drawing::default()));
+        let lanes = [Lane::node("node 1"), Lane::other("committed")];
         let wanted = "\
 two steps:
 
@@ -261,6 +294,6 @@ two steps:
 2    1 appends     Leader e2
                    log [|2:v1]
 ";
-        assert_eq!(table("two steps", &path), wanted);
+        assert_eq!(table(0, "two steps", &lanes, &steps), wanted);
     }
 }

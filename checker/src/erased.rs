@@ -14,9 +14,12 @@ use std::sync::Arc;
 use kraftig_checker::engine::liveness::{Lasso, Results, check_liveness};
 use kraftig_checker::engine::{self, Found, Limits, Progress, Violation, Walked};
 use kraftig_spec::model::proof::{self, Link};
-use kraftig_spec::model::{Explorable, Live, Move, Path, PathStep, Walk, Witness, follow};
+use kraftig_spec::model::{
+    Diagram, Drawing, Explorable, Lane, Live, Move, PathStep, Walk, Witness, draw_path, follow,
+};
 use stateright::{Checker, Model};
 
+use crate::bug_effect::CorrectSteps;
 use crate::counterexample::{Counterexample, explained, in_proof};
 use crate::report::Report;
 
@@ -26,7 +29,7 @@ pub(crate) trait AnyModel: Send + Sync {
     /// Returns the name and the meaning of each property.
     fn properties(&self) -> Vec<(&'static str, &'static str)>;
     fn witnesses(&self) -> Vec<Witness>;
-    fn lanes(&self) -> Vec<String>;
+    fn lanes(&self) -> Vec<Lane>;
     /// Calls [`engine::search`].
     fn search(&self, limits: &Limits, progress: &mut dyn FnMut(&Progress))
     -> Result<Found, String>;
@@ -46,7 +49,13 @@ pub(crate) trait AnyModel: Send + Sync {
     ) -> Result<Report, String>;
     /// Calls [`proof::link`].
     fn link(&self, max_histories: usize, formulas: Option<&'static str>) -> Result<Link, String>;
-    fn counterexample(&self, title: String, violation: &Violation) -> Counterexample;
+    /// Describes a violation. `correct` is the same model without its known bugs.
+    fn counterexample(
+        &self,
+        title: String,
+        violation: &Violation,
+        correct: Option<&Arc<dyn AnyModel>>,
+    ) -> Counterexample;
     /// Returns the index in [`Position::next`] of each step to a violation.
     fn indices(&self, violation: &Violation) -> Vec<usize>;
     /// Returns the start of a walk.
@@ -70,8 +79,8 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
         Explorable::witnesses(self)
     }
 
-    fn lanes(&self) -> Vec<String> {
-        Walk::lanes(self)
+    fn lanes(&self) -> Vec<Lane> {
+        self.diagram_lanes()
     }
 
     fn search(
@@ -116,11 +125,19 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
         proof::link(self, max_histories, formulas).map_err(|error| error.to_string())
     }
 
-    fn counterexample(&self, title: String, violation: &Violation) -> Counterexample {
+    fn counterexample(
+        &self,
+        title: String,
+        violation: &Violation,
+        correct: Option<&Arc<dyn AnyModel>>,
+    ) -> Counterexample {
         let (states, property) = (engine::path(self, violation), violation.property);
         let why = explained(self.meaning(property), self.describe_violation(&states, property))
             + &in_proof(property, &self.explanations(&states));
-        Counterexample::new(title, why, self.describe_path(&states))
+        let path = draw_path(self, &states);
+        let start = correct.map(|model| Arc::clone(model).start());
+        let bug = start.and_then(|start| CorrectSteps::after(start, &path, true).err());
+        Counterexample { bug, ..Counterexample::new(title, why, path) }
     }
 
     fn indices(&self, violation: &Violation) -> Vec<usize> {
@@ -154,7 +171,7 @@ pub(crate) struct Position {
 pub(crate) type SavedPosition = Arc<dyn Fn() -> Position + Send + Sync>;
 
 impl Position {
-    fn new<M: Walk<State: Hash> + Send + 'static>(
+    fn new<M: Walk<State: Hash, Action: Debug> + Send + 'static>(
         model: Arc<M>,
         origin: Option<(Rc<M::World>, M::Event)>,
         world: M::World,
@@ -182,6 +199,21 @@ impl Position {
         self.step.describe()
     }
 
+    /// Describes the step and the state, with what the step draws.
+    pub(crate) fn draw(&self) -> (PathStep, Drawing) {
+        (self.step.describe(), self.step.draw())
+    }
+
+    /// Returns the witnesses that any next step reaches, as bits ([`Explorable::covered`]).
+    pub(crate) fn next_witnesses(&self) -> u64 {
+        if self.violated.is_empty() { self.step.next_witnesses() } else { 0 }
+    }
+
+    /// Returns the index in [`Self::next`] of a step that reaches the witness with this index.
+    pub(crate) fn step_to_witness(&self, witness: usize) -> Option<usize> {
+        self.step.step_to_witness(witness)
+    }
+
     /// Returns each violated property with an explanation.
     pub(crate) fn violations(&self) -> Vec<(&'static str, String)> {
         self.violated.iter().map(|name| (*name, self.step.describe_violation(name))).collect()
@@ -195,6 +227,9 @@ impl Position {
 trait AnyStep {
     fn next(&self) -> Vec<Position>;
     fn describe(&self) -> PathStep;
+    fn draw(&self) -> Drawing;
+    fn next_witnesses(&self) -> u64;
+    fn step_to_witness(&self, witness: usize) -> Option<usize>;
     fn describe_violation(&self, property: &str) -> String;
     fn save(&self) -> SavedPosition;
 }
@@ -208,7 +243,7 @@ struct Step<M: Walk> {
     state: M::State,
 }
 
-impl<M: Walk<State: Hash> + Send + 'static> AnyStep for Step<M> {
+impl<M: Walk<State: Hash, Action: Debug> + Send + 'static> AnyStep for Step<M> {
     fn next(&self) -> Vec<Position> {
         let position = |Move { event, world, state, .. }: Move<M>| {
             let origin = (Rc::clone(&self.world), event);
@@ -219,6 +254,34 @@ impl<M: Walk<State: Hash> + Send + 'static> AnyStep for Step<M> {
 
     fn describe(&self) -> PathStep {
         self.model.describe_step(self.origin.as_ref().map(|(_, event)| event), &self.world)
+    }
+
+    fn draw(&self) -> Drawing {
+        let Some((before, event)) = &self.origin else { return Drawing::default() };
+        self.model.draw_step(before, event, &self.world)
+    }
+
+    fn next_witnesses(&self) -> u64 {
+        let mut successors = Vec::new();
+        self.model.successors(&self.state, &mut successors);
+        let covered =
+            successors.iter().map(|(action, next)| self.model.covered(Some(action), next));
+        covered.fold(0, |all, bits| all | bits)
+    }
+
+    fn step_to_witness(&self, witness: usize) -> Option<usize> {
+        let Self { model, world, state, .. } = self;
+        let mut successors = Vec::new();
+        model.successors(&model.named(world, state), &mut successors);
+        let (action, next) = successors
+            .iter()
+            .find(|(action, next)| model.covered(Some(action), next) >> witness & 1 == 1)?;
+        // Several events may lead to that state.
+        let action = model.format_action(action);
+        let moves = model.moves(world).into_iter().enumerate().filter(|(_, it)| it.state == *next);
+        let differs =
+            |it: &Move<M>| model.describe_step(Some(&it.event), &it.world).action != action;
+        moves.min_by_key(|(_, it)| differs(it)).map(|(index, _)| index)
     }
 
     fn describe_violation(&self, property: &str) -> String {
@@ -245,13 +308,13 @@ type Steps<M> = [(Option<<M as Model>::Action>, <M as Model>::State)];
 
 pub(crate) fn liveness_check<M: Live + 'static>(
     model: M,
-    describe: fn(&M, &Steps<M>) -> Path,
+    draw: fn(&M, &Steps<M>) -> Diagram,
 ) -> LivenessCheck {
     Box::new(move |threads, memory| {
         check_liveness(&model, threads, memory, |name, Lasso { mut stem, around }| {
             let begins = stem.len() - 1;
             stem.extend(around.into_iter().map(|(action, state)| (Some(action), state)));
-            Counterexample::lasso(name, describe(&model, &stem), begins)
+            Counterexample::lasso(name, draw(&model, &stem), begins)
         })
     })
 }

@@ -3,8 +3,12 @@
 //! All content is static HTML. The script only selects the steps of a counterexample. The page can
 //! therefore also be read without scripts, and printed.
 
-mod diagram;
+pub(crate) mod diagram;
+mod fields;
+mod path;
 mod plot;
+#[cfg(feature = "replay")]
+pub(crate) mod replay;
 pub(crate) mod walk;
 
 use std::fmt::{self, Write as _};
@@ -12,12 +16,15 @@ use std::fs::File;
 use std::io::Write as _;
 use std::path::PathBuf;
 
-use kraftig_spec::model::{Path, Witness, brief};
+use kraftig_spec::model::Witness;
 
 use crate::counterexample::Counterexample;
+use crate::known_bugs::Bug;
 use crate::report::liveness::LiveReport;
 use crate::report::{Cost, Report, Subject, Verdict, grouped, per_second, singular};
 
+/// The colours, and the style of diagrams.
+pub(crate) const DIAGRAM_STYLE: &str = include_str!("html/diagram.css");
 const STYLE: &str = include_str!("html/style.css");
 const SCRIPT: &str = include_str!("html/script.js");
 
@@ -26,7 +33,7 @@ const POLICY: &str =
     "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; img-src data:";
 
 /// Text that is escaped for HTML elements and attributes.
-struct Escaped<'a>(&'a str);
+pub(crate) struct Escaped<'a>(pub(crate) &'a str);
 
 impl fmt::Display for Escaped<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -72,7 +79,7 @@ fn failed(path: &std::path::Path, error: &std::io::Error) -> String {
 pub(crate) fn of_check(report: &Report) -> String {
     let Report { subject, verdict, complete, compared, levels, .. } = report;
     let Report { unique, generated, witnesses, .. } = report;
-    let mut page = begin(subject, verdict);
+    let mut page = begin(subject.model, verdict) + &violations(subject, &report.counterexamples);
     let depth = grouped(report.depth as u64);
     // Random walks do not compare states.
     let (counts, rate) = if *unique > 0 {
@@ -91,7 +98,6 @@ pub(crate) fn of_check(report: &Report) -> String {
     };
     page.push_str(&figures(&counts, rate, &report.cost));
     page.push_str(&bounds(subject, compared, *complete));
-    page.push_str(&counterexamples(&report.counterexamples));
     if !levels.is_empty() {
         let plot = plot::levels(levels);
         let _ = write!(page, "<section>\n<h2>States by level</h2>\n{plot}</section>\n");
@@ -110,7 +116,7 @@ pub(crate) fn of_check(report: &Report) -> String {
 /// Returns the page for liveness properties.
 pub(crate) fn of_live(report: &LiveReport) -> String {
     let LiveReport { subject, verdict, complete, states, .. } = report;
-    let mut page = begin(subject, verdict);
+    let mut page = begin(subject.model, verdict) + &violations(subject, &report.counterexamples);
     let counts = [
         ("states", grouped(*states), seen(*complete)),
         ("edges", grouped(report.edges), "steps that change a state"),
@@ -118,36 +124,83 @@ pub(crate) fn of_live(report: &LiveReport) -> String {
     ];
     page.push_str(&figures(&counts, ("states", *states), &report.cost));
     page.push_str(&bounds(subject, "compared whole", *complete));
-    page.push_str(&counterexamples(&report.counterexamples));
     let rows = report.properties.iter().map(|it| (it.name, "", it.status, Some(it.pending_text())));
     page.push_str(&properties("Liveness properties", rows));
     page.push_str(&end());
     page
 }
 
-/// Returns the page up to the verdict.
-fn begin(Subject { model, .. }: &Subject, verdict: &Verdict) -> String {
-    let (class, mark) = match verdict.name {
-        "clean" => ("good", "✓"),
-        "violated" => ("bad", "✕"),
-        _ => ("doubt", "!"),
-    };
-    let (verdict, sentence) = (Escaped(verdict.name), Escaped(&verdict.sentence));
+/// Returns the page up to its body.
+fn head(subject: &str, verdict: &Verdict) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta name=\"color-scheme\" content=\"light dark\">\n\
          <meta http-equiv=\"Content-Security-Policy\" content=\"{POLICY}\">\n\
          <link rel=\"icon\" href=\"data:,\">\n\
-         <title>{verdict}: {}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n\
-         <header class=\"verdict {class}\">\n<p class=\"brand\">kraftig-check</p>\n\
-         <h1><span class=\"mark\" aria-hidden=\"true\">{mark}</span> {verdict}</h1>\n<p class=\"sentence\">{sentence}</p>\n</header>\n",
-        Escaped(model),
+         <title>{}: {}</title>\n<style>\n{DIAGRAM_STYLE}{STYLE}</style>\n</head>\n<body>\n",
+        Escaped(verdict.name),
+        Escaped(subject),
+    )
+}
+
+/// Returns the class and the symbol of a verdict.
+fn tone(verdict: &Verdict) -> (&'static str, &'static str) {
+    match verdict.name {
+        "clean" | "accepted" => ("good", "✓"),
+        "violated" | "refused" => ("bad", "✕"),
+        _ => ("doubt", "!"),
+    }
+}
+
+/// Returns the page up to the verdict.
+fn begin(subject: &str, verdict: &Verdict) -> String {
+    let (class, mark) = tone(verdict);
+    format!(
+        "{}<header class=\"verdict {class}\">\n<p class=\"brand\">kraftig-check · {}</p>\n\
+         <h1><span class=\"mark\" aria-hidden=\"true\">{mark}</span> {}</h1>\n<p class=\"sentence\">{}</p>\n</header>\n",
+        head(subject, verdict),
+        Escaped(subject),
+        Escaped(verdict.name),
+        Escaped(&verdict.sentence),
     )
 }
 
 fn end() -> String {
-    format!("<script>\n{SCRIPT}</script>\n</body>\n</html>\n")
+    script(SCRIPT)
+}
+
+/// Returns the end of a page with this script.
+fn script(script: &str) -> String {
+    format!("<script>\n{script}</script>\n</body>\n</html>\n")
+}
+
+/// Returns the known bugs and the counterexamples, with what is needed to read them.
+fn violations(subject: &Subject, all: &[Counterexample]) -> String {
+    let notation = if all.is_empty() { String::new() } else { notation(subject) };
+    known_bugs(subject) + &path::sections(all) + &notation
+}
+
+fn known_bugs(subject: &Subject) -> String {
+    let mut text = String::new();
+    for Bug { name, description, .. } in subject.known_bugs() {
+        let (name, description) = (Escaped(name), Escaped(description));
+        let _ = writeln!(text, "<p class=\"known-bug\"><b>Known bug {name}:</b> {description}</p>");
+    }
+    text
+}
+
+fn notation(subject: &Subject) -> String {
+    let Some(guide) = subject.guide() else { return String::new() };
+    let mut text = format!(
+        "<section class=\"notation\" id=\"notation\">\n<h2>Model</h2>\n<p>{}</p>\n<h2>Notation</h2>\n<table>\n",
+        Escaped(guide.about)
+    );
+    for (example, meaning) in guide.notation {
+        let (example, meaning) = (Escaped(example), Escaped(meaning));
+        let _ = writeln!(text, "<tr><th scope=\"row\">{example}</th><td>{meaning}</td></tr>");
+    }
+    text + "</table>\n</section>\n"
 }
 
 fn seen(complete: bool) -> &'static str {
@@ -256,126 +309,9 @@ fn coverage(witnesses: &[(Witness, u64)], complete: bool) -> String {
     text
 }
 
-fn counterexamples(all: &[Counterexample]) -> String {
-    (1..).zip(all).map(|(number, it)| counterexample(number, it, it.last().min(1))).collect()
-}
-
-/// Returns the steps as a diagram, and beside it the details of the step that the slider selects,
-/// initially `shown`.
-fn counterexample(number: usize, it: &Counterexample, shown: usize) -> String {
-    let (path, last) = (&it.path, it.last());
-    let wide = if path.lanes.len() > diagram::MAX_LANES { " wide" } else { "" };
-    let (begins, round) = match it.round() {
-        Some(begins) => (
-            format!(" data-begins=\"{begins}\""),
-            format!(
-                "<span class=\"round\"><i style=\"left:calc(100% * {begins} / {last})\"></i></span>"
-            ),
-        ),
-        None => Default::default(),
-    };
-    let mut text = format!(
-        "<section class=\"counterexample{wide}\" id=\"counterexample-{number}\"{begins}>\n<h2>{}</h2>\n{}<div class=\"walk\">\n\
-         <div class=\"sequence\">\n{}</div>\n<div class=\"panel\">\n\
-         <div class=\"controls\"><button type=\"button\" class=\"back\" aria-label=\"one step back\">←</button>\
-         <span class=\"track\"><input type=\"range\" min=\"0\" max=\"{last}\" value=\"{shown}\" aria-label=\"step\">{round}</span>\
-         <button type=\"button\" class=\"onward\" aria-label=\"one step on\">→</button>\
-         <output></output></div>\n",
-        Escaped(&it.title),
-        why(&it.why),
-        diagram::sequence(it)
-    );
-    for step in 0..path.steps.len() {
-        text.push_str(&difference(it, step));
-    }
-    text.push_str("</div>\n</div>\n</section>\n");
-    text
-}
-
-/// Returns the explanation of a violated property.
-fn why(text: &str) -> String {
-    if text.is_empty() {
-        return String::new();
-    }
-    format!("<p class=\"why\">{}</p>\n", Escaped(text))
-}
-
-/// Returns the role of a step in an infinite behaviour.
-fn turn(it: &Counterexample, step: usize) -> Option<String> {
-    let last = it.last();
-    let begins = it.begins.filter(|begins| step == *begins || step == last)?;
-    Some(match (step == last, begins == last) {
-        (true, true) => diagram::STAYS.to_owned(),
-        (true, false) => diagram::closes(begins),
-        (false, _) => diagram::opens(last - begins),
-    })
-}
-
-/// Returns all lanes after a step: changed lanes with each field, others on one line.
-fn difference(it: &Counterexample, step: usize) -> String {
-    let path = &it.path;
-    let current = &path.steps[step];
-    let before = step.checked_sub(1).map(|before| &path.steps[before]);
-    let mut text = format!(
-        "<div class=\"details\" data-step=\"{step}\">\n<p class=\"action\"><b>{step}</b> {}</p>\n",
-        Escaped(&current.action)
-    );
-    if let Some(turn) = turn(it, step) {
-        let _ = writeln!(text, "<p class=\"turn\">{}</p>", Escaped(&turn));
-    }
-    for (lane, name) in path.lanes.iter().enumerate() {
-        let fields = &current.lanes[lane];
-        let before = before.map(|before| &before.lanes[lane]);
-        if before == Some(fields) {
-            let _ = writeln!(
-                text,
-                "<div class=\"lane\"><h3>{}</h3><p>{}</p></div>",
-                Escaped(name),
-                Escaped(&brief(fields))
-            );
-            continue;
-        }
-        let class = if before.is_some() { " changed" } else { "" };
-        let _ = writeln!(text, "<div class=\"lane{class}\"><h3>{}</h3><table>", Escaped(name));
-        for (at, (field, value)) in fields.iter().enumerate() {
-            let old = before.and_then(|before| before.get(at)).map(|(_, old)| old.as_str());
-            if ever(path, lane, at) {
-                text.push_str(&row(field, old, value));
-            }
-        }
-        text.push_str("</table></div>\n");
-    }
-    text.push_str("</div>\n");
-    text
-}
-
-/// Returns whether the field has a value in any step. Other fields are hidden.
-fn ever(path: &Path, lane: usize, field: usize) -> bool {
-    let values = path.steps.iter().filter_map(|step| step.lanes[lane].get(field));
-    values.into_iter().any(|(_, value)| !value.is_empty())
-}
-
-fn row(field: &str, old: Option<&str>, value: &str) -> String {
-    let shown =
-        |value: &str| if value.is_empty() { "–".to_owned() } else { Escaped(value).to_string() };
-    let changed = old.filter(|old| *old != value);
-    let name = match field {
-        "" => "<td colspan=\"2\">".to_owned(),
-        field => format!("<th scope=\"row\">{}</th><td>", Escaped(field)),
-    };
-    match changed {
-        Some(old) => format!(
-            "<tr class=\"changed\">{name}<del>{}</del> → <ins>{}</ins></td></tr>\n",
-            shown(old),
-            shown(value)
-        ),
-        None => format!("<tr>{name}{}</td></tr>\n", shown(value)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use kraftig_spec::model::PathStep;
+    use kraftig_spec::model::{Diagram, Drawing, Lane, PathStep, Transit};
 
     use crate::report::PropertyResult;
     use crate::report::liveness::LivenessResult;
@@ -385,14 +321,19 @@ mod tests {
     const HOSTILE: &str = "</script><script>alert(\"1\")</script> & '<b>";
 
     fn counterexample(title: &str) -> Counterexample {
-        let lanes = vec![HOSTILE.to_owned(), "committed".to_owned()];
+        let lanes = vec![Lane::node(HOSTILE), Lane::node("node 2"), Lane::other("committed")];
         let step = |value: &str| PathStep {
             action: format!("{HOSTILE}, answer lost; {HOSTILE} crashes"),
             message: Some((0, 1)),
-            lanes: vec![vec![("role", value.to_owned())], vec![("", format!("{HOSTILE}{value}"))]],
+            lanes: vec![
+                vec![("role", value.to_owned())],
+                vec![("log", format!("[{HOSTILE}]"))],
+                vec![("", format!("{HOSTILE}{value}"))],
+            ],
         };
-        let steps = vec![step("one"), step(HOSTILE), step("three"), step(HOSTILE)];
-        Counterexample::new(title.to_owned(), HOSTILE.to_owned(), Path { lanes, steps })
+        let drawing = Drawing::default().request(0, 1, HOSTILE, Transit::Lost).crash(0, HOSTILE);
+        let steps = ["one", HOSTILE, "three", HOSTILE].map(|value| (step(value), drawing.clone()));
+        Counterexample::new(title.to_owned(), HOSTILE.to_owned(), Diagram::new(lanes, steps.into()))
     }
 
     fn subject() -> Subject {
@@ -455,9 +396,11 @@ mod tests {
         let page = check();
         let (start, step) = page.split_once("data-step=\"1\">\n<p class").expect("two steps");
         assert!(!start.contains("<del>"));
-        assert!(step.contains(
-            "<tr class=\"changed\"><th scope=\"row\">role</th><td><del>one</del> → <ins>&lt;/script"
-        ));
+        assert!(
+            step.contains(
+                "role</th><td><span class=\"old\"><del>one</del> → </span><ins>&lt;/script"
+            )
+        );
     }
 
     #[test]
@@ -472,11 +415,7 @@ mod tests {
             "{page}"
         );
         assert_eq!(turns(&page), [false, true, false, true]);
-        assert_eq!(
-            page.matches("class=\"turn\"").count(),
-            4,
-            "two in the details, two in the diagram"
-        );
+        assert_eq!(page.matches("class=\"banner turn\"").count(), 2);
         assert_eq!(page.matches("class=\"around\"").count(), 1);
         // The behaviour ends, so there is no loop.
         let page = live(3);

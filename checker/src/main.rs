@@ -5,6 +5,7 @@
 //! not depend on the types of a model: they use the interface in [`erased`].
 
 mod arguments;
+mod bug_effect;
 mod commands;
 mod counterexample;
 mod erased;
@@ -12,6 +13,8 @@ mod html;
 mod known_bugs;
 mod models;
 mod pre_votes;
+#[cfg(feature = "replay")]
+mod recording;
 mod report;
 
 use std::io::Write;
@@ -51,6 +54,7 @@ const EXAMPLES: &str = "Examples:
   kraftig-check crosscheck quorum --rows quick
   kraftig-check explore quorum --nodes 2 --epochs 1 --values 1
   kraftig-check replay trace.jsonl --dir LOGDIR/__cluster_metadata-0
+  kraftig-check replay TRACE-DIR --html run.html
 
 Exit codes: 0 complete and clean (replay: the trace is accepted; mutants: all results are as expected; crosscheck:
 equal), 1 violated (refused, differs), 2 usage, 3 partial, 4 vacuous.";

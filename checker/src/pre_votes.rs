@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use kraftig_spec::model::PathStep;
+use kraftig_spec::model::{Drawing, Mark, PathStep};
 
 const RESPONSE_LOST: &str = ", answer lost";
 const ARRIVES: &str = ": its answer arrives";
@@ -19,19 +19,20 @@ pub(crate) struct PreVotes {
 
 impl PreVotes {
     /// Corrects all steps of a path.
-    pub(crate) fn correct(steps: &mut [PathStep]) -> Self {
+    pub(crate) fn correct(steps: &mut [(PathStep, Drawing)]) -> Self {
         let mut known = Self::default();
         for at in 1..steps.len() {
             let (before, after) = steps.split_at_mut(at);
-            known.step(&before[at - 1], &mut after[0]);
+            known.step(&before[at - 1].0, &mut after[0]);
         }
         known
     }
 
     /// Corrects a step if only the previous state is known. Then the sender of the last response is
     /// unknown.
-    pub(crate) fn alone(before: &PathStep, step: &mut PathStep) {
+    pub(crate) fn alone(before: &PathStep, step: &mut (PathStep, Drawing)) {
         Self::default().step(before, step);
+        let (step, _) = step;
         if let Some((from, to)) = step.message
             && step.action.contains(ARRIVES)
             && has_enough(before, to)
@@ -41,7 +42,7 @@ impl PreVotes {
     }
 
     /// Corrects a step that follows `before`.
-    pub(crate) fn step(&mut self, before: &PathStep, step: &mut PathStep) {
+    pub(crate) fn step(&mut self, before: &PathStep, (step, drawing): &mut (PathStep, Drawing)) {
         let Some((from, to)) = step.message.filter(|_| step.action.starts_with("PreVote ")) else {
             return;
         };
@@ -59,6 +60,9 @@ impl PreVotes {
             let suffix = |voter: usize| format!(" -> {}{ARRIVES}", voter + 1);
             step.action = step.action.replace(&suffix(from), &suffix(voter));
             step.message = Some((voter, to));
+            if let Some(Mark::Arrow(arrow)) = drawing.marks.first_mut() {
+                arrow.from = voter;
+            }
         }
     }
 }
@@ -80,19 +84,19 @@ mod tests {
     fn response_names_the_voter_that_received_the_request() {
         let model = QuorumModel::new(Bounds::of((3, 1, 0), None)).unwrap();
         let mut world = model.start().world;
-        let mut steps = vec![model.start().told];
+        let mut steps = vec![(model.start().told, Drawing::default())];
         for action in
             ["1 times out", "PreVote 1 -> 2, answer lost", "PreVote 1 -> 3: its answer arrives"]
         {
-            let lanes = steps.last().unwrap().lanes.clone();
+            let lanes = steps.last().unwrap().0.lanes.clone();
             let found = model.steps(&world).into_iter();
             let mut found = found.filter(|it| it.told.action == action && it.told.lanes != lanes);
             let step = found.next().expect(action);
-            steps.push(step.told);
+            steps.push((step.told, Drawing::default()));
             world = step.world;
         }
         PreVotes::correct(&mut steps);
-        let actions: Vec<_> = steps.iter().map(|step| step.action.as_str()).collect();
+        let actions: Vec<_> = steps.iter().map(|(step, _)| step.action.as_str()).collect();
         let wanted = [
             "start",
             "1 times out",
@@ -100,7 +104,7 @@ mod tests {
             "PreVote 1 -> 2: its answer arrives",
         ];
         assert_eq!(actions, wanted);
-        assert_eq!(steps[3].message, Some((1, 0)));
+        assert_eq!(steps[3].0.message, Some((1, 0)));
         let corrected = steps.clone();
         PreVotes::correct(&mut steps);
         assert_eq!(steps, corrected, "a corrected path does not change again");

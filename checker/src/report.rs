@@ -9,11 +9,13 @@ use kraftig_checker::engine::{End, Found, Violation};
 use kraftig_spec::model::Witness;
 use serde_json::{Value, json};
 
-use crate::counterexample::Counterexample;
+use crate::counterexample::{Counterexample, text_of_all};
 use crate::erased::AnyModel;
+use crate::known_bugs::Bug;
+use crate::models::{self, Guide, Model};
 
 /// Describes what is checked.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Subject {
     /// The model's name on the command line.
     pub(crate) name: &'static str,
@@ -46,6 +48,13 @@ impl Verdict {
         Self { name, sentence: sentence.to_owned(), status }
     }
 
+    /// Returns the verdict that names the violated properties.
+    pub(crate) fn violated<'a>(properties: impl Iterator<Item = &'a str>) -> Self {
+        let properties: Vec<_> = properties.collect();
+        let verb = if properties.len() == 1 { "does" } else { "do" };
+        Self::new("violated", &format!("{} {verb} not hold", properties.join(", ")), 1)
+    }
+
     /// Returns the verdict for a search with this memory limit.
     pub(crate) fn of(model: &dyn AnyModel, found: &Found, memory: usize) -> Self {
         let mut witnesses = model.witnesses().into_iter().zip(&found.covered);
@@ -53,7 +62,7 @@ impl Verdict {
         let partial =
             |why: &str| Self::new("partial", &format!("{why}; what was seen is clean"), 3);
         match found.end {
-            End::Violated => Self::new("violated", "see the counterexample below", 1),
+            End::Violated => Self::violated(found.violations.iter().map(|it| it.property)),
             End::MaxDepth => partial("--max-depth cut the search"),
             End::Memory => partial(&format!(
                 "the states seen need more than the {} MiB that --memory allows",
@@ -176,6 +185,20 @@ impl Sample {
 }
 
 impl Subject {
+    fn row(&self) -> Option<&'static Model> {
+        models::ALL.iter().find(|model| model.name == self.name)
+    }
+
+    pub(crate) fn guide(&self) -> Option<&'static Guide> {
+        self.row().map(|model| &model.guide)
+    }
+
+    /// Returns the injected bugs with their descriptions.
+    pub(crate) fn known_bugs(&self) -> Vec<Bug> {
+        let all = self.row().map(|model| (model.known_bugs)()).unwrap_or_default();
+        all.into_iter().filter(|bug| self.mutants.contains(&bug.name)).collect()
+    }
+
     /// Formats the subject as the first lines of a report.
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
@@ -183,6 +206,9 @@ impl Subject {
         line(&mut text, "network", &self.network);
         line(&mut text, "bounds", &singular(&self.bounds));
         line(&mut text, "mutants", &self.mutants.join(", "));
+        for bug in self.known_bugs() {
+            line(&mut text, "known bug", bug.description);
+        }
         text
     }
 }
@@ -216,6 +242,8 @@ pub(crate) fn times(count: u64) -> String {
 /// The heading for the witnesses that a search should reach.
 pub(crate) const COVERAGE: &str = "\ncoverage: how often each was reached";
 
+const NOTATION: &str = "\nnotation: docs/checker.md#notation; --html FILE draws the steps\n";
+
 /// Appends a line to a report, unless its value is empty.
 pub(crate) fn line(text: &mut String, name: &str, value: &str) {
     if !value.is_empty() {
@@ -226,7 +254,7 @@ pub(crate) fn line(text: &mut String, name: &str, value: &str) {
 impl Report {
     /// Formats the report as text.
     pub(crate) fn text(&self) -> String {
-        let mut text = self.subject.text();
+        let mut text = text_of_all(&self.counterexamples) + &self.subject.text();
         let mut line = |name: &str, value: &str| line(&mut text, name, value);
         let Self { unique, seen_bytes, cost: Cost { seconds, threads, peak_bytes }, .. } = self;
         line("verdict", &format!("{}: {}", self.verdict.name, self.verdict.sentence));
@@ -263,6 +291,10 @@ impl Report {
             let line = format!("  {name:<32} {result:<13} {meaning}");
             let _ = writeln!(text, "{}", line.trim_end());
         }
+        // A search that ends at a violation shows nothing about the coverage.
+        if !self.counterexamples.is_empty() && self.sample.is_none() {
+            return text + NOTATION;
+        }
         if !self.witnesses.is_empty() {
             let _ = writeln!(text, "{COVERAGE}");
         }
@@ -274,11 +306,8 @@ impl Report {
             };
             let _ = writeln!(text, "  {name:<56} {state}");
         }
-        for counterexample in &self.counterexamples {
-            let _ = write!(text, "\n{}", counterexample.text());
-        }
         if !self.counterexamples.is_empty() {
-            text.push_str("\nnotation: docs/checker.md#notation\n");
+            text.push_str(NOTATION);
         }
         text
     }

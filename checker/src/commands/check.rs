@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::io::{IsTerminal, Write as _};
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use kraftig_checker::engine::{CheckpointAt, Limits};
@@ -104,9 +105,10 @@ pub(super) fn run(selection: &Selection<CheckArgs>) -> Status {
     let Instance { subject, model } = selection.instantiate()?;
     let page = args.html.as_deref().map(html::Page::create).transpose()?;
     let properties = model.properties();
+    let correct = selection.correct_model()?;
     let mut report = match (&args.swarm, args.engine) {
-        (Some(seeds), _) => sample(&*model, args, seeds.clone())?,
-        (None, Engine::Kraftig) => search(&subject, &*model, args)?,
+        (Some(seeds), _) => sample(&*model, correct.as_ref(), args, seeds.clone())?,
+        (None, Engine::Kraftig) => search(&subject, &*model, correct.as_ref(), args)?,
         (None, Engine::Stateright) => search_with_stateright(&subject, model, args)?,
     };
     for (name, meaning) in properties {
@@ -162,7 +164,12 @@ impl ProgressReporter {
     }
 }
 
-fn search(subject: &Subject, model: &dyn AnyModel, args: &CheckArgs) -> Result<Report, String> {
+fn search(
+    subject: &Subject,
+    model: &dyn AnyModel,
+    correct: Option<&Arc<dyn AnyModel>>,
+    args: &CheckArgs,
+) -> Result<Report, String> {
     let memory = args.memory.unwrap_or_else(default_memory);
     let checkpoint = args.checkpoint.as_ref().map(|directory| CheckpointAt {
         directory: directory.clone(),
@@ -199,7 +206,9 @@ fn search(subject: &Subject, model: &dyn AnyModel, args: &CheckArgs) -> Result<R
         spilled: found.spilled,
         resumed: found.resumed,
         violated: violations.clone().map(|it| it.property).collect(),
-        counterexamples: violations.map(|it| model.counterexample(title(it), it)).collect(),
+        counterexamples: violations
+            .map(|it| model.counterexample(title(it), it, correct))
+            .collect(),
         witnesses: model.witnesses().into_iter().zip(found.covered).collect(),
         cost: Cost::of(seconds, args.threads),
         ..Report::default()
@@ -218,7 +227,12 @@ fn identity(Subject { name, network, bounds, mutants, left_out, .. }: &Subject) 
 }
 
 /// Runs a random walk for each seed of this share.
-fn sample(model: &dyn AnyModel, args: &CheckArgs, seeds: Range<u64>) -> Result<Report, String> {
+fn sample(
+    model: &dyn AnyModel,
+    correct: Option<&Arc<dyn AnyModel>>,
+    args: &CheckArgs,
+    seeds: Range<u64>,
+) -> Result<Report, String> {
     let mut reporter = ProgressReporter::new();
     let Shard { number, of } = args.shard.unwrap_or(Shard { number: 1, of: 1 });
     let mut share = seeds.clone().filter(|seed| seed % of == number - 1);
@@ -244,7 +258,9 @@ fn sample(model: &dyn AnyModel, args: &CheckArgs, seeds: Range<u64>) -> Result<R
         depth: walked.longest,
         violated: violations.clone().map(|(_, it)| it.property).collect(),
         counterexamples: violations
-            .map(|(seed, it)| model.counterexample(format!("{} (seed {seed})", title(it)), it))
+            .map(|(seed, it)| {
+                model.counterexample(format!("{} (seed {seed})", title(it)), it, correct)
+            })
             .collect(),
         witnesses: model.witnesses().into_iter().zip(walked.covered).collect(),
         cost: Cost::of(seconds, args.threads),

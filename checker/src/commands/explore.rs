@@ -16,13 +16,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use kraftig_checker::engine::{Limits, Violation};
-use kraftig_spec::model::Path;
+use kraftig_spec::model::{Diagram, Drawing, Mark};
 
 use super::Status;
 use crate::arguments::{Selection, cores, default_memory, size, threads};
+use crate::bug_effect::CorrectSteps;
+use crate::counterexample::Counterexample;
 use crate::erased::{AnyModel, Position};
 use crate::html::walk::{Next, StatePage, of_state};
-use crate::models::{Guide, Instance};
+use crate::models::Instance;
 use crate::pre_votes::PreVotes;
 use crate::report::{Subject, Verdict, grouped, title};
 use http::Page;
@@ -75,8 +77,9 @@ pub(crate) struct Discovery {
 /// A model that is being served.
 struct Explorer {
     subject: Subject,
-    guide: &'static Guide,
     model: Arc<dyn AnyModel>,
+    /// The same model without its known bugs, if it has any.
+    correct: Option<Arc<dyn AnyModel>>,
     limits: Limits,
     search: Mutex<SearchStatus>,
 }
@@ -92,8 +95,8 @@ pub(super) fn run(selection: &Selection<ExploreArgs>) -> Status {
     let verdict = Verdict::new("searching", "the search has just begun", 0);
     let explorer = Explorer {
         subject,
-        guide: &selection.model.guide,
         model: model.into(),
+        correct: selection.correct_model()?,
         limits: Limits { memory: memory.unwrap_or_else(default_memory), ..Limits::of(*threads) },
         search: Mutex::new(SearchStatus { verdict, ..SearchStatus::default() }),
     };
@@ -190,20 +193,56 @@ impl Explorer {
         // because a search that is not complete soon takes long.
         let shows_progress = indices.is_empty() && !search.is_done;
         let refresh = shows_progress.then(|| started.elapsed().as_secs().clamp(1, 60));
-        let positions = self.follow(&indices)?;
-        let mut steps: Vec<_> = positions.iter().map(Position::describe).collect();
-        let pre_votes = PreVotes::correct(&mut steps);
-        let (position, now) = (positions.last()?, steps.last()?);
-        let next = position.next().into_iter().map(|next| {
-            let mut step = next.describe();
-            pre_votes.clone().step(now, &mut step);
-            Next { step, violated: next.violated }
-        });
-        let (next, violated) = (next.collect(), position.violations());
-        let path = Path { lanes: self.model.lanes(), steps };
-        let Self { subject, guide, .. } = self;
-        let text = of_state(&StatePage { subject, guide, search, indices, path, violated, next });
+        let text = of_state(&self.state_page(search, indices)?);
         Some(Page { kind: "text/html", text, refresh })
+    }
+
+    /// Describes the state after the steps with these indices, if they exist.
+    fn state_page<'a>(
+        &'a self,
+        search: &'a SearchStatus,
+        indices: Vec<usize>,
+    ) -> Option<StatePage<'a>> {
+        let positions = self.follow(&indices)?;
+        let position = positions.last()?;
+        let violated = position.violations();
+        let mut path =
+            Diagram::new(self.model.lanes(), positions.iter().map(Position::draw).collect());
+        let start = self.correct.as_ref().map(|model| Arc::clone(model).start());
+        let (correct, bug) =
+            match start.map(|it| CorrectSteps::after(it, &path, !violated.is_empty())) {
+                Some(Ok(correct)) => (Some(correct), None),
+                Some(Err(bug)) => (None, Some(bug)),
+                None => (None, None),
+            };
+        let pre_votes = PreVotes::correct(&mut path.steps);
+        let (mut next, mut unvisited) = (Vec::new(), Vec::new());
+        for (index, after) in position.next().into_iter().enumerate() {
+            let mut step = after.draw();
+            let is_violation = !after.violated.is_empty();
+            let shows_bug = correct.as_ref().is_some_and(|it| !it.contains(&step.0, is_violation));
+            pre_votes.clone().step(&path.steps[indices.len()].0, &mut step);
+            let (step, drawing) = step;
+            next.push(Next {
+                step,
+                is_fault: drawing.is_fault,
+                shows_bug,
+                violated: after.violated,
+            });
+            if positions.iter().all(|earlier| earlier.fingerprint != after.fingerprint) {
+                unvisited.push((index, drawing));
+            }
+        }
+        let why = violated.first().map(|(_, why)| why.clone()).unwrap_or_default();
+        let walked = Counterexample {
+            title: "The path to this state".to_owned(),
+            why,
+            path,
+            begins: None,
+            bug,
+        };
+        let (subject, played) = (&self.subject, typical_step(&unvisited));
+        Some(StatePage { subject, search, indices, walked, violated, next, played })
     }
 
     /// Returns the start and the result of each step, if the steps exist.
@@ -214,6 +253,17 @@ impl Explorer {
         }
         Some(positions)
     }
+}
+
+/// Selects the next step of a run at random. As in a healthy cluster, messages arrive before a node
+/// acts by itself, and a fault occurs only if nothing else can happen.
+fn typical_step(steps: &[(usize, Drawing)]) -> Option<usize> {
+    let rank = |drawing: &Drawing| {
+        (drawing.is_fault, !matches!(drawing.marks.first(), Some(Mark::Arrow(_))))
+    };
+    let best = steps.iter().map(|(_, drawing)| rank(drawing)).min()?;
+    let steps: Vec<_> = steps.iter().filter(|(_, drawing)| rank(drawing) == best).collect();
+    fastrand::choice(steps).map(|(index, _)| *index)
 }
 
 /// Parses the steps in an address.

@@ -5,6 +5,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use kraftig_spec::model::proof::{self, Link, Refusal, StepCount};
+use kraftig_spec::model::{Diagram, Drawing, Lane};
 use serde_json::{Value, json};
 
 use super::{Status, print_report};
@@ -78,7 +79,10 @@ fn text(subject: &Subject, link: &Link) -> String {
 fn counterexample(Refusal { broken, path, explanations, .. }: &Refusal) -> Counterexample {
     let title = format!("The proof does not allow step {}", explanations.len());
     let why = format!("It breaks {broken}.{}", in_proof(proof::NAME, explanations));
-    Counterexample::new(title, why, path.clone())
+    // Only the table is printed, which needs no drawings.
+    let steps = path.steps.iter().map(|step| (step.clone(), Drawing::default()));
+    let path = Diagram::new(path.lanes.iter().map(Lane::node).collect(), steps.collect());
+    Counterexample::new(title, why, path)
 }
 
 fn to_json(subject: &Subject, link: &Link) -> Value {

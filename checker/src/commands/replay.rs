@@ -11,6 +11,9 @@ use kraftig_refinement::{Checked, Durability, Traces, brokers, decisions};
 use serde_json::json;
 
 use super::{Status, print};
+use crate::html;
+use crate::recording::{self, Refusal};
+use crate::report::Verdict;
 
 #[derive(clap::Args)]
 pub(crate) struct ReplayArgs {
@@ -27,6 +30,10 @@ pub(crate) struct ReplayArgs {
     /// Print the verdict as one line of JSON at the end.
     #[arg(long)]
     json: bool,
+    /// Write the verdict as an HTML page to this file, with sequence diagrams: the elections and
+    /// the lifecycle of the brokers, or the steps before a deviation.
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, clap::ValueEnum)]
@@ -58,6 +65,8 @@ struct Rejection {
     why: String,
     /// The node, file, line and rule of the deviation, if it has them.
     place: serde_json::Value,
+    /// The refused line, if there is one.
+    refusal: Option<Refusal>,
 }
 
 impl From<&ReplayError> for Rejection {
@@ -73,7 +82,16 @@ impl From<&ReplayError> for Rejection {
             }
             _ => json!({}),
         };
-        Self { why: error.to_string(), place }
+        let refusal = match first {
+            Some(ReplayError::Deviates { file, line, deviation, .. }) => {
+                Some(Refusal::of_rule(file, *line, deviation.rule))
+            }
+            Some(ReplayError::Refused { file, line, why }) => {
+                Some(Refusal { file: file.clone(), line: *line, why: why.clone() })
+            }
+            _ => None,
+        };
+        Self { why: error.to_string(), place, refusal }
     }
 }
 
@@ -99,7 +117,31 @@ pub(super) fn run(args: &ReplayArgs) -> Status {
     let counts: serde_json::Map<_, _> =
         counts.into_iter().map(|(subject, count)| (subject.to_owned(), count.into())).collect();
     outcomes.push(Ok((format!("checked      {text}\n"), json!({ "checked": counts }))));
-    report(all(outcomes), args.json)
+    let outcome = all(outcomes);
+    if let Some(path) = &args.html {
+        let page = page(&traces, &outcome, &text)?;
+        html::Page::create(path)?.write(&page)?;
+    }
+    report(outcome, args.json)
+}
+
+/// Returns the page with the verdict and the diagrams.
+fn page(traces: &Traces, outcome: &Outcome, checked: &str) -> Result<String, String> {
+    let (verdict, refusal) = match outcome {
+        Ok(_) => {
+            let sentence = format!("every step is the model's; checked: {checked}");
+            (Verdict::new("accepted", &sentence, 0), None)
+        }
+        Err(Rejection { why, refusal, .. }) => (Verdict::new("refused", why, 1), refusal.as_ref()),
+    };
+    let (runs, lines) = match refusal {
+        None => (recording::whole_run(traces)?, Vec::new()),
+        Some(refusal) => {
+            let lines = refusal.last_lines()?;
+            (recording::before(traces, refusal, &lines)?.into_iter().collect(), lines)
+        }
+    };
+    Ok(html::replay::of_replay(&verdict, &runs, &lines))
 }
 
 /// Combines the results. If any trace is rejected, returns the first reason.
@@ -209,7 +251,9 @@ fn quorum(files: &[PathBuf], dir: Option<&Path>, checked: &mut Checked) -> Resul
         Err(error) => Err((&error).into()),
         Ok(replayed) => match dir.map(|dir| directory::compare(dir, &replayed.disks)).transpose() {
             Err(error @ DirectoryError::Read(_)) => return Err(error.to_string()),
-            Err(error) => Err(Rejection { why: error.to_string(), place: json!({}) }),
+            Err(error) => {
+                Err(Rejection { why: error.to_string(), place: json!({}), refusal: None })
+            }
             Ok(compared) => {
                 checked.quorum = replayed.events;
                 Ok((replayed, compared))
@@ -248,7 +292,7 @@ fn outcome_of(outcome: Result<Together, ReplayError>) -> Result<Outcome, String>
 fn report(outcome: Outcome, as_json: bool) -> Status {
     let (text, line, code) = match outcome {
         Ok((text, line)) => (text, line, 0),
-        Err(Rejection { why, place }) => {
+        Err(Rejection { why, place, .. }) => {
             let line = merged([json!({ "verdict": "refused", "why": why }), place]);
             (format!("verdict      refused\n{why}\n"), line, 1)
         }

@@ -1,38 +1,37 @@
-//! Draws a path as a sequence diagram: a lane for each node, with the time from top to bottom.
+//! Draws a path as a sequence diagram: a lifeline for each node, with the time from top to bottom.
 //!
-//! Some information is derived from the texts of the steps: `answer lost`, `answered` and `brings`
-//! mark a request with its response in the same step, `its answer` or a name that ends in
-//! `Response` marks a response, `is sent` and `is lost` mark messages that do not arrive in the
-//! step, and `N crashes` marks a crash.
+//! A step is a row. On the left is its action, with the changes of lanes that are no nodes. On the
+//! lifelines are its marks, and below them the fields that it has changed.
+
+mod boxes;
+mod text;
 
 use std::fmt::Write as _;
 
-use kraftig_spec::model::{Path, PathStep, brief};
+use kraftig_spec::model::{Arrow, Diagram, Mark, Transit, is_leader};
 
 use super::Escaped;
 use crate::counterexample::Counterexample;
+use boxes::TextBox;
+use text::wrapped;
 
-/// Maximum number of lanes beside the details of a step.
-pub(super) const MAX_LANES: usize = 5;
+/// Maximum number of nodes beside the details of a step.
+pub(super) const MAX_NODES: usize = 4;
 
-/// Horizontal position of the first lane. The texts of the steps are to the left.
-const TEXT: usize = 232;
-const LANE: usize = 112;
-const LINE: usize = 15;
-/// Height of the text about a loop.
-const TURN: usize = 26;
-/// Maximum number of characters per line, for texts and in a lane.
-const LETTERS: usize = 28;
-const SHORT: usize = 15;
-/// Maximum number of characters of an arrow's label, which has no box.
-const NAME: usize = 16;
+/// Width of the column with the actions, including their numbers.
+const ACTIONS: usize = 200;
+/// Horizontal position of an action's text.
+const INDENT: usize = 34;
+/// Height of a line of text.
+const LINE: usize = 14;
 
 const LEGEND: &str = "<p class=\"note legend\">\
     <span><svg viewBox=\"0 0 30 10\"><path class=\"way\" d=\"M0 5H28\"/><path class=\"tip\" d=\"M30 5 22 1V9Z\"/></svg> request</span> \
-    <span><svg viewBox=\"0 0 30 10\"><path class=\"way answer\" d=\"M0 5H28\"/><path class=\"tip\" d=\"M30 5 22 1V9Z\"/></svg> answer</span> \
-    <span><svg viewBox=\"-15 -5 30 10\"><path class=\"way answer\" d=\"M-15 0H0\"/><path class=\"cross\" d=\"M-4-4 4 4M-4 4 4-4\"/></svg> lost</span> \
-    <span><svg viewBox=\"-8 -8 16 16\"><path class=\"bolt\" d=\"M2-8-5 1H-1L-2 8 5-1H1Z\"/></svg> crash</span> \
-    <span><svg viewBox=\"-8 -8 16 16\"><circle class=\"dot\" r=\"3.5\"/></svg> other fields changed</span></p>\n";
+    <span><svg viewBox=\"0 0 30 10\"><path class=\"way response\" d=\"M0 5H28\"/><path class=\"tip\" d=\"M30 5 22 1V9Z\"/></svg> response</span> \
+    <span><svg viewBox=\"0 0 30 10\"><path class=\"way\" d=\"M0 5H22\"/><circle class=\"flight\" cx=\"25\" cy=\"5\" r=\"3.5\"/></svg> in flight</span> \
+    <span><svg viewBox=\"-22 -5 30 10\"><path class=\"way\" d=\"M-22 0H0\"/><path class=\"cross\" d=\"M-4-4 4 4M-4 4 4-4\"/></svg> lost</span> \
+    <span><svg viewBox=\"0 0 22 10\"><g class=\"now\"><rect width=\"22\" height=\"10\" rx=\"3\"/></g></svg> changed fields</span> \
+    <span><span class=\"entry epoch-1\">log entry</span> <span class=\"entry epoch-1 unflushed\">not flushed</span></span></p>\n";
 
 /// The text where a behaviour ends.
 pub(super) const STAYS: &str = "so it stays for ever: nothing happens any more";
@@ -47,351 +46,282 @@ pub(super) fn closes(begins: usize) -> String {
     format!("all is as after step {begins}: on with step {}", begins + 1)
 }
 
-/// Draws the names of the lanes, each step, and a legend. A bracket marks the steps of a loop.
+/// Returns the number of lanes with a lifeline.
+pub(super) fn nodes(path: &Diagram) -> usize {
+    path.lanes.iter().filter(|lane| lane.is_node).count()
+}
+
+/// Draws a path for a page, with a legend. The names of the nodes are a separate picture, which
+/// stays in view.
 pub(super) fn sequence(it: &Counterexample) -> String {
-    let Counterexample { title, path, begins, .. } = it;
-    let (last, round) = (it.last(), it.round());
-    let width = TEXT + LANE * path.lanes.len();
-    let (mut steps, mut bottom, mut opened) = (String::new(), 0, 0);
-    for step in 0..path.steps.len() {
-        let ends = step == last && step > 0 && round.is_none();
-        bottom = draw(&mut steps, path, step, bottom, width, ends);
-        if round == Some(step) {
-            opened = bottom + TURN / 2;
-            bottom = turn(&mut steps, &opens(last - step), bottom, width);
-        }
-    }
-    match (round, begins) {
-        (Some(begins), _) => {
-            let closed = bottom + TURN / 2;
-            bottom = turn(&mut steps, &closes(begins), bottom, width);
-            let _ = writeln!(
-                steps,
-                "<path class=\"around\" d=\"M26 {closed}H3V{opened}H18\"/><path class=\"point\" d=\"M27 {opened} 18 {}V{}Z\"/>",
-                opened - 5,
-                opened + 5
-            );
-        }
-        (None, Some(_)) => bottom = turn(&mut steps, STAYS, bottom, width),
-        (None, None) => {}
-    }
-    let (mut heads, mut lifelines) = (String::new(), String::new());
-    for (lane, name) in path.lanes.iter().enumerate() {
-        let x = middle(lane);
-        let _ = writeln!(
-            heads,
-            "<g class=\"lane\"><rect x=\"{}\" y=\"4\" width=\"{}\" height=\"24\" rx=\"5\"/><text x=\"{x}\" y=\"20.5\">{}</text></g>",
-            x - LANE / 2 + 5,
-            LANE - 10,
-            Escaped(&short(name, SHORT))
-        );
-        let _ = writeln!(lifelines, "<path class=\"life\" d=\"M{x} 0V{bottom}\"/>");
-    }
+    let canvas = Canvas::of(it);
+    let (width, (names, height)) = (canvas.width, canvas.names());
     format!(
-        "<div>\n<svg class=\"head\" viewBox=\"0 0 {width} 32\" style=\"max-width:{width}px\" aria-hidden=\"true\">\n{heads}</svg>\n\
-         <svg class=\"diagram\" viewBox=\"0 0 {width} {bottom}\" style=\"max-width:{width}px\" role=\"img\" aria-label=\"{}\">\n{lifelines}{steps}</svg>\n</div>\n\
-         {LEGEND}",
-        Escaped(title)
+        "<div class=\"picture\" style=\"max-width:{width}px\">\n\
+         <svg class=\"head\" viewBox=\"0 0 {width} {height}\" aria-hidden=\"true\">\n{names}</svg>\n\
+         <svg class=\"diagram\" viewBox=\"0 0 {width} {}\" role=\"img\" aria-label=\"{}\">\n{}</svg>\n</div>\n{LEGEND}",
+        canvas.y,
+        Escaped(&it.title),
+        canvas.svg
     )
 }
 
-/// Draws a text about an infinite behaviour across all lanes, and returns its lower edge.
-fn turn(svg: &mut String, text: &str, top: usize, width: usize) -> usize {
-    let _ = writeln!(
-        svg,
-        "<g class=\"turn\"><rect y=\"{top}\" width=\"{width}\" height=\"{TURN}\"/><text x=\"34\" y=\"{}\">{}</text></g>",
-        top + TURN / 2 + 4,
-        Escaped(text)
-    );
-    top + TURN
-}
-
-fn middle(lane: usize) -> usize {
-    TEXT + LANE * lane + LANE / 2
-}
-
-/// Draws a step below `top`, and returns its lower edge. If it `ends` the path, it is marked as the
-/// violation.
-fn draw(svg: &mut String, path: &Path, step: usize, top: usize, width: usize, ends: bool) -> usize {
-    let current = &path.steps[step];
-    let clauses = current.action.split_inclusive(';');
-    let text: Vec<_> = clauses.flat_map(|clause| wrapped(clause, LETTERS)).collect();
-    let (event, tall) = match current.message {
-        Some(ends) => message(&current.action, ends, &crashed(path, current), top),
-        None if step > 0 => alone(path, current, step, top),
-        None => (String::new(), 0),
-    };
-    let marks_at = top + 10 + tall;
-    let marks = changed(path, step, marks_at);
-    let marked = if marks.is_empty() { 0 } else { 24 };
-    let height = (16 + LINE * text.len()).max(12 + tall + marked).max(38);
-    let last = if ends { " last" } else { "" };
-    let _ = writeln!(
-        svg,
-        "<g class=\"step{last}\" data-step=\"{step}\"><rect class=\"hit\" y=\"{top}\" width=\"{width}\" height=\"{height}\"/>"
-    );
-    if step > 0 {
-        let _ = write!(svg, "<text class=\"number\" x=\"24\" y=\"{}\">{step}</text>", top + 21);
-    }
-    for (line, text) in text.iter().enumerate() {
-        let y = top + 21 + LINE * line;
-        let _ = write!(svg, "<text class=\"what\" x=\"34\" y=\"{y}\">{}</text>", Escaped(text));
-    }
-    let _ = writeln!(svg, "{event}{marks}</g>");
-    top + height
-}
-
-/// Draws a request, its response and a crash in between, and returns the height.
-fn message(
-    action: &str,
-    (from, to): (usize, usize),
-    crashed: &[usize],
-    top: usize,
-) -> (String, usize) {
-    let (start, end) = (middle(from), middle(to));
-    let y = top + 26;
-    let answer = action.contains("its answer") || kind(action).ends_with("Response");
-    let stops = action.contains("is sent");
-    let lost = action.contains("is lost");
-    let mut svg = arrow(start, end, y, answer, stops || lost, lost);
-    let _ = write!(
-        svg,
-        "<text class=\"kind\" x=\"{}\" y=\"{}\">{}</text>",
-        usize::midpoint(start, end),
-        y - 6,
-        Escaped(&short(kind(action), NAME))
-    );
-    let answer_lost = action.contains("answer lost");
-    let answered = action.contains("answered") || action.contains("brings");
-    let replies = !answer && !action.contains("arrives") && (answered || answer_lost);
-    if replies {
-        svg.push_str(&arrow(end, start, y + 16, true, answer_lost, answer_lost));
-    }
-    for lane in crashed {
-        // A crash is drawn beside the lane: of the receiver at the request, of the sender at the
-        // response.
-        let outside: isize = if (*lane == to) == (end > start) { 12 } else { -12 };
-        let x = middle(*lane).saturating_add_signed(outside);
-        svg.push_str(&bolt(x, if *lane == from && replies { y + 16 } else { y }));
-    }
-    (svg, if replies { 42 } else { 26 })
-}
-
-/// Returns the label of a message: the word before `1 -> 2`, or else the first word that is not a
-/// node.
-fn kind(action: &str) -> &str {
-    let before = action.split_once(" -> ").and_then(|(before, _)| before.rsplit(' ').nth(1));
-    let first = || action.split(' ').find(|word| word.parse::<u64>().is_err());
-    before.or_else(first).unwrap_or_default()
-}
-
-/// Draws an arrow. With `stops` it ends halfway, with a cross if the message is `lost`.
-fn arrow(start: usize, end: usize, y: usize, back: bool, stops: bool, lost: bool) -> String {
-    let tip = if stops { usize::midpoint(start, end) } else { end };
-    let class = if back { "way answer" } else { "way" };
-    let barb = if end > start { tip - 8 } else { tip + 8 };
-    let mut svg =
-        format!("<path class=\"{class}\" d=\"M{start} {y}H{}\"/>", if lost { tip } else { barb });
-    if lost {
-        let (left, right, up, down) = (tip - 5, tip + 5, y - 5, y + 5);
-        let _ = write!(
-            svg,
-            "<path class=\"cross\" d=\"M{left} {up} {right} {down}M{left} {down} {right} {up}\"/>"
-        );
-    } else {
-        let _ = write!(svg, "<path class=\"tip\" d=\"M{tip} {y} {barb} {}V{}Z\"/>", y - 4, y + 4);
-    }
-    svg
-}
-
-fn bolt(x: usize, y: usize) -> String {
+/// Draws a path as a single picture, which needs [`super::DIAGRAM_STYLE`].
+pub(crate) fn picture(it: &Counterexample) -> String {
+    let canvas = Canvas::of(it);
+    let (width, (names, height)) = (canvas.width, canvas.names());
     format!(
-        "<path class=\"bolt\" transform=\"translate({x} {y})\" d=\"M2-8-5 1H-1L-2 8 5-1H1Z\"><title>a crash</title></path>"
+        "<svg class=\"diagram\" viewBox=\"0 0 {width} {}\" style=\"max-width:{width}px\" role=\"img\" aria-label=\"{}\">\n\
+         <g class=\"head\">{names}</g>\n<g transform=\"translate(0 {height})\">\n{}</g></svg>",
+        height + canvas.y,
+        Escaped(&it.title),
+        canvas.svg
     )
 }
 
-/// Draws a box in the lane of a node that acts without a message, and returns the height.
-fn alone(path: &Path, current: &PathStep, step: usize, top: usize) -> (String, usize) {
-    let (first, rest) = current.action.split_once(' ').unwrap_or(("", &current.action));
-    let before = &path.steps[step - 1];
-    let named = lane(path, first);
-    let moved = || (0..path.lanes.len()).find(|lane| before.lanes[*lane] != current.lanes[*lane]);
-    let Some(actor) = named.or_else(moved) else { return (String::new(), 0) };
-    let text = if named.is_some() { rest } else { &current.action };
-    let lines = wrapped(text.split(';').next().unwrap_or_default(), SHORT);
-    let (x, tall) = (middle(actor), 8 + 14 * lines.len());
-    let crashes = crashed(path, current).contains(&actor);
-    let class = if crashes { "own crash" } else { "own" };
-    let mut svg = format!(
-        "<rect class=\"{class}\" x=\"{}\" y=\"{}\" width=\"{}\" height=\"{tall}\" rx=\"4\"/>",
-        x - LANE / 2 + 3,
-        top + 8,
-        LANE - 6
-    );
-    for (line, text) in lines.iter().enumerate() {
-        let y = top + 22 + 14 * line;
-        let _ = write!(svg, "<text class=\"in\" x=\"{x}\" y=\"{y}\">{}</text>", Escaped(text));
-    }
-    if crashes {
-        svg.push_str(&bolt(x + LANE / 2 - 3, top + 8));
-    }
-    (svg, tall + 2)
+/// A diagram that is drawn from top to bottom.
+struct Canvas<'a> {
+    path: &'a Diagram,
+    nodes: usize,
+    lane_width: usize,
+    width: usize,
+    svg: String,
+    /// The lower edge of what is drawn.
+    y: usize,
 }
 
-/// Draws the new value in each lane that the step changed, or a dot for other changes.
-fn changed(path: &Path, step: usize, top: usize) -> String {
-    let current = &path.steps[step];
-    let mut svg = String::new();
-    for lane in 0..path.lanes.len() {
-        let fields = &current.lanes[lane];
-        let before = step.checked_sub(1).map(|before| &path.steps[before].lanes[lane]);
-        if before == Some(fields) {
-            continue;
-        }
-        // The first field if it has no name, otherwise the first two: role and epoch.
-        let most = if fields.first().is_some_and(|(name, _)| name.is_empty()) { 1 } else { 2 };
-        let head = fields.len().min(most);
-        let (x, y) = (middle(lane), top + 13);
-        if before.is_some_and(|before| before[..head] == fields[..head]) {
-            let _ = write!(svg, "<circle class=\"dot\" cx=\"{x}\" cy=\"{y}\" r=\"3.5\"/>");
-            continue;
-        }
-        let whole = match brief(&fields[..head]) {
-            nothing if nothing.is_empty() => "–".to_owned(),
-            something => something,
+impl<'a> Canvas<'a> {
+    /// Draws each step. A bracket marks the steps of a loop.
+    fn of(it: &'a Counterexample) -> Self {
+        let nodes = nodes(&it.path);
+        let lane_width = match nodes {
+            ..=2 => 220,
+            3 => 176,
+            _ => 140,
         };
-        let _ = write!(
-            svg,
-            "<g class=\"now\"><title>{}</title><rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"18\" rx=\"9\"/><text x=\"{x}\" y=\"{}\">{}</text></g>",
-            Escaped(&whole),
-            x - LANE / 2 + 3,
-            y - 9,
-            LANE - 6,
-            y + 4,
-            Escaped(&short(&whole, SHORT))
-        );
-    }
-    svg
-}
-
-/// Returns the lane with this name or suffix.
-fn lane(path: &Path, name: &str) -> Option<usize> {
-    path.lanes.iter().position(|lane| lane == name || lane.rsplit(' ').next() == Some(name))
-}
-
-fn crashed(path: &Path, current: &PathStep) -> Vec<usize> {
-    let who = |clause: &str| {
-        let mut words = clause.split_whitespace();
-        let name = words.next()?;
-        (words.next()? == "crashes").then(|| lane(path, name))?
-    };
-    current.action.split([';', ',']).filter_map(who).collect()
-}
-
-/// Shortens a text. Of a list it retains the end, which contains the new items.
-fn short(text: &str, most: usize) -> String {
-    let letters: Vec<char> = text.chars().collect();
-    let Some(beyond) = letters.len().checked_sub(most).filter(|beyond| *beyond > 0) else {
-        return text.to_owned();
-    };
-    if text.starts_with('[') {
-        ['…'].iter().chain(&letters[beyond + 1..]).collect()
-    } else {
-        letters[..most - 1].iter().chain(&['…']).collect()
-    }
-}
-
-/// Wraps a text. Longer words are split.
-fn wrapped(text: &str, letters: usize) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split_whitespace() {
-        let mut word: Vec<char> = word.chars().collect();
-        while !word.is_empty() {
-            let line = lines.last_mut().expect("one from the first");
-            let used = line.chars().count() + usize::from(!line.is_empty());
-            if used + word.len() <= letters || line.is_empty() {
-                if !line.is_empty() {
-                    line.push(' ');
-                }
-                line.extend(word.drain(..word.len().min(letters - used)));
-            } else {
-                lines.push(String::new());
+        let width = ACTIONS + lane_width * nodes.max(1);
+        let mut canvas =
+            Self { path: &it.path, nodes, lane_width, width, svg: String::new(), y: 0 };
+        let mut opened = 0;
+        for step in 0..it.path.steps.len() {
+            let bug = it.bug.as_ref().filter(|bug| bug.step == step);
+            canvas.step(step, if bug.is_some() { " bug" } else { "" });
+            if let Some(bug) = bug {
+                let text = format!("The known bug takes effect in this step. {}", bug.instead);
+                canvas.banner("effect", &text);
+            }
+            if it.round() == Some(step) {
+                opened = canvas.banner("turn", &opens(it.last() - step));
             }
         }
+        if let Some(begins) = it.round() {
+            let closed = canvas.banner("turn", &closes(begins));
+            let (above, below) = (opened - 5, opened + 5);
+            let _ = writeln!(
+                canvas.svg,
+                "<path class=\"around\" d=\"M26 {closed}H3V{opened}H18\"/><path class=\"point\" d=\"M27 {opened} 18 {above}V{below}Z\"/>"
+            );
+        } else if it.begins.is_some() {
+            canvas.banner("turn", STAYS);
+        } else if let Some(violation) = it.why.lines().next() {
+            canvas.banner("violation", violation);
+        }
+        canvas
     }
-    lines
+
+    fn middle(&self, lane: usize) -> usize {
+        ACTIONS + self.lane_width * lane + self.lane_width / 2
+    }
+
+    fn text_box(&self, lane: usize, top: usize) -> TextBox {
+        TextBox::new(self.middle(lane), self.lane_width - 10, top)
+    }
+
+    /// Returns the names of the nodes, and their height.
+    fn names(&self) -> (String, usize) {
+        let (mut svg, mut height) = (String::new(), 0);
+        for (index, lane) in self.path.lanes.iter().enumerate().take(self.nodes) {
+            let mut name = self.text_box(index, 4);
+            name.text("headline", &lane.name);
+            height = height.max(name.draw(&mut svg, "lane"));
+        }
+        (svg, height)
+    }
+
+    /// Draws a text across all lanes, and returns its vertical middle.
+    fn banner(&mut self, class: &str, text: &str) -> usize {
+        let lines = wrapped(text, (self.width - INDENT - 8) * 5 / 6);
+        let (top, width, height) = (self.y, self.width, 12 + (LINE + 1) * lines.len());
+        let _ = write!(
+            self.svg,
+            "<g class=\"banner {class}\"><rect y=\"{top}\" width=\"{width}\" height=\"{height}\"/>"
+        );
+        for (index, line) in lines.iter().enumerate() {
+            let y = top + 18 + (LINE + 1) * index;
+            let _ = write!(self.svg, "<text x=\"{INDENT}\" y=\"{y}\">{}</text>", Escaped(line));
+        }
+        self.svg.push_str("</g>\n");
+        self.y += height;
+        top + height / 2
+    }
+
+    fn step(&mut self, number: usize, class: &str) {
+        let (step, drawing) = &self.path.steps[number];
+        let before = number.checked_sub(1).map(|before| &self.path.steps[before].0);
+        let (top, mut content) = (self.y, String::new());
+        let mut changes_at = top + 6;
+        for mark in &drawing.marks {
+            changes_at = self.mark(&mut content, mark, changes_at);
+        }
+        let mut bottom = self.action(&mut content, number).max(changes_at);
+        for (lane, fields) in step.lanes.iter().enumerate().take(self.nodes) {
+            let mut changes = self.text_box(lane, changes_at);
+            let role = changes.changes(before.map(|before| &before.lanes[lane][..]), fields);
+            bottom = bottom.max(changes.draw(&mut content, &format!("now {role}")));
+        }
+        bottom += 3;
+        let (width, height, action) = (self.width, bottom - top, Escaped(&step.action));
+        let mut svg = format!(
+            "<g class=\"step{class}\" data-step=\"{number}\" aria-label=\"{action}\">\
+             <rect class=\"hit\" y=\"{top}\" width=\"{width}\" height=\"{height}\"/><path class=\"rule\" d=\"M0 {bottom}H{width}\"/>"
+        );
+        for lane in 0..self.nodes {
+            let parts = [(before, top, changes_at), (Some(step), changes_at, bottom)];
+            for (state, from, to) in parts {
+                let leads = state.is_some_and(|state| is_leader(&state.lanes[lane]));
+                let (class, x) = (if leads { "life leads" } else { "life" }, self.middle(lane));
+                let _ = write!(svg, "<path class=\"{class}\" d=\"M{x} {from}V{to}\"/>");
+            }
+        }
+        let _ = writeln!(self.svg, "{svg}{content}</g>");
+        self.y = bottom;
+    }
+
+    /// Draws the left column of a step, and returns its lower edge.
+    fn action(&self, svg: &mut String, number: usize) -> usize {
+        let step = &self.path.steps[number].0;
+        let mut y = self.y + 5;
+        if number > 0 {
+            let _ =
+                write!(svg, "<text class=\"number\" x=\"26\" y=\"{}\">{number}</text>", y + LINE);
+        }
+        for line in wrapped(&step.action, ACTIONS - INDENT - 4) {
+            y += LINE;
+            let _ = write!(
+                svg,
+                "<text class=\"what\" x=\"{INDENT}\" y=\"{y}\">{}</text>",
+                Escaped(&line)
+            );
+        }
+        y += 7;
+        let Some(before) = number.checked_sub(1) else { return y };
+        let before = &self.path.steps[before].0;
+        for (index, lane) in self.path.lanes.iter().enumerate().skip(self.nodes) {
+            if before.lanes[index] != step.lanes[index] {
+                let middle = usize::midpoint(INDENT, ACTIONS) - 2;
+                let mut changes = TextBox::new(middle, ACTIONS - INDENT - 4, y);
+                changes.text("headline", &lane.name);
+                changes.changes(Some(&before.lanes[index]), &step.lanes[index]);
+                y = changes.draw(svg, "now other");
+            }
+        }
+        y
+    }
+
+    /// Draws a mark below `top`, and returns its lower edge.
+    fn mark(&self, svg: &mut String, mark: &Mark, top: usize) -> usize {
+        let (lane, text, class) = match mark {
+            Mark::Arrow(arrow) => return self.arrow(svg, arrow, top),
+            Mark::Note { lane, text } => (*lane, text, "own"),
+            Mark::Crash { lane, text } => (*lane, text, "own crash"),
+        };
+        let mut note = self.text_box(lane, top);
+        note.text("in", text);
+        note.draw(svg, class)
+    }
+
+    /// Draws a message with its label above it. One that is not delivered covers a part of the way.
+    fn arrow(&self, svg: &mut String, arrow: &Arrow, top: usize) -> usize {
+        let (sender, receiver) = (self.middle(arrow.from), self.middle(arrow.to));
+        let (x, mut y) = (usize::midpoint(sender, receiver), top);
+        for line in wrapped(&arrow.label, sender.abs_diff(receiver).max(self.lane_width) - 10) {
+            y += LINE;
+            let _ = write!(
+                svg,
+                "<text class=\"kind\" x=\"{x}\" y=\"{}\">{}</text>",
+                y - 3,
+                Escaped(&line)
+            );
+        }
+        y += 5;
+        let (start, end) = match arrow.transit {
+            Transit::Delivered => (sender, receiver),
+            Transit::Sent | Transit::Lost => (sender, (sender + 2 * receiver) / 3),
+            Transit::Arrived => ((2 * sender + receiver) / 3, receiver),
+        };
+        let class = if arrow.is_response { "way response" } else { "way" };
+        let _ = write!(svg, "<path class=\"{class}\" d=\"M{start} {y}H{end}\"/>");
+        let in_flight =
+            |x: usize| format!("<circle class=\"flight\" cx=\"{x}\" cy=\"{y}\" r=\"3.5\"/>");
+        let barb = if receiver > sender { end - 8 } else { end + 8 };
+        let tip = format!("<path class=\"tip\" d=\"M{end} {y} {barb} {}v8Z\"/>", y - 4);
+        svg.push_str(&match arrow.transit {
+            Transit::Delivered => tip,
+            Transit::Sent => in_flight(end),
+            Transit::Arrived => in_flight(start) + &tip,
+            Transit::Lost => {
+                format!("<path class=\"cross\" d=\"M{} {}l8 8m-8 0 8-8\"/>", end - 4, y - 4)
+            }
+        });
+        y + 7
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use kraftig_spec::model::{Drawing, Lane, PathStep};
+
     use super::*;
 
-    fn path_step(action: &str, message: Option<(usize, usize)>, role: &str) -> PathStep {
-        let node = |role: &str| vec![("role", role.to_owned()), ("log", "[|]".to_owned())];
-        let lanes = vec![node(role), node("Follower"), vec![("", "[1:L1]".to_owned())]];
-        PathStep { action: action.to_owned(), message, lanes }
-    }
-
-    fn drawn(steps: Vec<PathStep>) -> String {
-        let lanes = vec!["node 1".to_owned(), "node 2".to_owned(), "committed".to_owned()];
-        let svg = sequence(&Counterexample::new(
-            "a way".to_owned(),
-            String::new(),
-            Path { lanes, steps },
-        ));
-        svg.split_once(LEGEND).expect("a legend").0.to_owned()
-    }
-
-    #[test]
-    fn arrows_say_what_arrives() {
-        let count = |action: &str| {
-            let svg = drawn(vec![
-                path_step("start", None, ""),
-                path_step(action, Some((0, 1)), "Leader"),
-            ]);
-            ["\"way\"", "\"way answer\"", "\"tip\"", "\"cross\"", "\"bolt\""]
-                .map(|class| svg.matches(class).count())
+    /// Draws one step, in which node 1 becomes the leader and appends to its log.
+    fn drawn(drawing: Drawing) -> String {
+        let step = |role: &str, log: &str| {
+            let node = vec![("role", role.to_owned()), ("log", log.to_owned())];
+            let lanes = vec![node, Vec::new(), vec![("", "[]".to_owned())]];
+            PathStep { action: "acts".to_owned(), message: None, lanes }
         };
-        assert_eq!(count("Vote 1 -> 2, answered"), [1, 1, 2, 0, 0]);
-        assert_eq!(count("Vote 1 -> 2, answer lost"), [1, 1, 1, 1, 0]);
-        assert_eq!(
-            count("Fetch 1 -> 2, brings 2; 1 crashes after effect 1 and keeps 0"),
-            [1, 1, 2, 0, 1]
-        );
-        assert_eq!(count("Vote 1 -> 2 is sent"), [1, 0, 1, 0, 0]);
-        assert_eq!(count("Vote 1 -> 2 is lost"), [1, 0, 0, 1, 0]);
-        assert_eq!(count("Vote 1 -> 2 arrives, answered"), [1, 0, 1, 0, 0]);
-        assert_eq!(count("Vote 1 -> 2: its answer arrives"), [0, 1, 1, 0, 0]);
-        assert_eq!(count("Vote 1 -> 2: its answer is lost"), [0, 1, 0, 1, 0]);
+        let lanes = vec![Lane::node("node 1"), Lane::node("node 2"), Lane::other("committed")];
+        let steps = vec![
+            (step("Follower", "[|]"), Drawing::default()),
+            (step("Leader", "[1:L1|2:v1]"), drawing),
+        ];
+        picture(&Counterexample::new(
+            "a path".to_owned(),
+            String::new(),
+            Diagram::new(lanes, steps),
+        ))
     }
 
     #[test]
-    fn messages_have_names() {
-        assert_eq!(kind("PreVote 1 -> 3: its answer arrives; 1 crashes"), "PreVote");
-        assert_eq!(kind("HandleVoteResponse: VoteResponse 1 -> 2, epoch 2"), "VoteResponse");
-        assert_eq!(kind("1 loads the snapshot up to 2 from 3"), "loads");
-        assert_eq!(kind(""), "");
+    fn arrows_show_how_far_a_message_gets() {
+        let count = |transit| {
+            let svg = drawn(Drawing::default().request(0, 1, "Vote", transit));
+            ["\"tip\"", "\"flight\"", "\"cross\""].map(|class| svg.matches(class).count())
+        };
+        assert_eq!(count(Transit::Delivered), [1, 0, 0]);
+        assert_eq!(count(Transit::Sent), [0, 1, 0]);
+        assert_eq!(count(Transit::Arrived), [1, 1, 0]);
+        assert_eq!(count(Transit::Lost), [0, 0, 1]);
     }
 
     #[test]
-    fn who_acts_alone_has_a_box() {
-        let svg = drawn(vec![
-            path_step("start", None, ""),
-            path_step("2 crashes, keeps 0, restarts", None, ""),
-        ]);
-        assert!(svg.contains("\"own crash\"") && svg.contains("\"bolt\""), "{svg}");
-        assert!(svg.contains(">crashes, keeps<") && svg.contains(">0, restarts<"), "{svg}");
-        assert_eq!(svg.matches("class=\"step").count(), 2);
-        assert_eq!(svg.matches("class=\"lane\"").count(), 3);
-    }
-
-    #[test]
-    fn texts_fit() {
-        assert_eq!(wrapped("one two three", 7), ["one two", "three"]);
-        assert_eq!(wrapped("a very-long-word", 6), ["a", "very-l", "ong-wo", "rd"]);
-        assert_eq!(wrapped("", 6), [""]);
-        assert_eq!(short("[1:L1 1:v1 1:v2 2:L2]", 15), "…:v1 1:v2 2:L2]");
-        assert_eq!(short("BeginQuorumEpoch", 16), "BeginQuorumEpoch");
-        assert_eq!(short("Prospective epoch 1", 15), "Prospective ep…");
+    fn nodes_have_lifelines_roles_and_logs() {
+        let svg = drawn(Drawing::default().crash(1, "crashes"));
+        assert_eq!(svg.matches("class=\"lane\"").count(), 2);
+        let parts =
+            ["own crash", "now leader", "life leads", "entry epoch-1", "entry epoch-2 unflushed"];
+        for class in parts {
+            assert_eq!(svg.matches(&format!("class=\"{class}\"")).count(), 1, "{class}: {svg}");
+        }
     }
 }

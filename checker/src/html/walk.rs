@@ -1,63 +1,73 @@
-//! The pages of `explore`: a state, the possible next steps, and the path to it.
+//! The pages of `explore`: a state, the path to it, and the possible next steps.
 
 use std::fmt::Write as _;
 
-use kraftig_spec::model::{Path, PathStep, brief};
+use kraftig_spec::model::PathStep;
 
-use super::{Escaped, begin, bounds, counterexample, end};
+use super::{Escaped, diagram, fields, head, known_bugs, notation, script, tone};
+use crate::bug_effect::differences;
 use crate::commands::explore::{Discovery, SearchStatus};
 use crate::counterexample::Counterexample;
-use crate::models::Guide;
-use crate::report::Subject;
+use crate::report::{Subject, singular};
+
+const SCRIPT: &str = include_str!("walk.js");
 
 /// The current state of a walk.
 pub(crate) struct StatePage<'a> {
     pub(crate) subject: &'a Subject,
-    pub(crate) guide: &'a Guide,
     pub(crate) search: &'a SearchStatus,
     /// The index of each step among the possible ones.
     pub(crate) indices: Vec<usize>,
-    pub(crate) path: Path,
+    /// The path to the state.
+    pub(crate) walked: Counterexample,
     /// The properties that the state violates, with explanations.
     pub(crate) violated: Vec<(&'static str, String)>,
     pub(crate) next: Vec<Next>,
+    /// The index of the step with which a run continues.
+    pub(crate) played: Option<usize>,
 }
 
 /// A possible next step.
 pub(crate) struct Next {
     pub(crate) step: PathStep,
+    pub(crate) is_fault: bool,
+    /// Whether this is the first step in which a known bug takes effect.
+    pub(crate) shows_bug: bool,
     /// The properties that it violates.
     pub(crate) violated: Vec<&'static str>,
 }
 
-/// Returns the page of a state. That of the initial state also describes the model.
+/// Returns the page of a state.
 pub(crate) fn of_state(state: &StatePage) -> String {
-    let StatePage { subject, guide, search, indices, .. } = state;
-    let mut page = begin(subject, &search.verdict);
-    if indices.is_empty() {
-        let _ = writeln!(
-            page,
-            "<section>\n<h2>Model</h2>\n<p>{}</p>\n</section>",
-            Escaped(guide.about)
-        );
+    let StatePage { subject, search, walked, .. } = state;
+    let (title, bounds) = (Escaped(subject.model), singular(&subject.bounds));
+    format!(
+        "{}<main class=\"explorer\">\n<header>\n<h1>{title}</h1>\n<p class=\"note\">{}. <a href=\"#notation\">About this model</a></p>\n\
+         {}{}</header>\n<section class=\"state\" aria-label=\"state\">\n{}</section>\n\
+         <section class=\"sequence\" aria-label=\"path\">\n{}</section>\n{}</main>\n{}{}",
+        head(subject.model, &search.verdict),
+        Escaped(&bounds),
+        known_bugs(subject),
+        found(search),
+        fields::cards(&walked.path, walked.last()),
+        diagram::sequence(walked),
+        choices(state),
+        notation(subject),
+        script(SCRIPT)
+    )
+}
+
+/// Returns the result of the search, with a link to each counterexample.
+fn found(SearchStatus { verdict, counterexamples, .. }: &SearchStatus) -> String {
+    let (class, name) = (tone(verdict).0, Escaped(verdict.name));
+    let mut text = format!("<div class=\"found {class}\"><b>Search: {name}</b>\n<ul>\n");
+    if counterexamples.is_empty() {
+        let _ = writeln!(text, "<li>{}</li>", Escaped(&verdict.sentence));
     }
-    if !search.counterexamples.is_empty() {
-        page.push_str("<section class=\"found\">\n<h2>Shortest counterexamples</h2>\n<ul>\n");
-        for Discovery { title, indices, .. } in &search.counterexamples {
-            let _ =
-                writeln!(page, "<li><a href=\"{}\">{}</a></li>", address(indices), Escaped(title));
-        }
-        page.push_str("</ul>\n</section>\n");
+    for Discovery { title, indices, .. } in counterexamples {
+        let _ = writeln!(text, "<li><a href=\"{}\">{}</a></li>", address(indices), Escaped(title));
     }
-    page.push_str(&here(state));
-    if indices.is_empty() {
-        page.push_str(&notation(guide));
-        page.push_str(&bounds(subject, "", search.complete));
-    } else {
-        page.push_str(&walked(state));
-    }
-    page.push_str(&end());
-    page
+    text + "</ul></div>\n"
 }
 
 fn address(indices: &[usize]) -> String {
@@ -67,87 +77,99 @@ fn address(indices: &[usize]) -> String {
     indices.iter().fold(String::new(), |address, index| format!("{address}/{index}"))
 }
 
-/// Returns the current state and each possible next step with its changes.
-fn here(StatePage { indices, path, violated, next, .. }: &StatePage) -> String {
-    let mut text = "<section class=\"next\">\n<h2>".to_owned();
-    let _ = match indices.len() {
-        0 => write!(text, "Start"),
-        1 => write!(text, "After 1 step"),
-        steps => write!(text, "After {steps} steps"),
+fn address_after(indices: &[usize], next: usize) -> String {
+    address(&[indices, &[next]].concat())
+}
+
+/// Returns the possible next steps: ordinary events, and below them the faults.
+fn choices(state: &StatePage) -> String {
+    let StatePage { indices, violated, next, .. } = state;
+    let heading = match indices.len() {
+        0 => "Start".to_owned(),
+        1 => "After 1 step".to_owned(),
+        steps => format!("After {steps} steps"),
     };
-    text.push_str("</h2>\n");
-    if !indices.is_empty() {
-        text.push_str("<nav>Back to <a href=\"/\">start and notation</a>");
-        for step in 1..indices.len() {
-            let _ = write!(text, " <a href=\"{}\">{step}</a>", address(&indices[..step]));
-        }
-        text.push_str("</nav>\n");
+    let mut text = format!("<section class=\"next\">\n<h2>{heading}</h2>\n{}", buttons(state));
+    for (property, why) in violated {
+        let why = Escaped(why);
+        let _ = writeln!(text, "<p><b class=\"breaks\">{property} is broken.</b> {why}</p>");
     }
-    text.push_str("<table>\n<tr><th>what can happen</th>");
-    for lane in &path.lanes {
-        let _ = write!(text, "<th>{}</th>", Escaped(lane));
-    }
-    text.push_str("</tr>\n<tr class=\"now\"><td>now</td>");
-    let now = &path.steps[indices.len()].lanes;
-    for fields in now {
-        let _ = write!(text, "<td>{}</td>", Escaped(&brief(fields)));
-    }
-    text.push_str("</tr>\n");
-    let mut shown = Vec::new();
-    for (index, Next { step, violated }) in next.iter().enumerate() {
-        let row =
-            (&step.action, violated, step.lanes.iter().map(|it| brief(it)).collect::<Vec<_>>());
-        let variant = 1 + shown.iter().filter(|earlier| **earlier == row).count();
-        shown.push(row);
-        let (indices, action) = (address(indices), Escaped(&step.action));
-        let _ = write!(
-            text,
-            "<tr><td><a href=\"{}/{index}\">{action}</a>",
-            indices.trim_end_matches('/')
-        );
-        if !violated.is_empty() {
-            let _ = write!(text, " <b class=\"breaks\">breaks {}</b>", violated.join(", "));
-        }
-        if step.lanes == *now {
-            text.push_str(" <small>(no visible change)</small>");
-        }
-        if variant > 1 {
-            let _ = write!(text, " <small>(variant {variant}: differs in hidden state)</small>");
-        }
-        text.push_str("</td>");
-        for (fields, before) in step.lanes.iter().zip(now) {
-            let changed = if fields == before { String::new() } else { brief(fields) };
-            let _ = write!(text, "<td>{}</td>", Escaped(&changed));
-        }
-        text.push_str("</tr>\n");
-    }
-    text.push_str("</table>\n");
     if !violated.is_empty() {
-        for (property, why) in violated {
-            let why = Escaped(why);
-            let _ = writeln!(text, "<p><b class=\"breaks\">{property} is broken.</b> {why}</p>");
-        }
         text.push_str("<p>A search ends here.</p>\n");
     } else if next.is_empty() {
         text.push_str("<p>Nothing more can happen within the bounds.</p>\n");
     }
-    text.push_str("</section>\n");
-    text
-}
-
-/// Returns the previous steps as a sequence diagram.
-fn walked(StatePage { path, violated, .. }: &StatePage) -> String {
-    let it = Counterexample::new("The path to this state".to_owned(), String::new(), path.clone());
-    let class = if violated.is_empty() { "walked" } else { "walked broken" };
-    format!("<div class=\"{class}\">\n{}</div>\n", counterexample(1, &it, it.last()))
-}
-
-fn notation(guide: &Guide) -> String {
-    let mut text = "<section class=\"notation\">\n<h2>Notation</h2>\n<table>\n".to_owned();
-    for (example, meaning) in guide.notation {
-        let (example, meaning) = (Escaped(example), Escaped(meaning));
-        let _ = writeln!(text, "<tr><th scope=\"row\">{example}</th><td>{meaning}</td></tr>");
+    let (events, faults) = (rows(state, false), rows(state, true));
+    if !events.is_empty() {
+        let _ = writeln!(
+            text,
+            "<h3>What happens next?</h3>\n<table class=\"events\">\n{events}</table>"
+        );
     }
-    text.push_str("</table>\n</section>\n");
+    if !faults.is_empty() {
+        let count = next.iter().filter(|it| it.is_fault).count();
+        let open = if events.is_empty() { " open" } else { "" };
+        let _ = writeln!(
+            text,
+            "<details class=\"faults\"{open}><summary>Faults ({count})</summary>\n<table>\n{faults}</table></details>"
+        );
+    }
+    text + "</section>\n"
+}
+
+/// Returns the buttons that go back, and those that play. `walk.js` follows their `data-next`.
+fn buttons(StatePage { search, indices, played, .. }: &StatePage) -> String {
+    let mut text = "<nav>".to_owned();
+    let mut play = |name: &str, label: &str, next: Option<usize>| {
+        if let Some(next) = next {
+            let next = address_after(indices, next);
+            let _ = write!(
+                text,
+                "<button type=\"button\" data-play=\"{name}\" data-next=\"{next}\">▶ {label}</button>"
+            );
+        }
+    };
+    play("run", "Play a run", *played);
+    let mut paths = search.counterexamples.iter().map(|it| &it.indices);
+    let next = paths.find_map(|path| path.strip_prefix(&indices[..])?.first().copied());
+    play("counterexample", "Play the counterexample", next);
+    if let Some((_, before)) = indices.split_last() {
+        let _ = write!(
+            text,
+            "<a class=\"back\" href=\"{}\">← Back</a><a class=\"start\" href=\"/\">Start again</a>",
+            address(before)
+        );
+    }
+    text + "</nav>\n"
+}
+
+/// Returns a row for each fault, or for each ordinary event, with what it changes.
+fn rows(StatePage { indices, walked, next, .. }: &StatePage, of_faults: bool) -> String {
+    let now = &walked.path.steps[walked.last()].0;
+    let mut text = String::new();
+    for (index, it) in next.iter().enumerate().filter(|(_, it)| it.is_fault == of_faults) {
+        let Next { step, violated, shows_bug, .. } = it;
+        let (address, action) = (address_after(indices, index), Escaped(&step.action));
+        let _ = write!(text, "<tr><td><a href=\"{address}\">{action}</a>");
+        if *shows_bug {
+            text.push_str(" <b class=\"shows-bug\">known bug</b>");
+        }
+        if !violated.is_empty() {
+            let _ = write!(text, " <b class=\"breaks\">breaks {}</b>", violated.join(", "));
+        }
+        let mut changes = differences(&walked.path.lanes, now, step);
+        if changes.is_empty() {
+            changes.push_str("no visible change");
+        }
+        let looks_same = |other: &&Next| {
+            (&other.step.action, &other.step.lanes, &other.violated)
+                == (&step.action, &step.lanes, violated)
+        };
+        let variant = 1 + next[..index].iter().filter(looks_same).count();
+        if variant > 1 {
+            let _ = write!(changes, " (variant {variant}: differs in hidden state)");
+        }
+        let _ = writeln!(text, "<small>{}</small></td></tr>", Escaped(&changes));
+    }
     text
 }

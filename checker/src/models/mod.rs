@@ -280,6 +280,6 @@ impl Changes {
         let model = model.with_mutants(self.mutant_set::<S::Mutant>());
         // The bounds switch off only safety properties.
         let subject = Subject { mutants: self.mutants.clone(), left_out: Vec::new(), ..subject };
-        Ok(LiveInstance { subject, check: liveness_check(model, LivenessModel::describe) })
+        Ok(LiveInstance { subject, check: liveness_check(model, LivenessModel::draw) })
     }
 }

@@ -6,7 +6,7 @@ use kraftig_checker::engine::liveness::Results;
 use serde_json::{Value, json};
 
 use super::{Cost, Subject, Verdict, grouped, line, milliseconds};
-use crate::counterexample::Counterexample;
+use crate::counterexample::{Counterexample, text_of_all};
 
 /// The status of all properties if the graph is incomplete. JSON has its own word for it, on which
 /// programs may depend.
@@ -78,14 +78,17 @@ impl LiveReport {
             };
             LivenessResult { name, status, pending: outcome.map_or(0, |it| it.pending) }
         };
-        let properties = names.iter().map(result).collect();
+        let properties: Vec<_> = names.iter().map(result).collect();
         let selected = outcomes.into_iter().filter(|it| !subject.left_out.contains(&it.name));
         let counterexamples: Vec<_> = selected.filter_map(|it| it.violation).collect();
         let verdict = match (complete, counterexamples.is_empty()) {
             (false, _) => {
                 Verdict::new("partial", "the graph needs more --memory; nothing is checked", 3)
             }
-            (true, false) => Verdict::new("violated", "see the stem and the loop below", 1),
+            (true, false) => {
+                let broken = properties.iter().filter(|it| it.status == "broken");
+                Verdict::violated(broken.map(|it| it.name))
+            }
             (true, true) => Verdict::new("clean", "within these bounds every property holds", 0),
         };
         Self {
@@ -105,7 +108,7 @@ impl LiveReport {
     /// Formats the report as text.
     pub(crate) fn text(&self) -> String {
         let Self { cost: Cost { seconds, threads, peak_bytes }, .. } = self;
-        let mut text = self.subject.text();
+        let mut text = text_of_all(&self.counterexamples) + &self.subject.text();
         let mut line = |name: &str, value: &str| line(&mut text, name, value);
         line("verdict", &format!("{}: {}", self.verdict.name, self.verdict.sentence));
         line("complete", if self.complete { "yes" } else { "no" });
@@ -121,9 +124,6 @@ impl LiveReport {
                 (property.status.replace("broken", "BROKEN"), property.pending_text());
             let separator = if pending.is_empty() { "" } else { "; " };
             let _ = writeln!(text, "  {:<32} {result}{separator}{pending}", property.name);
-        }
-        for counterexample in &self.counterexamples {
-            let _ = write!(text, "\n{}", counterexample.text());
         }
         text
     }

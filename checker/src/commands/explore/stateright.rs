@@ -1,26 +1,26 @@
-//! Stateright's explorer for the states of a walk: nodes keep their names, and states are readable
-//! text.
+//! Stateright's explorer for the states of a walk: nodes keep their names, states are readable
+//! text, and the path is a sequence diagram.
 //!
-//! Its search visits states on demand, or all of them with "Run to completion". It ends early if
-//! the process exceeds its memory limit. Then the property [`FITS`] is violated, and the others are
-//! undecided ([`verdicts`]).
+//! Its search starts with "Run to completion". It ends early if the process exceeds its memory
+//! limit. Then the property [`FITS`] is violated, and the others are undecided ([`verdicts`]).
 
+mod graph;
 mod verdicts;
 
-use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::io;
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
-use stateright::{Model, Property};
+use kraftig_spec::model::{Diagram, FAULTS, Witness};
+use stateright::{Model, Path, Property};
 
-use super::{Explorer, announce, text};
-use crate::erased::{Position, SavedPosition};
-use crate::pre_votes::PreVotes;
+use super::{Explorer, announce};
+use crate::counterexample::Counterexample;
+use crate::html::diagram::picture;
 use crate::report::resident_bytes;
+use graph::{Graph, State, Step};
 use verdicts::Upstream;
 
 /// The property that is violated if the search exceeds its memory limit.
@@ -35,9 +35,15 @@ pub(super) fn serve(explorer: &Explorer, listener: TcpListener) -> io::Result<()
     let public = listener.local_addr()?;
     // Stateright binds its address itself.
     let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
+    let graph = Arc::new(Graph::new(explorer.start(), model.lanes()));
     let is_full = Arc::new(AtomicBool::new(false));
-    let left_out = subject.left_out.clone();
-    let upstream = Upstream { address, left_out, is_full: Arc::clone(&is_full) };
+    let upstream = Upstream {
+        address,
+        subject: subject.clone(),
+        witnesses: model.witnesses(),
+        graph: Arc::clone(&graph),
+        is_full: Arc::clone(&is_full),
+    };
     std::thread::spawn(move || {
         while TcpStream::connect(address).is_err() {
             std::thread::sleep(Duration::from_millis(20));
@@ -46,9 +52,12 @@ pub(super) fn serve(explorer: &Explorer, listener: TcpListener) -> io::Result<()
         let start = || drop(upstream.request("POST", "/.runtocompletion"));
         super::serve(&listener, |path| upstream.page(path), start);
     });
+    let properties = model.properties().into_iter();
+    let witnesses = model.witnesses().into_iter();
     let adapter = Adapter {
-        start: State::new(explorer.start(), model.lanes().into()),
-        properties: model.properties().into_iter().map(|(name, _)| name).collect(),
+        graph,
+        properties: properties.map(|(name, _)| Goal::new(name)).collect(),
+        witnesses: witnesses.map(|Witness { name, .. }| Goal::new(name)).collect(),
         memory: limits.memory,
         checked: AtomicU32::new(0),
         is_full,
@@ -57,84 +66,64 @@ pub(super) fn serve(explorer: &Explorer, listener: TcpListener) -> io::Result<()
     Ok(())
 }
 
-/// Returns the start of the line in the outcome of a step that violates a property.
-fn violation(property: &str) -> String {
-    format!("\n{property} is broken.")
-}
-
 /// A model in the form for Stateright's explorer.
 struct Adapter {
-    start: State,
-    properties: Vec<&'static str>,
+    graph: Arc<Graph>,
+    properties: Vec<Goal>,
+    witnesses: Vec<Goal>,
     /// The memory limit of the process in bytes.
     memory: usize,
     checked: AtomicU32,
     is_full: Arc<AtomicBool>,
 }
 
-/// A state whose nodes keep their names. The search treats states that differ only in names as
-/// equal.
-#[derive(Clone)]
-struct State {
-    fingerprint: u64,
-    violated: Vec<&'static str>,
-    restore: SavedPosition,
-    lanes: Arc<[String]>,
+/// A violation or a witness that the search looks for.
+struct Goal {
+    name: &'static str,
+    /// The length of the shortest known path to it.
+    depth: AtomicUsize,
 }
 
-/// A step and the resulting state.
-#[derive(Clone, PartialEq)]
-struct Step {
-    /// Its index among the steps of the previous state.
-    index: usize,
-    before: State,
-    after: State,
-}
+impl Goal {
+    fn new(name: &'static str) -> Self {
+        Self { name, depth: AtomicUsize::new(usize::MAX) }
+    }
 
-impl State {
-    fn new(position: Position, lanes: Arc<[String]>) -> Self {
-        let restore = position.save();
-        Self { fingerprint: position.fingerprint, violated: position.violated, restore, lanes }
+    /// Records a state that reaches the goal, and returns whether its path is the shortest so far.
+    /// Stateright replaces a discovery by each later one, so longer ones must not be reported.
+    fn is_closer(&self, state: &State) -> bool {
+        self.depth.fetch_min(state.depth, Ordering::Relaxed) > state.depth
     }
 }
 
-impl PartialEq for State {
-    fn eq(&self, other: &Self) -> bool {
-        self.fingerprint == other.fingerprint
-    }
+type Condition = fn(&Adapter, &State) -> bool;
+
+/// Returns `function::<0>`, `function::<1>` and so on, for the maximum number of witnesses:
+/// Stateright takes functions without state, so each property needs its own.
+macro_rules! conditions {
+    ($function:ident) => {
+        conditions!($function: 0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23 24 25
+            26 27 28 29 30 31 32 33 34 35 36 37 38 39 40 41 42 43 44 45 46 47 48 49 50 51 52 53 54
+            55 56 57 58 59 60 61)
+    };
+    ($function:ident: $($index:literal)+) => { [$($function::<$index>),+] };
 }
 
-impl Hash for State {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.fingerprint.hash(hasher);
-    }
+const HOLDS: [Condition; FAULTS as usize] = conditions!(holds);
+const LEADS_TO_WITNESS: [Condition; FAULTS as usize] = conditions!(leads_to_witness);
+
+fn holds<const PROPERTY: usize>(adapter: &Adapter, state: &State) -> bool {
+    let property = &adapter.properties[PROPERTY];
+    !(state.violated.contains(&property.name) && property.is_closer(state))
 }
 
-impl fmt::Debug for State {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&text::of_state(&self.lanes, &(self.restore)().describe()))
-    }
-}
-
-impl Step {
-    /// Returns the description of the step, and its changes and the properties that it violates.
-    fn text(&self) -> (String, String) {
-        let position = (self.before.restore)();
-        let next = position.next().swap_remove(self.index);
-        let (before, mut after) = (position.describe(), next.describe());
-        PreVotes::alone(&before, &mut after);
-        let mut outcome = text::of_step(&self.after.lanes, &before, &after);
-        for (property, why) in next.violations() {
-            outcome = format!("{outcome}{} {why}\n", violation(property));
-        }
-        (after.action, outcome)
-    }
-}
-
-impl fmt::Debug for Step {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text().0)
-    }
+/// Witnesses belong to steps, and Stateright's properties to states. So it finds the state before
+/// the step, and [`verdicts`] adds the step to that path.
+fn leads_to_witness<const WITNESS: usize>(adapter: &Adapter, state: &State) -> bool {
+    let witness = &adapter.witnesses[WITNESS];
+    state.depth < witness.depth.load(Ordering::Relaxed)
+        && adapter.graph.successors(state).witnesses >> WITNESS & 1 == 1
+        && witness.is_closer(state)
 }
 
 impl Model for Adapter {
@@ -142,40 +131,46 @@ impl Model for Adapter {
     type Action = Step;
 
     fn init_states(&self) -> Vec<State> {
-        vec![self.start.clone()]
+        vec![self.graph.start.clone()]
     }
 
     fn actions(&self, before: &State, steps: &mut Vec<Step>) {
-        for (index, position) in (before.restore)().next().into_iter().enumerate() {
-            let after = State::new(position, Arc::clone(&before.lanes));
-            steps.push(Step { index, before: before.clone(), after });
-        }
+        let successors = self.graph.successors(before);
+        let step = |index| Step { successors: Arc::clone(&successors), index };
+        steps.extend((0..successors.states.len()).map(step));
     }
 
     fn next_state(&self, _: &State, step: Step) -> Option<State> {
-        Some(step.after)
+        step.successors.states.get(step.index).cloned()
     }
 
     fn format_step(&self, _: &State, step: Step) -> Option<String> {
-        Some(step.text().1)
+        Some(step.description().outcome.clone())
+    }
+
+    fn as_svg(&self, path: Path<State, Step>) -> Option<String> {
+        let steps = path.into_actions();
+        let why = steps.last().map(|step| step.description().why.clone()).unwrap_or_default();
+        let start = (self.graph.start.restore)().draw();
+        let steps = steps.iter().map(|step| step.description().drawn.clone());
+        let path = Diagram::new(self.graph.lanes(), [start].into_iter().chain(steps).collect());
+        Some(picture(&Counterexample::new("The path to this state".to_owned(), why, path)))
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        /// Stateright identifies properties only by their functions, so each needs its own.
-        macro_rules! each {
-            ($($property:literal)+) => { [$(holds::<$property>),+] };
-        }
-        let all: [fn(&Self, &State) -> bool; 24] =
-            each!(0 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16 17 18 19 20 21 22 23);
-        assert!(self.properties.len() <= all.len(), "each property has its function");
-        let named = self.properties.iter().zip(all);
+        assert!(self.properties.len() <= HOLDS.len(), "each property has its function");
+        let always = self.properties.iter().zip(HOLDS);
+        let always = always.map(|(goal, holds)| Property::always(goal.name, holds));
         let fits =
             Property::always(FITS, |adapter: &Self, _| !adapter.is_full.load(Ordering::Relaxed));
-        named.map(|(name, holds)| Property::always(name, holds)).chain([fits]).collect()
+        let sometimes = self.witnesses.iter().zip(LEADS_TO_WITNESS);
+        let sometimes = sometimes.map(|(goal, leads)| Property::sometimes(goal.name, leads));
+        always.chain([fits]).chain(sometimes).collect()
     }
 
-    /// No states are added once the memory limit is reached.
-    fn within_boundary(&self, _: &State) -> bool {
+    /// No states are added once the memory limit is reached. After a violation, the search only
+    /// looks for counterexamples that are not longer.
+    fn within_boundary(&self, state: &State) -> bool {
         if self.checked.fetch_add(1, Ordering::Relaxed) % MEMORY_CHECK_INTERVAL
             == MEMORY_CHECK_INTERVAL - 1
             && resident_bytes() > self.memory as u64
@@ -183,9 +178,6 @@ impl Model for Adapter {
             self.is_full.store(true, Ordering::Relaxed);
         }
         !self.is_full.load(Ordering::Relaxed)
+            && self.properties.iter().all(|it| state.depth <= it.depth.load(Ordering::Relaxed))
     }
-}
-
-fn holds<const PROPERTY: usize>(adapter: &Adapter, state: &State) -> bool {
-    !state.violated.contains(&adapter.properties[PROPERTY])
 }

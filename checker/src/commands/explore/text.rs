@@ -2,25 +2,27 @@
 
 use std::fmt::Write as _;
 
-use kraftig_spec::model::{PathStep, brief};
+use kraftig_spec::model::{Lane, PathStep, brief};
 
 /// Formats a state: a line for each lane that is not empty. Nodes are identified by number.
-pub(super) fn of_state(lanes: &[String], step: &PathStep) -> String {
-    let rows = lanes.iter().zip(&step.lanes).map(|(name, fields)| {
+pub(super) fn of_state(lanes: &[Lane], step: &PathStep) -> String {
+    let rows = lanes.iter().zip(&step.lanes).map(|(lane, fields)| {
         let text = brief(fields);
-        let name = name.trim_start_matches("node ");
+        let name = lane.name.trim_start_matches("node ");
         if text.is_empty() { String::new() } else { format!("{name}: {text}") }
     });
     rows.filter(|row| !row.is_empty()).collect::<Vec<_>>().join("\n")
 }
 
 /// Formats the changes of a step: the fields of each lane that differ, before and after.
-pub(super) fn of_step(lanes: &[String], before: &PathStep, after: &PathStep) -> String {
+pub(super) fn of_step(lanes: &[Lane], before: &PathStep, after: &PathStep) -> String {
     let mut text = format!("{}\n", after.action);
     if before.lanes == after.lanes {
         text.push_str("\n(no visible change)\n");
     }
-    for (name, (before, after)) in lanes.iter().zip(before.lanes.iter().zip(&after.lanes)) {
+    for (Lane { name, .. }, (before, after)) in
+        lanes.iter().zip(before.lanes.iter().zip(&after.lanes))
+    {
         if before == after {
             continue;
         }

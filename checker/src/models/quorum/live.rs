@@ -67,7 +67,7 @@ impl LiveFlags for LiveQuorumFlags {
         let voters = voters.map(|first| LiveVoters { first, adds, removes });
         let model = LiveModel::new(LiveBounds { nodes, faults, values, voters })?;
         let model = model.with_mutants(changes.mutant_set::<Mutant>());
-        Ok(LiveInstance { subject, check: liveness_check(model, LiveModel::describe) })
+        Ok(LiveInstance { subject, check: liveness_check(model, LiveModel::draw) })
     }
 
     fn to_line(&self) -> String {

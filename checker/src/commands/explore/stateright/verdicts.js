@@ -2,8 +2,23 @@
 // Appended to Stateright's app.js, whose functions say "Safety holds" of every property without a
 // counterexample. A later declaration replaces an earlier one in the whole script.
 
-// The result of the search.
-function getProperty([expectation, name, discoveryPath], done) {
+/**
+ * The kind of a property, its name, and the path to its discovery. A witness ("Sometimes") also has
+ * the reason why it may be missing.
+ * @typedef {[string, string, ?string, ?string]} Property
+ */
+
+/**
+ * Returns the result of the search.
+ * @param {Property} property
+ * @param {boolean} done
+ */
+function getProperty([expectation, name, discoveryPath, excuse], done) {
+    if (expectation === 'Sometimes') {
+        const missing = excuse ? `❔ ${excuse}: ` : '⚠️ Example not found: ';
+        const summary = discoveryPath ? '✅ Example found: ' : done ? missing : '🔎 Searching: ';
+        return {expectation, name, discoveryPath, summary};
+    }
     let summary = done ? '✅ Safety holds: ' : '🔎 Searching: ';
     if (discoveryPath) {
         summary = '⚠️ Counterexample found: ';
@@ -15,15 +30,39 @@ function getProperty([expectation, name, discoveryPath], done) {
     return {expectation: 'Always', name, discoveryPath, summary};
 }
 
-// The result in the state at `path`. If that state violates the property, it is the counterexample.
+/**
+ * Returns the result in a state. If that state violates the property, it is the counterexample.
+ * @param {Property} property
+ * @param {string} path
+ */
 function getPropertyForState([expectation, name, discoveryPath], path) {
+    const isHere = `/${discoveryPath}` === path;
+    if (expectation === 'Sometimes') {
+        const [icon, summary] = isHere ? ['✅', ' The example ends here: '] : ['', ' Not the example: '];
+        return {expectation, name, discoveryPath, summary, icon};
+    }
     let [icon, summary] = ['✅', ' True in this state: '];
     if (expectation === 'LeftOut') {
         [icon, summary] = ['❔', ' Not checked: '];
-    } else if (`/${discoveryPath}` === path) {
+    } else if (isHere) {
         [icon, summary] = ['⚠️', ' Violated in this state: '];
     } else if (`/${discoveryPath}`.startsWith(`${path}/`)) {
         [icon, summary] = ['⬇️', ' Violated after this state: '];
     }
     return {expectation: 'Always', name, discoveryPath, summary, icon};
 }
+
+// The list of properties scrolls, so what the search has found comes first.
+app.status.subscribe((status) => {
+    const rank = (it) => (it.discoveryPath ? Number(it.expectation === 'Sometimes') : 2);
+    if (status.properties.some((it, index, all) => index > 0 && rank(it) < rank(all[index - 1]))) {
+        status.properties = status.properties.toSorted((one, other) => rank(one) - rank(other));
+        app.status.valueHasMutated();
+    }
+});
+
+// Stateright shows nothing until an initial state is selected, and there is only one.
+Step.PRE_INIT.fetchNextSteps().then(([start]) => {
+    Object.assign(Step.PRE_INIT, {svg: start.svg, outcome: start.state});
+    app.selectedStep.valueHasMutated();
+});

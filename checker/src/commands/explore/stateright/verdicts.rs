@@ -1,25 +1,37 @@
-//! Forwards the requests of a browser to Stateright's explorer, and corrects its verdicts.
+//! Forwards the requests of a browser to Stateright's explorer, corrects its verdicts, and adds
+//! what is explored.
 //!
 //! Stateright shows "Safety holds" for each property without a counterexample once its search has
 //! ended. But the search does not continue after a state that violates any property, may end at
 //! the memory limit, and omits the properties of `--without`.
 
+use std::fmt::Write as _;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use serde_json::Value;
+use kraftig_spec::model::Witness;
+use serde_json::{Value, json};
 
+use super::graph::{Graph, violation};
 use crate::commands::explore::http::Page;
 use crate::commands::explore::json::expectation;
+use crate::html::{DIAGRAM_STYLE, Escaped};
+use crate::report::{Subject, singular};
 
 const SCRIPT: &str = include_str!("verdicts.js");
+const STYLE: &str = include_str!("page.css");
+
+/// The row of the page's status that follows the name of the model.
+const STATES_ROW: &str = "<label>States:</label>";
 
 /// Stateright's explorer, and the limits of its search.
 pub(super) struct Upstream {
     pub(super) address: SocketAddr,
-    pub(super) left_out: Vec<&'static str>,
+    pub(super) subject: Subject,
+    pub(super) witnesses: Vec<Witness>,
+    pub(super) graph: Arc<Graph>,
     /// Whether the search has reached the memory limit.
     pub(super) is_full: Arc<AtomicBool>,
 }
@@ -42,12 +54,26 @@ impl Upstream {
         let (kind, text) = match (path, path.strip_prefix("/.states")) {
             (_, Some(indices)) => ("application/json", self.states(indices, &body)?.to_string()),
             ("/.status", _) => ("application/json", self.status(&body)?.to_string()),
-            ("/", _) => ("text/html", body),
-            ("/app.css", _) => ("text/css", body),
-            ("/app.js", _) => ("text/javascript", body + SCRIPT),
+            ("/", _) => ("text/html", body.replacen(STATES_ROW, &self.rows(), 1)),
+            ("/app.css", _) => ("text/css", body + DIAGRAM_STYLE + STYLE),
+            // Stateright requests the status only every 5 seconds.
+            ("/app.js", _) => {
+                ("text/javascript", body.replace("Status, 5000", "Status, 1000") + SCRIPT)
+            }
             _ => ("text/javascript", body),
         };
         Some(Page { kind, text, refresh: None })
+    }
+
+    /// Returns rows with the bounds and the known bugs, followed by [`STATES_ROW`].
+    fn rows(&self) -> String {
+        let bounds = singular(&self.subject.bounds);
+        let mut text = format!("<label>Bounds:</label> {}</li><li>", Escaped(&bounds));
+        for bug in self.subject.known_bugs() {
+            let (name, description) = (Escaped(bug.name), Escaped(bug.description));
+            let _ = write!(text, "<label>Known bug {name}:</label> {description}</li><li>");
+        }
+        text + STATES_ROW
     }
 
     fn status(&self, body: &str) -> Option<Value> {
@@ -55,37 +81,63 @@ impl Upstream {
         let is_done = status["done"] == true;
         let is_cut = self.correct(&mut status["properties"], is_done)?;
         status["complete"] = (is_done && !is_cut).into();
+        status["model"] = self.subject.model.into();
+        status["bounds"] = self.subject.bounds_json.clone();
+        status["mutants"] = json!(self.subject.mutants);
         Some(status)
     }
 
     /// Corrects the steps after `indices`. A state that violates a property is its counterexample,
     /// even if the search has not visited it.
     fn states(&self, indices: &str, body: &str) -> Option<Value> {
-        let mut views: Value = serde_json::from_str(body).ok()?;
-        for view in views.as_array_mut()? {
+        let mut views: Vec<Value> = serde_json::from_str(body).ok()?;
+        // Each step has the results of the whole search.
+        let Some(last) = views.last_mut() else { return Some(json!([])) };
+        let mut properties = last["properties"].take();
+        self.correct(&mut properties, true)?;
+        for view in &mut views {
             let outcome = view["outcome"].as_str().unwrap_or_default().to_owned();
             let path = format!("{}/{}", indices.trim_matches('/'), view["actionIndex"]);
-            self.correct(&mut view["properties"], true)?;
+            view["properties"] = properties.clone();
             for property in view["properties"].as_array_mut()? {
-                if outcome.contains(&super::violation(property[1].as_str()?)) {
+                if outcome.contains(&violation(property[1].as_str()?)) {
                     property[0] = "Always".into();
                     property[2] = path.as_str().into();
                 }
             }
         }
-        Some(views)
+        Some(views.into())
     }
 
-    /// Corrects the kind of each property. Returns whether the search omits states.
-    fn correct(&self, properties: &mut Value, is_done: bool) -> Option<bool> {
-        let properties = properties.as_array_mut()?;
+    /// Corrects the kind of each property, and the path to each witness. Returns whether the search
+    /// omits states.
+    fn correct(&self, all: &mut Value, is_done: bool) -> Option<bool> {
+        let all = all.as_array_mut()?;
+        let count = all.len().checked_sub(self.witnesses.len())?;
+        let (properties, witnesses) = all.split_at_mut(count);
         let is_violated = |property: &Value| !property[2].is_null();
         let is_cut = self.is_full.load(Ordering::Relaxed) || properties.iter().any(is_violated);
         for property in properties {
-            let is_left_out = self.left_out.contains(&property[1].as_str()?);
+            let is_left_out = self.subject.left_out.contains(&property[1].as_str()?);
             let is_undecided = is_done && is_cut && !is_violated(property);
             property[0] = expectation(is_left_out, is_undecided).into();
         }
+        for (index, (property, witness)) in witnesses.iter_mut().zip(&self.witnesses).enumerate() {
+            let path = property[2].as_str().map(|path| self.path_to_witness(path, index));
+            let excuse = match (witness.required, is_cut) {
+                (false, _) => Some("Not required within these bounds"),
+                (true, true) => Some("Not reached, the search is incomplete"),
+                (true, false) => None,
+            };
+            *property = json!(["Sometimes", witness.name, path, excuse]);
+        }
         Some(is_cut)
+    }
+
+    /// Adds the step that reaches a witness to the path that Stateright has found.
+    fn path_to_witness(&self, path: &str, witness: usize) -> String {
+        let state = self.graph.follow(path);
+        let step = state.and_then(|state| (state.restore)().step_to_witness(witness));
+        step.map_or_else(|| path.to_owned(), |step| format!("{path}/{step}"))
     }
 }

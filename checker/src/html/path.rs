@@ -1,0 +1,73 @@
+//! The section of a page that shows a path: its diagram, and the state after the selected step.
+
+use std::fmt::Write as _;
+
+use super::{Escaped, diagram, fields};
+use crate::counterexample::{Counterexample, distinct};
+
+/// Returns a section for each different path.
+pub(super) fn sections(all: &[Counterexample]) -> String {
+    (1..).zip(distinct(all)).map(|(number, (it, same))| section(number, it, &same)).collect()
+}
+
+/// Returns the steps as a diagram, and beside it the details of the step that the slider selects.
+/// `same` are other counterexamples with this path.
+fn section(number: usize, it: &Counterexample, same: &[&Counterexample]) -> String {
+    let last = it.last();
+    let wide = if diagram::nodes(&it.path) > diagram::MAX_NODES { " wide" } else { "" };
+    let (begins, round) = match it.round() {
+        Some(begins) => (
+            format!(" data-begins=\"{begins}\""),
+            format!(
+                "<span class=\"round\"><i style=\"left:calc(100% * {begins} / {last})\"></i></span>"
+            ),
+        ),
+        None => Default::default(),
+    };
+    let mut text = format!(
+        "<section class=\"counterexample{wide}\" id=\"counterexample-{number}\"{begins}>\n<h2>{}</h2>\n",
+        Escaped(&it.title)
+    );
+    let mut lines = it.why.lines();
+    if let Some(violation) = lines.next() {
+        let _ = writeln!(text, "<p class=\"why\">{}</p>", Escaped(violation));
+    }
+    for note in same.iter().map(|it| it.as_repetition()).chain(lines.map(str::to_owned)) {
+        let _ = writeln!(text, "<p class=\"note\">{}</p>", Escaped(&note));
+    }
+    let _ = writeln!(
+        text,
+        "<div class=\"walk\">\n<div class=\"sequence\">\n{}</div>\n<div class=\"panel\">\n\
+         <div class=\"controls\"><button type=\"button\" class=\"back\" aria-label=\"one step back\">←</button>\
+         <span class=\"track\"><input type=\"range\" min=\"0\" max=\"{last}\" value=\"{last}\" aria-label=\"step\">{round}</span>\
+         <button type=\"button\" class=\"onward\" aria-label=\"one step on\">→</button>\
+         <output></output></div>",
+        diagram::sequence(it)
+    );
+    for step in 0..it.path.steps.len() {
+        text.push_str(&details(it, step));
+    }
+    text + "</div>\n</div>\n</section>\n"
+}
+
+/// Returns a step, and all lanes after it.
+fn details(it: &Counterexample, step: usize) -> String {
+    let action = Escaped(&it.path.steps[step].0.action);
+    let turn = turn(it, step).map(|turn| format!("<p class=\"turn\">{}</p>\n", Escaped(&turn)));
+    format!(
+        "<div class=\"details\" data-step=\"{step}\">\n<p class=\"action\"><b>{step}</b> {action}</p>\n{}{}</div>\n",
+        turn.unwrap_or_default(),
+        fields::cards(&it.path, step)
+    )
+}
+
+/// Returns the role of a step in an infinite behaviour.
+fn turn(it: &Counterexample, step: usize) -> Option<String> {
+    let last = it.last();
+    let begins = it.begins.filter(|begins| step == *begins || step == last)?;
+    Some(match (step == last, begins == last) {
+        (true, true) => diagram::STAYS.to_owned(),
+        (true, false) => diagram::closes(begins),
+        (false, _) => diagram::opens(last - begins),
+    })
+}

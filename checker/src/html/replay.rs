@@ -1,0 +1,35 @@
+//! The page of `replay`: the verdict, and the recorded run.
+
+use std::fmt::Write as _;
+
+use super::{Escaped, begin, end, path};
+use crate::counterexample::Counterexample;
+use crate::report::Verdict;
+
+const ABOUT: &str = "<section>\n<h2>About these diagrams</h2>\n<p>Traces have no common clock. The steps of each node are \
+    in their real order, and a message is received after it was sent; apart from that, the order of two nodes may have been \
+    another one. A box of a log is <code>EPOCH:OFFSETS</code>. Routine steps, such as fetches and heartbeats that change no \
+    role, are combined or omitted.</p>\n</section>\n";
+
+/// Returns the page with the diagrams of a run, and the numbered `lines` that lead to a deviation.
+pub(crate) fn of_replay(
+    verdict: &Verdict,
+    runs: &[Counterexample],
+    lines: &[(u64, String)],
+) -> String {
+    let mut page = begin("replay", verdict) + &path::sections(runs);
+    if !lines.is_empty() {
+        page.push_str(
+            "<section class=\"lines\">\n<h2>The trace up to the refused line</h2>\n<table>\n",
+        );
+        for (number, line) in lines {
+            let _ = writeln!(
+                page,
+                "<tr><th scope=\"row\">{number}</th><td>{}</td></tr>",
+                Escaped(line)
+            );
+        }
+        page.push_str("</table>\n</section>\n");
+    }
+    page + ABOUT + &end()
+}
