@@ -87,7 +87,7 @@ fn between<'a>(page: &'a str, start: &str, end: &str) -> Vec<&'a str> {
 }
 
 fn text(html: &str) -> String {
-    html.replace("&gt;", ">").replace("&lt;", "<").replace("&amp;", "&")
+    html.replace("&gt;", ">").replace("&lt;", "<").replace("&#39;", "'").replace("&amp;", "&")
 }
 
 #[test]
@@ -116,9 +116,9 @@ fn a_counterexample_is_that_of_check() {
             assert_eq!(offered.last().map(|it| text(it)).as_deref(), Some(*step));
         }
         let last = explorer.page(address);
-        let shown = between(&last, "<p class=\"action\"><b>", "</p>");
+        let shown = between(&last, "<g class=\"step", "\"><rect");
         let shown: Vec<_> =
-            shown.iter().map(|it| text(it.split_once("</b> ").unwrap().1)).collect();
+            shown.iter().map(|it| text(it.split_once("aria-label=\"").unwrap().1)).collect();
         assert_eq!(shown[1..], steps);
         assert!(last.contains("A search ends here."), "{last}");
     }
@@ -194,6 +194,31 @@ fn staterights_explorer_is_served() {
     assert!(outcome.contains("An epoch has at most one leader. Broken by nodes "), "{outcome}");
 }
 
+/// The path of an example must end with the step that is the witness.
+#[test]
+fn stateright_finds_the_coverage() {
+    let explorer = Explorer::start("quorum --nodes 2 --epochs 1 --values 0 --stateright");
+    let status = explorer.searched();
+    let witnesses = status["properties"].as_array().unwrap().iter();
+    let witnesses: Vec<_> = witnesses.filter(|it| it[0] == "Sometimes").collect();
+    assert!(witnesses.iter().all(|it| it[2].is_string() || it[3].is_string()), "{status}");
+    let elected = witnesses.iter().find(|it| it[1] == "a leader elected").unwrap();
+    let (before, last) = elected[2].as_str().unwrap().rsplit_once('/').unwrap();
+    let view = &explorer.json(&format!("/.states/{before}"))[last.parse::<usize>().unwrap()];
+    assert!(view["outcome"].as_str().unwrap().contains("Candidate → Leader"), "{view}");
+    assert!(view["svg"].as_str().unwrap().starts_with("<svg"), "{view}");
+}
+
+#[test]
+fn check_prints_a_counterexample_once_and_first() {
+    let output = kraftig_check(&format!("check {QUORUM}")).output().unwrap();
+    let output = String::from_utf8(output.stdout).unwrap();
+    assert!(output.starts_with("ElectionSafety is violated in 8 steps.\n"), "{output}");
+    assert_eq!(output.matches("what happens").count(), 1, "{output}");
+    assert!(output.contains("The same path: LogMatching is violated"), "{output}");
+    assert!(output.contains("The known bug takes effect in step 8."), "{output}");
+}
+
 /// `Always` without a counterexample is shown as "Safety holds".
 #[test]
 fn a_property_holds_only_after_a_complete_search() {
@@ -202,7 +227,9 @@ fn a_property_holds_only_after_a_complete_search() {
         let kinds = |model: &str| {
             let status = Explorer::start(&format!("{model}{flag}")).searched();
             let properties = status["properties"].as_array().unwrap().iter();
-            let clean = properties.filter(|it| it[2].is_null() && !it[1].to_string().contains(' '));
+            let clean = properties.filter(|it| {
+                it[2].is_null() && it[0] != "Sometimes" && !it[1].to_string().contains(' ')
+            });
             let mut kinds: Vec<_> = clean.map(|it| it[0].as_str().unwrap().to_owned()).collect();
             kinds.dedup();
             (kinds.join(" "), status["complete"] == true)

@@ -2,18 +2,17 @@
 
 import json
 import re
-from itertools import combinations
 
 import pytest
 
 from tests.checker.browser import Browser
+from tests.checker.texts import check_contrast, check_layout, luminance
 from tests.harness.assertions import eq
 from tests.harness.programs import KRAFTIG_CHECK, run
 from tests.harness.steps import failures_of
 
 WIDTH, HEIGHT = 1280, 800
 NARROW = 420  # width of a phone
-CONTRAST = 4.5  # between text and background: WCAG 2, level AA
 
 CHECKS = {
     "clean": "check quorum --nodes 3 --epochs 1 --values 1 --crashes 0",
@@ -33,48 +32,12 @@ CHECKS = {
 DAMAGES = {
     "truncated script": ("short", r"const turn = [\s\S]*</script>", "</script>", "the slider"),
     "missing bar": ("short", r'<g class="level">.*</g>\n(?!<g class="level">)', "", "a bar for each level"),
-    "missing difference": ("short", r'<tr class="changed">', "<tr>", "the slider"),
-    "unreadable dark mode": ("short", r"--quiet: #9ba8af", "--quiet: #45505a", "it can be read where dark is preferred"),
-    "too wide": ("short", r"max-width: 1240px", "min-width: 1500px", "nothing goes beyond the window"),
+    "missing difference": ("short", r'<tr class="field changed', '<tr class="field', "the slider"),
+    "unreadable dark mode": ("short", r"--quiet: #aab6bc", "--quiet: #45505a", "it can be read where dark is preferred"),
+    "too wide": ("short", r"max-width: 1360px", "min-width: 1500px", "nothing goes beyond the window"),
     "network request": ("short", r"<body>", '<body><img alt="" src="http://127.0.0.1:9/logo.png">', "nothing on the console, nothing fetched"),
     "loop that ends": ("loop", r' data-begins="[0-9]+"', "", "the loop"),
 }
-
-# Visible texts, each with its box, colour and background.
-TEXTS = """
-const seen = (e) => e.checkVisibility() && e.getBoundingClientRect().width > 0;
-const solid = (colour) => colour !== "none" && !/, 0\\)$/.test(colour);
-const behind = (e) => {
-  for (let at = e; at; at = at.parentElement) {
-    const colour = getComputedStyle(at).backgroundColor;
-    if (solid(colour)) return colour;
-  }
-  return "rgb(255, 255, 255)";
-};
-const texts = [];
-for (const e of document.body.querySelectorAll("*")) {
-  const own = [...e.childNodes].some((node) => node.nodeType === 3 && node.data.trim());
-  if (!own || !seen(e) || ["SCRIPT", "STYLE", "title"].includes(e.tagName)) continue;
-  const range = document.createRange();
-  range.selectNodeContents(e);
-  const { left, top, right, bottom } = range.getBoundingClientRect();
-  const svg = e.ownerSVGElement;
-  const style = getComputedStyle(e);
-  let back = behind(svg || e), box = null;
-  for (let at = svg && e.previousElementSibling; at; at = at.previousElementSibling) {
-    if (at.tagName !== "rect") continue;
-    const fill = getComputedStyle(at).fill;
-    box = at.getBoundingClientRect().toJSON();
-    const around = box.top <= top && bottom <= box.bottom && at.getAttribute("class") !== "hit";
-    if (around && solid(fill)) back = fill;
-    break;
-  }
-  texts.push({ text: e.textContent.trim().slice(0, 60), left, top, right, bottom, colour: svg ? style.fill : style.color,
-               back, box: svg && e.matches(".in, .now text, .head text") ? box : null,
-               svg: svg ? [...document.querySelectorAll("svg")].indexOf(svg) : -1 });
-}
-return texts;
-"""
 
 BEYOND = """
 const found = [...document.body.querySelectorAll("*")].filter((e) => {
@@ -116,8 +79,9 @@ return [[...section.querySelectorAll(".details")].map((step) => {
       const field = `${name}: ${tr.querySelector("th")?.textContent ?? ""}`;
       const [old, now] = ["del", "ins"].map((tag) => tr.querySelector(tag)?.textContent);
       const value = now ?? tr.querySelector("td").textContent;
-      if (field in held && held[field] !== (old ?? value)) wrong.push(`step ${step.dataset.step}, ${field} from ${old ?? value}`);
-      held[field] = value;
+      if (step.dataset.step > 0 && (held[field] ?? "–") !== (old ?? value)) wrong.push(`step ${step.dataset.step}, ${field} from ${old ?? value}`);
+      if (value === "–") delete held[field];
+      else held[field] = value;
     }
   }
   return { ...held };
@@ -133,17 +97,6 @@ return { around: boxes(".around"), turns: boxes(".diagram .turn"), steps: boxes(
 """
 
 
-def luminance(colour):
-    parts = [int(part) / 255 for part in re.findall(r"\d+", colour)[:3]]
-    linear = [part / 12.92 if part <= 0.04045 else ((part + 0.055) / 1.055) ** 2.4 for part in parts]
-    return 0.2126 * linear[0] + 0.7152 * linear[1] + 0.0722 * linear[2]
-
-
-def contrast(one, other):
-    light, dark = sorted((luminance(one), luminance(other)), reverse=True)
-    return (light + 0.05) / (dark + 0.05)
-
-
 def is_in_view(shown):
     return all(0 <= top < bottom <= HEIGHT for top, bottom in shown["boxes"])
 
@@ -157,7 +110,10 @@ class Page:
         self.json = json.loads(self.output.splitlines()[-1])
         self.is_liveness = "promises" in self.json
         # For each counterexample: its steps, and for an infinite behaviour the step after which its loop begins.
-        paths = self.json["counterexamples"]
+        paths = {}
+        for path in self.json["counterexamples"]:
+            paths.setdefault(str([path.get(part) for part in ("steps", "stem", "loop")]), path)  # equal paths are shown once
+        paths = list(paths.values())
         self.titles = [path["title"] for path in paths]
         self.actions = [path["steps"] if "steps" in path else path["stem"] + path["loop"] for path in paths]
         self.begins = [len(path["stem"]) if "stem" in path else None for path in paths]
@@ -233,26 +189,13 @@ class Page:
         self.browser.resize(WIDTH, HEIGHT)
         eq(beyond, [], f"elements beyond {width} pixels")
 
-    def no_overlaps(self):
-        texts = self.browser.script(TEXTS)
-        assert len(texts) > 40
-        for text in texts:
-            if box := text["box"]:
-                assert box["left"] <= text["left"] and text["right"] <= box["right"], f"{text['text']!r} does not fit into its box"
-        for one, other in combinations((text for text in texts if text["svg"] >= 0), 2):
-            wide = min(one["right"], other["right"]) - max(one["left"], other["left"])
-            tall = min(one["bottom"], other["bottom"]) - max(one["top"], other["top"])
-            assert one["svg"] != other["svg"] or wide < 1 or tall < 3, f"{one['text']!r} and {other['text']!r} overlap"
-
     def readable(self, scheme):
         self.browser.emulate(scheme)
         self.picture(scheme, whole=True)
-        texts = self.browser.script(TEXTS)
         body = self.browser.script("return getComputedStyle(document.body).backgroundColor")
         assert luminance(body) < 0.05 if scheme == "dark" else luminance(body) > 0.8, f"the background is {body}"
-        poor = {(t["text"], t["colour"], t["back"]) for t in texts if contrast(t["colour"], t["back"]) < CONTRAST}
+        check_contrast(self.browser, "body")
         self.browser.emulate()
-        eq(sorted(poor), [], "texts that are hard to read")
 
     def printed(self):
         self.browser.emulate(medium="print")
@@ -264,9 +207,7 @@ class Page:
     # ---------- counterexamples
     def shapes(self):
         eq(self.browser.select(".counterexample h2"), self.titles, "titles")
-        # Additional lanes: committed records, and for networks with individual messages these; for kraft-tla its clients and messages.
-        bounds = self.json["bounds"]
-        lanes = bounds["servers"] + 2 if "servers" in bounds else bounds["nodes"] + (1 if self.json["network"] == "rpc" else 2)
+        lanes = self.json["bounds"].get("nodes") or self.json["bounds"]["servers"]
         for at, actions in enumerate(self.actions):
             within = f"#counterexample-{at + 1} "
             eq(self.count(within + ".head .lane"), lanes, "lanes")
@@ -364,7 +305,7 @@ class Page:
         step("properties and coverage", self.liveness_properties if self.is_liveness else self.coverage)
         step("nothing goes beyond the window", self.fits, WIDTH)
         step("nothing goes beyond a narrow one", self.fits, NARROW)
-        step("no text is on another, or outside its box", self.no_overlaps)
+        step("no text is on another, or outside its box", check_layout, self.browser, "body")
         step("counterexamples, lanes and steps", self.shapes)
         for scheme in ("light", "dark"):
             step(f"it can be read where {scheme} is preferred", self.readable, scheme)
