@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use kraftig_spec::model::proof::{self, Explanation};
-use kraftig_spec::model::{Diagram, Drawing, Lane, PathStep, brief};
+use kraftig_spec::model::{Diagram, Drawing, Lane, Path, PathStep, brief};
 use serde_json::{Value, json};
 
 use crate::bug_effect::BugEffect;
@@ -29,6 +29,13 @@ impl Counterexample {
     pub(crate) fn new(title: String, why: String, mut path: Diagram) -> Self {
         PreVotes::correct(&mut path.steps);
         Self { title, why, path, begins: None, bug: None }
+    }
+
+    /// Creates a counterexample that is only formatted as text, and needs no drawings.
+    pub(crate) fn for_table(title: String, why: String, Path { lanes, steps }: Path) -> Self {
+        let lanes = lanes.into_iter().map(Lane::node).collect();
+        let steps = steps.into_iter().map(|step| (step, Drawing::default())).collect();
+        Self::new(title, why, Diagram::new(lanes, steps))
     }
 
     /// Creates a counterexample for a liveness property from a path whose loop begins after step

@@ -5,7 +5,6 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use kraftig_spec::model::proof::{self, Link, Refusal, StepCount};
-use kraftig_spec::model::{Diagram, Drawing, Lane};
 use serde_json::{Value, json};
 
 use super::{Status, print_report};
@@ -79,10 +78,7 @@ fn text(subject: &Subject, link: &Link) -> String {
 fn counterexample(Refusal { broken, path, explanations, .. }: &Refusal) -> Counterexample {
     let title = format!("The proof does not allow step {}", explanations.len());
     let why = format!("It breaks {broken}.{}", in_proof(proof::NAME, explanations));
-    // Only the table is printed, which needs no drawings.
-    let steps = path.steps.iter().map(|step| (step.clone(), Drawing::default()));
-    let path = Diagram::new(path.lanes.iter().map(Lane::node).collect(), steps.collect());
-    Counterexample::new(title, why, path)
+    Counterexample::for_table(title, why, path.clone())
 }
 
 fn to_json(subject: &Subject, link: &Link) -> Value {

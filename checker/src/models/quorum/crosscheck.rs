@@ -20,8 +20,9 @@ use stateright::Model;
 use super::bounds::cell;
 use crate::commands::crosscheck::{Comparison, CrosscheckArgs, Reached, Rows, reach};
 use crate::commands::print;
+use crate::counterexample::Counterexample;
+use crate::models;
 use crate::report::{grouped, milliseconds};
-use crate::{counterexample, models};
 
 #[derive(Clone, Copy)]
 struct Row {
@@ -216,8 +217,8 @@ impl Run<'_> {
         let within = Within { model: &one.model, strip: one.strip, others: &other.reached.nodes };
         let found = search(&within, &Limits::of(self.threads), |_| {});
         for violation in found.map_err(|error| error.to_string())?.violations {
-            let table =
-                counterexample::table(&title, &within.describe_path(&path(&within, &violation)));
+            let path = within.describe_path(&path(&within, &violation));
+            let table = Counterexample::for_table(title.clone(), String::new(), path).text();
             let _ = write!(self.comparison.examples, "\n{table}");
         }
         Ok(())
