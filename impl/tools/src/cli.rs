@@ -10,8 +10,8 @@ use crate::arguments::{self, Translated, environment};
 use crate::logging;
 use crate::output::{Failure, Output};
 use crate::{
-    completions, container, dev, dump_log, features, install_tools, metadata_quorum, names,
-    playground, quickstart, quorum, server, status, storage, successors, tools,
+    completions, console, container, dev, dump_log, features, install_tools, metadata_quorum,
+    names, playground, quickstart, quorum, server, status, storage, successors, tools,
 };
 
 /// An Apache Kafka 4.2 node: broker, controller, or both.
@@ -98,9 +98,19 @@ Example:
     /// The port and the address are stored in a new directory. Later, the flags change them for one
     /// run.
     #[command(after_help = "\
-Example:
+Examples:
+  kraftig quickstart --console
   kraftig quickstart --dir data --port 9292")]
     Quickstart(quickstart::Quickstart),
+    /// Serve a read-only web page for a cluster: health, topics, records, groups, metadata log
+    ///
+    /// The console is a client. It also works with Kafka's brokers, and shows what the user of
+    /// --command-config may see. The page has no login, so it listens on loopback by default.
+    #[command(after_help = "\
+Examples:
+  kraftig console
+  kraftig console -b broker:9092 --command-config client.properties --address 127.0.0.1:8080")]
+    Console(console::Console),
     /// Learn how the metadata log works, step by step, on a temporary cluster
     ///
     /// Starts three controllers and three brokers on free ports. The steps show how a snapshot of
@@ -202,6 +212,7 @@ impl Cli {
             Command::Completions(command) => command.run(out),
             Command::Quorum(command) => command.run(out),
             Command::Quickstart(command) => command.run(out),
+            Command::Console(command) => command.run(out),
             Command::Playground(command) => command.run(out),
             Command::Dev(command) => command.run(out),
             Command::Container(command) => command.run(out),

@@ -4,6 +4,7 @@ mod arguments;
 mod cli;
 mod client;
 mod completions;
+mod console;
 mod container;
 mod dev;
 #[cfg(test)]

@@ -13,9 +13,11 @@ use clap::Args;
 use kraftig_log::lock::{DirLock, LockError};
 use kraftig_log::meta_properties::{self, random_uuid};
 use kraftig_server::ServerOptions;
-use kraftig_server::config::{Config, SecurityProtocol, escape, parse_properties};
+use kraftig_server::config::{Config, HostPort, SecurityProtocol, escape, parse_properties};
 use kraftig_server::net::Bound;
 
+use crate::client::address;
+use crate::console::{self, Cluster};
 use crate::logging::Logging;
 use crate::output::{Failure, Output, fail};
 use crate::server;
@@ -40,6 +42,9 @@ pub(crate) struct Quickstart {
     /// clients
     #[arg(long)]
     tls: bool,
+    /// Also serve the web page of `kraftig console`, at 127.0.0.1:9080 or at the given address
+    #[arg(long, value_name = "HOST:PORT", value_parser = address, num_args = 0..=1, default_missing_value = console::DEFAULT_ADDRESS)]
+    console: Option<HostPort>,
     #[command(flatten)]
     logging: Logging,
 }
@@ -60,6 +65,12 @@ impl Quickstart {
         let dir = absolute(&self.dir)?;
         let file = dir.join(FILE);
         let is_new = is_new(&dir)?;
+        if !is_new {
+            check_own(&dir, &file)?;
+            check_stopped(&dir, &file)?;
+        }
+        let bind = |address| console::Server::bind(address, Vec::new(), "--console");
+        let console = self.console.as_ref().map(bind).transpose()?;
         let config = if is_new {
             let host = self.host.as_deref().unwrap_or(LOCAL);
             let secured = self.tls.then(|| Secured::create(host)).transpose()?;
@@ -73,19 +84,23 @@ impl Quickstart {
             }
             config
         } else {
-            check_own(&dir, &file)?;
-            check_stopped(&dir, &file)?;
             let config = self.config_again(&dir, &file)?;
             check_free(&config)?;
             config
         };
         let described = how_to_connect(&config, &dir, &file);
+        let cluster = console.as_ref().map(|_| own_cluster(&config, &dir)).transpose()?;
         self.logging.start("info", config.node_id);
         server::run(config, ServerOptions::default(), |_| {
             if !is_new {
                 out.line(format!("{} was made before; it is started as it is.", dir.display()));
             }
             out.line(described);
+            if let Some((console, cluster)) = console.zip(cluster) {
+                out.line(format!("The console is at {}\n", console.url()));
+                console.warn_if_public(out);
+                console.spawn(cluster);
+            }
         })
     }
 
@@ -258,15 +273,34 @@ fn properties(dir: &str, host: &str, port: u16, secured: Option<&Secured>) -> St
     text
 }
 
-fn how_to_connect(config: &Config, dir: &Path, file: &Path) -> String {
+/// Returns the address at which clients of this machine reach the node.
+fn client_address(config: &Config) -> HostPort {
     let advertised = config.listeners.advertised_broker.first();
-    let at = match advertised.map(|listener| (listener.host.as_str(), listener.port)) {
-        None => format!("{LOCAL}:{DEFAULT_PORT}"),
-        Some(("", port)) => format!("localhost:{port}"),
-        Some((host, port)) if host.contains(':') => format!("[{host}]:{port}"),
-        Some((host, port)) => format!("{host}:{port}"),
-    };
-    if advertised.is_some_and(|listener| listener.protocol != SecurityProtocol::Plaintext) {
+    let (host, port) = advertised.map_or((LOCAL, DEFAULT_PORT), |it| (it.host.as_str(), it.port));
+    HostPort { host: if host.is_empty() { "localhost" } else { host }.to_owned(), port }
+}
+
+fn requires_login(config: &Config) -> bool {
+    let advertised = config.listeners.advertised_broker.first();
+    advertised.is_some_and(|listener| listener.protocol != SecurityProtocol::Plaintext)
+}
+
+/// Returns the node as the cluster of a console.
+fn own_cluster(config: &Config, dir: &Path) -> Result<Cluster, Failure> {
+    let client_file = requires_login(config).then(|| dir.join(secured::CLIENT_FILE));
+    let mut cluster = Cluster::new(vec![client_address(config)], client_file)?;
+    let listeners = &config.listeners;
+    let controllers = listeners.all.iter().filter(|listener| listeners.is_controller(listener));
+    cluster.controllers =
+        controllers.map(|it| HostPort { host: it.host.clone(), port: it.port }).collect();
+    // The controller has no TLS, because it only listens on loopback.
+    cluster.controller_options = kraftig_client::Options::default();
+    Ok(cluster)
+}
+
+fn how_to_connect(config: &Config, dir: &Path, file: &Path) -> String {
+    let at = client_address(config);
+    if requires_login(config) {
         let client = dir.join(secured::CLIENT_FILE);
         let kcat = dir.join(secured::KCAT_FILE);
         let (client, kcat) = (client.display(), kcat.display());

@@ -7,13 +7,13 @@ use kraftig_wire::messages::list_offsets_request::{
 use kraftig_wire::messages::list_offsets_response::ListOffsetsResponse;
 
 /// The timestamp in a request for the end offset.
-pub(super) const LATEST: i64 = -1;
+pub(crate) const LATEST: i64 = -1;
 /// The timestamp in a request for the log start offset.
-pub(super) const EARLIEST: i64 = -2;
+pub(crate) const EARLIEST: i64 = -2;
 
 /// Returns the first offset with this timestamp or a later one for each partition, or -1 if there
 /// is none.
-pub(super) async fn find(
+pub(crate) async fn find(
     client: &Client,
     partitions: impl IntoIterator<Item = Partition>,
     timestamp: i64,

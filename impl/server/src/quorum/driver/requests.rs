@@ -49,7 +49,9 @@ impl<E: Environment> Driver<E> {
             fetch.may_park &= self.parked.len() < MAX_PARKED;
         }
         let outcome = self.step_alone(Event::Requested { request: request.clone() })?;
+        // As in Kafka, a negative id is that of a client, which is not listed as an observer.
         if let Request::Fetch(fetch) = &request
+            && fetch.replica.id.0 >= 0
             && outcome.response.as_ref().is_none_or(|response| response.error == Error::None)
             && let before = self.replicas.get(fetch.replica)
             && let Some(progress) = quorum::fetched(&self.state, before, fetch)

@@ -18,22 +18,22 @@ use crate::client::refuse;
 use crate::output::{Failure, fail};
 
 /// A group. The classic protocol has no epochs.
-pub(super) struct Group {
+pub(crate) struct Group {
     pub(super) state: Str,
     pub(super) assignor: Str,
     pub(super) epoch: Option<i32>,
     pub(super) target_epoch: Option<i32>,
-    pub(super) members: Vec<Member>,
+    pub(crate) members: Vec<Member>,
 }
 
-pub(super) struct Member {
-    pub(super) id: Str,
-    pub(super) instance_id: Option<Str>,
-    pub(super) client_id: Str,
-    pub(super) host: Str,
+pub(crate) struct Member {
+    pub(crate) id: Str,
+    pub(crate) instance_id: Option<Str>,
+    pub(crate) client_id: Str,
+    pub(crate) host: Str,
     pub(super) epoch: Option<i32>,
     /// The assigned partitions, sorted.
-    pub(super) assignment: Vec<Partition>,
+    pub(crate) assignment: Vec<Partition>,
     /// The partitions that the member will have after the rebalance, sorted.
     pub(super) target: Vec<Partition>,
     /// Whether the member uses the consumer protocol, if its broker returns it.
@@ -42,7 +42,7 @@ pub(super) struct Member {
 
 impl Group {
     /// Returns a group, or `None` if it does not exist.
-    pub(super) async fn load(client: &Client, id: &str) -> Result<Option<Self>, Failure> {
+    pub(crate) async fn load(client: &Client, id: &str) -> Result<Option<Self>, Failure> {
         let request =
             ConsumerGroupDescribeRequest { group_ids: vec![id.into()], ..Default::default() };
         let response = client.send(To::Group(id), &request, |response| {

@@ -3,7 +3,7 @@
 mod committed;
 mod delete;
 mod describe;
-mod group;
+pub(crate) mod group;
 mod list;
 mod plan;
 mod reset;

@@ -1,0 +1,165 @@
+// The overview: what `kraftig status` prints, with plots.
+
+import { href, live } from "./api.js";
+import { element } from "./dom.js";
+import { count, dateTime, known, number, size, time } from "./format.js";
+import { plot } from "./plot.js";
+import { GROUP_COLUMNS, TOPIC_COLUMNS } from "./widgets.js";
+import { badge, card, empty, note, omitted, table, titled, topicLink } from "./widgets.js";
+
+/** @typedef {import("./widgets.js").Column} Column */
+
+/** @type {Record<string, [import("./widgets.js").Tone, string]>} */
+const NODE_STATES = {
+  online: ["good", "online"],
+  fenced: ["doubt", "fenced"],
+  down: ["bad", "down"],
+  silent: ["bad", "not responding"],
+  leader: ["accent", "leader"],
+  follower: ["good", "follower"],
+  "not-fetching": ["bad", "not fetching"],
+  running: ["doubt", "running"],
+  unreachable: ["bad", "unreachable"],
+};
+
+/** @type {Column[]} */
+const BROKER_COLUMNS = [
+  { title: "Id", cell: (broker) => broker.id },
+  {
+    title: "Address",
+    kind: "name",
+    cell: ({ address, rack }) => [titled(address), rack && element("small", {}, ` ${rack}`)],
+  },
+  { title: "State", cell: (broker) => badge(...NODE_STATES[broker.state]) },
+  { title: "Leaders", kind: "number", cell: (broker) => number(broker.leaders) },
+  { title: "Replicas", kind: "number", cell: (broker) => number(broker.replicas) },
+  { title: "Free disk", kind: "number", cell: ({ disks }) => (disks[0] ? disks.map(disk) : "–") },
+];
+
+/** @type {Column[]} */
+const VOTER_COLUMNS = [
+  { title: "Id", cell: (voter) => known(voter.id) },
+  { title: "Address", kind: "name", cell: (voter) => titled(voter.address) },
+  { title: "State", cell: (voter) => badge(...NODE_STATES[voter.state]) },
+  { title: "Lag", kind: "number", cell: (voter) => number(voter.lag) },
+];
+
+/** @type {Column[]} */
+const PARTITION_COLUMNS = [
+  { title: "Topic", kind: "name", cell: (row) => topicLink(row.topic) },
+  { title: "Partition", kind: "number", cell: (row) => row.partition },
+];
+
+/** @type {Column[]} */
+const REASSIGNMENT_COLUMNS = [
+  ...PARTITION_COLUMNS,
+  { title: "Adding", cell: (row) => row.adding.join(", ") },
+  { title: "Removing", cell: (row) => row.removing.join(", ") },
+];
+
+/** @type {Column[]} */
+const TRANSACTION_COLUMNS = [
+  ...PARTITION_COLUMNS,
+  { title: "Producer id", kind: "number", cell: (row) => row.producerId },
+  { title: "Start offset", kind: "number", cell: (row) => row.startOffset },
+  { title: "Last record", cell: (row) => dateTime(row.lastTimestampMs) },
+];
+
+const RATES = [
+  { field: "writtenPerSecond", label: "written" },
+  { field: "committedPerSecond", label: "committed by groups" },
+];
+
+/** @param {import("./api.js").Page} page */
+export function showOverview(page) {
+  live(page, "overview", (data) => [
+    verdict(data),
+    element("div.pair", {}, [
+      plot("Records per second", RATES, data.history),
+      plot("Lag of all groups", [{ field: "lag", label: "records" }], data.history),
+    ]),
+    data.clusterId !== null && [
+      element("div.pair", {}, card("Brokers", table(BROKER_COLUMNS, data.brokers)), quorum(data)),
+      element("div.pair", {}, [
+        excerpt("Busiest topics", "topics", TOPIC_COLUMNS, data.topics),
+        excerpt("Groups by lag", "groups", GROUP_COLUMNS, data.groups),
+      ]),
+    ],
+    unlessEmpty("Reassignments", REASSIGNMENT_COLUMNS, data.reassignments),
+    unlessEmpty("Hanging transactions", TRANSACTION_COLUMNS, data.hangingTransactions),
+  ]);
+}
+
+/** @param {any} data */
+function verdict(data) {
+  const { problems, notes, unchecked } = data;
+  const title = problems.length === 0 ? "Healthy" : count(problems.length, "problem");
+  const skipped = unchecked.map((/** @type {any} */ part) => `${part.subject} (${part.reason})`);
+  return element(`section.card.verdict.${problems.length === 0 ? "good" : "bad"}`, {}, [
+    element("div.heading", {}, element("h1", {}, title), note(`as of ${time(data.timeMs)}`)),
+    element("p.summary", {}, summary(data)),
+    element("ul.problems", {}, problems.map(finding)),
+    element("ul.notes", {}, notes.map(finding)),
+    skipped.length > 0 && note(`Not checked: ${skipped.join(", ")}.`),
+  ]);
+}
+
+/** @param {any} data */
+function summary({ clusterId, brokers, partitions, topics, groups }) {
+  if (clusterId === null) return null;
+  const online = brokers.filter((/** @type {any} */ broker) => broker.state === "online").length;
+  const unhealthy = [
+    partitions?.offline > 0 && `${number(partitions.offline)} offline`,
+    partitions?.underMinIsr > 0 && `${number(partitions.underMinIsr)} below min. ISR`,
+    partitions?.underReplicated > 0 && `${number(partitions.underReplicated)} under-replicated`,
+  ].filter(Boolean).join(", ");
+  const facts = [
+    `${online} of ${count(brokers.length, "broker")} online`,
+    partitions && count(topics.total, "topic"),
+    partitions && count(partitions.total, "partition") + (unhealthy && ` (${unhealthy})`),
+    count(groups.total, "group"),
+  ];
+  return facts.filter(Boolean).join(" · ");
+}
+
+/** @param {{sentence: string, command: string}} finding */
+function finding({ sentence, command }) {
+  return element("li", {}, element("p", {}, sentence), element("code.command", {}, command));
+}
+
+/** @param {any} disk */
+function disk({ path, failed, totalBytes, freeBytes }) {
+  const title = totalBytes === null ? path : `${path}: ${size(freeBytes)} of ${size(totalBytes)}`;
+  return element("div", { title }, failed ? badge("bad", "failed") : size(freeBytes));
+}
+
+/** @param {any} data */
+function quorum({ quorum }) {
+  if (!quorum) return card("Controllers", empty("The quorum was not checked."));
+  const state = quorum.leaderId === null ? "no leader" : `epoch ${known(quorum.leaderEpoch)}`;
+  return card(
+    ["Controllers", element("a", { href: href("metadata") }, state)],
+    quorum.voters.length > 0 ? table(VOTER_COLUMNS, quorum.voters) : empty("No voter is known."),
+  );
+}
+
+/**
+ * Returns a card with the first rows of the page `path`.
+ * @param {string} title
+ * @param {string} path
+ * @param {Column[]} columns
+ * @param {{total: number, rows: unknown[]}} list
+ */
+function excerpt(title, path, columns, { total, rows }) {
+  if (total === 0) return card(title, empty(`No ${path}.`));
+  return card([title, element("a", { href: href(path) }, `all ${path}`)], table(columns, rows));
+}
+
+/**
+ * @param {string} title
+ * @param {Column[]} columns
+ * @param {{total: number, rows: unknown[]}} list
+ */
+function unlessEmpty(title, columns, list) {
+  return list.total > 0 && card(title, table(columns, list.rows), omitted(list));
+}

@@ -1,0 +1,103 @@
+//! The URLs of the console.
+
+use serde_json::Value;
+use tokio::sync::{Mutex, Semaphore};
+
+use super::hosts::Hosts;
+use super::http::{HttpError, Request, Response, Status};
+use super::monitor::Monitor;
+use super::query::Query;
+use super::timeline::Timeline;
+use super::{Cluster, groups, overview, records, topics};
+
+/// Maximum number of requests that read records at the same time. Each may hold a large batch.
+const MAX_READS: usize = 4;
+
+const SCRIPT: &str = "text/javascript";
+/// The path, the media type and the content of each file of the page.
+const FILES: [(&str, &str, &str); 16] = [
+    ("/", "text/html", include_str!("page/index.html")),
+    ("/icon.svg", "image/svg+xml", include_str!("page/icon.svg")),
+    ("/style.css", "text/css", include_str!("page/style.css")),
+    ("/api.js", SCRIPT, include_str!("page/api.js")),
+    ("/bytes.js", SCRIPT, include_str!("page/bytes.js")),
+    ("/dom.js", SCRIPT, include_str!("page/dom.js")),
+    ("/format.js", SCRIPT, include_str!("page/format.js")),
+    ("/groups.js", SCRIPT, include_str!("page/groups.js")),
+    ("/main.js", SCRIPT, include_str!("page/main.js")),
+    ("/overview.js", SCRIPT, include_str!("page/overview.js")),
+    ("/plot.js", SCRIPT, include_str!("page/plot.js")),
+    ("/record.js", SCRIPT, include_str!("page/record.js")),
+    ("/records.js", SCRIPT, include_str!("page/records.js")),
+    ("/timeline.js", SCRIPT, include_str!("page/timeline.js")),
+    ("/topics.js", SCRIPT, include_str!("page/topics.js")),
+    ("/widgets.js", SCRIPT, include_str!("page/widgets.js")),
+];
+
+/// The state that all requests share.
+pub(super) struct Site {
+    pub(super) monitor: Monitor,
+    hosts: Hosts,
+    timeline: Mutex<Timeline>,
+    read_permits: Semaphore,
+}
+
+impl Site {
+    pub(super) fn new(cluster: &Cluster, hosts: Hosts) -> Self {
+        Self {
+            monitor: Monitor::new(),
+            hosts,
+            timeline: Mutex::new(Timeline::new(cluster)),
+            read_permits: Semaphore::new(MAX_READS),
+        }
+    }
+
+    pub(super) async fn handle(&self, request: &Request) -> Result<Response, HttpError> {
+        if !self.hosts.allow(&request.host) {
+            return Err(Status::Forbidden.because(
+                "The console is not served under this host name. Open it as localhost, or run `kraftig console` with --allow-host NAME.",
+            ));
+        }
+        if request.method != "GET" && request.method != "HEAD" {
+            return Err(Status::MethodNotAllowed.because("The console is read-only. Use GET."));
+        }
+        let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
+        if let Some(&(_, media_type, content)) = FILES.iter().find(|file| file.0 == path) {
+            return Ok(Response::file(media_type, content));
+        }
+        // Another site cannot read the response, but it could cause load on the cluster.
+        if request.is_cross_origin {
+            return Err(Status::Forbidden.because("Only the console's page may request its data."));
+        }
+        let name = path.strip_prefix("/api/").ok_or_else(not_found)?;
+        Ok(Response::json(&self.data(name, &Query::parse(query)).await?))
+    }
+
+    async fn data(&self, name: &str, query: &Query) -> Result<Value, HttpError> {
+        let snapshot = self.monitor.snapshot().await;
+        let survey = &snapshot.survey;
+        match name {
+            "health" => Ok(overview::health(survey)),
+            "overview" => Ok(overview::describe(survey, &self.monitor.history())),
+            "topics" => topics::list(survey, query),
+            "topic" => topics::describe(&snapshot, query).await,
+            "settings" => topics::settings(&snapshot, query).await,
+            "records" => {
+                let _permit = self.read_permits.acquire().await;
+                records::list(&snapshot, query).await
+            }
+            "record" => {
+                let _permit = self.read_permits.acquire().await;
+                records::describe(&snapshot, query).await
+            }
+            "groups" => groups::list(survey, query),
+            "group" => groups::describe(&snapshot, query).await,
+            "timeline" => self.timeline.lock().await.list(&snapshot, query).await,
+            _ => Err(not_found()),
+        }
+    }
+}
+
+fn not_found() -> HttpError {
+    Status::NotFound.because("There is no such page. The console is at /.")
+}

@@ -1,0 +1,413 @@
+"""Clicks through each page of `kraftig console` in a browser, also with HTML in names and records, and while nodes die."""
+
+import json
+import socket
+from datetime import datetime
+
+import pytest
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+from tests.checker.browser import Browser
+from tests.harness.assertions import has
+from tests.harness.cleanup import defer
+from tests.harness.cluster import Cluster
+from tests.harness.node import STOPPED_BY_SIGTERM
+from tests.harness.node_client import METADATA_TOPIC
+from tests.harness.ports import free_ports, wait_for_ports
+from tests.harness.programs import KRAFTIG, run
+from tests.harness.waiting import LIMIT_S, until
+from tests.operations.console_page import Console
+
+HTML = """<img src=x onerror="alert(1)"><marquee>&amp;'"""
+GROUP = f"readers/../?a=b#{HTML}"
+VALUES = "summary .value"
+START_S = 1_700_000_000
+
+
+@pytest.fixture(scope="module")
+def browser():
+    return Browser(1280, 900)
+
+
+def tool(bootstrap, name, *flags, **options):
+    return run(KRAFTIG, name, "--bootstrap-server", bootstrap, *flags, **options)
+
+
+def create_topic(bootstrap, name, partitions=1, *flags):
+    tool(bootstrap, "topics", "--create", "--topic", name, "--partitions", partitions, *flags)
+
+
+def produce(bootstrap, topic, records, **properties):
+    """Writes records, which are given as the arguments of `Producer.produce`."""
+    producer = Producer({"bootstrap.servers": bootstrap, "message.max.bytes": 2_000_000, "enable.idempotence": True, **properties})
+    errors = []
+    for record in records:
+        producer.produce(topic, on_delivery=lambda error, _: errors.extend([error] if error else []), **record)
+    assert (producer.flush(LIMIT_S), errors) == (0, [])
+
+
+def orders(numbers):
+    """Records for three partitions, one second apart."""
+    return [{"value": f"order {i}", "partition": i % 3, "timestamp": (START_S + i) * 1000} for i in numbers]
+
+
+def values(numbers):
+    return [record["value"] for record in orders(numbers)]
+
+
+def overview(console):
+    console.open()
+    console.shows(".problems p", "<marquee>")  # the group does not read its old records
+    console.shows(".verdict .summary", "1 of 1 broker online · 2 topics")
+    console.shows("td", GROUP)
+    console.shows(".legend", "110 records")
+    until("the plots have lines", lambda: any("L" in path for path in console.browser.select(".curve", "e.getAttribute('d')")))
+    console.check_page("overview")
+
+
+def topics(console):
+    console.click("header a", "Topics")
+    console.shows("td.name", ["notes", "orders", "__consumer_offsets internal"])
+    console.enter(".filter", "ORD")
+    console.shows("td.name", ["orders"])
+    console.check_page("topics")
+    console.click("td a", "orders")
+    console.click(".tabs a", "Partitions")
+    console.shows(".stack > .card td:last-child", ["40", "40", "40"])
+    console.shows("td.name", [GROUP])
+    console.check_page("partitions")
+    console.click(".tabs a", "Settings")
+    console.shows("tbody tr:first-child td", ["retention.ms", "-1", "topic"])
+    console.check_page("settings")
+
+
+def record_positions(console):
+    console.open("records", topic="orders")
+    console.shows(VALUES, values(range(119, 69, -1)))
+    console.click("button", "Older records")
+    console.shows(VALUES, values(range(119, 19, -1)))
+    console.click("button", "Older records")
+    console.shows(VALUES, values(range(119, -1, -1)))
+    console.shows(".footer button", [])
+    console.enter("[name=time]", datetime.fromtimestamp(START_S + 61).isoformat())
+    console.enter("[name=start]", "time")
+    console.shows(VALUES, values(range(61, 111)))
+    console.click("button", "Newer records")
+    console.shows(VALUES, values(range(61, 120)))
+    console.enter("[name=partition]", 1)
+    console.enter("[name=start]", "offset")
+    console.enter("[name=offset]", 38)
+    console.shows(VALUES, values([115, 118]))
+    console.enter("[name=partition]", 3)
+    console.shows(".notice", "There is no partition 3. Choose one from 0 to 2.")
+
+
+def record_formats(console):
+    console.open("records", topic="notes")
+    console.shows(VALUES, ["null", "00 ff 41", "a\\u202eb", '{"id":12345678901234567890,"tags":["a, b"],"none":{}}', HTML])
+    console.click("summary", "marquee")
+    console.shows(".whole :is(pre, dt, dd)", [HTML] * 4)
+    console.click("summary", "tags")
+    console.shows("pre.json", ['{\n  "id": 12345678901234567890,\n  "tags": [\n    "a, b"\n  ],\n  "none": {}\n}'])
+    console.check_page("records")
+    console.enter("[name=format]", "hex")
+    console.shows("pre.value", '00000000  7b 22 69 64 22 3a 31 32 33 34 35 36 37 38 39 30  {"id":1234567890')
+    console.enter("[name=format]", "text")
+    console.shows(VALUES, "\\u0000\ufffdA")
+
+
+def groups(console):
+    console.click("header a", "Groups")
+    console.shows("tbody td:is(:first-child, :last-child)", [GROUP, "110"])
+    console.check_page("groups")
+    console.click("td a", GROUP)
+    console.shows("h1", [GROUP])
+    console.shows("td .wrap", [HTML, "–"])
+    console.check_page("group")
+    console.click("td.number a", "10")
+    console.shows(VALUES, values(range(30, 120, 3)))
+
+
+def following(console, node):
+    console.open("records", topic="orders", follow="yes")
+    console.shows(VALUES, values(range(119, 69, -1)))
+    produce(node.bootstrap, "orders", orders([120]))
+    console.shows(VALUES, values(range(120, 69, -1)))
+    console.click("label", "follow")
+    console.click("button", "Older records")
+    console.shows(VALUES, values(range(120, 19, -1)))
+
+
+def metadata_log(console, node):
+    console.click("header a", "Metadata log")
+    for event in ("Controller 1 was elected for epoch", "Broker 1 was unfenced", "orders"):
+        console.shows(".what", event)
+    tool(node.bootstrap, "configs", "--alter", "--entity-type", "users", "--entity-name", "<marquee>", "--add-config", "SCRAM-SHA-256=[password=secret]")
+    tool(node.bootstrap, "configs", "--alter", "--entity-type", "brokers", "--entity-name", 1, "--add-config", "listener.name.other.ssl.key.password=secret")
+    console.shows(".what", "Password set<marquee>")
+    console.click("summary", "ssl.key.password = [hidden]")
+    console.shows("[open] .raw", "ConfigRecord [hidden]")
+    console.check_page("metadata")
+    page = json.dumps(console.data("timeline"))
+    assert "secret" not in page and "storedKey" not in page
+    with node.connect() as connection:
+        quorum = connection.send("DescribeQuorum", 0, Topics=[{"TopicName": METADATA_TOPIC, "Partitions": [{"PartitionIndex": 0}]}])
+    assert quorum["Topics"][0]["Partitions"][0]["Observers"] == [], "the console counts as a replica"
+
+
+def unknown_names(console, node):
+    console.open("records", topic=HTML)
+    console.shows(".notice", f"The topic '{HTML}' does not exist")
+    console.check_page("unknown-topic")
+    console.request("/api/records?topic=missing")
+    assert "missing" not in tool(node.bootstrap, "topics", "--list").stdout
+
+
+def test_pages(browser, node, step):
+    create_topic(node.bootstrap, "orders", 3, "--config", "retention.ms=-1")
+    create_topic(node.bootstrap, "notes")
+    produce(node.bootstrap, "orders", orders(range(120)), **{"batch.num.messages": 7, "compression.type": "zstd"})
+    notes = ['{"id":12345678901234567890,"tags":["a, b"],"none":{}}', "a\u202eb", b"\0\xffA", None]
+    produce(node.bootstrap, "notes", [{"key": HTML, "value": HTML, "headers": [(HTML, HTML)]}, *({"value": value} for value in notes)])
+    member = Consumer({"bootstrap.servers": node.bootstrap, "group.id": GROUP, "client.id": HTML, "enable.auto.commit": False, "max.poll.interval.ms": 3_600_000})
+    member.subscribe(["orders"])
+    until("the member has its partitions", lambda: member.poll(0.1) or member.assignment())
+    member.commit(offsets=[TopicPartition("orders", index, offset) for index, offset in enumerate([10, 0, 0])], asynchronous=False)
+    console = Console.of(browser, node.bootstrap)
+    for check in (overview, topics, record_positions, record_formats, groups):
+        step(check.__name__, check, console)
+    for check in (following, metadata_log, unknown_names):
+        step(check.__name__, check, console, node)
+    member.close()
+
+
+def test_requests():
+    """The server checks each request, and works without a cluster."""
+    broker, = free_ports(1)
+    console = Console.of(None, f"127.0.0.1:{broker}", "--allow-host", "proxy.example")
+    for host, status in [("localhost", 200), (f"localhost:{console.port}", 200), ("proxy.example", 200), ("other.example", 403), ("localhost.other.example", 403)]:
+        assert [console.request(path, Host=host)[0] for path in ("/", "/api/health")] == [status, status], host
+    assert console.request("/api/health", Sec_Fetch_Site="cross-site")[0] == 403
+    assert [console.request("/api/topics", method)[0] for method in ("POST", "PUT", "DELETE")] == [405] * 3
+    assert [console.request(path)[0] for path in ("/../Cargo.toml", "/api/other", "/api/records", "/api/topics")] == [404, 404, 400, 502]
+    assert console.request("/", "HEAD") == (200, "")
+    for head in (b"GET / HTTP/1.0", b"GET / HTTP/1.1\r\nHost: localhost\r\nHost: other.example", b"\x16\x03\x01", b"GET /" + b"a" * 100_000):
+        with socket.create_connection(("127.0.0.1", console.port), LIMIT_S) as connection:
+            connection.sendall(head + b"\r\n\r\n")
+            assert connection.makefile("rb").readline() == b"HTTP/1.1 400 Bad Request\r\n", head[:50]
+    assert console.data("health") == {"clusterId": None, "problems": 1}
+    second = run(KRAFTIG, "console", "-b", f"127.0.0.1:{broker}", "--address", f"127.0.0.1:{console.port}", ok=False)
+    has(second.stderr, "The console cannot listen on", "--address 127.0.0.1:0")
+
+
+@pytest.mark.parametrize("flags", [(), ("--tls",)], ids=["plaintext", "tls"])
+def test_quickstart(tmp_path, flags):
+    wait_for_ports(9080, 9092, 9093)
+    console = Console(None, "quickstart", "--console", "--dir", tmp_path / "data", *flags)
+    assert console.port == 9080
+    until("the node is healthy", lambda: console.data("health")["problems"] == 0)
+    until("the timeline has the broker", lambda: "Broker 1 was unfenced" in json.dumps(console.data("timeline")))
+    console.process.terminate()
+    assert console.process.wait(LIMIT_S) == STOPPED_BY_SIGTERM
+
+
+@pytest.mark.slow
+def test_nodes_die(browser, tmp_path):
+    cluster = Cluster(tmp_path, combined="kkk")
+    cluster.start()
+    leader, _ = cluster.leader()
+    first, second, third = leader, *(node for node in cluster.nodes.values() if node is not leader)
+    assignment = ",".join(str(node.node_id) for node in (first, second, third))
+    tool(first.bootstrap, "topics", "--create", "--topic", "orders", "--replica-assignment", assignment, "--config", "retention.ms=-1")
+    create_topic(first.bootstrap, "replicated", 3, "--replication-factor", 3)
+    produce(first.bootstrap, "orders", orders(range(6)))
+    console = Console.of(browser, first.bootstrap)
+    console.open()
+    console.shows(".verdict .summary", "3 of 3 brokers online · 2 topics")
+
+    first.kill()  # the only broker that the console was given
+    console.shows(".verdict .summary", "2 of 3 brokers online")
+    console.shows(".problems .command", "kraftig")
+    console.shows("td .badge", "offline")
+    console.check_page("one-node-down")
+    console.click("header a", "Metadata log")
+    for event in (f"Broker {first.node_id} was fenced", "Partition went offlineorders-0"):
+        console.shows(".what", event)
+    assert len([title for title in console.texts(".title") if "was elected for epoch" in title]) >= 2
+    console.check_page("failover")
+    console.open("records", topic="orders")
+    console.shows(".notice", "Partition 0: The partition has no leader that responds.")
+    console.shows(VALUES, values([5, 4, 2, 1]))
+
+    second.pause()
+    console.click("header a", "Overview")
+    console.shows("h2 a", "no leader")
+    console.shows("td .badge", "not responding")
+    console.check_page("no-majority")
+    console.click("header a", "Metadata log")
+    console.shows(".notice", "No controller that responds leads the quorum.")
+    console.shows(".what", "was fenced")
+
+    cluster.kill()
+    console.click("header a", "Topics")
+    console.shows(".notice", "roker")
+    console.click("header a", "Overview")
+    console.shows(".verdict h1", ["1 problem"])
+    console.check_page("no-broker")
+    cluster.start()
+    console.shows(".verdict h1", ["Healthy"])
+    console.process.kill()
+    console.shows("#health", ["disconnected"])
+    console.shows(".stale .verdict h1", ["Healthy"])
+    console.check_page("disconnected")
+
+
+@pytest.mark.slow
+def test_many_topics(browser, node):
+    names = [f"topic-{index:05}" for index in range(10_000)]
+    with node.connect() as connection:
+        for start in range(0, len(names), 2000):
+            created = connection.send("CreateTopics", 7, Topics=[{"Name": name, "NumPartitions": 1, "ReplicationFactor": 1} for name in names[start:start + 2000]])
+            assert {topic["ErrorCode"] for topic in created["Topics"]} == {0}
+    console = Console.of(browser, node.bootstrap)
+    console.open()
+    console.shows(".verdict .summary", "10,000 topics")
+    console.click("header a", "Topics")
+    console.shows("td.name", names[:100])
+    console.click(".pager a", "Last")
+    console.shows("td.name", names[-100:])
+    console.enter(".filter", "-0777")
+    console.shows("td.name", names[7770:7780])
+    console.click("header a", "Metadata log")
+    console.shows(".title", ",000 topics created")
+    console.check_page("many-topics")
+    for name in ("overview", "topics", "timeline"):
+        assert len(console.request(f"/api/{name}")[1]) < 100_000, name
+
+
+@pytest.mark.slow
+def test_large_records(browser, node, tmp_path):
+    size = 1_000_000
+    nested, binary = "[" * (size // 2) + "]" * (size // 2), (bytes(range(250)) * 4000)
+    create_topic(node.bootstrap, "large", 2)
+    records = [*(f"{index} ".ljust(size, "x") for index in range(70)), nested, binary]
+    produce(node.bootstrap, "large", [{"value": value, "partition": index % 2} for index, value in enumerate(records)])
+    console = Console.of(browser, node.bootstrap)
+
+    offsets, position = [], {}
+    while True:
+        page = console.data("records", topic="large", **position)
+        assert len(json.dumps(page)) < 50_000
+        offsets += [(record["partition"], record["offset"]) for record in page["records"]]
+        if not page["hasMore"]:
+            break
+        position = {"before": ",".join(f"{index}:{offset}" for index, offset in page["next"].items())}
+    assert sorted(offsets) == [(partition, offset) for partition in range(2) for offset in range(36)]
+
+    console.open("records", topic="large", start="offset", offset=34)
+    for start in ("69 xxx", "[[[", "00 01 02"):
+        console.click("summary", start)
+        console.shows(".whole h3", "977 KiB")
+        shown = len(console.texts("pre.value")[0])
+        assert shown < 100_000
+        console.click("button", "Show more")
+        until("more is shown", lambda: len(console.texts("pre.value")[0]) > shown)
+        if start == "00 01 02":
+            console.check_page("large-records")
+            browser.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=str(tmp_path))
+            console.click("button", "Download")
+            file = tmp_path / "large-1-35.value"
+            until("the download has the value", lambda: file.exists() and file.read_bytes() == binary)
+        console.click("summary", start)
+        console.shows(".whole", [])
+
+
+@pytest.mark.slow
+def test_transaction_markers(node):
+    """Markers have offsets, but are not shown."""
+    create_topic(node.bootstrap, "orders")
+    producer = Producer({"bootstrap.servers": node.bootstrap, "transactional.id": "writer"})
+    producer.init_transactions(LIMIT_S)
+    for end in (producer.commit_transaction, producer.abort_transaction, producer.commit_transaction):
+        producer.begin_transaction()
+        producer.produce("orders", "order")
+        producer.flush(LIMIT_S)
+        end(LIMIT_S)
+    console = Console.of(None, node.bootstrap)
+    for position, offsets in [({}, [4, 2, 0]), ({"offset": 1}, [2, 4])]:
+        records = console.data("records", topic="orders", **position)["records"]
+        assert [(record["offset"], record["transactional"]) for record in records] == [(offset, True) for offset in offsets]
+    assert console.request("/api/record?topic=orders&partition=0&offset=1")[0] == 404
+
+
+@pytest.mark.slow
+def test_flags_for_controllers(node, tmp_path):
+    (tmp_path / "tls.properties").write_text("security.protocol=SSL\n")
+    unused, = free_ports(1)
+    for flags, error in [
+        (("--controllers", f"127.0.0.1:{unused}"), f"127.0.0.1:{unused}"),
+        (("--controller-config", tmp_path / "tls.properties"), "TLS"),
+    ]:
+        console = Console.of(None, node.bootstrap, *flags)
+        until("the timeline has the reason", lambda: error in console.data("timeline")["error"])
+        assert console.data("topics")["total"] == 0
+
+
+@pytest.mark.slow
+def test_metadata_log_with_snapshot(node):
+    """The timeline has the records before a snapshot, although the leader offers the snapshot at offset 0."""
+    node.stop()
+    node.configure(metadata_log_max_record_bytes_between_snapshots=4096)
+    node.start()
+    count = 0
+    while not [file for file in node.metadata_log.parent.glob("*.checkpoint") if int(file.name[:20]) > 0]:
+        with node.connect() as connection:
+            connection.create_topic(f"topic-{(count := count + 1)}", 20)
+    timeline = Console.of(None, node.bootstrap).data("timeline")
+    assert (timeline["error"], timeline["firstOffset"]) == (None, 1)
+    assert "topic-1" in json.dumps(timeline)
+
+
+@pytest.mark.slow
+def test_permissions(tmp_path):
+    """The console shows only what its user may see."""
+    cluster = Cluster(tmp_path, combined="k", authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer", allow_everyone_if_no_acl_found="true")
+    cluster.start()
+    node = cluster[1]
+    for name in ("hidden", "listed", "readable"):
+        create_topic(node.bootstrap, name)
+        produce(node.bootstrap, name, [{"value": name}])
+    tool(node.bootstrap, "acls", "--add", "--allow-principal", "User:other", "--operation", "All", "--topic", "hidden")
+    tool(node.bootstrap, "acls", "--add", "--allow-principal", "User:ANONYMOUS", "--operation", "Describe", "--topic", "listed")
+    console = Console.of(None, node.bootstrap)
+    until("the ACLs apply", lambda: console.request("/api/settings?topic=listed")[0] == 502)
+    until("a topic is hidden", lambda: [topic["name"] for topic in console.data("topics")["rows"]] == ["listed", "readable"])
+    assert console.request("/api/records?topic=hidden")[0] == 404
+    denied = console.data("records", topic="listed")
+    assert denied["records"] == [] and "authorization" in denied["errors"]["0"].lower()
+    assert len(console.data("records", topic="readable")["records"]) == 1
+
+
+@pytest.mark.slow
+@pytest.mark.kafka
+def test_apache_kafka(browser, tmp_path):
+    cluster = Cluster(tmp_path, combined="a")
+    cluster.start()
+    node = cluster[1]
+    create_topic(node.bootstrap, "orders", 3, "--config", "retention.ms=-1")
+    produce(node.bootstrap, "orders", orders(range(60)))
+    member = Consumer({"bootstrap.servers": node.bootstrap, "group.id": "readers", "enable.auto.commit": False})
+    defer(member.close)
+    member.commit(offsets=[TopicPartition("orders", 0, 5)], asynchronous=False)
+    console = Console.of(browser, node.bootstrap)
+    for path, parameters, selector, expected in [
+        ("", {}, ".verdict h1", ["Healthy"]),
+        ("records", {"topic": "orders"}, VALUES, values(range(59, 9, -1))),
+        ("partitions", {"topic": "orders"}, ".stack > .card td:last-child", ["20"] * 3),
+        ("settings", {"topic": "orders"}, "tbody tr:first-child td", ["retention.ms", "-1", "topic"]),
+        ("group", {"group": "readers"}, "td.number", ["0", "5", "15"]),
+        ("metadata", {}, ".what", "Broker 1 was unfenced"),
+    ]:
+        console.open(path, **parameters)
+        console.shows(selector, expected)
+        console.check_page(f"kafka-{path or 'overview'}")
