@@ -98,7 +98,7 @@ def disable(node, how):
 def test_two_of_three_nodes(tmp_path, how):
     """The metadata still shows three brokers and a leader for each partition."""
     with Cluster(tmp_path, combined="kkk", broker_session_timeout_ms=LONG_SESSION_MS) as cluster:
-        survivor = next(node for node in cluster.nodes.values() if node is not cluster.leader()[0])
+        survivor = cluster[cluster.leader()[0].node_id % 3 + 1]
         lost = [i for i in cluster.nodes if i != survivor.node_id]
         order = [survivor.node_id, *lost]
         assignment = ",".join(":".join(map(str, order[i:] + order[:i])) for i in range(3))
@@ -117,7 +117,7 @@ def test_two_of_three_nodes(tmp_path, how):
         assert survey["partitions"] == {"total": 3, "offline": 2, "underMinIsr": 1, "underReplicated": 0}
         assert survey["problems"][3]["sentence"] == "2 partitions are offline: orders-1 and orders-2."
         assert "No leader" in follow(survey["problems"][0])
-        assert "Topic: orders" in follow(survey["problems"][3])
+        assert '"state":"offline"' in follow(survey["problems"][3])
 
 
 @pytest.mark.slow
@@ -199,6 +199,7 @@ def test_a_failed_disk(server, tmp_path):
     assert survey["problems"][0]["sentence"].startswith(f"The log directory {node.dirs[1]} of broker 1 has failed.")
     assert survey["partitions"]["offline"] == 1
     assert "KafkaStorageException" in follow(survey["problems"][0])
+    assert "Topic: orders" in follow(survey["problems"][1])
 
 
 @pytest.mark.slow

@@ -117,6 +117,15 @@ impl Findings<'_> {
         self.notes.push(Finding { kind, sentence, command });
     }
 
+    /// Returns the call of a tool that waits for the active controller. If there is none, only the
+    /// survey has the details.
+    fn with_controller(&self, tool: &str, arguments: &str) -> String {
+        if self.survey.quorum.as_ref().is_some_and(|quorum| quorum.leader_id.is_none()) {
+            return self.commands.tool("status", "--json");
+        }
+        self.commands.tool(tool, arguments)
+    }
+
     fn quorum(&mut self) {
         let Some(quorum) = &self.survey.quorum else { return };
         let addresses: Vec<&str> =
@@ -135,9 +144,7 @@ impl Findings<'_> {
                 0 => String::new(),
                 _ => format!(", and {} cannot be reached", subject("controller", &lost)),
             };
-            let sentence = format!(
-                "The quorum has no leader{cause}. No failed broker is replaced until it has one."
-            );
+            let sentence = format!("The quorum has no leader{cause}. No broker can fail over.");
             return self.problem("no-quorum", sentence, command);
         }
         let absent = named(VoterState::NotFetching);
@@ -163,8 +170,8 @@ impl Findings<'_> {
                 BrokerState::Online => continue,
                 BrokerState::Fenced => (
                     "broker-fenced",
-                    "It is starting or stopping, or cannot reach the active controller",
-                    self.commands.tool("metadata-quorum", "describe --replication"),
+                    "It is starting, stopping, or cut off from the controller",
+                    self.with_controller("metadata-quorum", "describe --replication"),
                 ),
                 BrokerState::Down => (
                     "broker-down",
@@ -213,13 +220,13 @@ impl Findings<'_> {
             (
                 PartitionState::UnderMinIsr,
                 "partitions-under-min-isr",
-                "below min.insync.replicas, so writes with acks=all fail",
+                "below min.insync.replicas (acks=all fails)",
                 "under-min-isr",
             ),
             (
                 PartitionState::UnderReplicated,
                 "partitions-under-replicated",
-                "short of in-sync replicas",
+                "short of replicas",
                 "under-replicated",
             ),
         ] {
@@ -244,7 +251,7 @@ impl Findings<'_> {
                 list(affected.iter().map(|(topic, it)| format!("{}-{}", topic.name, it.index)));
             let (number, verb) =
                 (count(affected.len(), "partition"), choose(affected.len(), "is", "are"));
-            let command = self.commands.tool("topics", &format!("--describe {selection}"));
+            let command = self.with_controller("topics", &format!("--describe {selection}"));
             self.problem(kind, format!("{number} {verb} {what}: {names}."), command);
         }
     }
@@ -252,7 +259,7 @@ impl Findings<'_> {
     fn transactions(&mut self) {
         for it in self.survey.hanging_transactions.iter().flatten() {
             let sentence = format!(
-                "A transaction of producer {} hangs in {}-{}. Consumers with read_committed stop at offset {}.",
+                "A transaction of producer {} hangs in {}-{}: read_committed stops at offset {}.",
                 it.producer_id, it.topic, it.partition, it.start_offset
             );
             let place = format!("--topic {} --partition {}", quoted(&it.topic), it.partition);
@@ -266,9 +273,9 @@ impl Findings<'_> {
         for group in self.survey.groups.iter().filter(|group| group.stuck) {
             let lags = group.offsets.iter().filter_map(|it| it.lag);
             let sentence = format!(
-                "Group {} is stuck or far behind: it has not read {}, and the first is older than {} s.",
+                "Group {} is stuck or far behind: {}, some for over {} s.",
                 name(group),
-                count(lags.fold(0, i64::saturating_add), "record"),
+                count(lags.fold(0, i64::saturating_add), "record") + " unread",
                 limits.max_lag.as_secs()
             );
             self.problem("group-stuck", sentence, self.commands.describe_group(group));
@@ -292,8 +299,9 @@ impl Findings<'_> {
         let subjects = [Subject::Partitions, Subject::Groups, Subject::Transactions];
         if brokers.any(|broker| subjects.into_iter().any(|it| gaps.has_timeout(it, broker))) {
             let ms = limits.timeout.as_millis();
-            let sentence =
-                format!("Some responses took over {ms} ms. The cluster is overloaded, or large.");
+            let sentence = format!(
+                "Some checks did not end within {ms} ms. The cluster is overloaded, or large."
+            );
             let command = self.commands.tool("status", &format!("--timeout-ms {}", ms * 4));
             self.problem("incomplete", sentence, command);
         }

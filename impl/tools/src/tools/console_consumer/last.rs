@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn timestamps_decide_only_between_partitions() {
-        let tail = |index: i32, timestamps: &[i64]| {
+        let tail = |index: i32, timestamps: &[i64]| -> (Partition, VecDeque<(i64, i64)>) {
             (("t".into(), index), (0..).zip(timestamps.iter().copied()).collect())
         };
         let tails: Tails = [tail(0, &[10, 50, 30]), tail(1, &[20, 40]), tail(2, &[])].into();
