@@ -183,6 +183,13 @@ def test_addresses_without_a_broker(node):
     reports(f"{nothing},{node.bootstrap}", [])
 
 
+@pytest.mark.slow
+def test_a_broker_that_advertises_another_cluster(node, tmp_path):
+    """This happens with containers that all advertise localhost:9092."""
+    misconfigured = single_node("kraftig", tmp_path / "other", advertised_listeners=f"PLAINTEXT://{node.bootstrap}")
+    reports(misconfigured.bootstrap, ["broker-unreachable"], where=lambda it: "INCONSISTENT_CLUSTER_ID" in it["problems"][0]["sentence"])
+
+
 # ---------- disks
 
 

@@ -88,10 +88,14 @@ impl Share {
 async fn ends(stage: Stage<'_>, share: &Share) -> Result<(Offsets, Vec<Key>), NoResult> {
     let ends = offsets(stage, share, LATEST, false).await?;
     let stable = offsets(stage, share, LATEST, true).await?;
-    let unstable = stable.into_iter().filter(
-        |(key, stable)| matches!((stable, ends.get(key)), (Ok(stable), Some(Ok(end))) if stable < end),
-    );
-    let unstable = unstable.map(|(key, _)| key).collect();
+    let mut unstable = Vec::new();
+    for (key, stable) in stable {
+        if let (Ok(stable), Some(Ok(end))) = (stable, ends.get(&key))
+            && stable < *end
+        {
+            unstable.push(key);
+        }
+    }
     Ok((ends, unstable))
 }
 
