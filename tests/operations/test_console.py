@@ -15,6 +15,7 @@ from tests.harness.node import STOPPED_BY_SIGTERM
 from tests.harness.node_client import METADATA_TOPIC
 from tests.harness.ports import free_ports, wait_for_ports
 from tests.harness.programs import KRAFTIG, run
+from tests.harness.records import batch
 from tests.harness.waiting import LIMIT_S, until
 from tests.operations.console_page import Console
 
@@ -176,8 +177,8 @@ def test_pages(browser, node, step):
     console = Console.of(browser, node.bootstrap)
     for check in (overview, topics, record_positions, record_formats, groups):
         step(check.__name__, check, console)
-    for check in (following, metadata_log, unknown_names):
-        step(check.__name__, check, console, node)
+    for with_node in (following, metadata_log, unknown_names):
+        step(with_node.__name__, with_node, console, node)
     member.close()
 
 
@@ -320,6 +321,24 @@ def test_large_records(browser, node, tmp_path):
             until("the download has the value", lambda: file.exists() and file.read_bytes() == binary)
         console.click("summary", start)
         console.shows(".whole", [])
+
+
+@pytest.mark.slow
+def test_long_lists(browser, node):
+    """The page keeps 500 records, and following leaves no gap."""
+    create_topic(node.bootstrap, "orders", 3, "--config", "retention.ms=-1")
+    produce(node.bootstrap, "orders", orders(range(600)))
+    console = Console.of(browser, node.bootstrap)
+    console.open("records", topic="orders", start="offset")
+    for end in range(50, 600, 50):
+        console.shows(VALUES, values(range(max(end - 500, 0), end)))
+        console.click("button", "Newer records")
+    console.shows(VALUES, values(range(100, 600)))
+    console.open("records", topic="orders", partition=0, follow="yes")
+    console.shows(VALUES, values(range(597, 447, -3)))
+    with node.connect() as connection:
+        assert connection.produce("orders", batch(*(str(index).encode() for index in range(80))))["ErrorCode"] == 0
+    console.shows(VALUES, [str(index) for index in range(79, 29, -1)])
 
 
 @pytest.mark.slow
