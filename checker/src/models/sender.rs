@@ -55,7 +55,7 @@ const GUIDE: Guide = Guide {
     notation: &[
         ("a, b, c", "the records, in the order in which the application adds them"),
         (
-            "bc (e1, sequence 2)",
+            "bc (e1 sequence 2)",
             "a batch with the records b and c, its producer epoch and its sequence number",
         ),
         ("log [0:a 1:bc]", "the batches, each after its producer epoch"),

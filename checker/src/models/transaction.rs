@@ -132,13 +132,16 @@ const GUIDE: Guide = Guide {
         ("offline", "the producer does not run, or has not received an epoch yet"),
         ("e2, e0 (id 2)", "a producer epoch, with its producer id unless that is 1"),
         (
-            "t0, t1",
-            "transactions that a producer, message or log still refers to; their numbers are reused afterwards",
+            "a's current, earlier",
+            "the transaction in progress at producer a, and one that only messages or logs still refer to",
         ),
         ("written to 0+1", "the partitions that have acknowledged the producer's record"),
         ("Ongoing e2, partitions 0", "the transaction's state in the coordinator's log"),
         ("markers due 1", "partition 1 has not acknowledged the transaction marker yet"),
-        ("open t0", "the partition has records of t0, and no marker for them"),
+        (
+            "open transaction",
+            "the partition has records of this transaction, and no marker for them",
+        ),
         ("delayed", "requests that arrive later"),
     ],
 };

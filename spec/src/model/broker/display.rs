@@ -57,19 +57,13 @@ impl State {
             Epoch::Former => "clean, of an earlier registration",
             Epoch::Present => "clean",
         };
-        let replays = bounds.has(Switch::Replays) && machine.epoch == Epoch::Present;
-        let unreplayed = self.waits().with(Set::of(id)).without(machine.replayed);
-        let unreplayed = unreplayed.iter().filter(|_| replays).map(|other| {
-            if other == id {
-                "its registration".to_owned()
-            } else {
-                format!("the handover of {}", other + 1)
-            }
-        });
+        let is_behind = bounds.has(Switch::Replays)
+            && machine.epoch == Epoch::Present
+            && !machine.replayed.contains(id);
         vec![
             ("role", status.to_owned()),
             ("registration", text((machine.epoch == Epoch::Former).then_some("outdated"))),
-            ("has not replayed", join(unreplayed, " and ")),
+            ("has not replayed", text(is_behind.then_some("its registration"))),
             ("last shutdown", shutdown.to_owned()),
             ("records", text(machine.lacks.then_some("missing"))),
         ]

@@ -129,7 +129,10 @@ pub(super) fn state_fields(state: &State) -> Vec<Fields> {
 pub(super) fn states(state: &State) -> String {
     let (committed, acknowledged) = (records(&state.committed), acknowledged(state));
     let loaded = (0..).zip(&state.nodes).filter_map(|(at, it)| {
-        Some(format!("{} has {}", node(at), records(it.driver.speculative.as_ref()?)))
+        let (loaded, log) = (records(it.driver.speculative.as_ref()?), records(&it.log));
+        let has_dropped = it.core.held().len() < usize::from(it.driver.outputs);
+        let dropped = if has_dropped { " and has dropped an output" } else { "" };
+        Some(format!("{} has the state {loaded} with the log {log}{dropped}", node(at)))
     });
     let log = format!(
         "the last step, after which {committed} is committed, {acknowledged} is acknowledged"

@@ -30,7 +30,7 @@ pub(super) fn response_text(response: Response) -> String {
 
 impl fmt::Display for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} (e{}, sequence {})", letters(self.records()), self.epoch, self.sequence)
+        write!(f, "{} (e{} sequence {})", letters(self.records()), self.epoch, self.sequence)
     }
 }
 
@@ -125,7 +125,7 @@ pub(super) fn newly_reported(before: &State, after: &State) -> impl Iterator<Ite
 /// Names the records that a step reports.
 pub(super) fn new_reports(before: &State, after: &State) -> String {
     let reported = letters(newly_reported(before, after));
-    format!("the report of {reported}; the log has \"{}\"", letters(after.leader.records()))
+    format!("the report of {reported}, while the log is [{}]", letters(after.leader.records()))
 }
 
 /// Names the records without a report.

@@ -31,7 +31,7 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
             vec![
                 ("role", client.turn.name().to_owned()),
                 ("epoch", text(client.producer.map(epoch_field))),
-                ("transaction", text(client.attempt.map(|at| format!("t{at}")))),
+                ("transaction", text(client.attempt.map(|_| "begun"))),
                 ("written to", bits_text(client.acknowledged)),
             ]
         })
@@ -47,17 +47,32 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
         let known = (1..).zip(logs).filter(|(_, log)| log.epoch >= 0);
         let epochs = known.map(|(id, log)| epoch_field(Producer { id, epoch: log.epoch }));
         let open = logs.iter().fold(0, |open, log| open | log.open);
-        let open = (0..ATTEMPTS).filter(|at| open >> at & 1 == 1).map(|at| format!("t{at}"));
-        lanes.push(vec![("producer epoch", join(epochs, ", ")), ("open", join(open, " "))]);
+        let open = (0..ATTEMPTS).filter(|at| open >> at & 1 == 1).map(|at| transaction(state, at));
+        lanes.push(vec![
+            ("producer epoch", join(epochs, ", ")),
+            ("open transaction", join(open, ", ")),
+        ]);
     }
-    let outcomes = (0..ATTEMPTS).filter_map(|at| outcome(at, state.attempts[at]));
+    let outcomes = (0..ATTEMPTS).filter_map(|at| outcome(state, at));
     lanes.push(vec![("outcomes", join(outcomes, "; "))]);
     lanes.push(vec![("delayed", join(&state.late, "; "))]);
     lanes
 }
 
+/// Names a transaction by its producer. Its number would not do, because that changes from step to
+/// step.
+fn transaction(state: &State, at: usize) -> String {
+    let owner = |at: usize| state.clients.iter().position(|it| it.attempt == Some(at as u8));
+    match (owner(at), (0..at).filter(|other| owner(*other).is_none()).count()) {
+        (Some(producer), _) => format!("{}'s current", name(producer as u8)),
+        (None, 0) => "earlier".to_owned(),
+        (None, others) => format!("earlier #{}", others + 1),
+    }
+}
+
 /// Describes how a transaction has ended so far, if its end has begun.
-fn outcome(number: usize, attempt: Attempt) -> Option<String> {
+fn outcome(state: &State, at: usize) -> Option<String> {
+    let attempt = state.attempts[at];
     let marked = |how: &str, partitions: u8| {
         (partitions != 0).then(|| format!("{how} in partition {}", bits_text(partitions)))
     };
@@ -68,7 +83,7 @@ fn outcome(number: usize, attempt: Attempt) -> Option<String> {
         marked("aborted", attempt.aborted),
     ];
     let parts = join(parts.into_iter().flatten(), ", ");
-    (!parts.is_empty()).then(|| format!("t{number}: {parts}"))
+    (!parts.is_empty()).then(|| format!("{}: {parts}", transaction(state, at)))
 }
 
 fn name(producer: u8) -> char {
@@ -95,11 +110,11 @@ impl fmt::Display for Request {
             Self::Write(write) => {
                 let verified = if write.is_checked { "verified " } else { "" };
                 let (at, producer) = (write.partition, epoch(write.producer));
-                write!(f, "{verified}Produce {producer} t{} to partition {at}", write.attempt)
+                write!(f, "{verified}Produce {producer} to partition {at}")
             }
-            Self::End(producer, attempt, commits) => {
+            Self::End(producer, _, commits) => {
                 let what = if commits { "commit" } else { "abort" };
-                write!(f, "EndTxn {} {what} t{attempt}", epoch(producer))
+                write!(f, "EndTxn {} {what}", epoch(producer))
             }
             Self::Mark(mark) => {
                 let what = if mark.commits { "commit" } else { "abort" };
@@ -152,5 +167,5 @@ pub(super) fn sender(action: Action, how: &str) -> String {
 /// Names the transactions that violate a property.
 pub(super) fn transactions(state: &State, violates: fn(Attempt) -> bool, how: &str) -> String {
     let found = (0..ATTEMPTS).filter(|at| violates(state.attempts[*at]));
-    name_violators("transaction", found.map(|at| format!("t{at}")), how)
+    name_violators("transaction", found.map(|at| format!("\"{}\"", transaction(state, at))), how)
 }

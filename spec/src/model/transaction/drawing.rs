@@ -23,7 +23,7 @@ pub(super) fn step(bounds: Bounds, before: &State, action: Action) -> Drawing {
     };
     let (receiver, label) = match request {
         Request::Write(write) => {
-            let label = format!("Produce {} t{}", epoch(write.producer), write.attempt);
+            let label = format!("Produce {}, sequence {}", epoch(write.producer), write.sequence);
             (coordinator + 1 + usize::from(write.partition), label)
         }
         Request::Mark(mark) => {
@@ -89,8 +89,10 @@ fn sender(bounds: Bounds, state: &State, request: Request) -> Option<usize> {
 
 /// Delivers a request, and describes its response.
 fn response_text(draft: &mut Draft, request: Request) -> String {
+    let logs = draft.state.logs;
     let text = match (request, draft.deliver(request)) {
         (_, Ok(Some(producer))) => return format!("continue with {}", epoch(producer)),
+        (Request::Write(_), Ok(None)) if draft.state.logs == logs => "acknowledged as a duplicate",
         (Request::Write(_) | Request::Mark(_), Ok(None)) => "written",
         (_, Ok(None)) => "accepted",
         (Request::Mark(_), Err(_)) => "rejected",
