@@ -38,7 +38,10 @@ const GUIDE: Guide = Guide {
             the decisions are the server's own functions. A step is one change.",
     notation: &[
         ("ALLOW User:alice@* Read Topic a", "Alice may read the topic a, from each address"),
-        ("DENY User:*@* All Topic a...", "no client may do anything with topics that begin with a"),
+        (
+            "DENY User:*@* All Topic prefix a",
+            "no client may do anything with topics that begin with a",
+        ),
         ("Topic *", "all topics"),
     ],
 };

@@ -50,8 +50,8 @@ pub(super) fn acl(number: u8) -> Arc<Acl> {
     })
 }
 
-/// Describes an ACL, for example `ALLOW User:alice@* Read Topic a...` for topics that begin with
-/// `a`.
+/// Describes an ACL, for example `ALLOW User:alice@* Read Topic prefix a` for topics that begin
+/// with `a`.
 pub(super) fn text(acl: &Acl) -> String {
     let operation = OPERATIONS.into_iter().find(|it| *it as i8 == acl.operation);
     let is_topic = acl.resource_type == ResourceType::Topic as i8;
@@ -62,8 +62,8 @@ pub(super) fn text(acl: &Acl) -> String {
         acl.host,
         operation.map(|it| format!("{it:?}")).unwrap_or_default(),
         if is_topic { "Topic" } else { "Group" },
+        if acl.pattern_type == PREFIXED { "prefix " } else { "" },
         acl.resource_name,
-        if acl.pattern_type == PREFIXED { "..." } else { "" },
     )
 }
 

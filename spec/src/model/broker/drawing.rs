@@ -46,7 +46,7 @@ pub(super) fn step(
                 .response(
                     controller,
                     by.into(),
-                    answer_text(answer),
+                    answer_text(input, answer),
                     Transit::lost_if(!is_answered),
                 )
         }
@@ -61,7 +61,7 @@ pub(super) fn step(
             let label = request_text(before, input);
             expired(drawing, controller, before, input, model)
                 .request(before.sender(late).into(), controller, label, Transit::Arrived)
-                .note(controller, format!("decides: {}", answer_text(answer)))
+                .note(controller, format!("decides: {}", answer_text(input, answer)))
         }
         Action::Replay(by) => {
             drawing.response(controller, by.into(), "metadata", Transit::Delivered)
@@ -175,11 +175,15 @@ fn request_text(state: &State, input: Input) -> String {
     }
 }
 
-fn answer_text(answer: Answer) -> &'static str {
+fn answer_text(input: Input, answer: Answer) -> &'static str {
+    let is_stopping = matches!(input, Input::Heartbeat { stops: true, .. });
     match answer {
         Answer::Registered => "registered",
         Answer::SameId => "rejected: duplicate id",
         Answer::Refused | Answer::Silence => "rejected",
+        Answer::Heartbeat(reply) if is_stopping && !reply.should_shut_down => {
+            "may not shut down yet"
+        }
         Answer::Heartbeat(reply) => reply_text(reply.is_fenced, reply.should_shut_down),
     }
 }

@@ -96,7 +96,7 @@ pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
     let State { controller, producers, .. } = state;
     let mut lanes = vec![vec![
-        ("acknowledged", join(&producers.acknowledged, ", ")),
+        ("acknowledged", join(producers.acknowledged.iter().map(|it| it.write), " ")),
         ("decided", join(producers.decisions.iter().flatten(), " ")),
     ]];
     lanes.extend(state.brokers.iter().map(broker_fields));

@@ -51,7 +51,8 @@ impl fmt::Display for Action {
             Self::Produce { by, bytes: count } => write!(f, "{} sends {}", by + 1, bytes(count)),
             Self::Consume { by, bytes: count } => write!(f, "{} fetches {}", by + 1, bytes(count)),
             Self::Lower => f.write_str("the limit is lowered"),
-            Self::Wait { seconds } => write!(f, "{seconds} s pass"),
+            Self::Wait { seconds: 1 } => f.write_str("a second passes"),
+            Self::Wait { seconds } => write!(f, "{seconds} seconds pass"),
         }
     }
 }
@@ -59,15 +60,10 @@ impl fmt::Display for Action {
 /// Describes what violates a property in a step.
 pub(super) fn violation(property: Property, action: Action, after: &State) -> String {
     let (Action::Produce { by, .. } | Action::Consume { by, .. }) = action else {
-        return match entities::limit(after.entities) {
-            Some(limit) => format!(
-                "the broker, which applies the quota of {} with the scope {:?} to the user alice with the client id app",
-                entities::text(limit.value as u8),
-                limit.scope
-            ),
-            None => "the broker, which applies no quota to the user alice with the client id app"
-                .to_owned(),
-        };
+        let quota = entities::limit(after.entities).map_or("no quota".to_owned(), |limit| {
+            format!("the quota of {} (scope {:?})", entities::text(limit.value as u8), limit.scope)
+        });
+        return format!("the broker, which applies {quota} to user alice with client id app");
     };
     let (number, pause) = (by + 1, after.connections[usize::from(by)].paused_s);
     let how = match property {
