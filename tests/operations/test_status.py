@@ -1,19 +1,24 @@
 """`kraftig status` in a table of situations. A cluster needs time to reach a state, so the command is repeated until it reports that state."""
 
 import json
-import shlex
 import signal
+import socketserver
+import struct
 import subprocess
+import threading
 import time
+from contextlib import suppress
 
 import pytest
 
 from tests.harness.cleanup import defer, kill
 from tests.harness.cluster import Cluster
+from tests.harness.codec import encode, framed
 from tests.harness.node import Node
 from tests.harness.ports import free_ports
 from tests.harness.programs import KRAFTIG, output_when_ready, run
 from tests.harness.records import TRANSACTIONAL, batch
+from tests.harness.schemas import schemas
 from tests.harness.waiting import LIMIT_S, until
 from tests.security.acls import AUTHORIZER
 from tests.security.sasl import PLAIN, jaas, password_of, plain_logins
@@ -59,10 +64,10 @@ def screen(at, *flags):
 
 
 def follow(finding):
-    """Runs the command of a finding, which must be a valid call. Returns its output."""
-    program, *arguments = shlex.split(finding["command"])
-    result = run(KRAFTIG, *arguments, ok=False)
-    assert program == "kraftig" and "error:" not in result.stderr, result.stderr
+    """Runs the command of a finding in a shell. It must be a valid call. Returns its output."""
+    program, arguments = finding["command"].split(" ", 1)
+    result = run("bash", "-c", f'exec "$0" {arguments}', KRAFTIG, ok=False)
+    assert program == "kraftig" and finding["command"].isprintable() and "error:" not in result.stderr, result.stderr
     return result.stdout
 
 
@@ -190,6 +195,71 @@ def test_a_broker_that_advertises_another_cluster(node, tmp_path):
     reports(misconfigured.bootstrap, ["broker-unreachable"], where=lambda it: "INCONSISTENT_CLUSTER_ID" in it["problems"][0]["sentence"])
 
 
+def test_a_broker_that_advertises_a_closed_port(tmp_path):
+    """It responds at the address of -b, so it is not down."""
+    node = single_node("kraftig", tmp_path)
+    create(node, "orders")
+    node.stop()
+    node.configure(advertised_listeners=f"PLAINTEXT://127.0.0.1:{free_ports(1)[0]}")
+    node.start()
+    survey = reports(node.bootstrap, ["broker-unreachable", "partitions-offline"], where=lambda it: "transactions" in str(it["unchecked"]))
+    assert "advertised.listeners" in survey["problems"][0]["sentence"]
+    assert '"state":"offline"' in follow(survey["problems"][1])
+
+
+# ---------- states that a real node has only briefly, or on a large disk
+
+
+def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2):
+    """Starts the only broker of an empty cluster, and returns its address. It does not respond to the API `ignores`."""
+    port = free_ports(1)[0]
+    broker = {"BrokerId": 1, "Host": "127.0.0.1", "Port": port} | ({"IsFenced": True} if is_fenced else {})
+    log = {"LeaderId": 1, "CurrentVoters": [{"ReplicaId": 1}]}
+    apis = {
+        "ApiVersions": (4, {}),
+        "DescribeCluster": (describe_cluster, {"ClusterId": "mock", "Brokers": [broker]}),
+        "DescribeLogDirs": (4, {"Results": [{"LogDir": "/data\x1b[2J", "TotalBytes": 100 << 30, "UsableBytes": free_gib << 30}]}),
+        "DescribeQuorum": (1, {"Topics": [{"Partitions": [log]}]}),
+        "ListGroups": (4, {}),
+        "ListPartitionReassignments": (0, {}),
+        "Metadata": (12, {}),
+    }
+    names = {schemas()[api + "Request"].key: api for api in apis}
+    apis["ApiVersions"][1]["ApiKeys"] = [{"ApiKey": key, "MaxVersion": apis[api][0]} for key, api in names.items()]
+
+    class Handler(socketserver.StreamRequestHandler):
+        def handle(self):
+            with suppress(ConnectionError):
+                while size := self.rfile.read(4):
+                    key, version, correlation_id = struct.unpack_from(">hhi", self.rfile.read(int.from_bytes(size)))
+                    if (api := names[key]) != ignores:
+                        header = encode("ResponseHeader", int(api != "ApiVersions"), {"CorrelationId": correlation_id})
+                        self.wfile.write(framed(header + encode(api + "Response", version, apis[api][1])))
+
+    listener = socketserver.ThreadingTCPServer(("127.0.0.1", port), Handler)
+    listener.daemon_threads = True
+    threading.Thread(target=listener.serve_forever, args=(0.02,), daemon=True).start()
+    defer(listener.server_close)
+    defer(listener.shutdown)
+    return f"127.0.0.1:{port}"
+
+
+@pytest.mark.parametrize(("broker", "problems", "notes"), [
+    pytest.param({"describe_cluster": 0}, [], [], id="before Kafka 4.0"),
+    pytest.param({"is_fenced": True}, ["broker-fenced"], [], id="fenced"),
+    pytest.param({"free_gib": 9}, [], ["disk-low"], id="little space"),
+    pytest.param({"ignores": "DescribeLogDirs"}, ["disk-stalled"], [], id="stalled disk", marks=pytest.mark.slow),
+    pytest.param({"ignores": "ListGroups"}, ["incomplete"], [], id="slow groups", marks=pytest.mark.slow),
+    pytest.param({"ignores": "Metadata"}, ["incomplete"], [], id="slow metadata", marks=pytest.mark.slow),
+    pytest.param({"ignores": "DescribeQuorum"}, ["no-quorum"], [], id="cut off", marks=pytest.mark.slow),
+])
+def test_a_mock_broker(broker, problems, notes):
+    at = mock_broker(**broker)
+    reports(at, problems, where=lambda it: kinds(it["notes"]) == notes and (problems or not it["unchecked"]))
+    if notes:
+        assert "/data\\u001b[2J of broker 1 is nearly full: 9.0 GiB of 100 GiB are free." in screen(at)
+
+
 # ---------- disks
 
 
@@ -222,14 +292,18 @@ def test_a_full_disk(tmp_path):
 # ---------- groups and transactions
 
 
-def check_stuck_group(node, protocol):
-    """The member of the group freezes, and later continues."""
-    topic, group = f"orders-{protocol}", f"it's \x1b[2J{protocol}"
+def start_member(node, topic, group, protocol="classic"):
     create(node, topic)
     write(node, topic, batch(b"a", age_s=HOUR_S))
     settings = [f"group.protocol={protocol}", "auto.commit.interval.ms=100", *([f"session.timeout.ms={LONG_SESSION_MS}"] if protocol == "classic" else [])]
-    member = start("console-consumer", "-b", node.bootstrap, "--topic", topic, "--group", group, "--from-beginning",
-                   *(word for setting in settings for word in ("--command-property", setting)), stdout=subprocess.DEVNULL)
+    return start("console-consumer", "-b", node.bootstrap, "--topic", topic, "--group", group, "--from-beginning",
+                 *(word for setting in settings for word in ("--command-property", setting)), stdout=subprocess.DEVNULL)
+
+
+def check_stuck_group(node, protocol):
+    """The member of the group freezes, and later continues."""
+    topic, group = f"orders-{protocol}", f"it's \x1b[2J{protocol}"
+    member = start_member(node, topic, group, protocol)
 
     def has(**fields):
         return lambda survey: any(it["id"] == group and fields.items() <= it.items() for it in survey["groups"])
@@ -237,11 +311,14 @@ def check_stuck_group(node, protocol):
     reports(node.bootstrap, [], where=has(state="Stable", members=1, lag=0))
     member.send_signal(signal.SIGSTOP)
     write(node, topic, batch(b"b", b"c", b"d", age_s=HOUR_S))
-    survey = reports(node.bootstrap, ["group-stuck"], where=has(stuck=True, lag=3))
+    # Like a group that is catching up, it has old records to read, and has committed recently.
+    survey = reports(node.bootstrap, [], "--max-lag-seconds", HOUR_S // 2, where=has(behind=True, stuck=False, lag=3))
+    assert "group-behind" in kinds(survey["notes"])
+    survey = reports(node.bootstrap, ["group-stuck"], "--max-lag-seconds", 1, where=has(stuck=True, lag=3))
     assert topic in follow(survey["problems"][0])
-    text = screen(node.bootstrap)
+    text = screen(node.bootstrap, "--max-lag-seconds", 1)
     assert "\x1b" not in text and f"Group it's \\u001b[2J{protocol} is stuck" in text
-    reports(node.bootstrap, [], "--max-lag-seconds", 2 * HOUR_S, where=has(lag=3))
+    reports(node.bootstrap, [], "--max-lag-seconds", 2 * HOUR_S, where=has(behind=False, lag=3))
     member.send_signal(signal.SIGCONT)
     reports(node.bootstrap, [], where=has(lag=0))
     member.terminate()
@@ -253,6 +330,21 @@ def check_stuck_group(node, protocol):
 @pytest.mark.parametrize("protocol", ["classic", pytest.param("consumer", marks=pytest.mark.slow)])
 def test_a_stuck_group(server, tmp_path, protocol):
     check_stuck_group(single_node(server, tmp_path, **LONG_SESSIONS), protocol)
+
+
+@pytest.mark.slow
+def test_watch_finds_a_stuck_group_beside_one_that_commits(tmp_path):
+    node = single_node("kraftig", tmp_path, offsets_topic_num_partitions=1, **LONG_SESSIONS)
+    member = start_member(node, "orders", "frozen")
+    reports(node.bootstrap, [], where=lambda it: [group["lag"] for group in it["groups"]] == [0])
+    member.send_signal(signal.SIGSTOP)
+    write(node, "orders", batch(b"b", b"c", age_s=HOUR_S))
+    watch = start("status", "-b", node.bootstrap, "--watch", "--json", "--max-lag-seconds", 3, stdout=subprocess.PIPE)
+
+    def is_stuck():
+        run(KRAFTIG, "consumer-groups", "-b", node.bootstrap, "--reset-offsets", "--group", "other", "--topic", "orders", "--to-latest", "--execute")
+        return kinds(json.loads(watch.stdout.readline())["problems"]) == ["group-stuck"]
+    until("the group is stuck", is_stuck)
 
 
 def check_hanging_transaction(node):
@@ -312,6 +404,20 @@ def test_a_user_with_few_acls(server, tmp_path):
     assert run(KRAFTIG, "topics", "--list", env=variables).stdout == "open\n"
     assert run(KRAFTIG, "topics", "--list", "-b", node.bootstrap, env=variables | {"KRAFTIG_COMMAND_CONFIG": ""}).stdout.endswith("secret\n")
     reports(secured, ["no-broker"], where=lambda it: "requires SASL" in it["problems"][0]["sentence"])
+
+
+def test_the_variable_yields_to_flags(node):
+    variables = {"KRAFTIG_BOOTSTRAP_SERVER": f"127.0.0.1:{free_ports(1)[0]}"}
+    controller = f"127.0.0.1:{node.controller_port}"
+    assert "LeaderId" in run(KRAFTIG, "metadata-quorum", "--bootstrap-controller", controller, "describe", "--status", env=variables).stdout
+    assert "Cluster ID" in run(KRAFTIG, "cluster", "cluster-id", "-C", controller, env=variables).stdout
+
+
+def test_the_last_records_without_a_broker():
+    nothing = f"127.0.0.1:{free_ports(1)[0]}"
+    result = run(KRAFTIG, "console-consumer", "-b", nothing, "--topic", "orders", "--last", 1, "--timeout-ms", 100,
+                 "--command-property", f"default.api.timeout.ms={LONG_SESSION_MS}", ok=False)
+    assert result.returncode == 1 and nothing in result.stderr
 
 
 @pytest.mark.slow

@@ -35,7 +35,8 @@ pub(crate) struct Status {
     /// Print a line of JSON, which also has every partition and group
     #[arg(long)]
     json: bool,
-    /// The age of unread records from which a group with members counts as stuck
+    /// A group is behind if its unread records are older, and stuck if it has not advanced for as
+    /// long
     #[arg(long, value_name = "SECONDS", default_value_t = Limits::DEFAULT_MAX_LAG_SECONDS, value_parser = value_parser!(u32).range(1..))]
     max_lag_seconds: u32,
     /// Maximum time to wait for the responses of the nodes

@@ -168,7 +168,7 @@ impl Screen {
 
     fn groups(&mut self, groups: &[Group]) {
         let mut shown: Vec<&Group> = groups.iter().collect();
-        shown.sort_by_key(|it| Reverse((it.stuck, it.members != Some(0), it.lag)));
+        shown.sort_by_key(|it| Reverse((it.stuck, it.behind, it.members != Some(0), it.lag)));
         shown.truncate(MAX_ROWS);
         let known = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
         let row = |group: &Group| {

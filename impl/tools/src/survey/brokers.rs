@@ -152,6 +152,17 @@ impl Reading {
     }
 }
 
+/// If a broker has responded at `contact`, but none does at its advertised address, the addresses
+/// are wrong for this client. That is common with containers.
+pub(super) fn mark_misadvertised(brokers: &mut [Broker], contact: &HostPort) {
+    let contact = Some(contact.to_string());
+    if brokers.iter().all(|broker| broker.error.is_some() && broker.address != contact) {
+        for broker in brokers.iter_mut().filter(|broker| !broker.fenced) {
+            broker.state = BrokerState::Unreachable;
+        }
+    }
+}
+
 /// Counts the replicas of each broker, and adds the brokers that are only known as replicas.
 pub(super) fn with_replicas(brokers: Vec<Broker>, topics: &[Topic]) -> Vec<Broker> {
     let mut brokers: BTreeMap<i32, Broker> = brokers.into_iter().map(|it| (it.id, it)).collect();

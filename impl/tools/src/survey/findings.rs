@@ -67,12 +67,13 @@ pub(super) fn no_broker(
         let sentence = format!("{at} is the port of a controller. Use -b with that of a broker.");
         (sentence, commands.explain(&at.to_string()))
     } else {
-        let reasons = || list(failures.iter().map(|(address, why)| format!("{address} {why}")));
-        let reasons = details.unwrap_or_else(reasons);
-        let sentence = format!("No broker responds: {}.", reasons.trim_end_matches('.'));
+        let reasons = list(failures.iter().map(|(address, why)| format!("{address} {why}")));
+        let sentence = details.unwrap_or_else(|| format!("No broker responds: {reasons}"));
+        let sentence = format!("{}.", sentence.trim_end_matches('.'));
         if failures.iter().all(|(_, why)| why.is_refused()) {
-            let sentence = format!("{sentence} Start one, or name others with -b.");
-            (sentence, "kraftig server start server.properties".to_owned())
+            let advice =
+                "Name another with -b, try kraftig quickstart, or start yours with its file.";
+            (format!("{sentence} {advice}"), "kraftig server start server.properties".to_owned())
         } else {
             (sentence, commands.contact(&commands.broker.to_string()))
         }
@@ -117,10 +118,13 @@ impl Findings<'_> {
         self.notes.push(Finding { kind, sentence, command });
     }
 
-    /// Returns the call of a tool that waits for the active controller. If there is none, only the
-    /// survey has the details.
+    /// Returns the call of a tool that waits for the active controller and for a broker at its
+    /// advertised address. If one is missing, only the survey has the details.
     fn with_controller(&self, tool: &str, arguments: &str) -> String {
-        if self.survey.quorum.as_ref().is_some_and(|quorum| quorum.leader_id.is_none()) {
+        let Survey { quorum, brokers, .. } = self.survey;
+        if quorum.as_ref().is_some_and(|quorum| quorum.leader_id.is_none())
+            || brokers.iter().all(|broker| broker.error.is_some())
+        {
             return self.commands.tool("status", "--json");
         }
         self.commands.tool(tool, arguments)
@@ -140,11 +144,15 @@ impl Findings<'_> {
         };
         if quorum.leader_id.is_none() {
             let lost = named(VoterState::Unreachable);
-            let cause = match lost.len() {
-                0 => String::new(),
-                _ => format!(", and {} cannot be reached", subject("controller", &lost)),
+            let sentence = if lost.is_empty() {
+                let broker = self.commands.broker;
+                format!("The quorum has no leader, or the broker at {broker} is cut off from it.")
+            } else {
+                let who = subject("controller", &lost);
+                format!(
+                    "The quorum has no leader, and {who} cannot be reached. No broker can fail over."
+                )
             };
-            let sentence = format!("The quorum has no leader{cause}. No broker can fail over.");
             return self.problem("no-quorum", sentence, command);
         }
         let absent = named(VoterState::NotFetching);
@@ -175,7 +183,7 @@ impl Findings<'_> {
                 ),
                 BrokerState::Down => (
                     "broker-down",
-                    "Read its log, and start it on its machine",
+                    "Read its log, and start it there with its file",
                     "kraftig server start server.properties".to_owned(),
                 ),
                 BrokerState::Silent => {
@@ -270,15 +278,22 @@ impl Findings<'_> {
 
     fn groups(&mut self, limits: Limits) {
         let name = |group: &Group| shortened(&group.id, MAX_NAME_CHARS);
-        for group in self.survey.groups.iter().filter(|group| group.stuck) {
+        for group in self.survey.groups.iter().filter(|group| group.behind) {
             let lags = group.offsets.iter().filter_map(|it| it.lag);
-            let sentence = format!(
-                "Group {} is stuck or far behind: {}, some for over {} s.",
-                name(group),
-                count(lags.fold(0, i64::saturating_add), "record") + " unread",
-                limits.max_lag.as_secs()
-            );
-            self.problem("group-stuck", sentence, self.commands.describe_group(group));
+            let unread = count(lags.fold(0, i64::saturating_add), "record");
+            let (name, seconds) = (name(group), limits.max_lag.as_secs());
+            let command = self.commands.describe_group(group);
+            if group.stuck {
+                let sentence = format!(
+                    "Group {name} is stuck: {unread} unread, and no progress for over {seconds} s."
+                );
+                self.problem("group-stuck", sentence, command);
+            } else {
+                let sentence = format!(
+                    "Group {name} is behind: {unread} unread, some older than {seconds} s."
+                );
+                self.note("group-behind", sentence, command);
+            }
         }
         let is_idle = |group: &&Group| {
             group.members == Some(0) && group.offsets.iter().any(|it| it.lag > Some(MARKER_LAG))

@@ -1,4 +1,4 @@
-//! Queries the groups, their lag, and whether they are stuck.
+//! Queries the groups, their members and their lag.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -149,6 +149,8 @@ pub(super) struct Candidate {
     pub(super) group: Group,
     /// The committed offsets of the partitions with lag that its members read.
     pub(super) lagging: Vec<(Key, i64)>,
+    /// Those of them that have had lag at the same offset in all surveys within the maximum lag.
+    pub(super) stalled: BTreeSet<Key>,
 }
 
 /// Returns the groups with their lag, sorted by id.
@@ -210,44 +212,11 @@ impl Reading {
             coordinator,
             members: self.members,
             lag: lag.filter(|_| !offsets.is_empty()),
+            behind: false,
             stuck: false,
             records_per_second: None,
             offsets,
         };
-        Candidate { group, lagging }
+        Candidate { group, lagging, stalled: BTreeSet::new() }
     }
-}
-
-/// Marks the groups that have not read records from before `limit_ms`.
-///
-/// Brokers do not report when a group has committed, and clients commit too rarely to wait for it.
-/// The timestamps of the unread records show how long they have been waiting.
-pub(super) async fn mark_stuck(
-    stage: Stage<'_>,
-    cluster: &Cluster,
-    partitions: &partitions::Reading,
-    candidates: &mut [Candidate],
-    limit_ms: i64,
-) -> Vec<(i32, NoResult)> {
-    let lagging = candidates.iter().flat_map(|it| &it.lagging).map(|(key, _)| key);
-    let shares = partitions.by_leader(cluster, lagging);
-    let queries: Vec<_> =
-        shares.iter().map(|share| partitions::offsets(stage, share, limit_ms, false)).collect();
-    let results = join_all(queries).await;
-    let (mut first_recent, mut failures) = (BTreeMap::new(), Vec::new());
-    for (share, result) in shares.iter().zip(results) {
-        match result {
-            Ok(offsets) => first_recent.extend(offsets),
-            Err(why) => failures.push((share.leader, why)),
-        }
-    }
-    for Candidate { group, lagging } in candidates {
-        group.stuck = lagging.iter().any(|(key, committed)| match first_recent.get(key) {
-            // All records are old.
-            Some(Ok(..0)) => true,
-            Some(Ok(offset)) => offset - committed > MARKER_LAG,
-            Some(Err(_)) | None => false,
-        });
-    }
-    failures
 }

@@ -13,6 +13,7 @@ mod gaps;
 mod groups;
 mod nodes;
 mod partitions;
+mod progress;
 mod quorum;
 mod rates;
 mod report;
@@ -31,6 +32,7 @@ use findings::Commands;
 use gaps::{Gaps, Subject};
 use groups::Candidate;
 use nodes::{NoResult, Pool, Stage};
+use progress::Stalls;
 use rates::Rates;
 pub(crate) use report::*;
 
@@ -78,6 +80,7 @@ struct History {
     /// Only a leader reports the voters.
     voters: Vec<Voter>,
     rates: Rates,
+    stalls: Stalls,
 }
 
 impl Surveyor {
@@ -124,7 +127,8 @@ impl Surveyor {
         let (partitions, mut groups) = Box::pin(run.query(second)).await;
         let Run { survey, .. } = &mut run;
         survey.records_per_second = self.history.rates.measure_topics(&mut survey.topics, start);
-        self.history.rates.measure_groups(&mut groups, start, limits.max_lag);
+        self.history.rates.measure_groups(&mut groups, start);
+        self.history.stalls.update(&mut groups, start, limits.max_lag);
         Box::pin(run.examine(third, partitions, groups, &self.history.voters)).await;
         let Run { mut survey, gaps, .. } = run;
         let command_config = self.command_config.as_deref();
@@ -181,7 +185,8 @@ impl Run<'_> {
         survey.cluster_id = Some(cluster.id.clone());
         survey.quorum = gaps.accept(Subject::Quorum, None, quorum);
         survey.reassignments = gaps.accept(Subject::Reassignments, None, reassignments);
-        let brokers: Vec<Broker> = brokers.into_iter().map(|it| it.into_broker(gaps)).collect();
+        let mut brokers: Vec<Broker> = brokers.into_iter().map(|it| it.into_broker(gaps)).collect();
+        brokers::mark_misadvertised(&mut brokers, &cluster.contact);
         let partitions = gaps.accept(Subject::Partitions, None, partitions);
         let unknown = partitions::Reading::default();
         let known = partitions.as_ref().unwrap_or(&unknown);
@@ -218,7 +223,7 @@ impl Run<'_> {
         let ((), (), failures, hanging) = tokio::join!(
             voters,
             partitions::mark_under_min_isr(stage, &cluster.contact, brokers, topics),
-            groups::mark_stuck(stage, cluster, &partitions, &mut groups, limit_ms),
+            progress::mark(stage, cluster, &partitions, &mut groups, limit_ms),
             transactions::find_hanging(stage, cluster, &partitions, is_administrator, now_ms),
         );
         for (broker, why) in failures {

@@ -156,6 +156,11 @@ impl Reading {
         self.leaders.contains_key(key)
     }
 
+    /// Returns the number of partitions of a topic.
+    pub(super) fn count(&self, topic: &Str) -> i32 {
+        self.leaders.range((topic.clone(), 0)..=(topic.clone(), i32::MAX)).count() as i32
+    }
+
     pub(super) fn end(&self, key: &Key) -> Option<i64> {
         self.ends.get(key)?.ok()
     }
@@ -169,8 +174,12 @@ impl Reading {
         gaps: &mut Gaps,
     ) -> Vec<Topic> {
         let responding = responding(brokers);
-        for (id, why) in self.failures.iter().filter(|(id, _)| responding.contains(id)) {
-            gaps.add(Subject::Partitions, Some(*id), why.clone());
+        for (id, why) in &self.failures {
+            // The end offsets show which partitions have open transactions.
+            gaps.add(Subject::Transactions, Some(*id), why.clone());
+            if responding.contains(id) {
+                gaps.add(Subject::Partitions, Some(*id), why.clone());
+            }
         }
         let adding: BTreeMap<(&str, i32), usize> =
             reassignments.iter().map(|it| ((&*it.topic, it.partition), it.adding.len())).collect();

@@ -219,8 +219,11 @@ async fn probe(stage: Stage<'_>, voter: Voter) -> Voter {
         ),
         _ => false,
     };
-    let state = if is_running { VoterState::Running } else { VoterState::Unreachable };
-    Voter { state, lag: None, ..voter }
+    Voter {
+        state: if is_running { VoterState::Running } else { VoterState::Unreachable },
+        lag: None,
+        ..voter
+    }
 }
 
 #[cfg(test)]

@@ -36,24 +36,13 @@ impl Rates {
         sum
     }
 
-    /// Sets the rates of the groups. A partition whose offset has advanced within `max_lag` is
-    /// removed from the lagging ones, because its group is catching up.
-    pub(super) fn measure_groups(
-        &mut self,
-        candidates: &mut [Candidate],
-        now: Instant,
-        max_lag: Duration,
-    ) {
+    pub(super) fn measure_groups(&mut self, candidates: &mut [Candidate], now: Instant) {
         let mut previous = mem::take(&mut self.groups);
-        for Candidate { group, lagging } in candidates {
+        for Candidate { group, .. } in candidates {
             let mut meter = previous.remove(&group.id).unwrap_or_default();
             let offsets = group.offsets.iter();
             let offsets = offsets.map(|it| ((it.topic.clone(), it.partition), it.committed));
             group.records_per_second = meter.measure(offsets, now, GROUP_WINDOW);
-            lagging.retain(|((topic, index), _)| {
-                let advanced = meter.offsets.get(&(topic.to_string(), *index)).and_then(|it| it.1);
-                advanced.is_none_or(|at| now - at > max_lag)
-            });
             self.groups.insert(group.id.clone(), meter);
         }
     }
@@ -62,8 +51,8 @@ impl Rates {
 /// Measures how fast the offsets of several partitions grow.
 #[derive(Default)]
 struct Meter<K> {
-    /// The last offset of each partition, and when it was seen to advance.
-    offsets: BTreeMap<K, (i64, Option<Instant>)>,
+    /// The last offset of each partition.
+    offsets: BTreeMap<K, i64>,
     /// The growth of all offsets up to each survey within the window, and one before it.
     totals: VecDeque<(Instant, i64)>,
 }
@@ -79,9 +68,9 @@ impl<K: Ord> Meter<K> {
         let previous = mem::take(&mut self.offsets);
         let mut total = self.totals.back().map_or(0, |(_, total)| *total);
         for (key, offset) in offsets {
-            let (before, advanced) = previous.get(&key).copied().unwrap_or((offset, None));
+            let before = previous.get(&key).copied().unwrap_or(offset);
             total = total.saturating_add(offset.saturating_sub(before).max(0));
-            self.offsets.insert(key, (offset, if offset > before { Some(now) } else { advanced }));
+            self.offsets.insert(key, offset);
         }
         while self.totals.get(1).is_some_and(|(at, _)| now - *at >= window) {
             self.totals.pop_front();

@@ -211,7 +211,9 @@ pub(crate) struct Group {
     pub(crate) members: Option<usize>,
     /// The sum of its partitions. `None` if the lag of one of them is unknown.
     pub(crate) lag: Option<i64>,
-    /// Whether it has members, but does not read records that have been waiting for too long.
+    /// Whether it has members, but has not read records that have been waiting for too long.
+    pub(crate) behind: bool,
+    /// Whether it is behind, and is known not to advance.
     pub(crate) stuck: bool,
     /// The growth of its committed offsets in the previous surveys.
     pub(crate) records_per_second: Option<f64>,

@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use crate::logging::escaped;
+
 /// Maximum number of items that a list names.
 const MAX_LISTED: usize = 3;
 
@@ -64,6 +66,14 @@ pub(super) fn quoted(text: &str) -> String {
     if !text.is_empty() && text.chars().all(is_plain) {
         return text.to_owned();
     }
+    if escaped(text) != text {
+        // The screen escapes control characters, in a form that a shell does not read.
+        let escape = |byte: u8| match char::from(byte) {
+            plain if is_plain(plain) => plain.to_string(),
+            _ => format!("\\{byte:03o}"),
+        };
+        return format!("$'{}'", text.bytes().map(escape).collect::<String>());
+    }
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
@@ -85,5 +95,6 @@ mod tests {
     #[test]
     fn names_stay_one_word() {
         assert_eq!(["a.b", "", "it's $(x)"].map(quoted), ["a.b", "''", r"'it'\''s $(x)'"]);
+        assert_eq!(quoted("a'\n1"), r"$'a\047\0121'");
     }
 }

@@ -9,9 +9,13 @@ pub(crate) fn sort_as_hash_map<T>(entries: &mut [T], key: impl Fn(&T) -> &str) {
     entries.sort_by_key(|entry| spread_hash(key(entry)) as usize & (buckets - 1));
 }
 
+/// Returns `String.hashCode()`.
+pub(crate) fn hash_code(text: &str) -> i32 {
+    text.encode_utf16().fold(0, |hash: i32, unit| hash.wrapping_mul(31).wrapping_add(unit.into()))
+}
+
 fn spread_hash(text: &str) -> u32 {
-    let hash = |hash: u32, unit: u16| hash.wrapping_mul(31).wrapping_add(unit.into());
-    let hash = text.encode_utf16().fold(0, hash);
+    let hash = hash_code(text) as u32;
     hash ^ (hash >> 16)
 }
 

@@ -25,7 +25,7 @@ mod filter;
 mod format_properties;
 mod get_offsets;
 mod groups;
-mod java;
+pub(crate) mod java;
 mod leader_election;
 mod log_dirs;
 mod metadata_shell;

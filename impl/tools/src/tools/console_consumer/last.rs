@@ -91,7 +91,9 @@ impl Last<'_> {
 
     /// Returns the log start offset and the end offset of each partition.
     async fn logs(&self) -> Result<Ranges, Failure> {
-        let client = Client::new(self.connection.bootstrap(), client_options(&self.properties)?);
+        let mut options = client_options(&self.properties)?;
+        options.timeout = options.timeout.min(self.timeout);
+        let client = Client::new(self.connection.bootstrap(), options);
         let name = &self.topic;
         let topic = MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(name.clone()) };
         let request = MetadataRequest {
