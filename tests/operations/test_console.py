@@ -58,7 +58,7 @@ def values(numbers):
 
 def overview(console):
     console.open()
-    console.shows(".problems p", "<marquee>")  # the group does not read its old records
+    console.shows(".verdict li p", "<marquee>")  # the group does not read its old records
     console.shows(".verdict .summary", "1 of 1 broker online · 2 topics")
     console.shows("td", GROUP)
     console.shows(".legend", "110 records")
