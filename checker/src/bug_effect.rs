@@ -14,7 +14,7 @@ use crate::erased::Position;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BugEffect {
     pub(crate) step: usize,
-    /// What the correct code does, as a sentence.
+    /// What the correct code does, as a sentence that follows one about the bug.
     pub(crate) instead: String,
 }
 
@@ -54,11 +54,11 @@ impl CorrectSteps {
         let same = self.0.iter().filter(|(correct, _)| correct.action == step.action);
         let results = same.map(|(correct, _)| differences(lanes, step, correct));
         match results.min_by_key(String::len) {
-            None => "Without the bug, this step is impossible or changes nothing.".to_owned(),
+            None => "Without it, the step is impossible or changes nothing.".to_owned(),
             Some(text) if text.is_empty() => {
-                "Without the bug, this step violates no property.".to_owned()
+                "Without it, the step violates no property.".to_owned()
             }
-            Some(text) => format!("Without the bug, this step results in {text}."),
+            Some(text) => format!("Without it, the result is: {text}."),
         }
     }
 }

@@ -154,7 +154,8 @@ def test_a_student_follows_an_election(browser):
 def stateright_steps(browser):
     """Takes the first steps of the list, starting with the initial state."""
     taken = []
-    shown("the diagram of the initial state", lambda: browser.select(".diagram .step"))
+    shown("the properties, which move the steps down", lambda: browser.select(PROPERTIES))
+    shown("the diagram of the initial state", lambda: browser.select(".diagram .step", "true"))
     for step in range(STEPS + 1):
         taken.append(shown("steps", lambda: browser.select(NEXT))[0])
         browser.click(NEXT)
@@ -169,9 +170,10 @@ def follow_discovery(browser, summary):
     """Follows the link of the first property with this summary."""
     place = next(at for at, text in enumerate(browser.select(PROPERTIES)) if summary in text)
     link = f"{PROPERTIES}:nth-of-type({place + 1}) a"
-    steps = browser.select(link, "e.hash")[0].count("/") - 2
+    path = browser.select(link, "e.hash")[0].removeprefix("#/steps")
     browser.click(link)
-    shown("the path", lambda: len(drawn_actions(browser)) == steps)
+    shown("the path", lambda: browser.script("return app.selectedStep().path") == path)
+    assert len(drawn_actions(browser)) == path.count("/") - 1
 
 
 def stateright_search(browser, model):
@@ -182,7 +184,7 @@ def stateright_search(browser, model):
     assert "Safety holds" not in browser.select("body")[0], "a property holds although the search is incomplete"
     follow_discovery(browser, "Example found: Sometimes")
     follow_discovery(browser, "Counterexample found: Always")
-    shown("the violation", lambda: " is broken. " in browser.select(STATE)[0] and browser.select(".banner.violation"))
+    shown("the violation", lambda: " is broken. " in browser.select(STATE)[0] and browser.select(".banner.violation", "true"))
 
 
 @pytest.mark.parametrize("model", EACH_MODEL)

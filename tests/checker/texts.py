@@ -21,7 +21,7 @@ const behind = (e) => {
 const texts = [];
 for (const e of document.querySelectorAll(`${arguments[0]} *`)) {
   const own = [...e.childNodes].some((node) => node.nodeType === 3 && node.data.trim());
-  if (!own || !seen(e) || ["SCRIPT", "STYLE", "title"].includes(e.tagName)) continue;
+  if (!own || !seen(e) || e.disabled || ["SCRIPT", "STYLE", "title"].includes(e.tagName)) continue;
   const range = document.createRange();
   range.selectNodeContents(e);
   const { left, top, right, bottom } = range.getBoundingClientRect();

@@ -25,6 +25,9 @@ const INDENT: usize = 34;
 /// Height of a line of text.
 const LINE: usize = 14;
 
+/// Height from which a picture repeats the names of the nodes at its end.
+const TALL: usize = 400;
+
 const LEGEND: &str = "<p class=\"note legend\">\
     <span><svg viewBox=\"0 0 30 10\"><path class=\"way\" d=\"M0 5H28\"/><path class=\"tip\" d=\"M30 5 22 1V9Z\"/></svg> request</span> \
     <span><svg viewBox=\"0 0 30 10\"><path class=\"way response\" d=\"M0 5H28\"/><path class=\"tip\" d=\"M30 5 22 1V9Z\"/></svg> response</span> \
@@ -57,7 +60,7 @@ pub(super) fn sequence(it: &Counterexample) -> String {
     let canvas = Canvas::of(it);
     let (width, (names, height)) = (canvas.width, canvas.names());
     format!(
-        "<div class=\"picture\" style=\"max-width:{width}px\">\n\
+        "<div class=\"picture\" style=\"--width:{width}px\">\n\
          <svg class=\"head\" viewBox=\"0 0 {width} {height}\" aria-hidden=\"true\">\n{names}</svg>\n\
          <svg class=\"diagram\" viewBox=\"0 0 {width} {}\" role=\"img\" aria-label=\"{}\">\n{}</svg>\n</div>\n{LEGEND}",
         canvas.y,
@@ -70,10 +73,15 @@ pub(super) fn sequence(it: &Counterexample) -> String {
 pub(crate) fn picture(it: &Counterexample) -> String {
     let canvas = Canvas::of(it);
     let (width, (names, height)) = (canvas.width, canvas.names());
+    let (mut bottom, mut again) = (height + canvas.y, String::new());
+    // The top of a long picture is not in view.
+    if bottom > TALL {
+        again = format!("<g class=\"head\" transform=\"translate(0 {bottom})\">{names}</g>");
+        bottom += height;
+    }
     format!(
-        "<svg class=\"diagram\" viewBox=\"0 0 {width} {}\" style=\"max-width:{width}px\" role=\"img\" aria-label=\"{}\">\n\
-         <g class=\"head\">{names}</g>\n<g transform=\"translate(0 {height})\">\n{}</g></svg>",
-        height + canvas.y,
+        "<svg class=\"diagram\" viewBox=\"0 0 {width} {bottom}\" style=\"max-width:{width}px\" role=\"img\" aria-label=\"{}\">\n\
+         <g class=\"head\">{names}</g>\n<g transform=\"translate(0 {height})\">\n{}</g>{again}</svg>",
         Escaped(&it.title),
         canvas.svg
     )
@@ -124,7 +132,7 @@ impl<'a> Canvas<'a> {
         } else if it.begins.is_some() {
             canvas.banner("turn", STAYS);
         } else if let Some(violation) = it.why.lines().next() {
-            canvas.banner("violation", violation);
+            canvas.banner("violation", &format!("✕ {violation}"));
         }
         canvas
     }

@@ -61,7 +61,11 @@ pub(super) fn cards(path: &Diagram, step: usize) -> String {
 }
 
 fn row(name: &str, old: &str, new: &str, role_class: &str) -> String {
-    let changed = if old == new { "" } else { " changed" };
+    let changed = match new {
+        _ if old == new => "",
+        "" => " changed cleared",
+        _ => " changed",
+    };
     let role = if name == "role" { format!(" role {role_class}") } else { String::new() };
     let heading = match name {
         "" => String::new(),

@@ -26,10 +26,12 @@ pub(super) fn reader() -> impl FnMut(&[u8], &mut Recording) {
                 if !has_run {
                     metadata_end = 0;
                 }
-                let drawing = Drawing::default().crash(lane(node), "ends without a shutdown");
-                let (action, is_routine) = (format!("{node} crashes"), has_exited);
-                let drawing = if is_routine { Drawing::default() } else { drawing };
-                NodeStep { action, drawing, is_routine, ..NodeStep::default() }
+                let (drawing, action) = if has_exited {
+                    (Drawing::default(), format!("{node} has exited"))
+                } else {
+                    (Drawing::default().crash(lane(node), "crashes"), format!("{node} crashes"))
+                };
+                NodeStep { action, drawing, is_routine: has_exited, ..NodeStep::default() }
             }
             Some(Line::Lifecycle(Lifecycle::Settings(settings))) => {
                 state = State::new(state.id, settings.controlled_shutdown_enable);

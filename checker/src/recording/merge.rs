@@ -54,10 +54,10 @@ pub(super) fn lane(node: NodeId) -> usize {
     node.0.unsigned_abs() as usize
 }
 
-/// Draws a message that `to` receives. The sender may be `to` itself, or only known by its address.
+/// Draws a message that `to` receives. A sender with a negative id is only known by its address.
 pub(super) fn message(from: NodeId, to: NodeId, label: String, is_response: bool) -> Drawing {
     let drawing = Drawing::default();
-    if from == to || from.0 < 0 {
+    if from.0 < 0 {
         drawing.note(lane(to), format!("receives {label}"))
     } else if is_response {
         drawing.response(lane(from), lane(to), label, Transit::Delivered)

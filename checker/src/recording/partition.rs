@@ -45,12 +45,14 @@ struct Replica {
 pub(super) fn reader(of: &Opened) -> impl FnMut(&[u8], &mut Recording) + use<> {
     let partition = (of.topic_id, of.partition);
     let (mut node, mut replica) = (NodeId(0), Replica::default());
+    let mut is_restarted = false;
     move |text, recording| {
         let Some(Line::Partition(record)) = broker_line(text) else { return };
         let mut step = match record {
             TraceRecord::Start { node: started } => {
                 node = started;
-                if !recording.start(node) {
+                is_restarted = recording.start(node);
+                if !is_restarted {
                     replica = Replica::default();
                     return;
                 }
@@ -80,8 +82,10 @@ pub(super) fn reader(of: &Opened) -> impl FnMut(&[u8], &mut Recording) + use<> {
         step.fields = replica.fields(node);
         step.is_routine &= recording.fields() == Some(&step.fields);
         step.sends.push(key((node, replica.end)));
-        step.rank =
-            (replica.known.as_ref().map_or(i64::MAX, |it| it.leader_epoch.0.into()), replica.end.0);
+        // A node that has restarted was away for a while, so its steps are as late as possible.
+        let offline = if is_restarted { i64::MAX } else { -1 };
+        let epoch = replica.known.as_ref().map_or(offline, |known| known.leader_epoch.0.into());
+        step.rank = (epoch, replica.end.0);
         recording.push(step);
     }
 }

@@ -12,6 +12,8 @@ use crate::html::fields::{Fields, entry_class, headline, role_class};
 /// Horizontal space between a box and its text.
 const PADDING: usize = 5;
 const ENTRY_HEIGHT: usize = 17;
+/// Maximum length of an old and a new value for both to be shown.
+const MAX_WITH_OLD: usize = 16;
 
 /// A box that grows with its content.
 pub(super) struct TextBox {
@@ -60,7 +62,12 @@ impl TextBox {
                 Some(entries) if entries.is_empty() && before.is_none() => {}
                 Some(entries) if entries.is_empty() => self.text("field", &named("empty")),
                 Some(entries) => self.log(name, &entries),
+                // A new role implies that the fields of the old one are gone.
+                None if value.is_empty() && has_new_role => {}
                 None if value.is_empty() => self.text("field cleared", &named(old)),
+                None if !old.is_empty() && old.len() + value.len() <= MAX_WITH_OLD => {
+                    self.text("field", &named(&format!("{old} → {value}")));
+                }
                 None => self.text("field", &named(value)),
             }
         }
