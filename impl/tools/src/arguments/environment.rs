@@ -61,7 +61,10 @@ pub(super) fn add_values(
         index += 1;
         let Some(subcommand) = command.find_subcommand(word) else {
             // Only flags precede a subcommand, and the translation has joined them to their values.
-            if word.as_bytes().starts_with(b"-") { continue } else { break }
+            if word.as_bytes().starts_with(b"-") {
+                continue;
+            }
+            break;
         };
         command = subcommand;
         let lacked = |is_flag: fn(&&Arg) -> bool| {

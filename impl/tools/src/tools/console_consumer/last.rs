@@ -219,7 +219,10 @@ impl Reader<'_> {
             }
             // A range may end with batches that the consumer does not return.
             let Some(why) = self.consumer.why_not_at_end() else {
-                if self.consumer.is_ready() { continue } else { break }
+                if self.consumer.is_ready() {
+                    continue;
+                }
+                break;
             };
             if start.elapsed() > self.timeout {
                 let ms = self.timeout.as_millis();
