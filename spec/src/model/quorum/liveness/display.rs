@@ -42,7 +42,7 @@ pub(super) fn diagram(path: &[(Option<LiveAction>, LiveWorld)]) -> Diagram {
 }
 
 fn drawing(action: LiveAction) -> Drawing {
-    let note = |node, text: String| Drawing::default().note(index(node), text);
+    let own = |node, text: String| Drawing::default().note(index(node), text);
     match action {
         LiveAction::Rpc(from, to, kind) | LiveAction::Lose(from, to, kind) => {
             let is_lost = matches!(action, LiveAction::Lose(..));
@@ -52,20 +52,20 @@ fn drawing(action: LiveAction) -> Drawing {
                 .fault_if(is_lost)
         }
         LiveAction::Crash(node, keeps) => Drawing::default().crash(index(node), crash_text(keeps)),
-        LiveAction::Flush(node) => note(node, "has flushed".into()),
-        LiveAction::Timer(node, _) => note(node, "times out".into()),
-        LiveAction::Early(node, _) => note(node, "times out too early".into()).fault_if(true),
+        LiveAction::Flush(node) => own(node, "has flushed".into()),
+        LiveAction::Timer(node, _) => own(node, "times out".into()),
+        LiveAction::Early(node, _) => own(node, "times out too early".into()).fault_if(true),
         LiveAction::Cut(node, other) => {
-            note(node, format!("loses its link to {other}")).fault_if(true)
+            own(node, format!("loses its link to {other}")).fault_if(true)
         }
-        LiveAction::Isolate(node) => note(node, "is cut off".into()).fault_if(true),
-        LiveAction::Mend(node, other) => note(node, format!("regains its link to {other}")),
+        LiveAction::Isolate(node) => own(node, "is cut off".into()).fault_if(true),
+        LiveAction::Mend(node, other) => own(node, format!("regains its link to {other}")),
         LiveAction::Unreachable(node, leader) => {
             Drawing::default().request(index(node), index(leader), "connect", Transit::Lost)
         }
-        LiveAction::Propose(node) => note(node, "appends a value".into()),
-        LiveAction::Add(node, other) => note(node, format!("adds {other} to the voters")),
-        LiveAction::Remove(node, other) => note(node, format!("removes {other} from the voters")),
+        LiveAction::Propose(node) => own(node, "appends a value".into()),
+        LiveAction::Add(node, other) => own(node, format!("adds {other} to the voters")),
+        LiveAction::Remove(node, other) => own(node, format!("removes {other} from the voters")),
     }
 }
 
