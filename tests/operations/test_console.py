@@ -1,7 +1,10 @@
 """Clicks through each page of `kraftig console` in a browser, also with HTML in names and records, and while nodes die."""
 
+import base64
 import json
+import select
 import socket
+from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
 
 import pytest
@@ -15,7 +18,7 @@ from tests.harness.node import STOPPED_BY_SIGTERM
 from tests.harness.node_client import METADATA_TOPIC
 from tests.harness.ports import free_ports, wait_for_ports
 from tests.harness.programs import KRAFTIG, run
-from tests.harness.records import batch
+from tests.harness.records import TRANSACTIONAL, batch
 from tests.harness.waiting import LIMIT_S, until
 from tests.operations.console_page import Console
 
@@ -111,6 +114,10 @@ def record_formats(console):
     console.click("summary", "tags")
     console.shows("pre.json", ['{\n  "id": 12345678901234567890,\n  "tags": [\n    "a, b"\n  ],\n  "none": {}\n}'])
     console.check_page("records")
+    console.browser.resize(390, 900)
+    assert all(console.browser.select(f"{VALUES}, .whole pre", "e.getBoundingClientRect().right <= innerWidth"))
+    console.check_page("records-narrow")
+    console.browser.resize(1280, 900)
     console.enter("[name=format]", "hex")
     console.shows("pre.value", '00000000  7b 22 69 64 22 3a 31 32 33 34 35 36 37 38 39 30  {"id":1234567890')
     console.enter("[name=format]", "text")
@@ -151,6 +158,7 @@ def metadata_log(console, node):
     console.check_page("metadata")
     page = json.dumps(console.data("timeline"))
     assert "secret" not in page and "storedKey" not in page
+    assert "Other change" not in page
     with node.connect() as connection:
         quorum = connection.send("DescribeQuorum", 0, Topics=[{"TopicName": METADATA_TOPIC, "Partitions": [{"PartitionIndex": 0}]}])
     assert quorum["Topics"][0]["Partitions"][0]["Observers"] == [], "the console counts as a replica"
@@ -166,7 +174,7 @@ def unknown_names(console, node):
 
 def test_pages(browser, node, step):
     create_topic(node.bootstrap, "orders", 3, "--config", "retention.ms=-1")
-    create_topic(node.bootstrap, "notes")
+    create_topic(node.bootstrap, "notes", 1, "--config", "min.insync.replicas=1")
     produce(node.bootstrap, "orders", orders(range(120)), **{"batch.num.messages": 7, "compression.type": "zstd"})
     notes = ['{"id":12345678901234567890,"tags":["a, b"],"none":{}}', "a\u202eb", b"\0\xffA", None]
     produce(node.bootstrap, "notes", [{"key": HTML, "value": HTML, "headers": [(HTML, HTML)]}, *({"value": value} for value in notes)])
@@ -264,6 +272,38 @@ def test_nodes_die(browser, tmp_path):
 
 
 @pytest.mark.slow
+def test_rare_parts_of_the_overview(browser, tmp_path):
+    """A hanging transaction, a reassignment to a stopped broker, and a failed disk."""
+    cluster = Cluster(tmp_path, combined="k", brokers="k", transaction_partition_verification_enable="false")
+    node = cluster[1]
+    disks = node.dirs = [tmp_path / "first", tmp_path / "second"]
+    node.configure(log_dirs=",".join(map(str, disks)), metadata_log_dir=tmp_path / "metadata")
+    cluster.start()
+    tool(node.bootstrap, "topics", "--create", "--topic", "orders", "--replica-assignment", "1,1")
+    cluster.stop(2)
+    console = Console.of(browser, node.bootstrap)
+    console.open()
+    with node.connect() as connection:
+        for producer in range(21):
+            open_transaction = batch(b"a", attributes=TRANSACTIONAL, producer_id=producer, producer_epoch=0, sequence=0, age_s=3600)
+            until("the record is written", lambda it=open_transaction: connection.produce("orders", it, TransactionalId="lost")["ErrorCode"] == 0)
+        connection.send("AlterPartitionReassignments", 0, Topics=[{"Name": "orders", "Partitions": [{"PartitionIndex": 0, "Replicas": [2]}]}])
+        other, = (disk for disk in disks if not (disk / "orders-0").exists())
+        other.rename(tmp_path / "detached")
+        other.touch()
+        connection.produce("orders", batch(b"a"), 1)
+    console.shows("td .badge", "failed")
+    console.shows(".stack > .card:nth-last-child(2) :is(h2, td)", ["Reassignments", "orders", "0", "2", "1"])
+    console.shows(".stack > .card:last-child :is(h2, .note)", ["Hanging transactions", "and 1 more"])
+    console.shows(".stack > .card:last-child td:nth-child(2)", ["0"] * 20)
+    console.shows(".verdict > .note", "more")
+    assert len(console.texts(".problems li")) == 20
+    console.check_page("rare-parts")
+    console.click("header a", "Metadata log")
+    console.shows(".what", "Broker 1 lost a log directory")
+
+
+@pytest.mark.slow
 def test_many_topics(browser, node):
     names = [f"topic-{index:05}" for index in range(10_000)]
     with node.connect() as connection:
@@ -321,6 +361,46 @@ def test_large_records(browser, node, tmp_path):
             until("the download has the value", lambda: file.exists() and file.read_bytes() == binary)
         console.click("summary", start)
         console.shows(".whole", [])
+
+
+@pytest.mark.slow
+def test_clients_that_do_not_read(node):
+    """At most four whole records wait in memory for their clients. Lists of records are still served."""
+    create_topic(node.bootstrap, "large")
+    record = {"value": "x" * 8_000_000, "headers": [("long", "y" * 100_000)]}  # more than the buffers of a socket hold
+    produce(node.bootstrap, "large", [record], **{"message.max.bytes": 10_000_000, "compression.type": "zstd"})
+    console = Console.of(None, node.bootstrap)
+    console.data("topic", topic="large")
+    clients = [socket.create_connection(("127.0.0.1", console.port), LIMIT_S) for _ in range(5)]
+    for client in clients:
+        defer(client.close)
+        client.sendall(b"GET /api/record?topic=large&partition=0&offset=0 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+
+    def served():
+        return select.select(clients, [], [], 0)[0]
+
+    until("four responses have begun", lambda: len(served()) >= 4)
+    assert len(console.data("records", topic="large")["records"]) == 1
+    waiting, = set(clients) - set(served())
+    served()[0].close()
+    whole = json.loads(waiting.makefile("rb").read().partition(b"\r\n\r\n")[2])
+    header = whole["headers"]["rows"][0]["value"]
+    assert (whole["value"]["size"], header["size"], len(base64.b64decode(header["base64"]))) == (8_000_000, 100_000, 4096)
+
+
+@pytest.mark.slow
+def test_browsers_share_a_timeout():
+    """Requests for the timeline do not wait for a frozen controller one after another."""
+    broker, = free_ports(1)
+    with socket.create_server(("127.0.0.1", 0)) as controller, ThreadPoolExecutor(8) as browsers:
+        console = Console.of(None, f"127.0.0.1:{broker}", "--controllers", f"127.0.0.1:{controller.getsockname()[1]}")
+        for timeline in browsers.map(lambda _: console.data("timeline"), range(8)):
+            assert "Cannot read the metadata log" in timeline["error"]
+        attempts = 0
+        while select.select([controller], [], [], 0)[0]:
+            controller.accept()[0].close()
+            attempts += 1
+    assert 1 <= attempts < 8
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
@@ -100,21 +101,24 @@ pub(super) struct Response {
     status: Status,
     media_type: &'static str,
     body: Cow<'static, str>,
+    /// Released when the body has been written.
+    permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Response {
     pub(super) fn file(media_type: &'static str, content: &'static str) -> Self {
-        Self { status: Status::Ok, media_type, body: content.into() }
+        Self { status: Status::Ok, media_type, body: content.into(), permit: None }
     }
 
-    pub(super) fn json(value: &Value) -> Self {
-        Self { status: Status::Ok, media_type: "application/json", body: value.to_string().into() }
+    pub(super) fn json(value: &Value, permit: Option<OwnedSemaphorePermit>) -> Self {
+        let body = value.to_string().into();
+        Self { status: Status::Ok, media_type: "application/json", body, permit }
     }
 }
 
 impl From<HttpError> for Response {
     fn from(HttpError { status, message }: HttpError) -> Self {
-        Self { status, media_type: "text/plain", body: (message + "\n").into() }
+        Self { status, media_type: "text/plain", body: (message + "\n").into(), permit: None }
     }
 }
 
@@ -145,7 +149,7 @@ async fn respond(mut stream: TcpStream, site: &Site) -> io::Result<()> {
         Ok(request) => site.handle(&request).await,
         Err(error) => Err(error),
     };
-    let Response { status, media_type, body } = result.unwrap_or_else(Response::from);
+    let Response { status, media_type, body, permit } = result.unwrap_or_else(Response::from);
     let head = format!(
         "HTTP/1.1 {}\r\nContent-Type: {media_type}; charset=utf-8\r\nContent-Length: {}\r\n{HEADERS}\r\n",
         status.line(),
@@ -155,6 +159,7 @@ async fn respond(mut stream: TcpStream, site: &Site) -> io::Result<()> {
     if !omits_body {
         stream.write_all(body.as_bytes()).await?;
     }
+    drop((body, permit));
     stream.shutdown().await?;
     // Closing a socket with unread bytes resets it, and the client may lose the response.
     timeout(CLOSE_TIMEOUT, copy(&mut stream, &mut sink())).await??;

@@ -10,7 +10,7 @@ use crate::survey::{Group, Survey, Topic};
 
 /// Number of topics and of groups that are shown.
 const TOP: usize = 5;
-/// Maximum number of reassignments and of hanging transactions that are shown.
+/// Maximum number of problems, of reassignments and of hanging transactions that are shown.
 const MAX_LISTED: usize = 20;
 
 /// Returns the verdict that every page shows.
@@ -30,7 +30,7 @@ pub(super) fn describe(survey: &Survey, history: &[Sample]) -> Value {
     json!({
         "timeMs": survey.time_ms,
         "clusterId": survey.cluster_id,
-        "problems": survey.problems,
+        "problems": { "total": survey.problems.len(), "rows": first(&survey.problems) },
         "notes": survey.notes,
         "unchecked": survey.unchecked,
         "quorum": survey.quorum,

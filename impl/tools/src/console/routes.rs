@@ -1,5 +1,8 @@
 //! The URLs of the console.
 
+use std::sync::Arc;
+use std::time::Instant;
+
 use serde_json::Value;
 use tokio::sync::{Mutex, Semaphore};
 
@@ -10,8 +13,10 @@ use super::query::Query;
 use super::timeline::Timeline;
 use super::{Cluster, groups, overview, records, topics};
 
-/// Maximum number of requests that read records at the same time. Each may hold a large batch.
-const MAX_READS: usize = 4;
+/// Maximum number of lists of records that are read at the same time. Each may hold a large batch.
+const MAX_LISTS: usize = 4;
+/// Maximum number of whole records in memory. Each remains there until its client has received it.
+const MAX_WHOLE_RECORDS: usize = 4;
 
 const SCRIPT: &str = "text/javascript";
 /// The path, the media type and the content of each file of the page.
@@ -39,7 +44,8 @@ pub(super) struct Site {
     pub(super) monitor: Monitor,
     hosts: Hosts,
     timeline: Mutex<Timeline>,
-    read_permits: Semaphore,
+    list_permits: Semaphore,
+    record_permits: Arc<Semaphore>,
 }
 
 impl Site {
@@ -48,7 +54,8 @@ impl Site {
             monitor: Monitor::new(),
             hosts,
             timeline: Mutex::new(Timeline::new(cluster)),
-            read_permits: Semaphore::new(MAX_READS),
+            list_permits: Semaphore::new(MAX_LISTS),
+            record_permits: Arc::new(Semaphore::new(MAX_WHOLE_RECORDS)),
         }
     }
 
@@ -70,7 +77,11 @@ impl Site {
             return Err(Status::Forbidden.because("Only the console's page may request its data."));
         }
         let name = path.strip_prefix("/api/").ok_or_else(not_found)?;
-        Ok(Response::json(&self.data(name, &Query::parse(query)).await?))
+        let permit = match name {
+            "record" => self.record_permits.clone().acquire_owned().await.ok(),
+            _ => None,
+        };
+        Ok(Response::json(&self.data(name, &Query::parse(query)).await?, permit))
     }
 
     async fn data(&self, name: &str, query: &Query) -> Result<Value, HttpError> {
@@ -83,16 +94,16 @@ impl Site {
             "topic" => topics::describe(&snapshot, query).await,
             "settings" => topics::settings(&snapshot, query).await,
             "records" => {
-                let _permit = self.read_permits.acquire().await;
+                let _permit = self.list_permits.acquire().await;
                 records::list(&snapshot, query).await
             }
-            "record" => {
-                let _permit = self.read_permits.acquire().await;
-                records::describe(&snapshot, query).await
-            }
+            "record" => records::describe(&snapshot, query).await,
             "groups" => groups::list(survey, query),
             "group" => groups::describe(&snapshot, query).await,
-            "timeline" => self.timeline.lock().await.list(&snapshot, query).await,
+            "timeline" => {
+                let requested = Instant::now();
+                self.timeline.lock().await.list(&snapshot, query, requested).await
+            }
             _ => Err(not_found()),
         }
     }

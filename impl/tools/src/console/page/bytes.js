@@ -101,11 +101,12 @@ export function preview(field, format) {
 /**
  * Returns the start of a field, and the format that was used. JSON falls back to text.
  * @param {Uint8Array} bytes
+ * @param {boolean} isWhole Whether these are all of its bytes.
  * @param {Format} format
  * @param {number} maxLength The number of characters, or of bytes for hex.
  */
-export function render(bytes, format, maxLength) {
-  const text = toText(bytes, false);
+export function render(bytes, isWhole, format, maxLength) {
+  const text = toText(bytes, !isWhole);
   if (format === "hex" || (format === "auto" && isBinary(text))) {
     const isCut = bytes.length > maxLength;
     return { kind: "hex", text: hexDump(bytes.subarray(0, maxLength)), isCut };

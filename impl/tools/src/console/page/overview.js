@@ -93,12 +93,13 @@ export function showOverview(page) {
 /** @param {any} data */
 function verdict(data) {
   const { problems, notes, unchecked } = data;
-  const title = problems.length === 0 ? "Healthy" : count(problems.length, "problem");
+  const title = problems.total === 0 ? "Healthy" : count(problems.total, "problem");
   const skipped = unchecked.map((/** @type {any} */ part) => `${part.subject} (${part.reason})`);
-  return element(`section.card.verdict.${problems.length === 0 ? "good" : "bad"}`, {}, [
+  return element(`section.card.verdict.${problems.total === 0 ? "good" : "bad"}`, {}, [
     element("div.heading", {}, element("h1", {}, title), note(`as of ${time(data.timeMs)}`)),
     element("p.summary", {}, summary(data)),
-    element("ul.problems", {}, problems.map(finding)),
+    element("ul.problems", {}, problems.rows.map(finding)),
+    omitted(problems),
     element("ul.notes", {}, notes.map(finding)),
     skipped.length > 0 && note(`Not checked: ${skipped.join(", ")}.`),
   ]);

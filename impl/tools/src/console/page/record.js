@@ -96,8 +96,8 @@ export class RecordRow {
     const field = this.whole[name];
     if (field === null) return element("h3", {}, title, element("small", {}, "null"));
     const bytes = decode(field);
-    const { kind, text, isCut } = render(bytes, this.format, this.lengths[name]);
     const isWhole = bytes.length === field.size;
+    const { kind, text, isCut } = render(bytes, isWhole, this.format, this.lengths[name]);
     const facts = [
       isWhole ? size(field.size) : `the first ${size(bytes.length)} of ${size(field.size)}`,
       this.format === "json" && kind !== "JSON" ? "not JSON" : kind,

@@ -160,7 +160,11 @@ class RecordList {
   async follow() {
     const result = await this.request({ since: encode(this.ends) });
     if (!result || !this.page.parameters.follow) return;
-    Object.assign(this.ends, result.ends);
+    for (const [partition, end] of Object.entries(result.ends)) {
+      // The new records of a partition that could not be read are requested again.
+      const isUnread = partition in result.errors && result.next[partition] === end;
+      if (!isUnread) this.ends[partition] = end;
+    }
     if (result.hasMore) {
       // More records have arrived than a response has. The list starts again, to have no gap.
       for (const row of this.rows.splice(0)) row.element.remove();

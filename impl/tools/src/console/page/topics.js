@@ -12,7 +12,7 @@ import { badge, card, empty, filterInput, pager, partitionBadge, table, tabs } f
 
 /** @type {Column[]} */
 const SETTING_COLUMNS = [
-  { title: "Key", cell: ({ key }) => element("code", {}, key) },
+  { title: "Key", cell: ({ key }) => element("code.wrap", {}, key) },
   { title: "Value", cell: ({ value }) => element("code.wrap", {}, known(value)) },
   { title: "Source", cell: ({ source }) => badge(source === "topic" ? "accent" : "plain", source) },
 ];

@@ -12,6 +12,7 @@ use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchT
 use kraftig_wire::messages::fetch_response::FetchResponse;
 use kraftig_wire::{Str, Uuid};
 use serde_json::{Value, json};
+use tokio::task::yield_now;
 
 use super::scan::{Row, Scan};
 use super::{Cursor, Errors};
@@ -27,6 +28,8 @@ const MIN_PARTITION_BYTES: usize = 16 << 10;
 const MAX_PARTITION_BYTES: usize = 256 << 10;
 /// Maximum size of a decompressed batch in bytes.
 const MAX_BATCH_BYTES: usize = 64 << 20;
+/// Number of bytes that are returned of the key and of the value of a header.
+const MAX_HEADER_BYTES: usize = 4 << 10;
 
 /// How much of a record is returned.
 #[derive(Clone, Copy)]
@@ -40,26 +43,31 @@ impl Detail {
     pub(super) const WHOLE: Self = Self { max_field_bytes: 16 << 20, max_headers: 100 };
 
     fn to_json(self, partition: i32, batch: &BatchHeader, record: &Record<'_>) -> Value {
-        let field = |bytes: Option<&[u8]>| {
-            bytes.map_or(Value::Null, |bytes| {
-                let start = &bytes[..bytes.len().min(self.max_field_bytes)];
-                json!({ "size": bytes.len(), "base64": BASE64.encode(start) })
+        let headers = record.headers.iter().take(self.max_headers).map(|header| {
+            json!({
+                "key": field(Some(header.key), MAX_HEADER_BYTES),
+                "value": field(header.value, MAX_HEADER_BYTES),
             })
-        };
-        let headers = record.headers.iter().take(self.max_headers);
-        let headers =
-            headers.map(|it| json!({ "key": field(Some(it.key)), "value": field(it.value) }));
+        });
         let headers: Vec<Value> = headers.collect();
         json!({
             "partition": partition,
             "offset": record.offset,
             "timestamp": record.timestamp,
-            "key": field(record.key),
-            "value": field(record.value),
+            "key": field(record.key, self.max_field_bytes),
+            "value": field(record.value, self.max_field_bytes),
             "headers": { "total": record.headers.len(), "rows": headers },
             "transactional": batch.is_transactional(),
         })
     }
+}
+
+/// Returns the size and the first bytes of a key or a value.
+fn field(bytes: Option<&[u8]>, max_bytes: usize) -> Value {
+    bytes.map_or(Value::Null, |bytes| {
+        let start = &bytes[..bytes.len().min(max_bytes)];
+        json!({ "size": bytes.len(), "base64": BASE64.encode(start) })
+    })
 }
 
 /// The result of [`Reader::read`].
@@ -134,14 +142,20 @@ impl<'a> Reader<'a> {
     async fn fetch(&mut self, offsets: &Cursor, needed: usize) -> Result<(), Error> {
         let mut has_progress = false;
         for ((_, index), result) in self.send(offsets).await? {
+            if has_progress && Instant::now() >= self.deadline {
+                break;
+            }
             let Some(mut scan) = self.scans.remove(&index) else { continue };
             let before = scan.wanted(needed);
-            let added = result.map_err(|error| error.to_string()).and_then(|bytes| {
-                self.fetched_bytes += bytes.len();
-                self.add_batches(index, &mut scan, bytes, needed).map_err(|error| {
-                    format!("Cannot read a batch after offset {}: {error}", before.start)
-                })
-            });
+            let added = match result {
+                Ok(bytes) => {
+                    self.fetched_bytes += bytes.len();
+                    self.add_batches(index, &mut scan, bytes, needed).await.map_err(|error| {
+                        format!("Cannot read a batch after offset {}: {error}", before.start)
+                    })
+                }
+                Err(error) => Err(error.to_string()),
+            };
             has_progress |= added.is_err() || scan.wanted(needed) != before;
             if let Err(message) = added {
                 self.listing.next.insert(index, scan.position());
@@ -190,7 +204,7 @@ impl<'a> Reader<'a> {
         self.client.send_to_leaders(partitions, request, results).await
     }
 
-    fn add_batches(
+    async fn add_batches(
         &self,
         index: i32,
         scan: &mut Scan<Value>,
@@ -220,7 +234,9 @@ impl<'a> Reader<'a> {
             if !scan.wanted(needed).is_empty() {
                 scan.skip_to(header.next_offset());
             }
-            // A few compressed bytes can take long to read.
+            // A few compressed bytes can take long to read. The survey runs on this thread, and
+            // would report brokers as silent if it had to wait.
+            yield_now().await;
             if Instant::now() >= self.deadline {
                 break;
             }

@@ -206,6 +206,13 @@ impl Describer {
                 creation()
             }
             Record::Config(it) => Change::of_config(it),
+            Record::ClearElr(it) if self.is_new(&it.topic_name) => creation(),
+            Record::ClearElr(it) => {
+                let name =
+                    if it.topic_name.is_empty() { "all topics" } else { it.topic_name.as_str() };
+                let (title, plural) = ("Eligible leaders reset", "resets of eligible leaders");
+                Change::countable(Category::Partitions, title, plural).about(name)
+            }
             Record::FeatureLevel(it) => Change::of_feature(&it.name, it.feature_level),
             Record::ClientQuota(it) => {
                 setting("Quota changed", "quotas changed").about(it.key.as_str())

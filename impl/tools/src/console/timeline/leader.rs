@@ -68,7 +68,7 @@ impl Controllers {
                 }
                 Ok(None) => has_follower = true,
                 Err(Failure(why)) => {
-                    failures.push(format!("{address}: {}.", why.trim_end_matches('.')))
+                    failures.push(format!("{address}: {}.", why.trim_end_matches('.')));
                 }
             }
         }

@@ -32,6 +32,10 @@ pub(super) struct Timeline {
     /// the events remain valid when the leader changes.
     next_offset: i64,
     high_watermark: i64,
+    /// The end of the last attempt to read the log.
+    last_attempt: Option<Instant>,
+    /// Why that attempt has failed.
+    error: Option<String>,
 }
 
 impl Timeline {
@@ -42,6 +46,8 @@ impl Timeline {
             events: Events::starting_at(0),
             next_offset: 0,
             high_watermark: 0,
+            last_attempt: None,
+            error: None,
         }
     }
 
@@ -51,8 +57,14 @@ impl Timeline {
         &mut self,
         snapshot: &Snapshot,
         query: &Query,
+        requested: Instant,
     ) -> Result<Value, HttpError> {
-        let error = self.catch_up(snapshot).await.err().map(|Failure(message)| message);
+        // Requests that have waited for an attempt share its result. Otherwise the timeouts of
+        // frozen controllers would add up for all browsers.
+        if self.last_attempt.is_none_or(|ended| ended <= requested) {
+            self.error = self.catch_up(snapshot).await.err().map(|Failure(message)| message);
+            self.last_attempt = Some(Instant::now());
+        }
         let category = query.get("category");
         let is_selected = |event: &&Event| category.is_none_or(|it| it == event.category().name());
         let events: Vec<&Event> = self.events.newest_first().filter(is_selected).collect();
@@ -62,7 +74,7 @@ impl Timeline {
             "firstOffset": self.events.first_offset(),
             "nextOffset": self.next_offset,
             "highWatermark": self.high_watermark,
-            "error": error,
+            "error": self.error,
         }))
     }
 
