@@ -10,7 +10,8 @@ use crate::survey::{Group, Survey, Topic};
 
 /// Number of topics and of groups that are shown.
 const TOP: usize = 5;
-/// Maximum number of problems, of reassignments and of hanging transactions that are shown.
+/// Maximum number of problems, of notes, of reassignments and of hanging transactions that are
+/// shown.
 const MAX_LISTED: usize = 20;
 
 /// Returns the verdict that every page shows.
@@ -31,7 +32,7 @@ pub(super) fn describe(survey: &Survey, history: &[Sample]) -> Value {
         "timeMs": survey.time_ms,
         "clusterId": survey.cluster_id,
         "problems": { "total": survey.problems.len(), "rows": first(&survey.problems) },
-        "notes": survey.notes,
+        "notes": { "total": survey.notes.len(), "rows": first(&survey.notes) },
         "unchecked": survey.unchecked,
         "quorum": survey.quorum,
         "brokers": survey.brokers,

@@ -100,7 +100,8 @@ function verdict(data) {
     element("p.summary", {}, summary(data)),
     element("ul.problems", {}, problems.rows.map(finding)),
     omitted(problems),
-    element("ul.notes", {}, notes.map(finding)),
+    element("ul.notes", {}, notes.rows.map(finding)),
+    omitted(notes),
     skipped.length > 0 && note(`Not checked: ${skipped.join(", ")}.`),
   ]);
 }
