@@ -23,7 +23,7 @@ MODELS = {
     "transaction": "--mutant any-epoch-ends --late 0",
     "client": "--mutant aborted-are-not-listed --records 0 --elections 0 --crashes 0",
     "coordinator": "--mutant continues-after-failed-append --nodes 1 --epochs 1",
-    "authorizer": "--mutant forgets-shared-prefixes",
+    "authorizer": "--mutant first-acl-wins",
     "sasl": "--mutant session-never-ends",
     "quota": "--mutant lower-quota-pauses-for-long",
     "sender": "--mutant never-splits --faults 1",
@@ -141,6 +141,7 @@ def test_a_student_follows_an_election(browser):
     browser.open(url + last.rsplit("/", 1)[0])
     assert browser.select(".events tr:has(.shows-bug) .breaks") == ["breaks ElectionSafety, LogMatching"]
     assert not any("lost" in action for action in browser.select(".events a"))
+    browser.picture("choices")
     is_visible = lambda: set(browser.select(".faults a", "e.checkVisibility()"))
     assert is_visible() == {False}
     browser.click(".faults summary")

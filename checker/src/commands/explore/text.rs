@@ -11,7 +11,9 @@ pub(super) fn of_state(lanes: &[Lane], step: &PathStep) -> String {
         let name = lane.name.trim_start_matches("node ");
         if text.is_empty() { String::new() } else { format!("{name}: {text}") }
     });
-    rows.filter(|row| !row.is_empty()).collect::<Vec<_>>().join("\n")
+    let rows: Vec<_> = rows.filter(|row| !row.is_empty()).collect();
+    // Stateright's page does not link to a state without a text.
+    if rows.is_empty() { "(empty)".to_owned() } else { rows.join("\n") }
 }
 
 /// Formats the changes of a step: the fields of each lane that differ, before and after.
