@@ -65,13 +65,12 @@ impl CorrectSteps {
 
 /// Lists the fields of `after` that differ from `before`: `node 1 (role: Leader, epoch: 2)`.
 pub(crate) fn differences(lanes: &[Lane], before: &PathStep, after: &PathStep) -> String {
-    let of_lane = |(lane, (before, after)): (&Lane, (&Vec<_>, &Vec<(&'static str, String)>))| {
-        let changed = after.iter().filter(|field| !before.contains(*field));
+    let of_lane = |(index, lane): (usize, &Lane)| {
+        let changed = after.lanes[index].iter().filter(|it| !before.lanes[index].contains(*it));
         let fields: Vec<_> = changed.map(|(name, value)| field_text(name, value)).collect();
         (!fields.is_empty()).then(|| format!("{} ({})", lane.name, fields.join(", ")))
     };
-    let lanes = lanes.iter().zip(before.lanes.iter().zip(&after.lanes));
-    lanes.filter_map(of_lane).collect::<Vec<_>>().join(", ")
+    lanes.iter().enumerate().filter_map(of_lane).collect::<Vec<_>>().join(", ")
 }
 
 fn field_text(name: &str, value: &str) -> String {

@@ -9,6 +9,9 @@ use serde_json::{Value, json};
 use crate::bug_effect::BugEffect;
 use crate::pre_votes::PreVotes;
 
+/// Width of a column of a table, unless a field is longer.
+const MAX_CELL: usize = 36;
+
 /// A behaviour that violates a property. Without `why` and `begins`, it is any path to be drawn.
 pub(crate) struct Counterexample {
     /// The violated property and the number of steps.
@@ -174,7 +177,23 @@ fn row(before: Option<&PathStep>, after: &PathStep) -> Vec<String> {
     };
     let action = after.action.replacen(", ", ",\n", 1).replacen("; ", ";\n", 1);
     let first = [String::new(), action];
-    first.into_iter().chain((0..after.lanes.len()).map(lane)).collect()
+    first.into_iter().chain((0..after.lanes.len()).map(|index| wrapped(&lane(index)))).collect()
+}
+
+/// Breaks the long lines of a cell between its fields.
+fn wrapped(cell: &str) -> String {
+    let (mut text, mut used) = (String::new(), 0);
+    for part in cell.lines().flat_map(|line| line.split_inclusive(", ").chain(["\n"])) {
+        let length = part.trim_end().chars().count();
+        if used > 0 && length > 0 && used + length > MAX_CELL {
+            text.truncate(text.trim_end().len());
+            text.push('\n');
+            used = 0;
+        }
+        text.push_str(part);
+        used = if part == "\n" { 0 } else { used + part.chars().count() };
+    }
+    text
 }
 
 fn render(first: usize, rows: &[Vec<String>]) -> String {

@@ -273,14 +273,15 @@ impl<'a> Canvas<'a> {
             |x: usize| format!("<circle class=\"flight\" cx=\"{x}\" cy=\"{y}\" r=\"3.5\"/>");
         let barb = if receiver > sender { end - 8 } else { end + 8 };
         let tip = format!("<path class=\"tip\" d=\"M{end} {y} {barb} {}v8Z\"/>", y - 4);
-        svg.push_str(&match arrow.transit {
+        let ends = match arrow.transit {
             Transit::Delivered => tip,
             Transit::Sent => in_flight(end),
             Transit::Arrived => in_flight(start) + &tip,
             Transit::Lost => {
                 format!("<path class=\"cross\" d=\"M{} {}l8 8m-8 0 8-8\"/>", end - 4, y - 4)
             }
-        });
+        };
+        svg.push_str(&ends);
         y + 7
     }
 }

@@ -74,6 +74,8 @@ pub(super) struct Recording {
     current: usize,
     /// The node whose last step is refused.
     refused: Option<usize>,
+    /// The messages that it sends after that step. Their receivers do not get past them.
+    too_late: HashSet<u64>,
 }
 
 impl Recording {
@@ -86,6 +88,7 @@ impl Recording {
     /// Adds a step of the current node. Its first one only provides the initial fields.
     pub(super) fn push(&mut self, step: NodeStep) {
         if self.refused == Some(self.current) {
+            self.too_late.extend(step.sends);
             return;
         }
         let steps = self.nodes.entry(self.current).or_default();
@@ -143,6 +146,7 @@ impl Recording {
         let sent: HashSet<u64> = firsts.flat_map(|step| step.sends).collect();
         // No step waits for a message whose sender has no trace.
         let all = self.nodes.values().flatten().flat_map(|step| step.sends.iter().copied());
+        let all = all.chain(self.too_late.iter().copied());
         let mut unsent: HashSet<u64> = all.filter(|key| !sent.contains(key)).collect();
         let mut ordered = Vec::new();
         while self.refused.is_none_or(|id| self.nodes.get(&id).is_some_and(|it| !it.is_empty())) {
@@ -243,10 +247,15 @@ mod tests {
         let drawing = message(NodeId(7), NodeId(1), "Vote".to_owned(), false);
         recording.push(NodeStep { receives: Some(5), drawing, ..step("receives") });
         recording.end();
+        recording.push(NodeStep { sends: vec![6], ..step("is not shown") });
         recording.start(NodeId(7));
         recording.push(step("starts"));
         recording.push(NodeStep { sends: vec![5], rank: (1, 0), ..step("sends") });
-        recording.push(NodeStep { rank: (1, 0), ..step("follows the violation") });
+        recording.push(NodeStep {
+            receives: Some(6),
+            rank: (-1, 0),
+            ..step("follows the violation")
+        });
 
         let steps = recording.draw("", "").unwrap().path.steps;
         let actions: Vec<_> = steps.iter().map(|(step, _)| step.action.as_str()).collect();

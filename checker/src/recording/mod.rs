@@ -111,9 +111,7 @@ fn record(
     for file in files {
         let last = refusal.filter(|it| it.file == *file).map_or(u64::MAX, |it| it.line);
         each_line(file, |number, text| {
-            if number <= last {
-                read(text, &mut recording);
-            }
+            read(text, &mut recording);
             if number == last {
                 recording.end();
             }

@@ -45,15 +45,15 @@ struct Replica {
 pub(super) fn reader(of: &Opened) -> impl FnMut(&[u8], &mut Recording) + use<> {
     let partition = (of.topic_id, of.partition);
     let (mut node, mut replica) = (NodeId(0), Replica::default());
-    let mut is_restarted = false;
+    // The last leader epoch of the node, also while it restarts.
+    let mut epoch = -1;
     move |text, recording| {
         let Some(Line::Partition(record)) = broker_line(text) else { return };
         let mut step = match record {
             TraceRecord::Start { node: started } => {
                 node = started;
-                is_restarted = recording.start(node);
-                if !is_restarted {
-                    replica = Replica::default();
+                if !recording.start(node) {
+                    (replica, epoch) = (Replica::default(), -1);
                     return;
                 }
                 (replica.number, replica.known) = (None, None);
@@ -82,9 +82,7 @@ pub(super) fn reader(of: &Opened) -> impl FnMut(&[u8], &mut Recording) + use<> {
         step.fields = replica.fields(node);
         step.is_routine &= recording.fields() == Some(&step.fields);
         step.sends.push(key((node, replica.end)));
-        // A node that has restarted was away for a while, so its steps are as late as possible.
-        let offline = if is_restarted { i64::MAX } else { -1 };
-        let epoch = replica.known.as_ref().map_or(offline, |known| known.leader_epoch.0.into());
+        epoch = replica.known.as_ref().map_or(epoch, |known| known.leader_epoch.0.into());
         step.rank = (epoch, replica.end.0);
         recording.push(step);
     }

@@ -1,7 +1,6 @@
 //! Wraps the texts of a diagram. SVG cannot do that itself.
 
-/// Returns the approximate width of a text of 11 pixels in DejaVu Sans, which is wider than the
-/// other usual fonts.
+/// Returns the approximate width of a text of 11 pixels in the widest of the usual fonts.
 pub(super) fn width(text: &str) -> usize {
     let of_letter = |letter| match letter {
         'i' | 'j' | 'l' | 'f' | 'I' | ' ' | '.' | ',' | ':' | ';' | '|' | '\'' | '-' => 4,
