@@ -69,7 +69,10 @@ pub(super) fn reader(of: &Opened) -> impl FnMut(&[u8], &mut Recording) + use<> {
             record if replica.number.is_none() || record.replica() != replica.number => return,
             TraceRecord::Log { log, .. } => {
                 replica.set_log(log);
-                NodeStep { is_routine: true, ..note(node, "changes its log") }
+                // A follower's log grows only after that of its leader.
+                let leader = replica.known.as_ref().and_then(|known| known.leader);
+                let receives = leader.filter(|id| *id != node).map(|id| key((id, replica.end)));
+                NodeStep { is_routine: true, receives, ..note(node, "changes its log") }
             }
             TraceRecord::Step(step) => replica.apply(node, step),
             TraceRecord::Loaded(_) => {
@@ -83,7 +86,8 @@ pub(super) fn reader(of: &Opened) -> impl FnMut(&[u8], &mut Recording) + use<> {
         step.is_routine &= recording.fields() == Some(&step.fields);
         step.sends.push(key((node, replica.end)));
         epoch = replica.known.as_ref().map_or(epoch, |known| known.leader_epoch.0.into());
-        step.rank = (epoch, replica.end.0);
+        // A restart is the last step of its epoch.
+        step.rank = (epoch, if replica.known.is_some() { replica.end.0 } else { i64::MAX });
         recording.push(step);
     }
 }
@@ -127,22 +131,20 @@ impl Replica {
                 action: format!("Fetch {} -> {node}", fetch.from),
                 drawing: message(fetch.from, node, format!("Fetch from {}", fetch.offset), false),
                 receives: Some(key((fetch.from, fetch.offset))),
-                sends: vec![key((fetch.from, fetch.offset, fetch.leader_epoch, self.end))],
+                sends: vec![key((fetch.from, fetch.offset, fetch.leader_epoch))],
                 ..NodeStep::default()
             },
             Event::Fetched(answer) => {
-                let (label, end) = match answer.outcome {
-                    Fetched::Records { end, .. } => (format!("records up to {end}"), end),
-                    Fetched::Diverging(at) => {
-                        (format!("epoch {} ends at {}", at.epoch, at.end), at.end)
-                    }
-                    Fetched::OutOfRange { end, .. } => ("out of range".to_owned(), end),
+                let label = match answer.outcome {
+                    Fetched::Records { end, .. } => format!("records up to {end}"),
+                    Fetched::Diverging(at) => format!("epoch {} ends at {}", at.epoch, at.end),
+                    Fetched::OutOfRange { .. } => "out of range".to_owned(),
                 };
                 let leader = self.known.as_ref().and_then(|known| known.leader);
                 NodeStep {
                     action: format!("{node} receives the response to Fetch"),
                     drawing: message(leader.unwrap_or(node), node, label, true),
-                    receives: Some(key((node, answer.offset, Some(answer.leader_epoch), end))),
+                    receives: Some(key((node, answer.offset, Some(answer.leader_epoch)))),
                     ..NodeStep::default()
                 }
             }
