@@ -56,7 +56,7 @@ impl CorrectSteps {
         match results.min_by_key(String::len) {
             None => "Without it, the step is impossible or changes nothing.".to_owned(),
             Some(text) if text.is_empty() => {
-                "Without it, the step violates no property.".to_owned()
+                "What it changes is not among the fields that are shown.".to_owned()
             }
             Some(text) => format!("Without it, the result is: {text}."),
         }

@@ -211,7 +211,7 @@ impl<'a> Canvas<'a> {
         let mut y = self.y + 5;
         if number > 0 {
             let _ =
-                write!(svg, "<text class=\"number\" x=\"26\" y=\"{}\">{number}</text>", y + LINE);
+                write!(svg, "<text class=\"number\" x=\"27\" y=\"{}\">{number}.</text>", y + LINE);
         }
         for line in wrapped(&step.action, ACTIONS - INDENT - 4) {
             y += LINE;
