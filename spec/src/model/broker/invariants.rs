@@ -61,7 +61,7 @@ properties! {
             | Input::Probe { finding: Finding::FormerRefused, .. } => it.changes_nothing(),
             _ => true,
         },
-        violation: "changed by a former registration",
+        violation: "whose current registration was changed on behalf of a former one",
     }
 
     /// A broker is unfenced only after it has replayed its own registration.

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::actions::Action;
 use super::bounds::Bounds;
+use super::invariants::{Check, Property};
 use super::state::{Node, Output, Record, Request, State};
 use crate::coordinator::{Access, Kind};
 use crate::model::Lane;
@@ -16,10 +17,11 @@ fn node(at: u8) -> String {
     format!("node {}", at + 1)
 }
 
-/// The lanes of the clients, the nodes and the committed records.
+/// The lanes of the clients, the nodes, the receivers of markers, and the committed records.
 pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
     let nodes = (0..bounds.nodes).map(|at| Lane::node(node(at)));
-    [Lane::node("clients")].into_iter().chain(nodes).chain([Lane::other("committed")]).collect()
+    let others = [Lane::node("partitions"), Lane::other("committed")];
+    [Lane::node("clients")].into_iter().chain(nodes).chain(others).collect()
 }
 
 impl fmt::Display for Request {
@@ -112,30 +114,50 @@ fn node_fields(node: &Node) -> Fields {
     ]
 }
 
-fn acknowledged(state: &State) -> String {
+/// The most records on which a released response or marker rests.
+fn acknowledged(state: &State) -> &[Record] {
     let longest = state.acknowledged.iter().max_by_key(|it| it.len());
-    records(longest.map(Vec::as_slice).unwrap_or_default())
+    longest.map(Vec::as_slice).unwrap_or_default()
 }
 
 /// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
-    let mut lanes = vec![vec![("acknowledged", acknowledged(state))]];
+    let mut lanes = vec![Fields::new()];
     lanes.extend(state.nodes.iter().map(node_fields));
-    lanes.push(vec![("log", records(&state.committed))]);
+    lanes.push(Fields::new());
+    lanes.push(vec![
+        ("log", records(&state.committed)),
+        ("outputs rest on", records(acknowledged(state))),
+    ]);
     lanes
 }
 
-/// Describes what is committed and acknowledged, and the speculative states.
-pub(super) fn states(state: &State) -> String {
-    let (committed, acknowledged) = (records(&state.committed), acknowledged(state));
-    let loaded = (0..).zip(&state.nodes).filter_map(|(at, it)| {
-        let (loaded, log) = (records(it.driver.speculative.as_ref()?), records(&it.log));
-        let has_dropped = it.core.held().len() < usize::from(it.driver.outputs);
-        let dropped = if has_dropped { " and has dropped an output" } else { "" };
-        Some(format!("{} has the state {loaded} with the log {log}{dropped}", node(at)))
-    });
-    let log = format!(
-        "the last step, after which {committed} is committed, {acknowledged} is acknowledged"
-    );
-    [log].into_iter().chain(loaded).collect::<Vec<_>>().join(", ")
+/// Describes what violates a property in a step.
+pub(super) fn violation(property: Property, after: &State) -> String {
+    let violates = |it: &Node| Check::node(after, it) & property.bit() != 0;
+    let Some((at, violator)) = (0..).zip(&after.nodes).find(|(_, it)| violates(it)) else {
+        if matches!(property, Property::CommittedAtOnce) {
+            let log = records(&after.committed);
+            return format!("the commit of {log}, where a record was decided on other records");
+        }
+        let early = acknowledged(after).iter().filter(|it| !after.committed.contains(it));
+        return match join(early, " and ").as_str() {
+            "" => "an output that is sent before the commit of its records".to_owned(),
+            names => format!("an output that is sent before the commit of {names}"),
+        };
+    };
+    let loaded = records(violator.driver.speculative.as_deref().unwrap_or_default());
+    let how = match property {
+        Property::AcknowledgedSurvives => {
+            format!("whose state {loaded} lacks a record on which an earlier output rests")
+        }
+        Property::StateIsRebuildOfLog if violator.epoch().is_none() => {
+            format!("which has resigned, but keeps the state {loaded}")
+        }
+        Property::StateIsRebuildOfLog => {
+            format!("whose state {loaded} is no rebuild of its log {}", records(&violator.log))
+        }
+        _ => "which has an output that it will neither send nor fail".to_owned(),
+    };
+    format!("{}, {how}", node(at))
 }

@@ -1,8 +1,8 @@
-//! Steps in sequence diagrams. The lanes are the clients, and the nodes after them.
+//! Steps in sequence diagrams. The lanes are the clients, the nodes and the partitions.
 
 use super::actions::Action;
-use super::state::State;
-use crate::coordinator::{Effect, Failure};
+use super::state::{Request, State};
+use crate::coordinator::{Effect, Failure, Kind};
 use crate::model::{Drawing, Transit};
 
 const CLIENTS: usize = 0;
@@ -14,12 +14,11 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
     let drawing = Drawing::default().fault_if(action.is_fault());
     let leader = before.nodes.iter().position(|it| it.leads == Some(before.epoch));
     let mut drawing = match (action, leader) {
-        (Action::Decide(_, request), _) => drawing.request(
-            CLIENTS,
-            node,
-            format!("{request}{}", after.requests),
-            Transit::Delivered,
-        ),
+        (Action::Decide(_, request), _) => {
+            let purpose = if request == Request::Mark { ": end a transaction" } else { "" };
+            let label = format!("{request}{}{purpose}", after.requests);
+            drawing.request(CLIENTS, node, label, Transit::Delivered)
+        }
         (Action::Follow(_), Some(leader)) => {
             let (old, new) = (&before.nodes[at].log, &after.nodes[at].log);
             let label = match new.get(old.len()) {
@@ -37,8 +36,19 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
         (Action::Restart(_), _) => drawing.crash(node, "crashes, restarts"),
         _ => drawing.note(node, text),
     };
+    let partitions = before.nodes.len() + 1;
     before.clone().apply(action, &mut |effect| {
         let label = match effect {
+            Effect::Release(output) if output.kind == Kind::Action => {
+                let marker = format!("end of the transaction: {output}");
+                drawing = std::mem::take(&mut drawing).request(
+                    node,
+                    partitions,
+                    marker,
+                    Transit::Delivered,
+                );
+                return;
+            }
             Effect::Release(output) => output.to_string(),
             Effect::Fail(_, Failure::NotActive) => "error: not active".to_owned(),
             Effect::Fail(_, Failure::AppendFailed) => "error: the append failed".to_owned(),

@@ -3,7 +3,6 @@
 
 #[cfg(feature = "model")]
 use {
-    super::display,
     super::state::{Node, Output, Record, State, last_id},
     crate::coordinator::Kind,
 };
@@ -20,7 +19,6 @@ properties! {
         /// Checks the commit of a record.
         commit(committed: &[Record], record: Record),
     }
-    violation: fn(&State) -> String = display::states;
 
     /// A response or a marker rests only on committed records. The exceptions are a rejection, and
     /// a response that acknowledges nothing while the log lacks replicas.

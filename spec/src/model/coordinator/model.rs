@@ -68,7 +68,7 @@ impl System for Coordinators {
         _: Action,
         after: &State,
     ) -> String {
-        (Check::ALL[property as usize].violation)(after)
+        display::violation(property, after)
     }
 
     fn describe_action(&self, action: Action) -> String {

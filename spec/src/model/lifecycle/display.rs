@@ -10,7 +10,7 @@ use crate::model::Lane;
 use crate::model::broker::{describe_violation, reply_text};
 use crate::model::set::Set;
 use crate::model::system::Fields;
-use crate::model::text::{cluster_lanes, id_text, name_brokers, text};
+use crate::model::text::{cluster_lanes, id_text, join, name_brokers, text};
 
 display_as_debug!(State);
 
@@ -38,10 +38,28 @@ pub(super) fn message_lanes(action: Action, bounds: Bounds) -> Option<(usize, us
 /// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
     let mut controller = state.controller.fields(state.ids().end, None);
+    controller.extend(registration_fields(state));
     controller.push(("last offset", (state.log_end - 1).to_string()));
     let mut lanes: Vec<_> = state.brokers.iter().map(broker_fields).collect();
     lanes.extend([controller, vec![("in flight", in_flight(state))]]);
     lanes
+}
+
+/// The broker epochs, and what the active controller remembers about the registrations.
+fn registration_fields(state: &State) -> Fields {
+    let (mut epochs, mut stopped, mut silent) = (Vec::new(), Vec::new(), Vec::new());
+    for id in state.ids() {
+        let Some(registered) = state.controller.registered(id) else { continue };
+        let label = format!("{} (e{})", id + 1, state.broker(id).offsets.epoch);
+        stopped.extend(registered.was_stopped.then(|| label.clone()));
+        silent.extend(registered.session.is_none().then(|| label.clone()));
+        epochs.push(label);
+    }
+    vec![
+        ("registered", join(epochs, ", ")),
+        ("allowed to stop", join(stopped, ", ")),
+        ("without a session", join(silent, ", ")),
+    ]
 }
 
 fn broker_fields(broker: &Broker) -> Fields {

@@ -6,7 +6,7 @@ use super::actions::Action;
 use super::bounds::Bounds;
 use super::entities::{self, ENTITIES};
 use super::invariants::Property;
-use super::state::{LONG_S, State, WINDOWS_S};
+use super::state::{LONG_S, State, WINDOWS, WINDOWS_S};
 use crate::model::Lane;
 use crate::model::system::Fields;
 use crate::model::text::{counted, join, text};
@@ -23,6 +23,11 @@ pub(super) fn bytes(count: u8) -> String {
     counted(count, "byte", "bytes")
 }
 
+/// The bytes beyond the limit that [`Property::AverageIsKept`] allows.
+fn allowed_excess(state: &State) -> u8 {
+    state.limit() * WINDOWS_S + state.last()
+}
+
 /// The fields of each lane.
 pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
     let seconds = |count: u8| text((count > 0).then(|| format!("{count} s")));
@@ -32,10 +37,14 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
         .map(|it| vec![("paused for", seconds(it.paused_s)), ("last request", size(it.last))])
         .collect();
     let entities = (0..ENTITIES).filter(|entity| state.entities >> entity & 1 == 1);
+    let measured: f64 = state.used.0.rate.samples.iter().map(|sample| sample.amount).sum();
     let unused = if state.unused_s == LONG_S { "long".to_owned() } else { seconds(state.unused_s) };
     lanes.push(vec![
         ("limit", format!("{}/s", bytes(state.limit()))),
+        ("rate windows", format!("{} of {} s each", WINDOWS.count, WINDOWS.size_ms / 1000)),
+        ("in the windows", size(measured as u8)),
         ("beyond the limit", size(state.ahead)),
+        ("allowed beyond", bytes(allowed_excess(state))),
         ("unused for", unused),
         ("quotas", join(entities.map(entities::text), "; ")),
     ]);
@@ -67,13 +76,14 @@ pub(super) fn violation(property: Property, action: Action, after: &State) -> St
     };
     let (number, pause) = (by + 1, after.connections[usize::from(by)].paused_s);
     let how = match property {
-        Property::AverageIsKept => {
-            let allowed = after.limit() * WINDOWS_S + after.last();
-            format!(
-                "which exceeds the limit by {} instead of at most {allowed}",
-                bytes(after.ahead)
-            )
-        }
+        Property::AverageIsKept => format!(
+            "which exceeds the limit by {} instead of at most {}: {} for the {WINDOWS_S} s of the \
+             windows, and {} for the last request of each connection",
+            bytes(after.ahead),
+            allowed_excess(after),
+            after.limit() * WINDOWS_S,
+            after.last()
+        ),
         Property::PausesAreShort => {
             let allowed = WINDOWS_S + after.last().div_ceil(after.limit());
             format!("paused for {pause} s instead of at most {allowed} s")

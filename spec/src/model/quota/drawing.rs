@@ -12,7 +12,7 @@ pub(super) fn step(bounds: Bounds, before: &State, action: Action, after: &State
     let (drawing, broker) = (Drawing::default(), usize::from(bounds.connections));
     let exchange = |by: u8, request: String, response: &str| {
         let response = match after.connections[usize::from(by)].paused_s {
-            0 => response.to_owned(),
+            0 => format!("{response}, no pause"),
             seconds => format!("{response}, pause for {seconds} s"),
         };
         Drawing::default().request(by.into(), broker, request, Transit::Delivered).response(

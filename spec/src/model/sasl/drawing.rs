@@ -1,6 +1,6 @@
 //! Steps in sequence diagrams. The server's lane is between those of the client and the attacker.
 
-use super::actions::{Action, Frame, nonce_of};
+use super::actions::{Action, CLIENT_NONCE, Frame, nonce_of};
 use super::connection::Connection;
 use super::impostor;
 use super::model::Authentication;
@@ -22,7 +22,11 @@ pub(super) fn step(model: &Authentication, before: &State, action: Action) -> Dr
             let mut connection = Connection::clone(&stored);
             let event = model.event(&connection, frame, &model.proofs.get(before.proofs));
             let (decision, _) = model.decide(before, &mut connection, event);
-            drawing.request(sender, SERVER, frame.to_string(), Transit::Delivered).response(
+            let label = match frame {
+                Frame::First { .. } => format!("{frame}, with the nonce {CLIENT_NONCE}"),
+                _ => frame.to_string(),
+            };
+            drawing.request(sender, SERVER, label, Transit::Delivered).response(
                 SERVER,
                 sender,
                 response_text(frame, &decision),
@@ -50,7 +54,8 @@ fn response_text(frame: Frame, decision: &Decision) -> String {
         Decision::Accept(user, _) => return format!("authenticated as {}", user.name),
         Decision::Respond(Response::Token { token, .. }) => match (frame, nonce_of(&token.0)) {
             (Frame::First { .. }, Some(nonce)) => {
-                return format!("challenge with the nonce {nonce}");
+                let remark = if nonce == CLIENT_NONCE { ", nothing added" } else { "" };
+                return format!("challenge with the nonce {nonce}{remark}");
             }
             _ => "an error to acknowledge",
         },

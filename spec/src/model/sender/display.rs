@@ -128,6 +128,21 @@ pub(super) fn new_reports(before: &State, after: &State) -> String {
     format!("the report of {reported}, while the log is [{}]", letters(after.leader.records()))
 }
 
+/// Names the records that a step fails without a cause.
+pub(super) fn needless_failures(before: &State, after: &State) -> String {
+    let follows_gap = |record: &usize| {
+        let history = after.histories[*record];
+        history.was_out_of_order && history.may_fail && !before.histories[*record].may_fail
+    };
+    match letters(newly_reported(before, after).filter(follows_gap)).as_str() {
+        "" => new_reports(before, after),
+        failed => format!(
+            "the failure of {failed}, which follows a gap but can be renumbered: a new sequence \
+             number would neither duplicate nor reorder a record"
+        ),
+    }
+}
+
 /// Names the records without a report.
 pub(super) fn missing_reports(state: &State) -> String {
     let added = 0..state.sender.next_position() as usize;

@@ -45,7 +45,7 @@ properties! {
     /// or follows a gap and cannot be renumbered.
     FailsForCause {
         failure: has_cause_to_fail,
-        violation: display::new_reports,
+        violation: display::needless_failures,
     }
 
     /// While a record has no report, a request is in flight or can be sent.

@@ -32,7 +32,7 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
                 ("role", client.turn.name().to_owned()),
                 ("epoch", text(client.producer.map(epoch_field))),
                 ("transaction", text(client.attempt.map(|_| "begun"))),
-                ("written to", bits_text(client.acknowledged)),
+                ("written to", partitions_text(client.acknowledged)),
             ]
         })
         .collect();
@@ -40,8 +40,8 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
     lanes.push(vec![
         ("role", value.map_or("no producer", |value| value.state.name()).to_owned()),
         ("epoch", text(value.map(|value| epoch_field(value.producer)))),
-        ("partitions", text(value.map(|value| bits_text(mask(&value.partitions))))),
-        ("markers due", text(value.map(|_| bits_text(mask(&state.transaction.unmarked))))),
+        ("added", text(value.map(|value| partitions_text(mask(&value.partitions))))),
+        ("markers due in", text(value.map(|_| partitions_text(mask(&state.transaction.unmarked))))),
     ]);
     for logs in &state.logs {
         let known = (1..).zip(logs).filter(|(_, log)| log.epoch >= 0);
@@ -57,6 +57,15 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
     lanes.push(vec![("outcomes", join(outcomes, "; "))]);
     lanes.push(vec![("delayed", join(&state.late, "; "))]);
     lanes
+}
+
+/// Names the partitions of a mask, so that their ids do not read as a count.
+fn partitions_text(bits: u8) -> String {
+    match bits.count_ones() {
+        0 => String::new(),
+        1 => format!("partition {}", bits_text(bits)),
+        _ => format!("partitions {}", bits_text(bits)),
+    }
 }
 
 /// Names a transaction by its producer. Its number would not do, because that changes from step to

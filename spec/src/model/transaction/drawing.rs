@@ -8,8 +8,26 @@ use super::draft::{Draft, Setting};
 use super::state::State;
 use crate::model::{Drawing, Transit};
 
-/// Draws a step.
-pub(super) fn step(bounds: Bounds, before: &State, action: Action) -> Drawing {
+/// Draws a step, and notes where a transaction changes its name.
+pub(super) fn step(bounds: Bounds, before: &State, action: Action, after: &State) -> Drawing {
+    let drawing = messages(bounds, before, action);
+    let mut clients = before.clients.iter().zip(&after.clients);
+    match clients.position(|(old, new)| old.attempt.is_some() && new.attempt.is_none()) {
+        Some(lane) if count_earlier(after) > count_earlier(before) => {
+            drawing.note(lane, "its current transaction becomes \"earlier\"")
+        }
+        _ => drawing,
+    }
+}
+
+/// Counts the transactions that only delayed requests or logs refer to.
+fn count_earlier(state: &State) -> u32 {
+    let current = state.clients.iter().filter_map(|client| client.attempt);
+    current.fold(state.referenced_attempts(), |rest, at| rest & !(1 << at)).count_ones()
+}
+
+/// Draws the event of a step, with its request and its response.
+fn messages(bounds: Bounds, before: &State, action: Action) -> Drawing {
     let coordinator = usize::from(bounds.producers);
     let drawing = Drawing::default().fault_if(action.faults() > 0);
     let (sender, request, way) = match action {

@@ -5,7 +5,7 @@ use {
     super::actions::Action,
     super::bounds::Bounds,
     super::bytes::partition,
-    super::client::Write,
+    super::client::{Request, Write},
     super::display,
     super::state::{Attempt, PARTITIONS, PRODUCERS, State},
     crate::model::walk::name_violators,
@@ -44,6 +44,10 @@ properties! {
         violation: |_, action, after| {
             if !after.attempts.into_iter().any(Attempt::is_committed_and_aborted) {
                 return display::sender(action, "whose transaction is incomplete");
+            }
+            if matches!(action, Action::Asks { request: Request::End(_, _, true), .. }) {
+                let how = "whose commit succeeds although a partition has aborted the transaction";
+                return display::sender(action, how);
             }
             let how = "which was committed and aborted";
             display::transactions(after, Attempt::is_committed_and_aborted, how)

@@ -108,8 +108,8 @@ impl System for Transactions {
         display::lanes(self.bounds)
     }
 
-    fn draw_step(&self, before: &State, action: Action, _: &State) -> Drawing {
-        drawing::step(self.bounds, before, action)
+    fn draw_step(&self, before: &State, action: Action, after: &State) -> Drawing {
+        drawing::step(self.bounds, before, action, after)
     }
 
     fn describe_state(&self, state: &State) -> Vec<Fields> {
