@@ -52,6 +52,7 @@ const GUIDE: Guide = Guide {
             is an election, a decision, an append, a commit, the moment in which a node notices one of them, or a fault.",
     notation: &[
         ("[set1 mark2]", "the records of the first request, a set, and of the second, a mark"),
+        ("mark", "a request to end a transaction, whose marker goes to the partitions"),
         ("state [set1]", "the records in the state machine, which may be uncommitted"),
         ("marker based on set1 mark2", "an output that was decided on these records"),
         ("holds back", "the outputs that wait for a commit"),

@@ -44,6 +44,8 @@ const GUIDE: Guide = Guide {
         ("paused for", "the time until the connection is read again"),
         ("last request", "size of the connection's last request or response"),
         ("beyond the limit", "accepted bytes beyond the limit, in the worst interval until now"),
+        ("rate windows", "the periods over which the broker measures the rate"),
+        ("allowed beyond", "the limit for all windows, plus the last request of each connection"),
         ("unused for", "the time since bytes were last accepted"),
     ],
 };

@@ -135,9 +135,12 @@ const GUIDE: Guide = Guide {
             "a's current, earlier",
             "the transaction in progress at producer a, and one that only messages or logs still refer to",
         ),
-        ("written to 0+1", "the partitions that have acknowledged the producer's record"),
-        ("Ongoing e2, partitions 0", "the transaction's state in the coordinator's log"),
-        ("markers due 1", "partition 1 has not acknowledged the transaction marker yet"),
+        (
+            "written to partitions 0+1",
+            "the partitions that have acknowledged the producer's record",
+        ),
+        ("Ongoing e2, added partition 0", "the transaction's state in the coordinator's log"),
+        ("markers due in partition 1", "it has not acknowledged the transaction marker yet"),
         (
             "open transaction",
             "the partition has records of this transaction, and no marker for them",

@@ -122,13 +122,10 @@ fn acknowledged(state: &State) -> &[Record] {
 
 /// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
-    let mut lanes = vec![Fields::new()];
+    let mut lanes = vec![vec![("sent outputs rest on", records(acknowledged(state)))]];
     lanes.extend(state.nodes.iter().map(node_fields));
     lanes.push(Fields::new());
-    lanes.push(vec![
-        ("log", records(&state.committed)),
-        ("outputs rest on", records(acknowledged(state))),
-    ]);
+    lanes.push(vec![("log", records(&state.committed))]);
     lanes
 }
 

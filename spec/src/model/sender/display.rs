@@ -131,8 +131,13 @@ pub(super) fn new_reports(before: &State, after: &State) -> String {
 /// Names the records that a step fails without a cause.
 pub(super) fn needless_failures(before: &State, after: &State) -> String {
     let follows_gap = |record: &usize| {
-        let history = after.histories[*record];
-        history.was_out_of_order && history.may_fail && !before.histories[*record].may_fail
+        // A report clears the history, so the cause is in the state before it.
+        let history = before.histories[*record];
+        let is_out_of_order = before.in_flight.iter().any(|it| {
+            it.response == Some(Response::OutOfOrder) && it.batch.records().contains(record)
+        });
+        let has_failed = after.histories[*record].may_fail && !history.may_fail;
+        has_failed && (history.was_out_of_order || is_out_of_order)
     };
     match letters(newly_reported(before, after).filter(follows_gap)).as_str() {
         "" => new_reports(before, after),
