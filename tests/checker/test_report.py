@@ -110,10 +110,10 @@ class Page:
         self.json = json.loads(self.output.splitlines()[-1])
         self.is_liveness = "promises" in self.json
         # For each counterexample: its steps, and for an infinite behaviour the step after which its loop begins.
-        paths = {}
+        distinct = {}
         for path in self.json["counterexamples"]:
-            paths.setdefault(str([path.get(part) for part in ("steps", "stem", "loop")]), path)  # equal paths are shown once
-        paths = list(paths.values())
+            distinct.setdefault(str([path.get(part) for part in ("steps", "stem", "loop")]), path)  # equal paths are shown once
+        paths = list(distinct.values())
         self.titles = [path["title"] for path in paths]
         self.actions = [path["steps"] if "steps" in path else path["stem"] + path["loop"] for path in paths]
         self.begins = [len(path["stem"]) if "stem" in path else None for path in paths]

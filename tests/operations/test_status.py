@@ -25,7 +25,7 @@ from tests.security.sasl import PLAIN, jaas, password_of, plain_logins
 
 HOUR_S = 3600
 LONG_SESSION_MS = 4 * LIMIT_S * 1000
-LONG_SESSIONS = {"group_consumer_session_timeout_ms": LONG_SESSION_MS, "group_consumer_max_session_timeout_ms": LONG_SESSION_MS}
+LONG_SESSIONS: dict = {"group_consumer_session_timeout_ms": LONG_SESSION_MS, "group_consumer_max_session_timeout_ms": LONG_SESSION_MS}
 
 
 def addresses(*nodes):
@@ -215,7 +215,7 @@ def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2):
     port = free_ports(1)[0]
     broker = {"BrokerId": 1, "Host": "127.0.0.1", "Port": port} | ({"IsFenced": True} if is_fenced else {})
     log = {"LeaderId": 1, "CurrentVoters": [{"ReplicaId": 1}]}
-    apis = {
+    apis: dict = {
         "ApiVersions": (4, {}),
         "DescribeCluster": (describe_cluster, {"ClusterId": "mock", "Brokers": [broker]}),
         "DescribeLogDirs": (4, {"Results": [{"LogDir": "/data\x1b[2J", "TotalBytes": 100 << 30, "UsableBytes": free_gib << 30}]}),
