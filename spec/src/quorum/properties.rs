@@ -146,9 +146,10 @@ fn election_safety<V>(nodes: &[NodeView<'_, V>]) -> bool {
         leaders.extend(claims(node));
         leaders.extend(opened(node));
     }
-    leaders.iter().enumerate().all(|(index, (epoch, leader))| {
-        leaders[index + 1..].iter().all(|(other, by)| other != epoch || by == leader)
-    })
+    // Sorted, because a replayed trace may have thousands of epochs.
+    leaders.sort_unstable();
+    leaders.dedup();
+    leaders.windows(2).all(|pair| pair[0].0 != pair[1].0)
 }
 
 fn log_matching<V: PartialEq>(nodes: &[NodeView<'_, V>]) -> bool {
