@@ -37,11 +37,12 @@ const ATTEMPTS: u32 = 8;
 pub(super) async fn run(shared: Rc<Shared>, name: String) {
     let context = shared.context.clone();
     let mut random = context.random(&name);
+    // Markers are removed like tombstones.
+    let marker_ms = pick(&mut random, &[500, i32::MAX]);
     let configs = [
         ("cleanup.policy", "compact".to_owned()),
         ("internal.segment.bytes", SEGMENT_BYTES.to_string()),
-        // Markers are removed like tombstones.
-        ("delete.retention.ms", pick(&mut random, &[500, i32::MAX]).to_string()),
+        ("delete.retention.ms", marker_ms.to_string()),
     ];
     let topic = Topic::create(&context, &COMPACTED, 1, &configs).await;
     let mut router = Router::new(&context, &name);
@@ -60,7 +61,7 @@ pub(super) async fn run(shared: Rc<Shared>, name: String) {
         writer.shared.pause(&mut writer.random, &[0, 300, 1000]).await;
     }
     let mut brokers = Brokers::new(&name);
-    while writer.check_replicas(&topic, &mut brokers).await.is_none() {
+    while writer.check_replicas(&topic, &mut brokers, marker_ms < i32::MAX).await.is_none() {
         sleep(MAX_BACKOFF).await;
     }
 }
@@ -106,8 +107,16 @@ impl Writer {
     }
 
     /// Returns `None` if a replica does not serve the last transaction yet.
-    async fn check_replicas(&mut self, topic: &Topic, brokers: &mut Brokers) -> Option<()> {
-        let committed = self.committed();
+    ///
+    /// Nothing is guaranteed for a replica that was away while a marker was written and removed. So
+    /// if compaction `removes_markers`, one correct replica is enough.
+    async fn check_replicas(
+        &mut self,
+        topic: &Topic,
+        brokers: &mut Brokers,
+        removes_markers: bool,
+    ) -> Option<()> {
+        let (committed, mut results) = (self.committed(), Vec::new());
         for broker in self.router.partitions(&COMPACTED).await?.pop()?.replica_nodes {
             let name = format!("{COMPACTED} on broker {broker}");
             let mut visible = self.read(&name, topic, brokers, broker).await?;
@@ -116,9 +125,14 @@ impl Writer {
             }
             visible.retain(|id| self.outcomes.get(id.transaction) != Some(&None));
             let texts = |ids: &[RecordId]| ids.iter().map(ToString::to_string).collect::<Vec<_>>();
-            self.shared.check(Rule::CompactionKeepsCommitted.require(visible == committed, || {
+            results.push(Rule::CompactionKeepsCommitted.require(visible == committed, || {
                 format!("{name} has {:?} instead of {:?}", texts(&visible), texts(&committed))
             }));
+        }
+        if !(removes_markers && results.iter().any(Result::is_ok)) {
+            for result in results {
+                self.shared.check(result);
+            }
         }
         Some(())
     }
