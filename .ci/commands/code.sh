@@ -15,6 +15,7 @@ packages() { # installs kcat, libfaketime, a browser; and Java, Maven, venv, ip 
     command -v pgrep >/dev/null || missing+=(procps)
     command -v c++ >/dev/null || missing+=(g++)
     command -v shellcheck >/dev/null || missing+=(shellcheck)
+    command -v npm >/dev/null || missing+=(npm)
     command -v musl-gcc >/dev/null || missing+=(musl-tools)
     python3 -c 'import ensurepip, venv' || missing+=(python3-venv)
     [ ${#missing[@]} -eq 0 ] && return 0
@@ -58,6 +59,8 @@ scripts() { # lints scripts, which are found by name or first line; the rules ar
     shellcheck "${shell[@]}"
     ruff check --no-cache --quiet "${python[@]}"
     mypy --cache-dir /dev/null "${python[@]}"
+    npm exec --yes --package typescript@5.9.3 -- tsc --noEmit --checkJs --strict --noUnusedLocals --noUnusedParameters \
+        --target es2023 --module es2022 impl/tools/src/console/page/*.js
 }
 
 nothing_else_in_server() { # a build of the workspace gives the same server as `-p kraftig`: without models, known bugs and simulated disk

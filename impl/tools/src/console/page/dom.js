@@ -1,6 +1,6 @@
 // Creates and updates elements. Strings only ever become text nodes and attributes, never HTML.
 
-/** @typedef {Node | string | number | false | null | undefined | Content[]} Content */
+/** @typedef {Node | string | number | false | null | undefined | unknown[]} Content */
 
 const SVG_TAGS = new Set(["svg", "g", "line", "path", "rect", "circle", "text"]);
 /** Characters that are invisible, or that reorder the text around them. */
@@ -34,7 +34,7 @@ function isPresent(value) {
 }
 
 /**
- * @param {Content} content
+ * @param {unknown} content
  * @returns {Node[]}
  */
 function nodes(content) {
