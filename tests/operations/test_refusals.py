@@ -242,7 +242,8 @@ def test_tls_client(node):
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     with socket.create_connection(("127.0.0.1", node.port), LIMIT_S) as connection, pytest.raises(OSError):
-        context.wrap_socket(connection)  # the node closes the connection after it has logged the reason
+        context.wrap_socket(connection)
+    until("the node has logged the reason", lambda: "Closing the connection" in node.output())
     has(node.output(), "Closing the connection", "speaks TLS", "security.protocol to PLAINTEXT")
     node.stop()
 
