@@ -371,18 +371,23 @@ def test_clients_that_do_not_read(node):
     produce(node.bootstrap, "large", [record], **{"message.max.bytes": 10_000_000, "compression.type": "zstd"})
     console = Console.of(None, node.bootstrap)
     console.data("topic", topic="large")
-    clients = [socket.create_connection(("127.0.0.1", console.port), LIMIT_S) for _ in range(5)]
-    for client in clients:
+
+    def request():
+        client = socket.create_connection(("127.0.0.1", console.port), LIMIT_S)
         defer(client.close)
         client.sendall(b"GET /api/record?topic=large&partition=0&offset=0 HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        return client
 
-    def served():
-        return select.select(clients, [], [], 0)[0]
+    def begin_response():
+        """On a slow machine, the fetch may time out. Its error holds no record."""
+        client = request()
+        return client.recv(12, socket.MSG_WAITALL) == b"HTTP/1.1 200" and client
 
-    until("four responses have begun", lambda: len(served()) >= 4)
+    served = [until("a response has begun", begin_response) for _ in range(4)]
+    waiting = request()
     assert len(console.data("records", topic="large")["records"]) == 1
-    waiting, = set(clients) - set(served())
-    served()[0].close()
+    assert not select.select([waiting], [], [], 0)[0]
+    served[0].close()
     whole = json.loads(waiting.makefile("rb").read().partition(b"\r\n\r\n")[2])
     header = whole["headers"]["rows"][0]["value"]
     assert (whole["value"]["size"], header["size"], len(base64.b64decode(header["base64"]))) == (8_000_000, 100_000, 4096)
