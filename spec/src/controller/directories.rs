@@ -102,12 +102,13 @@ fn assign(
     };
     let rules = Rules::of_topic(image, settings, topic);
     if !is_recreated_empty(partition, broker, assignment.directory) {
-        return Ok(record(topic, number, partition, wanted, &acceptable, rules));
+        return Ok(record(image, (topic, number, partition), wanted, &acceptable, rules));
     }
-    let partition = Partition { last_known_elr: Vec::new(), ..partition.as_ref().clone() };
-    let mut changed = record(topic, number, &partition, wanted, &acceptable, rules);
+    let others = partition.last_known_elr[1..].to_vec();
+    let partition = Partition { last_known_elr: others.clone(), ..partition.as_ref().clone() };
+    let mut changed = record(image, (topic, number, &partition), wanted, &acceptable, rules);
     if let Some(Record::PartitionChange(change)) = &mut changed {
-        change.last_known_elr = Some(Vec::new());
+        change.last_known_elr.get_or_insert(others);
     }
     Ok(changed)
 }
@@ -117,7 +118,7 @@ fn assign(
 /// leader. Kafka elects it.
 fn is_recreated_empty(partition: &Partition, broker: &Broker, now: DirectoryId) -> bool {
     let before = partition.directory(broker.id);
-    partition.last_known_elr == [broker.id]
+    partition.last_known_elr.first() == Some(&broker.id)
         && partition.replicas.len() > 1
         && before != DirectoryId::LOST
         && !broker.has_online_directory(before)

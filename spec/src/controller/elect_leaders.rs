@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::comparison::forced_winner;
 use super::create_topics::check_topic_name;
-use super::election::{Choice, Wanted, wanted_change};
+use super::election::{Choice, Elections, Fallback, Wanted, wanted_change};
 use super::error::{ApiError, ErrorCode};
 use super::image::{Image, Partition, Topic};
 use super::record::Record;
-use super::{Decision, PartitionOutcomes, Settings};
+use super::{Decision, PartitionOutcomes, Sessions, Settings};
 
 /// An `ElectLeaders` request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +28,7 @@ pub struct ElectLeaders {
 pub enum ElectionType {
     /// Elects the first replica if it is in sync.
     Preferred,
-    /// Elects any online replica if there is no leader. Records may be lost.
+    /// Elects the most complete online replica if there is no leader. Records may be lost.
     Unclean,
 }
 
@@ -47,9 +48,19 @@ impl TryFrom<i8> for ElectionType {
 }
 
 /// Elects leaders for partitions independently. For a request without partitions, the response
-/// omits those that need no election.
+/// omits those that need no election. An unclean election takes the first online replica;
+/// [`step`](super::step) also uses the logs that brokers have reported.
 pub fn elect_leaders(
     image: &Image,
+    request: &ElectLeaders,
+    settings: &Settings,
+) -> Decision<PartitionOutcomes> {
+    elect_leaders_with_reports(image, &Sessions::new(&Image::default(), 0, 0), request, settings)
+}
+
+pub(super) fn elect_leaders_with_reports(
+    image: &Image,
+    sessions: &Sessions,
     request: &ElectLeaders,
     settings: &Settings,
 ) -> Decision<PartitionOutcomes> {
@@ -58,7 +69,7 @@ pub fn elect_leaders(
     let mut after = image.clone();
     let mut records = Vec::new();
     let mut elect = |topic: &str, partition: i32| -> Result<(), ApiError> {
-        let record = elect_leader(&after, settings, topic, partition, request.election)?;
+        let record = elect_leader(&after, sessions, settings, topic, partition, request.election)?;
         after.apply_decided(&record);
         records.push(record);
         Ok(())
@@ -141,6 +152,7 @@ pub(super) fn no_topic(name: &str, text: impl FnOnce(&str) -> String) -> ApiErro
 
 fn elect_leader(
     image: &Image,
+    sessions: &Sessions,
     settings: &Settings,
     name: &str,
     number: i32,
@@ -165,12 +177,16 @@ fn elect_leader(
         let message = "Leader election not needed for topic partition.";
         return Err(ApiError::new(ErrorCode::ElectionNotNeeded, message));
     }
-    let elected = if leader == partition.leader {
-        let wanted = Wanted::election(partition, choice);
-        wanted_change(image, settings, topic, number, partition, wanted)
-    } else {
+    let elected = if leader != partition.leader {
         // The partition waits for the broker with the only replica.
         None
+    } else if choice == Choice::Unclean {
+        let winner = forced_winner(image, sessions, (topic.id, number));
+        let fallback = winner.map_or(Fallback::Kafka, Fallback::Unclean);
+        Elections::new(image, settings).elect_by(topic, number, partition, choice, fallback)
+    } else {
+        let wanted = Wanted::election(partition, choice);
+        wanted_change(image, settings, topic, number, partition, wanted)
     };
     elected.ok_or_else(|| match election {
         ElectionType::Preferred => ApiError::new(

@@ -2,13 +2,15 @@
 //!
 //! [`change`] decides them for one partition, for every cause: brokers start and stop, a leader
 //! changes its ISR (KIP-497), a client requests an election (KIP-460), or replicas are reassigned
-//! (KIP-455). The other functions prepare its input from an image.
+//! (KIP-455). The other functions prepare its input from an image. If no replica is known to have
+//! all committed records, a [`Fallback`] applies.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use kraftig_mutable::mutable;
 
+use super::comparison::can_compare;
 use super::create_partitions::TRANSACTIONS_TOPIC;
 use super::features::MetadataVersion;
 use super::image::{Image, Partition, Topic};
@@ -40,6 +42,26 @@ impl Choice {
             Some(value) if value == "true" => Self::Unclean,
             _ => Self::Clean,
         }
+    }
+}
+
+/// The rule for a partition of which no member of the ISR or ELR can lead.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fallback {
+    /// Elects the last known leader or, in an unclean election, the first online replica, whatever
+    /// their logs contain.
+    Kafka,
+    /// Elects no leader: the logs are [compared](super::comparison) first.
+    Wait,
+    /// Elects this replica, which has the records of the most complete former candidate.
+    Compared(NodeId),
+    /// Elects this replica, although one that was not compared may have more records.
+    Unclean(NodeId),
+}
+
+impl Fallback {
+    fn of(image: &Image, replicas: &[NodeId]) -> Self {
+        if can_compare(image, replicas) { Self::Wait } else { Self::Kafka }
     }
 }
 
@@ -185,23 +207,62 @@ impl<'a> Elections<'a> {
         self.last.set(Some((topic.id, choice, rules)));
         (choice, rules)
     }
+
+    pub(super) fn choice(&self, topic: &Topic) -> Choice {
+        self.of_topic(topic).0
+    }
+
+    /// Returns the record that elects a leader by the topic's rule, or `None` if there is none.
+    pub(super) fn elect(
+        &self,
+        topic: &Topic,
+        number: i32,
+        partition: &Partition,
+        fallback: Fallback,
+    ) -> Option<Record> {
+        self.elect_by(topic, number, partition, self.choice(topic), fallback)
+    }
+
+    /// Like [`elect`](Self::elect), with another rule than the topic's.
+    pub(super) fn elect_by(
+        &self,
+        topic: &Topic,
+        number: i32,
+        partition: &Partition,
+        choice: Choice,
+        fallback: Fallback,
+    ) -> Option<Record> {
+        let acceptable = |replica| may_lead(self.image, replica, partition.directory(replica));
+        let (wanted, rules) = (Wanted::election(partition, choice), self.of_topic(topic).1);
+        change_with(partition, wanted, &acceptable, rules, fallback).map(named(topic, number))
+    }
 }
 
 /// Returns the change that brings a partition as close to the target state as is possible now, or
 /// `None` if nothing changes. `acceptable` returns whether a replica may lead: its broker is
-/// active, and its directory is online. The change names no partition.
-#[mutable]
+/// active, and its directory is online. The change names no partition, and compares no logs.
 pub fn change(
+    now: &Partition,
+    wanted: Wanted,
+    acceptable: &dyn Fn(NodeId) -> bool,
+    rules: Rules,
+) -> Option<PartitionChange> {
+    change_with(now, wanted, acceptable, rules, Fallback::Kafka)
+}
+
+#[mutable]
+fn change_with(
     now: &Partition,
     mut wanted: Wanted,
     acceptable: &dyn Fn(NodeId) -> bool,
     rules: Rules,
+    fallback: Fallback,
 ) -> Option<PartitionChange> {
     wanted.complete_reassignment();
     let mut elr = eligible(now, &wanted, rules);
     let mut change = PartitionChange::default();
 
-    let (winner, is_unclean) = elect(now, &wanted, &elr, acceptable, rules);
+    let (winner, is_unclean) = elect(now, &wanted, &elr, acceptable, rules, fallback);
     if winner != now.leader {
         change.leader = winner.unwrap_or(NO_LEADER);
         if let Some(winner) = winner {
@@ -224,6 +285,8 @@ pub fn change(
     if !rules.elr && !wanted.isr.is_empty() {
         elr.clear();
     }
+    let keeps_former = rules.elr && matches!(fallback, Fallback::Wait | Fallback::Compared(_));
+    let former = keeps_former.then(|| former_candidates(now, &wanted, &elr, winner, rules));
     if elr != now.elr {
         change.eligible_leader_replicas = Some(elr);
     }
@@ -235,8 +298,10 @@ pub fn change(
         }
         change.isr = Some(wanted.isr);
     }
-    change.last_known_elr =
-        last_known_leader(now, &change).filter(|last| rules.elr || last.is_empty());
+    change.last_known_elr = match former {
+        Some(former) => (former != now.last_known_elr).then_some(former),
+        None => last_known_leader(now, &change).filter(|last| rules.elr || last.is_empty()),
+    };
     if wanted.recovering != now.recovering {
         change.leader_recovery_state = i8::from(wanted.recovering);
     }
@@ -282,6 +347,33 @@ fn eligible(now: &Partition, wanted: &Wanted, rules: Rules) -> Vec<NodeId> {
         .collect()
 }
 
+/// Returns the replicas that have left the ISR or ELR because they may have lost records, while too
+/// few were in sync to commit without them. Without a leader, the last one comes first, as in
+/// Kafka, even if it is still in the ELR.
+#[mutable]
+fn former_candidates(
+    now: &Partition,
+    wanted: &Wanted,
+    elr: &[NodeId],
+    leader: Option<NodeId>,
+    rules: Rules,
+) -> Vec<NodeId> {
+    let can_commit = wanted.isr.len() >= rules.min_isr.min(wanted.replicas.len());
+    if can_commit {
+        return Vec::new();
+    }
+    let last_leader = now.leader.or(now.isr.first().copied()).filter(|_| leader.is_none());
+    let lost = wanted.lost.filter(|id| now.isr.contains(id) || now.elr.contains(id));
+    let mut former = Vec::new();
+    for id in last_leader.into_iter().chain(now.last_known_elr.iter().copied()).chain(lost) {
+        let is_candidate = wanted.isr.contains(&id) || leader.is_some() && elr.contains(&id);
+        if !is_candidate && wanted.replicas.contains(&id) && !former.contains(&id) {
+            former.push(id);
+        }
+    }
+    former
+}
+
 /// Returns the leader, and whether it may lack acknowledged records.
 fn elect(
     now: &Partition,
@@ -289,6 +381,7 @@ fn elect(
     elr: &[NodeId],
     acceptable: &dyn Fn(NodeId) -> bool,
     rules: Rules,
+    fallback: Fallback,
 ) -> (Option<NodeId>, bool) {
     let Wanted { choice, replicas, isr, .. } = wanted;
     let holds_all = |replica: &NodeId| {
@@ -300,10 +393,15 @@ fn elect(
     if clean.is_some() {
         return (clean, false);
     }
+    match fallback {
+        Fallback::Kafka => {}
+        Fallback::Wait => return (None, false),
+        Fallback::Compared(winner) | Fallback::Unclean(winner) => return (Some(winner), true),
+    }
     if isr.is_empty()
         && elr.is_empty()
         && (rules.elr || now.isr.is_empty())
-        && let [last] = now.last_known_elr[..]
+        && let [last, ..] = now.last_known_elr[..]
         && replicas.contains(&last)
         && acceptable(last)
     {
@@ -329,6 +427,8 @@ fn last_known_leader(now: &Partition, change: &PartitionChange) -> Option<Vec<No
     };
     match (now.leader.or(last_isr_member), leader, now.last_known_elr.is_empty()) {
         (Some(last), None, true) => Some(vec![last]),
+        // The list has former candidates, from a time when logs could be compared.
+        (Some(last), None, false) if now.leader.is_some() => Some(vec![last]),
         (_, Some(_), false) => Some(Vec::new()),
         _ => None,
     }
@@ -345,22 +445,27 @@ pub(super) fn wanted_change(
     wanted: Wanted,
 ) -> Option<Record> {
     let acceptable = |replica| may_lead(image, replica, partition.directory(replica));
-    record(topic, number, partition, wanted, &acceptable, Rules::of_topic(image, settings, topic))
+    let rules = Rules::of_topic(image, settings, topic);
+    record(image, (topic, number, partition), wanted, &acceptable, rules)
 }
 
 /// Returns the record that changes a partition to the target state, with a leader that is
 /// `acceptable`, or `None` if nothing changes.
 pub(super) fn record(
-    topic: &Topic,
-    number: i32,
-    partition: &Partition,
+    image: &Image,
+    (topic, number, partition): (&Topic, i32, &Partition),
     wanted: Wanted,
     acceptable: &dyn Fn(NodeId) -> bool,
     rules: Rules,
 ) -> Option<Record> {
-    let change = change(partition, wanted, acceptable, rules)?;
-    let (partition_id, topic_id) = (number, topic.id);
-    Some(Record::PartitionChange(PartitionChange { partition_id, topic_id, ..change }))
+    let fallback = Fallback::of(image, &wanted.replicas);
+    change_with(partition, wanted, acceptable, rules, fallback).map(named(topic, number))
+}
+
+/// Returns a function that makes a change the record of a partition.
+fn named(topic: &Topic, partition_id: i32) -> impl Fn(PartitionChange) -> Record {
+    let topic_id = topic.id;
+    move |change| Record::PartitionChange(PartitionChange { partition_id, topic_id, ..change })
 }
 
 /// Whether a replica's broker is active and its directory online.
@@ -439,7 +544,7 @@ pub(super) fn replica_removal(
     let acceptable = |replica| {
         replica != broker && may_lead(elections.image, replica, partition.directory(replica))
     };
-    record(topic, number, partition, wanted, &acceptable, rules)
+    record(elections.image, (topic, number, partition), wanted, &acceptable, rules)
 }
 
 /// Elects leaders for partitions without one when a broker becomes active. The image may still show
@@ -461,7 +566,7 @@ pub(super) fn leader_updates_of_returning_broker(
                 let broker = image.brokers.get(&replica);
                 serves(replica) && broker.is_some_and(|it| it.has_online_directory(directory))
             };
-            records.extend(record(topic, number, partition, wanted, &acceptable, rules));
+            records.extend(record(image, (topic, number, partition), wanted, &acceptable, rules));
         }
     }
     records

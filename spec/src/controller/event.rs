@@ -9,7 +9,7 @@ use super::{
     ApiError, AssignReplicas, BrokerRegistration, ChangeFeatures, CreateAcls,
     CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, DeleteAcls, DeleteTopics,
     DeletedAcls, DeletedTopic, ElectLeaders, ErrorCode, ExpireDelegationToken, Heartbeat,
-    HeartbeatReply, PartitionOutcomes, RenewDelegationToken,
+    HeartbeatReply, LogElection, PartitionOutcomes, RenewDelegationToken, ReportLogs,
 };
 use crate::types::NodeId;
 
@@ -88,6 +88,10 @@ pub enum Event {
         /// Milliseconds since 1970.
         now_ms: i64,
     },
+    /// A broker reports the logs of its replicas without a leader.
+    ReportLogs(ReportLogs),
+    /// Time has passed while [logs are reported](super::Sessions::has_log_reports).
+    CompareLogs,
 }
 
 /// The response to the [`Event`] of the same name. Later releases may add responses.
@@ -147,4 +151,8 @@ pub enum Response {
     NoOp,
     /// The number of removed tokens.
     RemoveExpiredTokens(usize),
+    /// The leaders that the reports have elected.
+    ReportLogs(Vec<LogElection>),
+    /// The leaders that are elected.
+    CompareLogs(Vec<LogElection>),
 }

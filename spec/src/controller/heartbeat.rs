@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
+use super::comparison::Comparisons;
 use super::election::{
     Elections, IsrRemoval, keeps_leader_while_restarting, leader_and_isr_updates,
     leader_updates_of_returning_broker, replica_removal,
@@ -26,6 +27,9 @@ pub struct Sessions {
     /// The brokers that were allowed to shut down, with the epochs of their registrations. An
     /// earlier heartbeat may arrive late.
     stopped: BTreeMap<NodeId, i64>,
+    /// The logs that the brokers have reported.
+    #[serde(default, skip_serializing_if = "Comparisons::is_empty")]
+    pub(super) comparisons: Comparisons,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,7 +67,16 @@ impl Sessions {
         let serving = image.brokers.values().filter(|broker| !broker.fenced);
         let session = |broker: &Broker| (broker.id, Session::new(broker.epoch, now_ms));
         let brokers = serving.map(|broker| session(broker)).collect();
-        Self { timeout_ms, brokers, stopped: BTreeMap::new() }
+        Self { timeout_ms, brokers, stopped: BTreeMap::new(), comparisons: Comparisons::default() }
+    }
+
+    /// Whether a partition may wait for [`compare_logs`](super::compare_logs).
+    pub fn has_log_reports(&self) -> bool {
+        !self.comparisons.is_empty()
+    }
+
+    pub(super) fn timeout_ms(&self) -> i64 {
+        self.timeout_ms
     }
 
     /// Returns when the next session expires if its broker sends no heartbeat: the time for
@@ -484,7 +497,8 @@ impl Sessions {
             (id, Session { metadata_offset, shutdown_offset, ..new })
         };
         let brokers = brokers.into_iter().map(session).collect();
-        Self { timeout_ms, brokers, stopped: stopped.into_iter().collect() }
+        let (stopped, comparisons) = (stopped.into_iter().collect(), Comparisons::default());
+        Self { timeout_ms, brokers, stopped, comparisons }
     }
 
     /// Returns the session of a broker.

@@ -208,7 +208,8 @@ pub struct Partition {
     pub adding_replicas: Vec<NodeId>,
     /// The replicas that are not in sync, but have all acknowledged records (KIP-966).
     pub elr: Vec<NodeId>,
-    /// The last leader of a partition without one.
+    /// The last leader of a partition without one. If logs can be compared, it is followed by the
+    /// former candidates, which the list also has while there is a leader.
     pub last_known_elr: Vec<NodeId>,
     /// The leader. It is active, or it has shut down cleanly and has the only replica: see
     /// [`Image::serving_leader`].
@@ -228,13 +229,13 @@ impl Partition {
         index.and_then(|index| self.directories.get(index).copied()).unwrap_or_default()
     }
 
-    /// Returns whether this replica has to copy another one before a clean election can choose it.
+    /// Returns whether another replica may have all committed records, while this one is not known
+    /// to have them.
     pub fn will_follow(&self, replica: NodeId) -> bool {
-        let candidates = match [&self.isr[..], &self.elr[..]].concat() {
-            none if none.is_empty() => self.last_known_elr.clone(),
-            complete => complete,
-        };
-        !candidates.is_empty() && !candidates.contains(&replica)
+        match [&self.isr[..], &self.elr[..]].concat() {
+            none if none.is_empty() => self.last_known_elr.iter().any(|id| *id != replica),
+            complete => !complete.contains(&replica),
+        }
     }
 }
 

@@ -17,6 +17,7 @@ mod alter_configs;
 mod alter_partition;
 mod alter_user_scram_credentials;
 pub mod client_metrics;
+mod comparison;
 mod config_value;
 mod create_acls;
 mod create_partitions;
@@ -72,6 +73,11 @@ pub use alter_partition::{
 };
 pub use alter_user_scram_credentials::{
     AlterScramCredentials, AlteredCredential, alter_user_scram_credentials,
+};
+pub use comparison::{
+    COMPARISON_TIMEOUT, DEFAULT_COMPARISON_TIMEOUT_MS, LOG_COMPARISON, LogElection, ReportLogs,
+    Waiting, compare_logs, controller_without_comparisons, log_comparison_feature, report_logs,
+    waiting_partitions,
 };
 pub use create_acls::{CreateAcls, create_acls};
 pub use create_partitions::{

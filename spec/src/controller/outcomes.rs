@@ -88,12 +88,14 @@ impl Outcome {
             }
             Response::RegisterController
             | Response::UnregisterBroker
+            | Response::ReportLogs(_)
             | Response::CreateDelegationToken(_) => vec![Self::success([])],
             // These are not sent.
             Response::Activate(_)
             | Response::ExpireSession(_)
             | Response::BalanceLeaders(_)
             | Response::ElectUncleanLeaders(_)
+            | Response::CompareLogs(_)
             | Response::NoOp
             | Response::RemoveExpiredTokens(_) => Vec::new(),
         }

@@ -1,14 +1,15 @@
 //! The entry into the decisions of the active controller.
 
+use super::elect_leaders::elect_leaders_with_reports;
 use super::{
     ApiError, Decision, Event, Metadata, Now, Record, Response, Sessions, Settings, activate,
     allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
     alter_partition_reassignments, alter_user_scram_credentials, assign_replicas_to_dirs,
-    change_features, create_acls, create_delegation_token, create_partitions, create_topics,
-    delete_acls, delete_topics, elect_leaders, expire_delegation_token,
+    change_features, compare_logs, create_acls, create_delegation_token, create_partitions,
+    create_topics, delete_acls, delete_topics, expire_delegation_token,
     maybe_balance_partition_leaders, maybe_elect_unclean_leaders, maybe_fence_stale_broker, no_op,
     process_broker_heartbeat, register_broker, register_controller, remove_expired_tokens,
-    renew_delegation_token, unregister_broker,
+    renew_delegation_token, report_logs, unregister_broker,
 };
 
 /// What a decision depends on besides the sessions and the event.
@@ -94,7 +95,8 @@ pub fn step(
             create_partitions(image, request).map(Response::CreatePartitions)
         }
         Event::ElectLeaders(request) => {
-            elect_leaders(image, request, settings).map(Response::ElectLeaders)
+            elect_leaders_with_reports(image, sessions, request, settings)
+                .map(Response::ElectLeaders)
         }
         Event::UnregisterBroker(id) => {
             unregister_broker(image, sessions, *id, settings)?.map(|()| Response::UnregisterBroker)
@@ -121,6 +123,12 @@ pub fn step(
         }
         Event::ElectUncleanLeaders => {
             maybe_elect_unclean_leaders(image, settings).map(Response::ElectUncleanLeaders)
+        }
+        Event::ReportLogs(request) => {
+            report_logs(image, sessions, request, now.ms, settings)?.map(Response::ReportLogs)
+        }
+        Event::CompareLogs => {
+            compare_logs(image, sessions, now.ms, settings).map(Response::CompareLogs)
         }
         Event::NoOp => no_op().map(|()| Response::NoOp),
         Event::RemoveExpiredTokens { now_ms } => {

@@ -24,6 +24,7 @@ mod leader;
 pub mod mutant;
 pub mod properties;
 mod read;
+mod report;
 mod state;
 pub mod trace;
 mod write;
@@ -40,6 +41,7 @@ pub use event::{
     Fetched, IsrMember, Request,
 };
 pub use read::{Ends, Isolation, Reader};
+pub use report::{LogReport, MAX_REPORTED_EPOCHS};
 pub use state::{Asked, Known, Leader, Log, NotWritable, Peer, Replica, Role, Unreadable};
 pub use write::{Acks, Delay, PendingWrites, WriteFailure, safe_end};
 

@@ -1,0 +1,60 @@
+//! What a replica without a leader reports to the controller, which compares the logs before it
+//! elects one.
+
+use kraftig_mutable::mutable;
+use serde::{Deserialize, Serialize};
+
+use super::event::EpochEnd;
+use super::state::{Log, Replica};
+use crate::types::{Epoch, Offset};
+
+/// Maximum number of leader epochs in a [`LogReport`].
+pub const MAX_REPORTED_EPOCHS: usize = 16;
+
+/// The end of a replica's log while its partition has no leader.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LogReport {
+    /// The leader epoch of the partition. It has no leader, so the log does not change in it.
+    pub leader_epoch: Epoch,
+    /// The log end offset.
+    pub end: Offset,
+    /// The last leader epochs of the log, beginning with that of its last record. Empty if the log
+    /// has no records.
+    pub epochs: Vec<EpochEnd>,
+}
+
+#[mutable]
+impl LogReport {
+    /// Returns the leader epoch of the last record.
+    pub fn last_epoch(&self) -> Option<Epoch> {
+        self.epochs.first().map(|last| last.epoch)
+    }
+
+    /// Whether the reports show that this log has all records of the other one. Logs that share a
+    /// record also share all records before it.
+    pub fn extends(&self, other: &Self) -> bool {
+        match other.last_epoch() {
+            Some(last) => self.epochs.iter().any(|own| own.epoch == last && own.end >= other.end),
+            None => other.end == Offset::ZERO,
+        }
+    }
+}
+
+#[mutable]
+impl Replica {
+    /// Returns the report of the log, if the partition has no leader and other replicas.
+    pub fn log_report(&self, log: &impl Log) -> Option<LogReport> {
+        let known = &self.known;
+        if known.leader.is_some() || known.replicas.len() < 2 {
+            return None;
+        }
+        let last = log.last_epoch().map(|epoch| EpochEnd { epoch, end: log.end() });
+        let previous = |later: &EpochEnd| {
+            let epoch = later.epoch.0.checked_sub(1).filter(|epoch| *epoch >= 0)?;
+            log.end_of_epoch(Epoch(epoch)).filter(|earlier| earlier.end > log.start())
+        };
+        let epochs = std::iter::successors(last, previous).take(MAX_REPORTED_EPOCHS).collect();
+        Some(LogReport { leader_epoch: known.leader_epoch, end: log.end(), epochs })
+    }
+}
