@@ -1,6 +1,6 @@
 """Checks the tables in papers/ that link the rules of a proof to functions: files and functions exist, and no rule is missing."""
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
@@ -10,19 +10,19 @@ from .prover import Check
 ROOT = Path(__file__).resolve().parents[2]
 
 
-def checks(pages: Mapping[str, Protocol]) -> Iterator[Check]:
-    for page, protocol in pages.items():
-        yield Check(f"papers/{page} has every rule", partial(missing_rules, protocol, page))
+def checks(pages: Mapping[str, Sequence[Protocol]]) -> Iterator[Check]:
+    for page, protocols in pages.items():
+        yield Check(f"papers/{page} has every rule", partial(missing_rules, protocols, page))
     for path in sorted((ROOT / "papers").glob("*.md")):
         if rows := list(functions(path.read_text())):
             yield Check(f"the functions in papers/{path.name} exist", partial(unknown, rows))
 
 
-def missing_rules(protocol: Protocol, page: str) -> list[str]:
+def missing_rules(protocols: Sequence[Protocol], page: str) -> list[str]:
     """Returns the steps and rules that the page does not name."""
     text = (ROOT / "papers" / page).read_text().lower()
-    steps = protocol.steps(State(protocol.relations), State(protocol.relations))
-    names = [*steps, *(rule for step in steps.values() for rule in step.rules)]
+    steps = [step for protocol in protocols for step in protocol.steps(State(protocol.relations), State(protocol.relations)).items()]
+    names = [name for step, (rules, _) in steps for name in (step, *rules)]
     return [f"no row for '{name}'" for name in dict.fromkeys(names) if name.lower() not in text]
 
 
