@@ -74,6 +74,7 @@ impl Responses {
                 | Event::ExpireSession
                 | Event::BalanceLeaders
                 | Event::ElectUncleanLeaders
+                | Event::CompareLogs
                 | Event::NoOp
                 | Event::RemoveExpiredTokens { .. }
         );

@@ -12,10 +12,10 @@ use kraftig_spec::controller::trace::{Outcome, Stored};
 use kraftig_spec::controller::{
     AlterPartition, AssignReplicas, Assignment, BrokerRegistration, CreatableTopic,
     CreatePartitions, CreateTopics, DeleteTopics, Event, Heartbeat, IsrChange, MorePartitions,
-    TopicRef,
+    ReportLogs, TopicRef,
 };
-use kraftig_spec::partition::IsrMember;
-use kraftig_spec::types::{DirectoryId, NodeId, Offset, TopicId, Uuid};
+use kraftig_spec::partition::{EpochEnd, IsrMember, LogReport};
+use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, TopicId, Uuid};
 use kraftig_wire::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
 use kraftig_wire::messages::alter_partition_request::{self, AlterPartitionRequest};
 use kraftig_wire::messages::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest;
@@ -25,6 +25,7 @@ use kraftig_wire::messages::controller_registration_request::ControllerRegistrat
 use kraftig_wire::messages::create_partitions_request::CreatePartitionsRequest;
 use kraftig_wire::messages::create_topics_request::CreateTopicsRequest;
 use kraftig_wire::messages::delete_topics_request::DeleteTopicsRequest;
+use kraftig_wire::messages::report_logs_request::{ReportLogsRequest, ReportedLog};
 use kraftig_wire::messages::response_header::ResponseHeader;
 use kraftig_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use kraftig_wire::{
@@ -61,6 +62,7 @@ impl Exchange {
             AllocateProducerIdsRequest::KEY => translate(bodies, allocate_producer_ids),
             AlterPartitionRequest::KEY => translate(bodies, alter_partition),
             AssignReplicasToDirsRequest::KEY => translate(bodies, assign_replicas),
+            ReportLogsRequest::KEY => translate(bodies, report_logs),
             ControllerRegistrationRequest::KEY => translate(bodies, register_controller),
             CreateTopicsRequest::KEY => translate(bodies, create_topics),
             DeleteTopicsRequest::KEY => translate(bodies, delete_topics),
@@ -108,6 +110,7 @@ pub(super) fn parts(event: &Event) -> Option<BTreeSet<String>> {
         | Event::AllocateProducerIds { .. }
         | Event::AlterPartition(_)
         | Event::AssignReplicas(_)
+        | Event::ReportLogs(_)
         | Event::RegisterController(_)
         | Event::UnregisterBroker(_) => all([event]),
         Event::CreateTopics(request) => all(request.topics.iter().map(|topic| {
@@ -195,6 +198,28 @@ fn allocate_producer_ids(
     let block = Outcome::success([response.producer_id_start, response.producer_id_len.into()]);
     let event = Event::AllocateProducerIds { broker_id, broker_epoch };
     Exchange::of_node(event, response.error_code, vec![block])
+}
+
+fn report_logs(
+    request: ReportLogsRequest,
+    response: Response<ReportLogsRequest>,
+    _: i16,
+) -> Exchange {
+    let log = |log: &ReportedLog| {
+        let epochs = log.epochs.iter().map(|it| (Epoch(it.leader_epoch), Offset(it.end_offset)));
+        let report = LogReport {
+            leader_epoch: Epoch(log.leader_epoch),
+            end: Offset(log.log_end_offset),
+            epochs: epochs.map(|(epoch, end)| EpochEnd { epoch, end }).collect(),
+        };
+        (TopicId(log.topic_id), log.partition_index, report)
+    };
+    let event = Event::ReportLogs(ReportLogs {
+        broker_id: NodeId(request.broker_id),
+        broker_epoch: request.broker_epoch,
+        logs: request.logs.iter().map(log).collect(),
+    });
+    Exchange::of_node(event, response.error_code, vec![Outcome::success([])])
 }
 
 fn alter_partition(

@@ -18,7 +18,7 @@ use super::error::ApiError;
 use super::heartbeat::{Sessions, registered};
 use super::image::{Image, Partition, Topic};
 use super::record::SupportedFeature;
-use super::{Decision, Settings};
+use super::{Decision, ElectLeaders, Settings};
 use crate::partition::LogReport;
 use crate::types::{NodeId, Offset, TopicId};
 
@@ -26,7 +26,7 @@ use crate::types::{NodeId, Offset, TopicId};
 /// so Kafka's controllers accept it.
 pub const LOG_COMPARISON: &str = "kraftig.log.comparison";
 /// The key of the maximum time for which the controller waits for the former candidates.
-pub const COMPARISON_TIMEOUT: &str = "unclean.recovery.timeout.ms";
+pub const COMPARISON_TIMEOUT: &str = "kraftig.log.comparison.timeout.ms";
 /// The default of [`COMPARISON_TIMEOUT`], as in KIP-966.
 pub const DEFAULT_COMPARISON_TIMEOUT_MS: i64 = 300_000;
 
@@ -158,12 +158,7 @@ pub fn report_logs(
         if !is_current || !partition.replicas.contains(&broker.id) {
             continue;
         }
-        let new = || Comparison {
-            leader_epoch,
-            first_report_ms: now_ms,
-            due_ms: None,
-            reports: BTreeMap::new(),
-        };
+        let new = || Comparison::new(leader_epoch, now_ms);
         let comparison = sessions.comparisons.0.entry(key).or_insert_with(new);
         if comparison.leader_epoch != leader_epoch {
             *comparison = new();
@@ -215,6 +210,31 @@ pub fn waiting_partitions(
     sessions.comparisons.0.iter().filter_map(waiting).collect()
 }
 
+/// Whether a running broker has not reported its log for a partition of an unclean election.
+pub fn awaits_reports(
+    image: &Image,
+    sessions: &Sessions,
+    request: &ElectLeaders,
+    now_ms: i64,
+) -> bool {
+    let is_pending = |key: Key| {
+        let Some((_, partition)) = leaderless(image, key) else { return false };
+        let none = Comparison::new(partition.leader_epoch, now_ms);
+        let current =
+            sessions.comparisons.0.get(&key).filter(|it| it.partition(image, key).is_some());
+        let logs = Logs::new(image, partition, current.unwrap_or(&none));
+        can_compare(image, &partition.replicas) && !logs.pending(sessions, now_ms).is_empty()
+    };
+    match &request.partitions {
+        None => image.partitions().any(|(topic, number, _)| is_pending((topic.id, number))),
+        Some(topics) => topics.iter().any(|(name, numbers)| {
+            image
+                .topic(name)
+                .is_some_and(|topic| numbers.iter().any(|it| is_pending((topic.id, *it))))
+        }),
+    }
+}
+
 /// Returns the winner of a forced unclean election, if the logs can be compared and one is known.
 pub(super) fn forced_winner(image: &Image, sessions: &Sessions, key: Key) -> Option<NodeId> {
     let comparison = sessions.comparisons.0.get(&key)?;
@@ -257,7 +277,7 @@ fn decide(
                 partition: key.1,
                 leader,
                 end: comparison.reports[&leader].1.end,
-                missing: logs.missing(),
+                missing: logs.uncompared(),
             }),
             Fallback::Kafka | Fallback::Wait => {
                 sessions.comparisons.0.insert(key, comparison);
@@ -291,6 +311,10 @@ fn former_candidates(image: &Image, partition: &Partition) -> Vec<NodeId> {
 
 #[mutable]
 impl Comparison {
+    fn new(leader_epoch: i32, now_ms: i64) -> Self {
+        Self { leader_epoch, first_report_ms: now_ms, due_ms: None, reports: BTreeMap::new() }
+    }
+
     /// Returns the partition, unless it had a leader since the reports, which may have changed the
     /// logs.
     fn partition<'a>(&self, image: &'a Image, key: Key) -> Option<(&'a Topic, &'a Partition)> {
@@ -332,6 +356,13 @@ impl<'a> Logs<'a> {
     fn missing(&self) -> Vec<NodeId> {
         let candidates = self.partition.isr.iter().chain(&self.partition.elr).chain(&self.former);
         candidates.copied().filter(|id| !self.has_report(*id)).collect()
+    }
+
+    /// Like [`missing`](Self::missing), with the former candidates that are unregistered.
+    fn uncompared(&self) -> Vec<NodeId> {
+        let is_gone = |id: &NodeId| !self.image.brokers.contains_key(id);
+        let gone = self.partition.last_known_elr.iter().copied().filter(is_gone);
+        self.missing().into_iter().chain(gone).collect()
     }
 
     /// Returns the replicas on running brokers without a report.

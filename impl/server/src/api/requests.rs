@@ -8,14 +8,15 @@ use kraftig_host::clock::Instant;
 use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::{Message, Request};
 
+use super::handler::Api;
 use super::table;
 use crate::net::RequestContext;
 
 /// The request metrics of a node by API. Empty if metrics are disabled.
 #[derive(Default)]
 pub(crate) struct Requests {
-    /// Indexed by API key.
-    apis: Vec<Option<ApiRequests>>,
+    /// Sorted by API key.
+    apis: Vec<(i16, ApiRequests)>,
     /// Fetches of the metadata log by its replicas.
     replica_fetches: Option<ApiRequests>,
 }
@@ -52,21 +53,19 @@ impl Requests {
         if !are_counted {
             return Self::default();
         }
-        let last = table::all().next_back().map_or(0, |api| api.key);
         let requests = |name, versions: std::ops::RangeInclusive<i16>| ApiRequests {
             name,
             min_version: *versions.start(),
             versions: versions.map(|_| AtomicU64::new(0)).collect(),
             times: OnceLock::new(),
         };
-        let by_key = |key| {
-            let api = table::by_key(key)?;
-            let name = if key == FetchRequest::KEY { "FetchConsumer" } else { api.name() };
-            Some(requests(name, api.min_version..=api.max_version))
+        let of_api = |api: &Api| {
+            let name = if api.key == FetchRequest::KEY { "FetchConsumer" } else { api.name() };
+            (api.key, requests(name, api.min_version..=api.max_version))
         };
         let fetches = FetchRequest::MIN_VERSION..=FetchRequest::MAX_VERSION;
         Self {
-            apis: (0..=last).map(by_key).collect(),
+            apis: table::all().map(of_api).collect(),
             replica_fetches: Some(requests("FetchFollower", fetches)),
         }
     }
@@ -83,11 +82,11 @@ impl Requests {
         version: i16,
         context: &RequestContext,
     ) -> Option<Counting<'_>> {
-        let of_api = self.apis.get(usize::try_from(key).ok()?)?;
+        let (_, of_api) = &self.apis[self.apis.binary_search_by_key(&key, |(key, _)| *key).ok()?];
         let is_of_replica = context.listener.is_controller && key == FetchRequest::KEY;
-        let requests = if is_of_replica { &self.replica_fetches } else { of_api };
+        let requests = if is_of_replica { self.replica_fetches.as_ref()? } else { of_api };
         Some(Counting {
-            requests: requests.as_ref()?,
+            requests,
             version,
             arrived: context.arrived,
             begun: Instant::now(),
@@ -97,7 +96,7 @@ impl Requests {
 
     /// Returns the APIs that have received requests.
     pub(crate) fn used(&self) -> impl Iterator<Item = &ApiRequests> {
-        let all = self.apis.iter().chain([&self.replica_fetches]).flatten();
+        let all = self.apis.iter().map(|(_, api)| api).chain(&self.replica_fetches);
         all.filter(|api| api.versions().next().is_some())
     }
 }

@@ -23,9 +23,9 @@ use crate::broker::{
 };
 use crate::controller::{
     alter_client_quotas, alter_partition, alter_partition_reassignments,
-    alter_user_scram_credentials, create_partitions, create_topics, delete_topics, describe_quorum,
-    elect_leaders, list_partition_reassignments, messages, unregister_broker, update_features,
-    voters,
+    alter_user_scram_credentials, comparisons, create_partitions, create_topics, delete_topics,
+    describe_quorum, elect_leaders, list_partition_reassignments, messages, unregister_broker,
+    update_features, voters,
 };
 use crate::coordinator::{
     consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups,
@@ -517,6 +517,17 @@ static APIS: &[Row] = &[
         call.broker.voters.update_raft_voter(&request, |id| call.controller(id)).await
     })
     .documented("The addresses of a voter. With static voters they are stored for an upgrade"),
+    node!(Controllers, wire::report_logs_request::ReportLogsRequest, |call, request| {
+        comparisons::report_logs(&call.broker.controller, &request).await
+    })
+    .documented("Only in kraftig: the logs of replicas [without a leader](replication.md#comparing-logs)"),
+    controller!(
+        Both,
+        wire::describe_elections_request::DescribeElectionsRequest,
+        |call, request| comparisons::describe_elections(&call.broker.controller, request).await,
+        |error| comparisons::refuse_description(error)
+    )
+    .documented("Only in kraftig: what these partitions wait for, for `kraftig status`"),
 ];
 
 /// A row of the table.

@@ -20,6 +20,7 @@ pub mod init_producer_id;
 pub mod leaders;
 pub mod list_config_resources;
 pub mod list_offsets;
+pub(crate) mod log_reports;
 pub mod metadata;
 pub(crate) mod observed;
 pub mod offset_for_leader_epoch;

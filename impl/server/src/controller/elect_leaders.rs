@@ -7,6 +7,7 @@ use kraftig_wire::messages::elect_leaders_response::{
 };
 use kraftig_wire::{ErrorCode, Str};
 
+use super::comparisons::wait_for_reports;
 use super::{ControllerError, ControllerHandle, within};
 
 /// The first version with an error for the whole response. Earlier ones can only elect preferred
@@ -26,6 +27,9 @@ pub async fn handle(
             topics.map(|topic| (topic.topic.to_string(), topic.partitions.clone())).collect()
         }),
     };
+    if election.election == ElectionType::Unclean {
+        wait_for_reports(controller, &election, timeout / 2).await;
+    }
     let elected = within(timeout, controller.elect_leaders(election)).await?;
     let results = elected.into_iter().map(|(topic, partitions)| {
         let result = |(partition, outcome): (i32, Result<(), ApiError>)| match outcome {

@@ -13,6 +13,7 @@ pub mod alter_partition_reassignments;
 pub mod alter_user_scram_credentials;
 mod changes;
 mod channel;
+pub(crate) mod comparisons;
 mod contacts;
 pub mod create_partitions;
 pub mod create_topics;
@@ -53,7 +54,7 @@ use kraftig_host::hash::HashSet;
 use kraftig_spec::controller::Sessions;
 use kraftig_spec::controller::record::RegisterController;
 use kraftig_spec::controller::{
-    ApiError, BrokerRegistration, Event, Image, Record, Response, Settings,
+    ApiError, BrokerRegistration, ElectLeaders, Event, Image, Record, Response, Settings, Waiting,
 };
 use kraftig_spec::quorum::VoterChangeError;
 use kraftig_spec::types::{NodeId, Offset};
@@ -214,6 +215,10 @@ enum Request {
     RegisterBroker(BrokerRegistration, Sender, Reply),
     /// The outcome of a connection attempt to a broker.
     Probed(ProbeReport),
+    /// A query for the partitions that wait for a leader.
+    DescribeElections(oneshot::Sender<Vec<Waiting>>),
+    /// A query whether reports for an unclean election are about to arrive.
+    AwaitsReports(ElectLeaders, oneshot::Sender<bool>),
     /// A change of the voters.
     ChangeVoters(ChangeVoters, Acknowledge, oneshot::Sender<Result<(), ChangeError>>),
     /// Records that a test appends.

@@ -20,7 +20,7 @@ use crate::quorum::QuorumStatus;
 const LENGTH_BYTES: usize = 4;
 /// The APIs whose messages are traced: all requests of other nodes, and `CreateTopics`,
 /// `DeleteTopics`, `CreatePartitions` and `UnregisterBroker`. None of them contains secrets.
-const TRACED_KEYS: [i16; 10] = [56, 62, 63, 67, 70, 73, 19, 20, 37, 64];
+const TRACED_KEYS: [i16; 11] = [56, 62, 63, 67, 70, 73, 20000, 19, 20, 37, 64];
 /// Maximum number of records of an image that gets a digest whenever it is published.
 const MAX_SMALL_IMAGE: usize = 500;
 /// After the digest of a larger image, none is computed for this multiple of the time it took.

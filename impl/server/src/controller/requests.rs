@@ -9,7 +9,7 @@ use kraftig_spec::controller::{
     ApiError, AssignReplicas, BrokerRegistration, ChangeFeatures, CreateAcls,
     CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, DeleteAcls, DeleteTopics,
     DeletedAcls, DeletedTopic, ElectLeaders, Event, ExpireDelegationToken, Heartbeat,
-    HeartbeatReply, PartitionOutcomes, RenewDelegationToken, Response,
+    HeartbeatReply, LogElection, PartitionOutcomes, RenewDelegationToken, ReportLogs, Response,
 };
 use kraftig_spec::types::NodeId;
 
@@ -68,6 +68,8 @@ requests! {
     alter_partition: AlterPartition(AlterPartition) -> AlteredPartitions;
     /// Stores the log directories of a broker's replicas. Returns an error for each rejected one.
     assign_replicas_to_dirs: AssignReplicas(AssignReplicas) -> Vec<Option<controller::ErrorCode>>;
+    /// Stores the logs of a broker's replicas without a leader. Returns the resulting elections.
+    report_logs: ReportLogs(ReportLogs) -> Vec<LogElection>;
 }
 
 impl ControllerHandle {

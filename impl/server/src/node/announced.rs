@@ -3,7 +3,7 @@
 use kraftig_log::disk::DiskError;
 use kraftig_log::meta_properties::random_uuid;
 use kraftig_spec::controller::record::{Endpoint, SupportedFeature};
-use kraftig_spec::controller::{FEATURES, Settings};
+use kraftig_spec::controller::{FEATURES, Settings, log_comparison_feature};
 use kraftig_wire::Str;
 use kraftig_wire::messages::broker_registration_request::{
     self as broker_registration, BrokerRegistrationRequest,
@@ -77,5 +77,6 @@ pub(super) fn features() -> Vec<SupportedFeature> {
             min_supported_version: feature.min,
             max_supported_version: feature.max,
         })
+        .chain([log_comparison_feature()])
         .collect()
 }

@@ -47,6 +47,7 @@ with_error_code! {
     update_raft_voter_request::UpdateRaftVoterRequest,
     alter_partition_request::AlterPartitionRequest,
     assign_replicas_to_dirs_request::AssignReplicasToDirsRequest,
+    report_logs_request::ReportLogsRequest,
     broker_registration_request::BrokerRegistrationRequest,
     broker_heartbeat_request::BrokerHeartbeatRequest,
     allocate_producer_ids_request::AllocateProducerIdsRequest,
@@ -67,6 +68,7 @@ with_error_code! {
 with_error_code! {
     Describe:
     describe_log_dirs_request::DescribeLogDirsRequest,
+    describe_elections_request::DescribeElectionsRequest,
     ;
     describe_acls_request::DescribeAclsRequest,
     describe_quorum_request::DescribeQuorumRequest,

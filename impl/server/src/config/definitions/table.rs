@@ -221,6 +221,9 @@ pub(super) static SECTIONS: &[Section] = &[
             internal("unclean.leader.election.interval.ms", Long, Value("300000"), AtLeast(1), ReadOnly,
                 TakesEffect("Interval at which the controller elects leaders for partitions without one, if \
                     `unclean.leader.election.enable` allows it.")),
+            internal("kraftig.log.comparison.timeout.ms", Long, Value("300000"), AtLeast(0), ReadOnly,
+                TakesEffect("Maximum time for which the controller waits for crashed brokers, to \
+                    [compare their logs](replication.md#comparing-logs) before an election.")),
             key("initial.broker.registration.timeout.ms", Int, Value("60000"), Any, ReadOnly,
                 TakesEffect("A broker that cannot register within this time stops.")),
             key("controlled.shutdown.enable", Boolean, Value("true"), Any, ReadOnly,

@@ -7,6 +7,7 @@ use kraftig_spec::controller::{self, ApiError, Context, Decision, Event, Now, Re
 
 use super::super::{ControllerError, Reply, Request};
 use super::Controller;
+use super::comparisons::log_elections;
 use super::leadership::When;
 
 #[mutable]
@@ -28,7 +29,16 @@ impl Controller {
             now: Now { ms: now_ms, next_offset: active.next_offset },
             is_regex: &|text| !invalid_expressions.contains(text),
         };
-        Some(controller::step(&mut active.sessions, context, event))
+        let decision = controller::step(&mut active.sessions, context, event);
+        if let Ok(Decision {
+            response: Response::ReportLogs(elections) | Response::CompareLogs(elections),
+            ..
+        }) = &decision
+        {
+            log_elections(active.metadata.image(), elections);
+            active.schedule.compare_logs_while(active.sessions.has_log_reports());
+        }
+        Some(decision)
     }
 
     /// Decides on an event of another node or a client, and responds when the records are
@@ -57,6 +67,7 @@ impl Controller {
 
     /// Processes an entry of the queue.
     pub(super) fn request(&mut self, request: Request) {
+        let now_ms = self.now_ms();
         let Some(active) = &mut self.active else {
             return self.contacts.forget();
         };
@@ -79,6 +90,22 @@ impl Controller {
                 self.decide(&event, &HashSet::default(), reply);
             }
             Request::Probed(report) => self.probed(&report),
+            Request::DescribeElections(reply) => {
+                let (image, settings) = (active.metadata.image(), &self.options.settings);
+                let waiting =
+                    controller::waiting_partitions(image, &active.sessions, now_ms, settings);
+                // The client may have disconnected, here and below.
+                let _ = reply.send(waiting);
+            }
+            Request::AwaitsReports(election, reply) => {
+                let image = active.metadata.image();
+                let _ = reply.send(controller::awaits_reports(
+                    image,
+                    &active.sessions,
+                    &election,
+                    now_ms,
+                ));
+            }
             Request::ChangeVoters(change, when, reply) => {
                 active.changes.push_back((change, when, reply));
             }

@@ -42,6 +42,7 @@ impl When {
             | Event::Heartbeat(_)
             | Event::AllocateProducerIds { .. }
             | Event::AssignReplicas(_)
+            | Event::ReportLogs(_)
             | Event::AlterPartition(_)
             | Event::RegisterController(_) => Self::Immediately,
             _ => Self::Shown,
@@ -146,6 +147,13 @@ impl Controller {
         tracing::info!(
             "Controller is active in epoch {epoch}; brokers: {brokers}, topics: {topics}"
         );
+        if let Some(id) =
+            controller::controller_without_comparisons(image).filter(|id| *id != settings.node_id)
+        {
+            tracing::info!(
+                "Elections compare no logs while controller {id} is registered by Kafka or an earlier kraftig"
+            );
+        }
         self.tracer.activated(epoch, epoch_start, next_offset, &active.metadata, settings);
         // A trace contains the first records of a cluster without their event, because the event
         // does not contain them.

@@ -1,6 +1,7 @@
 //! The task that owns the metadata.
 
 mod appends;
+mod comparisons;
 mod decisions;
 mod leadership;
 mod periodic;

@@ -4,16 +4,21 @@ use std::time::Duration;
 
 use kraftig_host::clock::Instant;
 use kraftig_spec::controller::trace::TraceRecord;
-use kraftig_spec::controller::{Event, Probe, Response};
+use kraftig_spec::controller::{Event, Probe, Response, waiting_partitions};
 
 use super::super::DecisionOptions;
 use super::super::delegation_tokens::now_ms;
 use super::super::probes::ProbeReport;
+use super::comparisons::log_waits;
 use super::{Controller, ms_since};
 
 /// Minimum time between two expirations of sessions. If this process was suspended, all sessions
 /// have expired, but the sockets may contain heartbeats. They are processed in the meantime.
 const SESSION_EXPIRY_PAUSE: Duration = Duration::from_millis(10);
+/// Interval at which comparisons of logs are repeated, for timeouts and changes of the metadata.
+const COMPARISON_INTERVAL: Duration = Duration::from_millis(250);
+/// Interval at which the controller logs what partitions wait for.
+const WAIT_MESSAGE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The times of the next periodic tasks. `None` means never.
 pub(super) struct Schedule {
@@ -23,6 +28,9 @@ pub(super) struct Schedule {
     preferred_elections: Option<Instant>,
     unclean_elections: Option<Instant>,
     expired_tokens: Option<Instant>,
+    comparisons: Option<Instant>,
+    /// The earliest time at which waiting partitions are logged.
+    wait_message: Instant,
 }
 
 impl Schedule {
@@ -35,12 +43,22 @@ impl Schedule {
             preferred_elections: after(options.preferred_election_interval),
             unclean_elections: after(Some(options.unclean_election_interval)),
             expired_tokens: after(options.token_expiry_check_interval),
+            comparisons: None,
+            wait_message: now,
         }
+    }
+
+    /// Schedules the next comparison of logs, or cancels it.
+    pub(super) fn compare_logs_while(&mut self, has_reports: bool) {
+        let next = || self.comparisons.unwrap_or(Instant::now() + COMPARISON_INTERVAL);
+        self.comparisons = has_reports.then(next);
     }
 
     fn next(&self) -> Option<Instant> {
         let Self { no_op, preferred_elections, unclean_elections, expired_tokens, .. } = *self;
-        [no_op, preferred_elections, unclean_elections, expired_tokens].into_iter().flatten().min()
+        let tasks =
+            [no_op, preferred_elections, unclean_elections, expired_tokens, self.comparisons];
+        tasks.into_iter().flatten().min()
     }
 }
 
@@ -75,6 +93,11 @@ impl Controller {
             let next = self.elect(&Event::ElectUncleanLeaders, interval, now);
             self.reschedule(|schedule| schedule.unclean_elections = next);
         }
+        if self.is_due(now, |schedule| schedule.comparisons) {
+            self.reschedule(|schedule| schedule.comparisons = None);
+            self.decide_own(&Event::CompareLogs);
+            self.log_waits(now);
+        }
         if self.is_due(now, |schedule| schedule.expired_tokens) {
             self.remove_expired_tokens();
             let interval = self.options.token_expiry_check_interval;
@@ -105,6 +128,17 @@ impl Controller {
         match self.decide_own(event)? {
             Response::BalanceLeaders(true) | Response::ElectUncleanLeaders(true) => Some(now),
             _ => now.checked_add(interval?),
+        }
+    }
+
+    fn log_waits(&mut self, now: Instant) {
+        let now_ms = self.now_ms();
+        let Some(active) = self.active.as_mut().filter(|it| it.schedule.wait_message <= now) else {
+            return;
+        };
+        let (image, settings) = (active.metadata.image(), &self.options.settings);
+        if log_waits(image, waiting_partitions(image, &active.sessions, now_ms, settings)) {
+            active.schedule.wait_message = now + WAIT_MESSAGE_INTERVAL;
         }
     }
 

@@ -10,7 +10,7 @@ use kraftig_spec::controller::Heartbeat;
 use kraftig_spec::types::Offset;
 
 use super::{Lifecycle, clean_shutdown, requests};
-use crate::broker::directories;
+use crate::broker::{directories, log_reports};
 use crate::net::Bound;
 use crate::node::NodeError;
 use crate::node::running::abort;
@@ -87,6 +87,7 @@ impl Lifecycle {
         self.broker.replicas.start_housekeeping();
         self.tasks.extend([
             spawn(directories::assign(self.broker.clone())),
+            spawn(log_reports::report(self.broker.clone())),
             spawn(replication::run(self.broker.clone())),
             spawn(self.services.coordinator.clone().run()),
             spawn(self.services.transactions.clone().run()),

@@ -2,7 +2,8 @@
 
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{
-    Effect, Event, FetchAnswer, Fetched, Log as _, Replica, Request, Role, requests, step,
+    Effect, Event, FetchAnswer, Fetched, Log as _, LogReport, Replica, Request, Role, requests,
+    step,
 };
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
@@ -41,6 +42,13 @@ impl Partition {
         let state = self.lock();
         let is_follower = *state.replica.role() == Role::Follower;
         state.replica.known().leader.filter(|_| is_follower)
+    }
+
+    /// Returns the report for the controller, if the partition has no leader and the log is online.
+    pub(crate) fn log_report(&self) -> Option<LogReport> {
+        let state = self.lock();
+        let is_online = state.log.is_some() && !self.directory.is_offline();
+        state.replica.log_report(&state.view()).filter(|_| is_online)
     }
 
     /// Returns the next action for a follower of `leader`.
