@@ -1,10 +1,10 @@
 //! Keeps the faults within the guarantees of `docs/replication.md`, and lets them reach that limit.
 //!
-//! Any number of brokers may crash. Once one has lost records, fewer than `min.insync.replicas` may
-//! have crashed or lost records, and a broker counts until it is in each ISR again. That is decided
-//! when a fault strikes, so it holds for every plan.
+//! Any number of brokers may crash. Fewer than `min.insync.replicas` may have lost records, and a
+//! broker counts until it is in each ISR again. That is decided when a fault strikes, so it holds
+//! for every plan.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -14,22 +14,13 @@ use crate::cluster::settings::{Mode, Settings};
 /// The time between two requests for the ISRs of a broker that counts.
 const INTERVAL: Duration = Duration::from_millis(400);
 
-/// What a fault may do to a broker, in ascending order of severity.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Harm {
-    /// Its next process cannot prove a clean shutdown, and is no longer an eligible leader.
-    Crash,
-    /// It also loses unflushed records.
-    LostRecords,
-}
-
 /// The brokers that count.
 #[derive(Debug)]
 pub(super) struct Guarantee {
     brokers: Vec<i32>,
-    /// Maximum number of harmed brokers while one of them has lost records, if there is a limit.
+    /// Maximum number of brokers that have lost records, if there is a limit.
     limit: Option<usize>,
-    harmed: BTreeMap<i32, Harm>,
+    harmed: BTreeSet<i32>,
 }
 
 impl Guarantee {
@@ -42,21 +33,17 @@ impl Guarantee {
         } else {
             Some(settings.min_insync_replicas().min(settings.replication_factor() as usize) - 1)
         };
-        Self { brokers: settings.brokers(), limit, harmed: BTreeMap::new() }
+        Self { brokers: settings.brokers(), limit, harmed: BTreeSet::new() }
     }
 
-    /// Returns whether all these nodes may be harmed now. If so, they count.
-    pub(super) fn admit(&mut self, ids: &[i32], harm: Harm) -> bool {
-        let Some(limit) = self.limit else { return true };
-        let mut harmed = self.harmed.clone();
-        for id in ids.iter().filter(|id| self.brokers.contains(id)) {
-            harmed.entry(*id).and_modify(|before| *before = harm.max(*before)).or_insert(harm);
+    /// Returns whether this node may lose records now. If so, it counts.
+    pub(super) fn admit_loss(&mut self, id: i32) -> bool {
+        let Some(limit) = self.limit.filter(|_| self.brokers.contains(&id)) else { return true };
+        let is_admitted = self.harmed.contains(&id) || self.harmed.len() < limit;
+        if is_admitted {
+            self.harmed.insert(id);
         }
-        if harmed.len() > limit && harmed.values().any(|harm| *harm == Harm::LostRecords) {
-            return false;
-        }
-        self.harmed = harmed;
-        true
+        is_admitted
     }
 }
 
@@ -67,7 +54,7 @@ pub(super) async fn watch_recoveries(cluster: Rc<Cluster>) {
     }
     loop {
         sleep(INTERVAL).await;
-        let harmed: Vec<i32> = cluster.guarantee.borrow().harmed.keys().copied().collect();
+        let harmed: Vec<i32> = cluster.guarantee.borrow().harmed.iter().copied().collect();
         for id in harmed {
             let serving = || cluster.node(id).serving().filter(|_| !cluster.is_claimed(id));
             let Some(process) = serving() else { continue };
@@ -87,29 +74,21 @@ mod tests {
     use super::*;
 
     fn with_limit(limit: usize) -> Guarantee {
-        Guarantee { brokers: vec![1, 2, 3], limit: Some(limit), harmed: BTreeMap::new() }
+        Guarantee { brokers: vec![1, 2, 3], limit: Some(limit), harmed: BTreeSet::new() }
     }
 
     #[test]
-    fn all_brokers_may_crash_while_none_has_lost_records() {
+    fn a_broker_that_has_lost_records_counts_until_it_has_recovered() {
         let mut guarantee = with_limit(1);
-        assert!(guarantee.admit(&[1, 2, 3], Harm::Crash));
-        assert!(!guarantee.admit(&[1], Harm::LostRecords));
-    }
-
-    #[test]
-    fn crashed_brokers_count_beside_one_that_has_lost_records() {
-        let mut guarantee = with_limit(2);
-        assert!(!guarantee.admit(&[1, 2, 3], Harm::LostRecords));
-        assert!(guarantee.admit(&[1], Harm::LostRecords));
-        assert!(guarantee.admit(&[1, 2], Harm::Crash));
-        assert!(!guarantee.admit(&[3], Harm::Crash));
+        assert!(guarantee.admit_loss(1));
+        assert!(guarantee.admit_loss(1));
+        assert!(!guarantee.admit_loss(2));
         guarantee.harmed.remove(&1);
-        assert!(guarantee.admit(&[3], Harm::LostRecords));
+        assert!(guarantee.admit_loss(2));
     }
 
     #[test]
     fn controllers_do_not_count() {
-        assert!(with_limit(0).admit(&[4, 5], Harm::LostRecords));
+        assert!(with_limit(0).admit_loss(4));
     }
 }

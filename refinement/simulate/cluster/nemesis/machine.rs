@@ -13,7 +13,6 @@ use kraftig_log::disk::simulated::Access;
 
 use super::cluster::until;
 use super::fault::{Fault, nodes, seconds};
-use super::guarantee::Harm;
 use crate::cluster::world::{Node, Stage};
 
 /// How long a script waits until a node is down, or ready.
@@ -22,7 +21,7 @@ const PATIENCE: Duration = Duration::from_secs(3);
 /// A node that a script has claimed. When this is dropped, its disks are repaired, and it continues
 /// or starts again.
 ///
-/// A method returns `None` without any effect if the guarantees do not admit the fault.
+/// A method returns `None` without any effect if the node has no process.
 pub(super) struct Machine<'a> {
     fault: &'a Fault,
     pub(super) id: i32,
@@ -43,35 +42,30 @@ impl Fault {
 
     /// Cuts the power of several nodes at once.
     ///
-    /// If they must not lose records now, the operating system happens to have written their
+    /// If one must not lose records now, its operating system happens to have written the
     /// partitions back. The metadata log has to survive every power loss without that.
     pub(super) fn cut_power(&self, machines: &[Machine<'_>]) -> Option<()> {
-        let mut ids: Vec<i32> = machines.iter().map(|machine| machine.id).collect();
-        ids.sort_unstable();
-        let mut guarantee = self.cluster.guarantee.borrow_mut();
-        let are_flushed = machines.iter().all(Machine::has_clean_shutdown);
-        let writes_back = !are_flushed && !guarantee.admit(&ids, Harm::LostRecords);
-        if ids.is_empty() || !guarantee.admit(&ids, Harm::Crash) {
-            return None;
-        }
-        for Machine { node, .. } in machines {
-            if writes_back {
+        let mut spared = Vec::new();
+        for machine @ Machine { id, node, .. } in machines {
+            if !machine.has_clean_shutdown() && !self.cluster.guarantee.borrow_mut().admit_loss(*id)
+            {
                 node.write_back_partitions();
+                spared.push(*id);
             }
             node.cut_power(self.number(0..u64::MAX));
         }
-        let spared = if writes_back { " (partitions were written back)" } else { "" };
-        self.note(format!("power loss of {}{spared}", nodes(&ids)));
-        Some(())
+        let mut ids: Vec<i32> = machines.iter().map(|machine| machine.id).collect();
+        ids.sort_unstable();
+        spared.sort_unstable();
+        let spared = match spared[..] {
+            [] => String::new(),
+            _ => format!(" (the partitions of {} were written back)", nodes(&spared)),
+        };
+        (!ids.is_empty()).then(|| self.note(format!("power loss of {}{spared}", nodes(&ids))))
     }
 }
 
 impl Machine<'_> {
-    /// Counts the node as harmed, if the guarantees admit that.
-    pub(super) fn admit(&self, harm: Harm) -> Option<()> {
-        self.fault.cluster.guarantee.borrow_mut().admit(&[self.id], harm).then_some(())
-    }
-
     pub(super) fn pause(&self, duration: Duration) -> Option<()> {
         self.node.process()?.pause();
         self.fault.note(format!("node {} is paused for {}", self.id, seconds(duration)));
@@ -80,7 +74,6 @@ impl Machine<'_> {
 
     pub(super) fn crash(&self) -> Option<()> {
         let process = self.node.process().filter(Process::is_alive)?;
-        self.admit(Harm::Crash)?;
         process.kill();
         self.fault.note(format!("crash of node {}", self.id));
         Some(())
@@ -98,10 +91,6 @@ impl Machine<'_> {
     /// Sends the signal for a clean shutdown.
     pub(super) fn stop(&self) -> Option<()> {
         self.node.process().filter(Process::is_alive)?;
-        // A process may end before it receives the broker epoch that the controller has assigned.
-        if self.node.stage() == Stage::Starting {
-            self.admit(Harm::Crash)?;
-        }
         self.node.stop();
         self.fault.note(format!("node {} begins to shut down", self.id));
         Some(())

@@ -7,7 +7,7 @@
 //! before the node executes its next statement.
 //!
 //! Scripts see only what is outside a node: its messages, its files, and the responses to an
-//! [operator]. The [guarantee] decides how many brokers may crash or lose records at a time.
+//! [operator]. The [guarantee] decides how many brokers may lose records at a time.
 
 mod cluster;
 mod fault;

@@ -119,7 +119,8 @@ kinds! {
     Crash "crash": 3, Any, 0..2000, 1500;
     /// A node loses power. Each unflushed sector and directory entry may be lost.
     PowerLoss "power_loss": 4, Any, 0..2000, 1800;
-    /// All nodes, all brokers or all controllers lose power after an acknowledgement.
+    /// All nodes, all brokers or all controllers lose power after an acknowledgement. The active
+    /// controller may crash while it compares their logs.
     Blackout "blackout": 3, Acknowledgement, 0..1200, 2800;
     /// A node shuts down cleanly and starts again, sometimes with late metadata.
     Restart "restart": 4, Any, 0..1500, 1500;

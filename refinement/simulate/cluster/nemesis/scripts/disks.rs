@@ -9,7 +9,6 @@ use kraftig_log::disk::simulated::Access::{
 use super::Repair;
 use crate::cluster::nemesis::cluster::sleep;
 use crate::cluster::nemesis::fault::{Fault, seconds};
-use crate::cluster::nemesis::guarantee::Harm;
 use crate::cluster::nemesis::machine::Machine;
 
 /// Free space at which a node stops writing its metadata log, while partitions still accept writes.
@@ -98,7 +97,5 @@ async fn claim_disk(fault: &Fault) -> Option<(Machine<'_>, usize)> {
     let is_second = ids.iter().any(has_second) && !fault.one_in(3);
     ids.retain(|id| !is_second || has_second(id));
     let machine = fault.claim(fault.aim_among(ids).await?)?;
-    // The node may end, or fail to write the file of a clean shutdown.
-    machine.admit(Harm::Crash)?;
     Some((machine, usize::from(is_second)))
 }

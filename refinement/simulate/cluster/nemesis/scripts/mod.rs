@@ -1,5 +1,5 @@
 //! What each kind of fault does. A script returns `None` if it ends early: its node belongs to
-//! another script, its moment does not come, or the guarantees do not admit its next action.
+//! another script, or its moment does not come.
 
 mod disks;
 mod network;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use kraftig_host::simulated::now;
 use kraftig_log::disk::simulated::Access;
+use kraftig_wire::messages::report_logs_request::ReportLogsRequest;
 
 use super::Repair;
 use crate::cluster::nemesis::cluster::sleep;
@@ -11,7 +12,7 @@ use crate::cluster::nemesis::fault::{Fault, seconds};
 use crate::cluster::nemesis::links::quorum;
 use crate::cluster::nemesis::machine::Machine;
 use crate::cluster::nemesis::moment::Event;
-use crate::cluster::world::Stage;
+use crate::cluster::world::{Stage, node_named};
 
 pub(super) async fn pause(fault: &Fault) -> Option<()> {
     let machine = fault.claim(fault.aim().await?)?;
@@ -67,7 +68,23 @@ pub(super) async fn blackout(fault: &Fault) -> Option<()> {
         machines.sort_by_key(|machine| machine.id != aimed_at);
     }
     restart_one_by_one(fault, machines).await;
+    if fault.one_in(2) {
+        interrupt_comparison(fault).await?;
+    }
     Some(())
+}
+
+/// Crashes the active controller as it receives the report of a log, or after its response.
+async fn interrupt_comparison(fault: &Fault) -> Option<()> {
+    let at_request = fault.one_in(2);
+    let report = move |event: &Event<'_>| {
+        let message = event.message().filter(|message| message.is::<ReportLogsRequest>())?;
+        let controller = if at_request { &message.to } else { &message.from };
+        node_named(controller).filter(|_| message.is_request() == at_request)
+    };
+    let controller = fault.claim(fault.event(Duration::from_secs(2), report).await?)?;
+    fault.set_occasion("during a comparison of logs".to_owned());
+    controller.crash()
 }
 
 /// Lets the nodes start in their order, which decides on the leaders.

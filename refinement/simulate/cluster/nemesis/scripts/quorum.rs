@@ -9,7 +9,6 @@ use kraftig_wire::messages::vote_request::VoteRequest;
 use super::without;
 use crate::cluster::nemesis::cluster::{sleep, until};
 use crate::cluster::nemesis::fault::{Fault, nodes, seconds};
-use crate::cluster::nemesis::guarantee::Harm;
 use crate::cluster::nemesis::links::{Hold, between_nodes, quorum};
 use crate::cluster::nemesis::moment::{Event, File, Moment, Traffic};
 use crate::cluster::wire::Message;
@@ -108,7 +107,6 @@ pub(super) async fn failed_vote(fault: &Fault) -> Option<()> {
     };
     let (_, voter) = fault.event(3 * timeout, request).await?;
     let machine = fault.claim(voter)?;
-    machine.admit(Harm::Crash)?;
     fault.moment_of(vec![voter], Moment::File(File::QuorumState)).await?;
     let errors = machine.fail_disk(0, &[Access::Create, Access::Write, Access::Flush], 1);
     fault.note(format!("a write of node {voter} fails"));

@@ -67,5 +67,9 @@ fn may_lead(
         });
         is_removed(id) || old != new
     };
-    former.last_known_elr.contains(&id) && eligible.all(may_have_lost)
+    // The logs of all former candidates are compared. The histories show whether the winner has
+    // the acknowledged records.
+    let compared = &former.last_known_elr;
+    let has_all = !compared.is_empty() && compared.iter().all(|id| after.image.is_active(*id));
+    has_all && eligible.all(may_have_lost)
 }
