@@ -9,6 +9,7 @@
 //! The reports are in no record. Brokers repeat them to a new controller, whose wait begins again.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
@@ -17,7 +18,7 @@ use super::election::{Choice, Elections, Fallback, may_lead};
 use super::error::ApiError;
 use super::heartbeat::{Sessions, registered};
 use super::image::{Image, Partition, Topic};
-use super::record::SupportedFeature;
+use super::record::{PartitionChange, Record, SupportedFeature};
 use super::{Decision, ElectLeaders, Settings};
 use crate::partition::LogReport;
 use crate::types::{NodeId, Offset, TopicId};
@@ -40,6 +41,33 @@ pub fn log_comparison_feature() -> SupportedFeature {
 /// use a list of former candidates, Kafka's rule applies to all partitions.
 pub fn controller_without_comparisons(image: &Image) -> Option<NodeId> {
     image.controllers.values().find(|it| !takes_part(&it.features)).map(|it| it.id)
+}
+
+/// Whether a comparison of logs decides on the next leader of a partition.
+pub fn is_compared(image: &Image, partition: &Partition) -> bool {
+    partition.isr.is_empty() && partition.elr.is_empty() && can_compare(image, &partition.replicas)
+}
+
+/// Returns the changes that leave only the last known leaders in the lists of former candidates, if
+/// a controller with these features does not compare logs. It would elect no leader from a longer
+/// list, and would take a list beside a leader for the last known leader later.
+pub(super) fn lists_for_controller(image: &Image, features: &[SupportedFeature]) -> Vec<Record> {
+    if takes_part(features) {
+        return Vec::new();
+    }
+    let shortened = |(topic, partition_id, partition): (&Arc<Topic>, i32, &Arc<Partition>)| {
+        let kept = usize::from(partition.leader.is_none());
+        let is_longer = partition.last_known_elr.len() > kept;
+        (is_longer && can_compare(image, &partition.replicas)).then(|| {
+            Record::PartitionChange(PartitionChange {
+                partition_id,
+                topic_id: topic.id,
+                last_known_elr: Some(partition.last_known_elr[..kept].to_vec()),
+                ..PartitionChange::default()
+            })
+        })
+    };
+    image.partitions().filter_map(shortened).collect()
 }
 
 /// Whether the logs of these replicas can be compared.

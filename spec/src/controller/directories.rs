@@ -104,7 +104,8 @@ fn assign(
     if !is_recreated_empty(partition, broker, assignment.directory) {
         return Ok(record(image, (topic, number, partition), wanted, &acceptable, rules));
     }
-    let others = partition.last_known_elr[1..].to_vec();
+    let mut others = partition.last_known_elr.clone();
+    others.retain(|id| *id != broker.id);
     let partition = Partition { last_known_elr: others.clone(), ..partition.as_ref().clone() };
     let mut changed = record(image, (topic, number, &partition), wanted, &acceptable, rules);
     if let Some(Record::PartitionChange(change)) = &mut changed {
@@ -113,12 +114,12 @@ fn assign(
     Ok(changed)
 }
 
-/// Whether the replica of the last known leader was in a missing directory, and was created again
-/// without records. Other replicas may have records, and would truncate them if it became the
-/// leader. Kafka elects it.
+/// Whether the replica of the last known leader, or of a former candidate, was in a missing
+/// directory, and was created again without records. Other replicas may have records, and would
+/// truncate them if it became the leader. Kafka elects it.
 fn is_recreated_empty(partition: &Partition, broker: &Broker, now: DirectoryId) -> bool {
     let before = partition.directory(broker.id);
-    partition.last_known_elr.first() == Some(&broker.id)
+    partition.last_known_elr.contains(&broker.id)
         && partition.replicas.len() > 1
         && before != DirectoryId::LOST
         && !broker.has_online_directory(before)

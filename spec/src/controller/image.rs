@@ -229,13 +229,13 @@ impl Partition {
         index.and_then(|index| self.directories.get(index).copied()).unwrap_or_default()
     }
 
-    /// Returns whether another replica may have all committed records, while this one is not known
-    /// to have them.
+    /// Returns whether this replica has to copy another one before a clean election can choose it.
     pub fn will_follow(&self, replica: NodeId) -> bool {
-        match [&self.isr[..], &self.elr[..]].concat() {
-            none if none.is_empty() => self.last_known_elr.iter().any(|id| *id != replica),
-            complete => !complete.contains(&replica),
-        }
+        let candidates = match [&self.isr[..], &self.elr[..]].concat() {
+            none if none.is_empty() => self.last_known_elr.clone(),
+            complete => complete,
+        };
+        !candidates.is_empty() && !candidates.contains(&replica)
     }
 }
 

@@ -76,8 +76,8 @@ pub use alter_user_scram_credentials::{
 };
 pub use comparison::{
     COMPARISON_TIMEOUT, DEFAULT_COMPARISON_TIMEOUT_MS, LOG_COMPARISON, LogElection, ReportLogs,
-    Waiting, awaits_reports, compare_logs, controller_without_comparisons, log_comparison_feature,
-    report_logs, waiting_partitions,
+    Waiting, awaits_reports, compare_logs, controller_without_comparisons, is_compared,
+    log_comparison_feature, report_logs, waiting_partitions,
 };
 pub use create_acls::{CreateAcls, create_acls};
 pub use create_partitions::{

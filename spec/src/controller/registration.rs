@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
+use super::comparison::lists_for_controller;
 use super::election::{IsrRemoval, leader_and_isr_updates};
 use super::error::{ApiError, ErrorCode};
 use super::features::{KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
@@ -288,10 +289,10 @@ pub fn register_controller(
         return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
     }
     check_protocols(&request.end_points, ErrorCode::InvalidRequest)?;
-    let records = if needs_registration(image, &request) {
-        vec![Record::RegisterController(request)]
-    } else {
-        Vec::new()
-    };
-    Ok(Decision { records, atomic: true, response: () })
+    if !needs_registration(image, &request) {
+        return Ok(Decision::without_records(()));
+    }
+    let mut records = lists_for_controller(image, &request.features);
+    records.push(Record::RegisterController(request));
+    Ok(Decision { atomic: records.len() == 1, records, response: () })
 }

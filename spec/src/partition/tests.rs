@@ -284,3 +284,26 @@ fn copies_may_arrive_until_their_lifetime_expires() {
     assert!(!retries.has_no_copies(1099, 1000));
     assert!(retries.has_no_copies(1100, 1000));
 }
+
+#[test]
+fn a_replica_reports_its_last_epochs_only_while_there_is_no_leader() {
+    let log = Records(vec![0, 0, 2, 5, 5]);
+    let mut replica = Replica::new(NodeId(2), Offset::ZERO);
+    let Event::Known(led) = known(1, 6, 0, &[1]) else { unreachable!() };
+    step(&mut replica, &log, &no_replica, Event::Known(led.clone()));
+    assert_eq!(replica.log_report(&log), None);
+
+    let leaderless = Known { leader: None, leader_epoch: Epoch(7), ..led };
+    step(&mut replica, &log, &no_replica, Event::Known(leaderless));
+    let report = replica.log_report(&log).unwrap();
+    let epochs: Vec<_> = report.epochs.iter().map(|it| (it.epoch.0, it.end.0)).collect();
+    assert_eq!((report.leader_epoch, report.end), (Epoch(7), Offset(5)));
+    assert_eq!(epochs, [(5, 5), (2, 3), (0, 2)]);
+
+    let extends =
+        |other: &[i32]| report.extends(&replica.log_report(&Records(other.into())).unwrap());
+    assert!(extends(&[]) && extends(&[0]) && extends(&[0, 0, 2]) && extends(&log.0));
+    assert!(!extends(&[0, 0, 0]) && !extends(&[0, 1]) && !extends(&[0, 0, 2, 5, 5, 5]));
+    let long = replica.log_report(&Records((0..40).collect())).unwrap();
+    assert_eq!(long.epochs.len(), MAX_REPORTED_EPOCHS);
+}

@@ -208,7 +208,7 @@ impl ReplicaManager {
                 let found = found
                     .as_deref_mut()
                     .filter(|_| is_found)
-                    .and_then(|found| self.remove_found(found, topic, *index, partition));
+                    .and_then(|found| self.remove_found(image, found, topic, *index, partition));
                 let named = self.named_directory(partition);
                 if let Some(named) = named.filter(|_| found.is_none() && may_wait)
                     && self.is_unused(partition)
@@ -266,6 +266,7 @@ impl ReplicaManager {
     /// the high watermark unless the log cannot be opened.
     fn remove_found(
         &self,
+        image: &Image,
         found: &mut [FoundIn],
         topic: &Topic,
         index: i32,
@@ -282,7 +283,8 @@ impl ReplicaManager {
             let (directory, found) = all.find(|(directory, _)| directory.id == named)?;
             Some((directory, recovery::finish_move(directory, found, topic, index)?))
         })?;
-        if partition.will_follow(self.node_id)
+        // In a comparison, a log with a gap would pass for a complete one.
+        if (partition.will_follow(self.node_id) || controller::is_compared(image, partition))
             && let Err(error) = replica.truncate_at_gap()
         {
             directory.fail(&error);

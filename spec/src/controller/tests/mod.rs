@@ -4,6 +4,7 @@
 mod acls;
 mod alter_partition;
 mod brokers;
+mod comparison;
 mod configs;
 mod credentials;
 mod delegation_tokens;
@@ -318,7 +319,10 @@ fn check_invariants(before: &Image, after: &Image) {
             // A broker that has shut down remains the leader of partitions without other replicas.
             let waits = partition.replicas == [leader];
             assert!(isr.contains(&leader) && (after.is_active(leader) || waits), "{place}");
-            assert!(partition.last_known_elr.is_empty(), "{place}");
+            let is_candidate = |id| isr.contains(id) || elr.contains(id);
+            assert!(!partition.last_known_elr.iter().any(is_candidate), "{place}");
+            let compares = super::comparison::can_compare(after, &partition.replicas);
+            assert!(compares || partition.last_known_elr.is_empty(), "{place}");
         }
         let old = before.topics.get(&topic.id).and_then(|topic| topic.partitions.get(&number));
         // Without ELRs no ISR becomes empty.

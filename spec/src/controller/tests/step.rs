@@ -3,7 +3,7 @@
 use super::*;
 
 impl Controller {
-    fn decide(&mut self, event: &Event) -> Result<Response, ApiError> {
+    pub(super) fn decide(&mut self, event: &Event) -> Result<Response, ApiError> {
         let context = Context {
             metadata: &self.metadata,
             settings: &self.settings,
@@ -29,6 +29,8 @@ fn a_response_has_the_name_of_its_event() {
     let registration = controller.registration(2, None);
     let events = [
         Event::Activate,
+        Event::ReportLogs(ReportLogs { broker_id, broker_epoch, logs: Vec::new() }),
+        Event::CompareLogs,
         Event::CreateTopics(CreateTopics { topics: vec![topic], ..CreateTopics::default() }),
         Event::DeleteTopics(DeleteTopics { api_version: 6, topics: vec![by_name("new")] }),
         Event::RegisterBroker { registration, kraft_version: 0 },

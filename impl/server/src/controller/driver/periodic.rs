@@ -17,6 +17,8 @@ use super::{Controller, ms_since};
 const SESSION_EXPIRY_PAUSE: Duration = Duration::from_millis(10);
 /// Interval at which comparisons of logs are repeated, for timeouts and changes of the metadata.
 const COMPARISON_INTERVAL: Duration = Duration::from_millis(250);
+/// With many partitions, the interval is this multiple of the time that their comparison takes.
+const COMPARISON_PAUSE_FACTOR: u32 = 20;
 /// Interval at which the controller logs what partitions wait for.
 const WAIT_MESSAGE_INTERVAL: Duration = Duration::from_secs(30);
 
@@ -94,9 +96,7 @@ impl Controller {
             self.reschedule(|schedule| schedule.unclean_elections = next);
         }
         if self.is_due(now, |schedule| schedule.comparisons) {
-            self.reschedule(|schedule| schedule.comparisons = None);
-            self.decide_own(&Event::CompareLogs);
-            self.log_waits(now);
+            self.compare_logs(now);
         }
         if self.is_due(now, |schedule| schedule.expired_tokens) {
             self.remove_expired_tokens();
@@ -129,6 +129,16 @@ impl Controller {
             Response::BalanceLeaders(true) | Response::ElectUncleanLeaders(true) => Some(now),
             _ => now.checked_add(interval?),
         }
+    }
+
+    fn compare_logs(&mut self, began: Instant) {
+        self.decide_own(&Event::CompareLogs);
+        self.log_waits(began);
+        let pause = COMPARISON_INTERVAL.max(COMPARISON_PAUSE_FACTOR * began.elapsed());
+        // The decision has cancelled the next one if no reports are left.
+        self.reschedule(|schedule| {
+            schedule.comparisons = schedule.comparisons.map(|_| began + pause)
+        });
     }
 
     fn log_waits(&mut self, now: Instant) {

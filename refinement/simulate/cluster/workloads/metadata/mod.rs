@@ -24,8 +24,8 @@ anomalies! {
     /// A broker that is fenced or shuts down leads no partition that has other replicas, and shares
     /// no ISR with another broker.
     InSyncIsOnline,
-    /// Unless unclean elections are allowed, a new leader was in sync or eligible. The last known
-    /// leader is elected only if no such replica is left.
+    /// Unless unclean elections are allowed, a new leader was in sync or eligible. If no such
+    /// replica is left, all former candidates are online.
     ElectionIsClean,
 }
 

@@ -1,0 +1,259 @@
+//! Elections that compare logs.
+
+use super::*;
+use crate::partition::{EpochEnd, LogReport};
+
+/// A log: its epochs and their ends, the last one first.
+type Epochs<'a> = &'a [(i32, i64)];
+
+/// Returns a controller with the brokers 1, 2 and 3, which have the partition `t-0` in this order.
+fn cluster(configs: &[(&str, &str)]) -> Controller {
+    let mut controller = Controller::active();
+    for broker in 1..=3 {
+        controller.start(broker);
+    }
+    let mut topic = controller.topic("t", -1, -1);
+    topic.assignments = vec![(0, ids(&[1, 2, 3]))];
+    topic.configs = configs.iter().map(|(k, v)| ((*k).to_owned(), Some((*v).to_owned()))).collect();
+    assert_eq!(controller.create(vec![topic])[0].error, None);
+    controller
+}
+
+/// Returns a cluster whose brokers have all crashed and are fenced. The ELR has the brokers 2 and
+/// 3, and 3 was the last leader.
+fn after_outage(min_isr: &str) -> Controller {
+    let mut controller = cluster(&[("min.insync.replicas", min_isr)]);
+    controller.expire_all();
+    controller
+}
+
+impl Controller {
+    /// Starts a broker after a crash.
+    fn start(&mut self, broker: i32) {
+        self.sessions.ended(NodeId(broker), self.beat(broker).broker_epoch);
+        let mut request = self.registration(broker, None);
+        request.features.push(log_comparison_feature());
+        self.try_register(&request).unwrap();
+        self.unfence(broker);
+    }
+
+    fn expire_all(&mut self) {
+        self.now_ms += SESSION_MS + 1;
+        while self.expire().is_some() {}
+    }
+
+    fn reports_of(&self, broker: i32, epochs: Epochs<'_>) -> ReportLogs {
+        let Heartbeat { broker_id, broker_epoch, .. } = self.beat(broker);
+        let epoch =
+            |(epoch, end): &(i32, i64)| EpochEnd { epoch: Epoch(*epoch), end: Offset(*end) };
+        let log = LogReport {
+            leader_epoch: Epoch(self.partition("t", 0).leader_epoch),
+            end: Offset(epochs.first().map_or(0, |last| last.1)),
+            epochs: epochs.iter().map(epoch).collect(),
+        };
+        let logs = vec![(self.image().topic("t").unwrap().id, 0, log)];
+        ReportLogs { broker_id, broker_epoch, logs }
+    }
+
+    fn report(&mut self, broker: i32, epochs: Epochs<'_>) -> Option<i32> {
+        self.decide(&Event::ReportLogs(self.reports_of(broker, epochs))).unwrap();
+        self.leader()
+    }
+
+    fn returns(&mut self, broker: i32, epochs: Epochs<'_>) -> Option<i32> {
+        self.start(broker);
+        self.report(broker, epochs)
+    }
+
+    /// Lets time pass, in which these brokers send heartbeats.
+    fn wait(&mut self, ms: i64, running: &[i32]) -> Vec<LogElection> {
+        self.now_ms += ms;
+        for broker in running {
+            self.unfence(*broker);
+        }
+        let Ok(Response::CompareLogs(elections)) = self.decide(&Event::CompareLogs) else {
+            unreachable!()
+        };
+        elections
+    }
+
+    fn leader(&self) -> Option<i32> {
+        self.partition("t", 0).leader.map(|id| id.0)
+    }
+
+    fn waiting(&self) -> Waiting {
+        waiting_partitions(self.image(), &self.sessions, self.now_ms, &self.settings).remove(0)
+    }
+}
+
+#[test]
+fn the_most_complete_former_candidate_is_elected_when_all_have_reported() {
+    for (damaged, first, second) in [(3, 3, 2), (3, 2, 3), (2, 3, 2), (2, 2, 3)] {
+        let mut controller = after_outage("2");
+        let log = |broker| [(0, if broker == damaged { 300 } else { 600 })];
+        assert_eq!(controller.returns(first, &log(first)), None);
+        assert_eq!(controller.returns(second, &log(second)), Some(5 - damaged));
+        // The winner may lose its records, too, before the other one is in sync.
+        assert_eq!(controller.partition("t", 0).last_known_elr, ids(&[damaged]));
+        assert!(!controller.sessions.has_log_reports());
+    }
+}
+
+#[test]
+fn another_replica_wins_only_if_it_extends_the_best_former_candidate() {
+    let cases: [(Epochs<'_>, i32); 4] =
+        [(&[(0, 7)], 1), (&[(1, 7), (0, 5)], 1), (&[(1, 7), (0, 4)], 2), (&[(0, 4)], 2)];
+    for (log, winner) in cases {
+        let mut controller = after_outage("2");
+        controller.returns(1, log);
+        controller.returns(2, &[(0, 5)]);
+        assert_eq!(controller.returns(3, &[(0, 3)]), Some(winner), "{log:?}");
+    }
+}
+
+#[test]
+fn a_running_broker_is_awaited_for_one_session() {
+    let mut controller = after_outage("1");
+    controller.start(1);
+    assert_eq!(controller.returns(3, &[(0, 3)]), None);
+    assert_eq!(controller.waiting().pending, ids(&[1]));
+    assert_eq!(controller.wait(SESSION_MS - 1, &[1, 3]), []);
+    assert_eq!(controller.wait(1, &[1, 3])[0].leader, NodeId(3));
+}
+
+#[test]
+fn a_log_that_retention_has_emptied_counts_by_its_end() {
+    let mut controller = after_outage("2");
+    controller.returns(2, &[(0, 5)]);
+    controller.start(3);
+    let mut request = controller.reports_of(3, &[]);
+    request.logs[0].2.end = Offset(9);
+    controller.decide(&Event::ReportLogs(request)).unwrap();
+    assert_eq!(controller.leader(), Some(3));
+}
+
+#[test]
+fn a_report_counts_only_for_its_process_and_leader_epoch() {
+    let mut controller = after_outage("2");
+    controller.returns(2, &[(0, 9)]);
+    let of_earlier_process = controller.reports_of(2, &[(0, 9)]);
+    controller.start(2);
+    let error = controller.decide(&Event::ReportLogs(of_earlier_process)).unwrap_err();
+    assert_eq!(error.code, ErrorCode::StaleBrokerEpoch);
+    assert_eq!(controller.returns(3, &[(0, 5)]), None);
+    let mut of_earlier_epoch = controller.reports_of(2, &[(0, 9)]);
+    of_earlier_epoch.logs[0].2.leader_epoch.0 -= 1;
+    controller.decide(&Event::ReportLogs(of_earlier_epoch)).unwrap();
+    assert_eq!(controller.leader(), None);
+    assert_eq!(controller.report(2, &[(0, 1)]), Some(3));
+}
+
+#[test]
+fn a_new_controller_needs_the_reports_again() {
+    let mut controller = after_outage("2");
+    controller.returns(2, &[(0, 9)]);
+    controller.activate();
+    assert_eq!(controller.returns(3, &[(0, 5)]), None);
+    assert_eq!(controller.report(2, &[(0, 9)]), Some(2));
+}
+
+/// Returns a cluster in which both former candidates have registered, and then only one runs.
+fn waiting_for_the_other_than(running: i32) -> Controller {
+    let mut controller = after_outage("2");
+    controller.settings.static_config.insert(COMPARISON_TIMEOUT.to_owned(), "60000".to_owned());
+    controller.start(5 - running);
+    controller.expire_all();
+    assert_eq!(controller.returns(running, &[(0, 5)]), None);
+    controller
+}
+
+#[test]
+fn after_the_timeout_the_last_known_leader_suffices() {
+    let mut controller = waiting_for_the_other_than(3);
+    assert_eq!(controller.wait(59_999, &[3]), []);
+    let Waiting { missing, waited_ms, remaining_ms, most_complete, .. } = controller.waiting();
+    assert_eq!((missing, waited_ms, remaining_ms), (ids(&[2]), 59_999, Some(1)));
+    assert_eq!(most_complete, Some((NodeId(3), Offset(5))));
+    let LogElection { leader, end, missing, .. } = controller.wait(1, &[3]).remove(0);
+    assert_eq!((leader, end, missing), (NodeId(3), Offset(5), ids(&[2])));
+    assert_eq!(controller.partition("t", 0).last_known_elr, []);
+
+    let mut controller = waiting_for_the_other_than(2);
+    assert_eq!(controller.wait(60_000, &[2]), []);
+    assert_eq!(controller.waiting().remaining_ms, None);
+}
+
+#[test]
+fn an_unregistered_former_candidate_is_not_awaited_but_named() {
+    let mut controller = waiting_for_the_other_than(2);
+    controller.unregister(3).unwrap();
+    let LogElection { leader, missing, .. } = controller.wait(1, &[2]).remove(0);
+    assert_eq!((leader, missing), (NodeId(2), ids(&[3])));
+}
+
+#[test]
+fn an_unclean_election_takes_the_latest_epoch_and_then_the_longest_log() {
+    let cases: [(Epochs<'_>, Epochs<'_>, i32); 3] =
+        [(&[(0, 3)], &[(0, 5)], 2), (&[(0, 9)], &[(1, 5), (0, 4)], 2), (&[(0, 5)], &[(0, 5)], 1)];
+    for (first, second, winner) in cases {
+        for is_forced in [false, true] {
+            let is_enabled = (!is_forced).to_string();
+            let mut controller = cluster(&[("unclean.leader.election.enable", &is_enabled)]);
+            controller.expire_all();
+            controller.start(1);
+            controller.start(2);
+            let request = ElectLeaders { election: ElectionType::Unclean, partitions: None };
+            let awaits =
+                |it: &Controller| awaits_reports(it.image(), &it.sessions, &request, it.now_ms);
+            assert_eq!(controller.report(1, first), None);
+            assert!(awaits(&controller));
+            assert_eq!(controller.report(2, second).is_none(), is_forced);
+            assert!(!awaits(&controller));
+            controller.decide(&Event::ElectLeaders(request)).unwrap();
+            assert_eq!(controller.leader(), Some(winner));
+        }
+    }
+}
+
+#[test]
+fn a_node_of_kafka_brings_back_its_rule() {
+    let mut controller = after_outage("2");
+    controller.register(2, None);
+    controller.start(3);
+    assert_eq!(controller.leader(), Some(3));
+
+    let mut controller = waiting_for_the_other_than(3);
+    controller.register_controller();
+    controller.wait(1, &[3]);
+    assert_eq!(controller.leader(), Some(3));
+    assert_eq!(controller.partition("t", 0).last_known_elr, []);
+}
+
+#[test]
+fn a_controller_of_kafka_finds_only_the_last_known_leader() {
+    let mut controller = waiting_for_the_other_than(2);
+    assert!(is_compared(controller.image(), controller.partition("t", 0)));
+    controller.register_controller();
+    assert_eq!(controller.partition("t", 0).last_known_elr, ids(&[3]));
+    assert!(!is_compared(controller.image(), controller.partition("t", 0)));
+
+    let mut controller = after_outage("2");
+    controller.returns(2, &[]);
+    controller.returns(3, &[]);
+    controller.register_controller();
+    assert_eq!(controller.partition("t", 0).last_known_elr, []);
+}
+
+#[test]
+fn a_replica_on_a_new_disk_is_no_former_candidate() {
+    let mut controller = waiting_for_the_other_than(3);
+    let mut request = controller.registration(2, None);
+    request.features.push(log_comparison_feature());
+    request.log_dirs = vec![directory(12)];
+    let broker_epoch = controller.try_register(&request).unwrap();
+    let topic_id = controller.image().topic("t").unwrap().id;
+    let assignments = vec![Assignment { topic_id, partition: 0, directory: directory(12) }];
+    let request = AssignReplicas { broker_id: NodeId(2), broker_epoch, assignments };
+    controller.decide(&Event::AssignReplicas(request)).unwrap();
+    assert_eq!(controller.partition("t", 0).last_known_elr, ids(&[3]));
+}
