@@ -208,7 +208,7 @@ impl ReplicaManager {
                 let found = found
                     .as_deref_mut()
                     .filter(|_| is_found)
-                    .and_then(|found| self.remove_found(image, found, topic, *index, partition));
+                    .and_then(|found| self.remove_found(new, found, topic, *index, partition));
                 let named = self.named_directory(partition);
                 if let Some(named) = named.filter(|_| found.is_none() && may_wait)
                     && self.is_unused(partition)
