@@ -169,6 +169,28 @@ def test_each_role(tmp_path, how, step):
 
 
 @pytest.mark.slow
+@pytest.mark.slow
+def test_partitions_that_wait_for_a_broker(tmp_path):
+    """The last broker in the ISR does not return after an outage."""
+    with Cluster(tmp_path, controllers="k", brokers="kk") as cluster:
+        create(cluster[2], "orders", "--replica-assignment", "3:2,3:2")
+        cluster.in_sync("orders")
+        write(cluster[3], "orders", batch(b"v"), Acks=-1)
+        at = cluster[2].bootstrap
+        assert reports(at, [])["waitingPartitions"] == []
+        cluster.stop(2)
+        cluster.kill(3)
+        cluster.start(2)
+        survey = reports(at, ["broker-down", "partitions-offline", "partitions-waiting"], where=lambda it: len(it["waitingPartitions"]) == 2)
+        assert survey["problems"][2]["sentence"].startswith("2 partitions wait for broker 3: orders-0 and orders-1. Waited ")
+        expected = {"topic": "orders", "partition": 0, "missing": [3], "pending": [], "remainingMs": None, "mostComplete": {"broker": 2, "endOffset": 1}}
+        assert survey["waitingPartitions"][0] | {"waitedMs": 0} == expected | {"waitedMs": 0}
+        assert kinds(survey["notes"]) == ["unclean-election"]
+        assert "orders-0" in follow(survey["notes"][0])
+        remaining = ["broker-down", "partitions-offline", "partitions-waiting", "partitions-under-replicated"]
+        reports(at, remaining, where=lambda it: [waiting["partition"] for waiting in it["waitingPartitions"]] == [1])
+
+
 def test_a_reassignment_is_no_problem(tmp_path):
     with Cluster(tmp_path, combined="k", brokers="k") as cluster:
         create(cluster[1], "orders", "--replica-assignment", "1")

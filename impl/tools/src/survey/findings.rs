@@ -1,6 +1,5 @@
 //! Decides what is a problem, and describes it in a sentence with the next command.
 
-use std::fmt::Display;
 use std::path::Path;
 
 use kraftig_client::HostPort;
@@ -9,8 +8,10 @@ use kraftig_wire::ErrorCode;
 use super::gaps::{Gaps, Subject};
 use super::groups::MARKER_LAG;
 use super::nodes::NoResult;
-use super::words::{bytes, count, list, quoted, shortened};
-use super::{Broker, BrokerState, Finding, Group, Limits, PartitionState, Survey, VoterState};
+use super::words::{bytes, choose, count, list, quoted, shortened, subject};
+use super::{
+    Broker, BrokerState, Finding, Group, Limits, PartitionState, Survey, VoterState, elections,
+};
 
 /// The free space below which a disk counts as full. A node with less does not recover from a full
 /// metadata disk.
@@ -19,6 +20,7 @@ const MIN_FREE_BYTES: i64 = 32 << 20;
 const LOW_FREE_PERCENT: i64 = 10;
 /// Maximum length of a group id in a sentence.
 const MAX_NAME_CHARS: usize = 60;
+pub(super) const START_COMMAND: &str = "kraftig server start server.properties";
 
 /// Creates the commands that findings suggest.
 pub(super) struct Commands<'a> {
@@ -35,7 +37,7 @@ impl Commands<'_> {
         command.trim_end().to_owned()
     }
 
-    fn tool(&self, tool: &str, arguments: &str) -> String {
+    pub(super) fn tool(&self, tool: &str, arguments: &str) -> String {
         self.with_flag(tool, "-b", &self.broker.to_string(), arguments)
     }
 
@@ -73,7 +75,7 @@ pub(super) fn no_broker(
         if failures.iter().all(|(_, why)| why.is_refused()) {
             let advice =
                 "Name another with -b, try kraftig quickstart, or start yours with its file.";
-            (format!("{sentence} {advice}"), "kraftig server start server.properties".to_owned())
+            (format!("{sentence} {advice}"), START_COMMAND.to_owned())
         } else {
             (sentence, commands.contact(&commands.broker.to_string()))
         }
@@ -184,7 +186,7 @@ impl Findings<'_> {
                 BrokerState::Down => (
                     "broker-down",
                     "Read its log, and start it there with its file",
-                    "kraftig server start server.properties".to_owned(),
+                    START_COMMAND.to_owned(),
                 ),
                 BrokerState::Silent => {
                     ("broker-silent", "It is frozen, overloaded or cut off", contact)
@@ -261,7 +263,21 @@ impl Findings<'_> {
                 (count(affected.len(), "partition"), choose(affected.len(), "is", "are"));
             let command = self.with_controller("topics", &format!("--describe {selection}"));
             self.problem(kind, format!("{number} {verb} {what}: {names}."), command);
+            if state == PartitionState::Offline {
+                self.waits();
+            }
         }
+    }
+
+    fn waits(&mut self) {
+        let Survey { topics, brokers, waiting_partitions, .. } = self.survey;
+        let internal: Vec<&String> =
+            topics.iter().filter(|it| it.internal).map(|it| &it.name).collect();
+        let mut waiting: Vec<_> = waiting_partitions.iter().flatten().collect();
+        waiting.sort_by_key(|it| internal.contains(&&it.topic));
+        self.problems.extend(elections::problems(&waiting, brokers, self.commands));
+        // The screen shows only the first notes.
+        self.notes.splice(..0, elections::note(&waiting, self.commands));
     }
 
     fn transactions(&mut self) {
@@ -329,13 +345,4 @@ impl Findings<'_> {
         let sentence = format!("{number} {verb} moving to other brokers: {names}.");
         self.note("reassignments", sentence, self.commands.tool("reassign-partitions", "--list"));
     }
-}
-
-/// Returns `controller 2` or `controllers 2 and 3`.
-fn subject(noun: &str, names: &[impl Display]) -> String {
-    format!("{noun}{} {}", choose(names.len(), "", "s"), list(names))
-}
-
-fn choose(count: usize, singular: &'static str, plural: &'static str) -> &'static str {
-    if count == 1 { singular } else { plural }
 }

@@ -5,9 +5,10 @@
 //!
 //! 1. Find a broker that responds.
 //! 2. Query the quorum, and every broker for its disks, offsets and groups.
-//! 3. Examine what looks wrong: voters, `min.insync.replicas`, lag and open transactions.
+//! 3. Examine what looks wrong: voters, elections, `min.insync.replicas`, lag and open transactions.
 
 mod brokers;
+mod elections;
 mod findings;
 mod gaps;
 mod groups;
@@ -211,6 +212,7 @@ impl Run<'_> {
         let online = survey.brokers.iter().find(|broker| broker.state == BrokerState::Online);
         let online = online.and_then(|it| Some((it.id, &cluster.brokers.get(&it.id)?.address)));
         let leaderless = survey.quorum.as_mut().filter(|quorum| quorum.leader_id.is_none());
+        let has_controller = leaderless.is_none();
         let voters = async {
             let Some(quorum) = leaderless else { return };
             let known = if quorum.voters.is_empty() { known_voters } else { &quorum.voters };
@@ -220,8 +222,9 @@ impl Run<'_> {
         let now_ms = survey.time_ms;
         let limit_ms = now_ms.saturating_sub(self.limits.max_lag.as_millis() as i64).max(0);
         let (brokers, topics) = (&survey.brokers, &mut survey.topics);
-        let ((), (), failures, hanging) = tokio::join!(
+        let ((), waiting, (), failures, hanging) = tokio::join!(
             voters,
+            elections::query(stage, &cluster.contact, &partitions, has_controller),
             partitions::mark_under_min_isr(stage, &cluster.contact, brokers, topics),
             progress::mark(stage, cluster, &partitions, &mut groups, limit_ms),
             transactions::find_hanging(stage, cluster, &partitions, is_administrator, now_ms),
@@ -233,6 +236,7 @@ impl Run<'_> {
             Ok(hanging) => survey.hanging_transactions = has_metadata.then_some(hanging),
             Err((broker, why)) => gaps.add(Subject::Transactions, Some(broker), why),
         }
+        survey.waiting_partitions = waiting.filter(|_| has_metadata);
         survey.partitions = has_metadata.then(|| partitions::count(&survey.topics));
         survey.groups = groups.into_iter().map(|candidate| candidate.group).collect();
     }

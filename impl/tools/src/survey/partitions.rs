@@ -152,6 +152,10 @@ impl Reading {
         shares.into_iter().filter_map(share).collect()
     }
 
+    pub(super) fn has_leaderless(&self) -> bool {
+        self.leaders.values().any(|leader| *leader < 0)
+    }
+
     pub(super) fn exists(&self, key: &Key) -> bool {
         self.leaders.contains_key(key)
     }

@@ -29,6 +29,8 @@ pub(crate) struct Survey {
     pub(crate) records_per_second: Option<f64>,
     /// Sorted by name.
     pub(crate) topics: Vec<Topic>,
+    /// Sorted by topic and partition.
+    pub(crate) waiting_partitions: Option<Vec<WaitingPartition>>,
     pub(crate) reassignments: Option<Vec<Reassignment>>,
     /// Sorted by id.
     pub(crate) groups: Vec<Group>,
@@ -189,6 +191,31 @@ pub(crate) enum PartitionState {
     UnderMinIsr,
     /// It has no leader that responds.
     Offline,
+}
+
+/// A partition without a leader, for which the controller has received reports of logs.
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct WaitingPartition {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    /// The brokers that may have all committed records, and have not reported or are offline.
+    pub(crate) missing: Vec<i32>,
+    /// The running brokers whose reports have not arrived yet.
+    pub(crate) pending: Vec<i32>,
+    pub(crate) waited_ms: i64,
+    /// The time until only the last leader has to be online. `None` if the wait has no limit.
+    pub(crate) remaining_ms: Option<i64>,
+    /// `None` if no broker with a reported log is online.
+    pub(crate) most_complete: Option<MostCompleteLog>,
+}
+
+/// The replica that an unclean election would elect.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct MostCompleteLog {
+    pub(crate) broker: i32,
+    pub(crate) end_offset: i64,
 }
 
 /// A partition that is moving to other brokers.

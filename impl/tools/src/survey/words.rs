@@ -42,6 +42,15 @@ pub(crate) fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
     }
 }
 
+/// Returns `controller 2` or `controllers 2 and 3`.
+pub(super) fn subject(noun: &str, names: &[impl Display]) -> String {
+    format!("{noun}{} {}", choose(names.len(), "", "s"), list(names))
+}
+
+pub(super) fn choose(count: usize, singular: &'static str, plural: &'static str) -> &'static str {
+    if count == 1 { singular } else { plural }
+}
+
 /// Returns a size with two or more significant digits.
 pub(crate) fn bytes(value: i64) -> String {
     let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];

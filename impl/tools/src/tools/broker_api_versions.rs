@@ -59,6 +59,9 @@ static OTHER_APIS: [Api; 17] = [
 /// The APIs that only controllers serve.
 const CONTROLLER_APIS: [i16; 12] = [52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82];
 
+/// The APIs from this key on exist only in kraftig.
+const FIRST_OWN_KEY: i16 = 20000;
+
 const fn api(key: i16, name: &'static str, min_version: i16, max_version: i16) -> Api {
     Api { key, name, min_version, max_version, flexible_since: 0 }
 }
@@ -122,8 +125,9 @@ async fn versions(
     Ok(response.api_keys)
 }
 
+/// Returns the APIs of Kafka 4.2.
 fn known_apis() -> impl Iterator<Item = &'static Api> {
-    APIS.iter().chain(&OTHER_APIS)
+    APIS.iter().filter(|api| api.key < FIRST_OWN_KEY).chain(&OTHER_APIS)
 }
 
 /// Returns the newest version that clients use, or the reason why there is none.
@@ -165,7 +169,7 @@ fn object(broker: &DescribeClusterBroker, versions: &Result<Vec<ApiVersion>, Err
         let known = known_apis().find(|known| known.key == api.api_key);
         json!({
             "key": api.api_key,
-            "name": known.map(|known| known.name),
+            "name": known.or_else(|| Api::by_key(api.api_key)).map(|known| known.name),
             "minVersion": api.min_version,
             "maxVersion": api.max_version,
             "usableVersion": known.and_then(|known| usable(api, known).ok()),
@@ -196,5 +200,11 @@ mod tests {
         assert!(lines.contains(&"ApiVersions(18): 0 [usable: 0]".to_owned()), "{lines:?}");
         assert_eq!(lines.last().unwrap(), "UNKNOWN(999): 1 to 2");
         assert!(!lines.iter().any(|line| line.starts_with("Vote(")), "{lines:?}");
+    }
+
+    #[test]
+    fn own_apis_are_unknown_as_in_kafkas_tool() {
+        let served = ApiVersion { api_key: 20001, min_version: 0, max_version: 0 };
+        assert_eq!(lines(&[served]), [lines(&[]), vec!["UNKNOWN(20001): 0".to_owned()]].concat());
     }
 }
