@@ -10,6 +10,7 @@ from tests.security.secure_node import OFFSETS
 
 AUTHORIZATION_ERRORS = {TOPIC_DENIED, GROUP_DENIED, CLUSTER_DENIED, TRANSACTION_DENIED, TOKEN_DENIED}
 BROKER_CONFIG, GROUP_CONFIG = 4, 32
+OWN_APIS = ("ReportLogs", "DescribeElections")
 
 
 # A requirement is an ACL, and the error of a request whose user has only the ACLs before it.
@@ -100,6 +101,7 @@ BROKER_REQUESTS = [
     row("ListConfigResources", 1, on_cluster(Op.DESCRIBE_CONFIGS)),
     row("AddRaftVoter", 1, on_cluster(Op.ALTER), ClusterId="other", VoterId=9),
     row("RemoveRaftVoter", 0, on_cluster(Op.ALTER), ClusterId="other", VoterId=9),
+    row("DescribeElections", 0, on_cluster(Op.DESCRIBE)),
 ]
 
 # They name another cluster or nothing, so they would change nothing if they were authorized.
@@ -116,11 +118,18 @@ CONTROLLER_REQUESTS: dict[str, tuple[int, dict]] = {
     "AssignReplicasToDirs": (0, {"BrokerId": 9}),
     "UpdateRaftVoter": (0, {"ClusterId": "other", "VoterId": 9}),
     "DescribeQuorum": (2, {"Topics": QUORUM}),
+    "ReportLogs": (0, {"BrokerId": 9}),
+    "DescribeElections": (0, {}),
 }
 
 
 def denials(response):
     return set(errors(response)) & AUTHORIZATION_ERRORS
+
+
+def skip_if_absent(node, api):
+    if node.kind == "kafka" and api in OWN_APIS:
+        pytest.skip(f"Kafka has no {api}")
 
 
 def check_requirements(node, api, version, fields, requirements):
@@ -139,6 +148,7 @@ def check_requirements(node, api, version, fields, requirements):
 
 @pytest.mark.parametrize(("api", "version", "fields", "requirements"), BROKER_REQUESTS)
 def test_broker_requires(node, api, version, fields, requirements):
+    skip_if_absent(node, api)
     check_requirements(node, api, version, fields, requirements)
 
 
@@ -154,6 +164,7 @@ def test_fetch_by_topic_id_requires_read(node):
 
 @pytest.mark.parametrize("api", CONTROLLER_REQUESTS)
 def test_controller_denies_a_user_without_acls(node, api):
+    skip_if_absent(node, api)
     version, fields = CONTROLLER_REQUESTS[api]
     with node.login("outsider", listener="CONTROLLER") as client:
         assert denials(client.send(api, version, **fields)) == {CLUSTER_DENIED}

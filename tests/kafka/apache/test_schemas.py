@@ -1,7 +1,7 @@
 """Compares impl/wire/schemas with the schemas in Apache Kafka's jars, field by field.
 
 Kafka's `about`, `mapKey` and `zeroCopy` do not affect the encoding and are ignored, as are unstable latest versions with their fields. Our additional
-fields have high tags that Kafka does not use; Kafka's nodes skip them.
+fields have high tags that Kafka does not use; Kafka's nodes skip them. Our additional APIs have high keys.
 """
 
 import json
@@ -18,6 +18,9 @@ from tests.harness.schemas import Field, Schema, schemas, version_range
 pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 # Tagged fields from this tag on exist only in kraftig, as do their structs.
 OWN_TAGS = 10000
+# APIs from this key on exist only in kraftig.
+OWN_KEYS = 20000
+OWN_MESSAGES = [name for name, schema in schemas().items() if (schema.key or 0) >= OWN_KEYS]
 # The record types of control batches are in no schema; KIP-595, KIP-630 and KIP-853 number them.
 CONTROL = {"LeaderChangeMessage": 2, "SnapshotHeaderRecord": 3, "SnapshotFooterRecord": 4, "KRaftVersionRecord": 5, "VotersRecord": 6}
 
@@ -75,9 +78,13 @@ def convert(theirs) -> Schema:
     return schema
 
 
-@pytest.mark.parametrize("name", schemas())
+@pytest.mark.parametrize("name", [name for name in schemas() if name not in OWN_MESSAGES])
 def test_schema_is_that_of_kafka(kafka_schemas, name):
     assert without_own_fields(schemas()[name]) == convert(kafka_schemas[name])
+
+
+def test_own_messages_are_not_in_kafka(kafka_schemas):
+    assert [name for name, schema in kafka_schemas.items() if name in OWN_MESSAGES or schema.get("apiKey", 0) >= OWN_KEYS] == []
 
 
 def test_every_metadata_record_has_a_schema(kafka_schemas):

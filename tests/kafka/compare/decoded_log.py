@@ -32,6 +32,8 @@ NO_IDS = (-1, "AAAAAAAAAAAAAAAAAAAAAA", "AAAAAAAAAAAAAAAAAAAAAQ")  # none, unass
 # broker leads by topic id, which is random).
 UNORDERED = {"features", "endPoints"}
 UNORDERED_RUNS = {"CONFIG_RECORD", "PARTITION_CHANGE_RECORD"}
+# Only the registrations of kraftig's nodes list it.
+OWN_FEATURE = {"name": "kraftig.log.comparison", "minSupportedVersion": 0, "maxSupportedVersion": 1}
 
 
 def comparable(text: str) -> list[str]:
@@ -51,7 +53,7 @@ def comparable(text: str) -> list[str]:
         if isinstance(value, dict):
             return {name: walk(one, name) for name, one in sorted(value.items())}
         if isinstance(value, list):
-            rows = [walk(one) for one in value]
+            rows = [walk(one) for one in value if (key, one) != ("features", OWN_FEATURE)]
             return sorted(rows, key=json.dumps) if key in UNORDERED else rows
         return value
 

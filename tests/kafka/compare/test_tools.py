@@ -38,9 +38,10 @@ ALLOWED_BETWEEN_CLUSTERS = (
     Difference("the log of groups has another size; the reason is not known yet", r'("partition":"__consumer_offsets-\d","size":)\d+', r"\g<1>0"),
     Difference(
         "kraftig has no share groups, no groups with the protocol `streams`, and moves no replicas between directories",
-        r"^(\s*(?:\w*Share\w*|Streams\w+|AlterReplicaLogDirs)\(\d+\): )[^,]*",
+        r"^(\s*(?:\w*Share\w*|Streams\w+|AlterReplicaLogDirs)\(\d+\): )[^,\n]*",
         r"\1?",
     ),
+    Difference("only kraftig has DescribeElections", r",\n\tUNKNOWN\(20001\): 0$"),
     Difference("the coordinator of a group depends on the placement of replicas", r"(\$BROKER|127.0.0.1:\$PORT2)[ \t]+\(\d\)", "COORDINATOR"),
     Difference("the widths of columns depend on ports and directories", r"[ \t]+", " "),
 )

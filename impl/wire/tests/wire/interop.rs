@@ -8,6 +8,9 @@ use std::process::{Command, Stdio};
 use crate::dispatch::decode_encode;
 use crate::frames::each;
 
+/// The APIs from this key on exist only in kraftig.
+const FIRST_OWN_KEY: i16 = 20000;
+
 #[test]
 fn what_the_schemas_write_comes_back_byte_for_byte() {
     each(|message, version, body| {
@@ -24,6 +27,9 @@ fn kafka_agrees() {
     let mut lines = Vec::new();
     let mut compared = 0;
     each(|message, version, body| {
+        if message.key >= Some(FIRST_OWN_KEY) {
+            return;
+        }
         let ours = decode_encode(message, body, version).expect("we read it");
         writeln!(lines, "{} {version} {ours:x}", message.name()).expect("memory takes text");
         compared += 1;
