@@ -122,8 +122,8 @@ pub struct Waiting {
     pub pending: Vec<NodeId>,
     /// The time since the first report in this leader epoch.
     pub waited_ms: i64,
-    /// The time until the wait for the former candidates ends. `None` if the partition waits
-    /// without a limit, for a member of its ISR or ELR, or for its last known leader.
+    /// The time until only the last known leader is awaited. `None` if that has passed, or if the
+    /// partition waits for a member of its ISR or ELR, which has no limit.
     pub remaining_ms: Option<i64>,
     /// The replica that an unclean election would elect, with its log end offset.
     pub most_complete: Option<(NodeId, Offset)>,

@@ -137,7 +137,7 @@ impl Controller {
         let pause = COMPARISON_INTERVAL.max(COMPARISON_PAUSE_FACTOR * began.elapsed());
         // The decision has cancelled the next one if no reports are left.
         self.reschedule(|schedule| {
-            schedule.comparisons = schedule.comparisons.map(|_| began + pause)
+            schedule.comparisons = schedule.comparisons.map(|_| began + pause);
         });
     }
 
