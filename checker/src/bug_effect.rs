@@ -54,9 +54,9 @@ impl CorrectSteps {
         let same = self.0.iter().filter(|(correct, _)| correct.action == step.action);
         let results = same.map(|(correct, _)| differences(lanes, step, correct));
         match results.min_by_key(String::len) {
-            None => "Without it, the step is impossible or changes nothing.".to_owned(),
+            None => "The correct code does not take this step.".to_owned(),
             Some(text) if text.is_empty() => {
-                "What it changes is not among the fields that are shown.".to_owned()
+                "Without it, the step violates no property.".to_owned()
             }
             Some(text) => format!("Without it, the result is: {text}."),
         }

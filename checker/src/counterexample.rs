@@ -16,7 +16,8 @@ const MAX_CELL: usize = 36;
 pub(crate) struct Counterexample {
     /// The violated property and the number of steps.
     pub(crate) title: String,
-    /// The meaning of the violated property and the nodes that violate it, or empty if unknown.
+    /// The failure and the meaning of the violated property, or empty if unknown. Further lines
+    /// relate the path to the proof.
     pub(crate) why: String,
     /// The initial state and each step.
     pub(crate) path: Diagram,
@@ -126,12 +127,11 @@ pub(crate) fn text_of_all(all: &[Counterexample]) -> String {
     text
 }
 
-/// Explains a violated property and names the nodes that violate it.
+/// Describes a violation: first the failure, then the meaning of the property.
 pub(crate) fn explained(meaning: &str, violators: Option<String>) -> String {
-    let violators = violators.map(|violators| format!("Broken by {violators}."));
-    let sentences = [Some(meaning.to_owned()), violators];
-    let sentences = sentences.into_iter().flatten().filter(|sentence| !sentence.is_empty());
-    sentences.collect::<Vec<_>>().join(" ")
+    let violators = violators.map(|violators| format!("Violated by {violators}."));
+    let expected = (!meaning.is_empty()).then(|| format!("Expected: {meaning}"));
+    [violators, expected].into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
 /// Names the steps of the proved protocol that the steps of a path consist of, and the rule that

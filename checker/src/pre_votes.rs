@@ -68,7 +68,7 @@ impl PreVotes {
 }
 
 fn has_enough(step: &PathStep, lane: usize) -> bool {
-    step.lanes[lane].iter().any(|(name, value)| *name == "votes" && value == "enough")
+    step.lanes[lane].iter().any(|(name, value)| *name == "pre-votes" && value == "majority")
 }
 
 #[cfg(test)]

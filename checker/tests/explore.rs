@@ -191,7 +191,8 @@ fn staterights_explorer_is_served() {
     let (before, last) = address.rsplit_once('/').unwrap();
     let outcome = &json(&format!("/.states/{before}"))[last.parse::<usize>().unwrap()]["outcome"];
     let outcome = outcome.as_str().unwrap();
-    assert!(outcome.contains("An epoch has at most one leader. Broken by nodes "), "{outcome}");
+    assert!(outcome.contains("Violated by nodes "), "{outcome}");
+    assert!(outcome.contains("Expected: An epoch has at most one leader."), "{outcome}");
 }
 
 /// The path of an example must end with the step that is the witness.

@@ -108,7 +108,7 @@ def our_counterexample(browser, model):
     browser.click('[data-play="counterexample"]')
     at_step(browser, steps)
     assert "A search ends here." in browser.select(".next")[0]
-    assert "Broken by" in " ".join(browser.select(".banner.violation text", "e.textContent"))
+    assert "Violated by" in " ".join(browser.select(".banner.violation text", "e.textContent"))
     bugs = re.findall(r"--mutant (\S+)", MODELS[model])
     assert [re.fullmatch(r"Known bug (\S+): .{10,}", text)[1] for text in browser.select(".known-bug")] == bugs
     assert len(browser.select(".step.bug", "true")) == len(bugs)

@@ -213,7 +213,8 @@ class Page:
             eq(self.count(within + ".head .lane"), lanes, "lanes")
             eq(self.count(within + ".diagram .step"), len(actions) + 1, "steps and the start")
             described = self.browser.select(within + ".details .action", "e.textContent")
-            eq(described[1:], [f"{n} {action}" for n, action in enumerate(actions, 1)], "actions")
+            named = [f"node {action}" if action[0].isdigit() else action for action in actions]
+            eq(described[1:], [f"{n} {action}" for n, action in enumerate(named, 1)], "actions")
 
     def shown(self, at, step, round=1):
         """Checks that the counterexample shows this step completely, and returns its content."""

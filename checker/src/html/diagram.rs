@@ -54,6 +54,18 @@ pub(super) fn nodes(path: &Diagram) -> usize {
     path.lanes.iter().filter(|lane| lane.is_node).count()
 }
 
+/// Returns the action of a step. An id at its start is replaced by the name of its node, so that it
+/// differs from the step's number: `node 1 times out`.
+pub(super) fn action_text(path: &Diagram, step: usize) -> String {
+    let action = &path.steps[step].0.action;
+    let id = action.split(' ').next().filter(|id| id.starts_with(|it: char| it.is_ascii_digit()));
+    let mut nodes = path.lanes.iter().filter_map(|lane| lane.name.split_once(' '));
+    match nodes.find(|(_, own)| Some(*own) == id) {
+        Some((kind, _)) => format!("{kind} {action}"),
+        None => action.clone(),
+    }
+}
+
 /// Draws a path for a page, with a legend. The names of the nodes are a separate picture, which
 /// stays in view.
 pub(super) fn sequence(it: &Counterexample) -> String {
@@ -96,6 +108,8 @@ struct Canvas<'a> {
     svg: String,
     /// The lower edge of what is drawn.
     y: usize,
+    /// The messages that are drawn as sent and have not arrived, each with its step.
+    in_flight: Vec<(usize, &'a Arrow)>,
 }
 
 impl<'a> Canvas<'a> {
@@ -108,8 +122,8 @@ impl<'a> Canvas<'a> {
             _ => 140,
         };
         let width = ACTIONS + lane_width * nodes.max(1);
-        let mut canvas =
-            Self { path: &it.path, nodes, lane_width, width, svg: String::new(), y: 0 };
+        let (svg, in_flight) = (String::new(), Vec::new());
+        let mut canvas = Self { path: &it.path, nodes, lane_width, width, svg, y: 0, in_flight };
         let mut opened = 0;
         for step in 0..it.path.steps.len() {
             let bug = it.bug.as_ref().filter(|bug| bug.step == step);
@@ -179,7 +193,7 @@ impl<'a> Canvas<'a> {
         let (top, mut content) = (self.y, String::new());
         let mut changes_at = top + 6;
         for mark in &drawing.marks {
-            changes_at = self.mark(&mut content, mark, changes_at);
+            changes_at = self.mark(&mut content, number, mark, changes_at);
         }
         let mut bottom = self.action(&mut content, number).max(changes_at);
         for (lane, fields) in step.lanes.iter().enumerate().take(self.nodes) {
@@ -207,13 +221,13 @@ impl<'a> Canvas<'a> {
 
     /// Draws the left column of a step, and returns its lower edge.
     fn action(&self, svg: &mut String, number: usize) -> usize {
-        let step = &self.path.steps[number].0;
+        let (step, drawing) = &self.path.steps[number];
         let mut y = self.y + 5;
         if number > 0 {
             let _ =
                 write!(svg, "<text class=\"number\" x=\"27\" y=\"{}\">{number}.</text>", y + LINE);
         }
-        for line in wrapped(&step.action, ACTIONS - INDENT - 4) {
+        for line in wrapped(&action_text(self.path, number), ACTIONS - INDENT - 4) {
             y += LINE;
             let _ = write!(
                 svg,
@@ -224,8 +238,10 @@ impl<'a> Canvas<'a> {
         y += 7;
         let Some(before) = number.checked_sub(1) else { return y };
         let before = &self.path.steps[before].0;
+        let has_arrow = drawing.marks.iter().any(|mark| matches!(mark, Mark::Arrow(_)));
         for (index, lane) in self.path.lanes.iter().enumerate().skip(self.nodes) {
-            if before.lanes[index] != step.lanes[index] {
+            let repeats_arrow = has_arrow && lane.name == "network";
+            if before.lanes[index] != step.lanes[index] && !repeats_arrow {
                 let middle = usize::midpoint(INDENT, ACTIONS) - 2;
                 let mut changes = TextBox::new(middle, ACTIONS - INDENT - 4, y);
                 changes.text("headline", &lane.name);
@@ -237,9 +253,15 @@ impl<'a> Canvas<'a> {
     }
 
     /// Draws a mark below `top`, and returns its lower edge.
-    fn mark(&self, svg: &mut String, mark: &Mark, top: usize) -> usize {
+    fn mark(&mut self, svg: &mut String, step: usize, mark: &'a Mark, top: usize) -> usize {
         let (lane, text, class) = match mark {
-            Mark::Arrow(arrow) => return self.arrow(svg, arrow, top),
+            Mark::Arrow(arrow) => {
+                let label = match self.track(step, arrow).filter(|sent| sent + 1 < step) {
+                    Some(sent) => format!("{} (sent in step {sent})", arrow.label),
+                    None => arrow.label.clone(),
+                };
+                return self.arrow(svg, arrow, &label, top);
+            }
             Mark::Note { lane, text } => (*lane, text, "own"),
             Mark::Crash { lane, text } => (*lane, text, "own crash"),
         };
@@ -248,11 +270,27 @@ impl<'a> Canvas<'a> {
         note.draw(svg, class)
     }
 
+    /// Updates the messages in flight. For one that arrives, returns the step that sent it, unless
+    /// several look the same.
+    fn track(&mut self, step: usize, arrow: &'a Arrow) -> Option<usize> {
+        if arrow.transit == Transit::Sent {
+            self.in_flight.push((step, arrow));
+        }
+        if arrow.transit != Transit::Arrived {
+            return None;
+        }
+        let sent = Arrow { transit: Transit::Sent, ..arrow.clone() };
+        let is_same = |(_, other): &(usize, &Arrow)| **other == sent;
+        let first = self.in_flight.iter().position(is_same)?;
+        let is_unique = self.in_flight.iter().rposition(is_same) == Some(first);
+        is_unique.then(|| self.in_flight.remove(first).0)
+    }
+
     /// Draws a message with its label above it. One that is not delivered covers a part of the way.
-    fn arrow(&self, svg: &mut String, arrow: &Arrow, top: usize) -> usize {
+    fn arrow(&self, svg: &mut String, arrow: &Arrow, label: &str, top: usize) -> usize {
         let (sender, receiver) = (self.middle(arrow.from), self.middle(arrow.to));
         let (x, mut y) = (usize::midpoint(sender, receiver), top);
-        for line in wrapped(&arrow.label, sender.abs_diff(receiver).max(self.lane_width) - 10) {
+        for line in wrapped(label, sender.abs_diff(receiver).max(self.lane_width) - 10) {
             y += LINE;
             let _ = write!(
                 svg,
@@ -321,6 +359,23 @@ mod tests {
         assert_eq!(count(Transit::Sent), [0, 1, 0]);
         assert_eq!(count(Transit::Arrived), [1, 1, 0]);
         assert_eq!(count(Transit::Lost), [0, 0, 1]);
+    }
+
+    #[test]
+    fn a_late_message_names_the_step_that_sent_it() {
+        let drawn = |transits: &[Transit]| {
+            let action = "2 acts".to_owned();
+            let step = PathStep { action, message: None, lanes: vec![Vec::new(); 2] };
+            let votes = transits.iter().map(|it| Drawing::default().request(0, 1, "Vote", *it));
+            let steps = [Drawing::default()].into_iter().chain(votes).map(|it| (step.clone(), it));
+            let path = Diagram::new(["node 1", "node 2"].map(Lane::node).into(), steps.collect());
+            picture(&Counterexample::new(String::new(), String::new(), path))
+        };
+        let late = drawn(&[Transit::Sent, Transit::Delivered, Transit::Arrived]);
+        assert!(late.contains(">Vote (sent in step 1)<"), "{late}");
+        assert!(late.contains(">node 2 acts<"), "{late}");
+        let ambiguous = drawn(&[Transit::Sent, Transit::Sent, Transit::Arrived]);
+        assert!(!ambiguous.contains("sent in step"), "{ambiguous}");
     }
 
     #[test]

@@ -32,9 +32,6 @@ fn section(number: usize, it: &Counterexample, same: &[&Counterexample]) -> Stri
     if let Some(violation) = lines.next() {
         let _ = writeln!(text, "<p class=\"why\">{}</p>", Escaped(violation));
     }
-    for note in same.iter().map(|it| it.as_repetition()).chain(lines.map(str::to_owned)) {
-        let _ = writeln!(text, "<p class=\"note\">{}</p>", Escaped(&note));
-    }
     let _ = writeln!(
         text,
         "<div class=\"walk\">\n<div class=\"sequence\">\n{}</div>\n<div class=\"panel\">\n\
@@ -47,12 +44,26 @@ fn section(number: usize, it: &Counterexample, same: &[&Counterexample]) -> Stri
     for step in 0..it.path.steps.len() {
         text.push_str(&details(it, step));
     }
-    text + "</div>\n</div>\n</section>\n"
+    text.push_str("</div>\n</div>\n");
+    text.extend(same.iter().map(|it| note(&it.as_repetition())));
+    let proof: String = lines.map(note).collect();
+    if !proof.is_empty() {
+        let _ = writeln!(
+            text,
+            "<details class=\"note\"><summary>This path in terms of the protocol's proof</summary>\n{proof}</details>"
+        );
+    }
+    text + "</section>\n"
+}
+
+fn note(text: &str) -> String {
+    format!("<p class=\"note\">{}</p>\n", Escaped(text))
 }
 
 /// Returns a step, and all lanes after it.
 fn details(it: &Counterexample, step: usize) -> String {
-    let action = Escaped(&it.path.steps[step].0.action);
+    let action = diagram::action_text(&it.path, step);
+    let action = Escaped(&action);
     let turn = turn(it, step).map(|turn| format!("<p class=\"turn\">{}</p>\n", Escaped(&turn)));
     format!(
         "<div class=\"details\" data-step=\"{step}\">\n<p class=\"action\"><b>{step}</b> {action}</p>\n{}{}</div>\n",

@@ -43,5 +43,7 @@ const GUIDE: Guide = Guide {
             "no client may do anything with topics that begin with a",
         ),
         ("Topic *", "all topics"),
+        ("index", "the structure in which the authorizer looks up the ACLs of a resource"),
+        ("denied by default", "the index has returned no ACL for the request"),
     ],
 };

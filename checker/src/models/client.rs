@@ -92,7 +92,7 @@ const GUIDE: Guide = Guide {
         ("x1, commit-x", "the first record of the transaction x, and its marker"),
         ("Leader e2 isr 1+2", "role, leader epoch, and the ISR that a leader knows"),
         ("Follower e2 of 1", "it follows broker 1"),
-        ("log [0:a 1:x1]", "records and markers, each after its leader epoch"),
+        ("log [e0:a e1:x1]", "records and markers, each after its leader epoch"),
         ("pending a at offset 0", "the response to a waits for the high watermark"),
         ("hw 2", "high watermark: read_uncommitted consumers read up to offset 2"),
         ("last stable offset 1", "read_committed consumers stop earlier, at offset 1"),

@@ -103,7 +103,7 @@ const GUIDE: Guide = Guide {
         ),
         ("last leader 1", "the broker that becomes leader if ISR and ELR are empty"),
         (
-            "handover of 1",
+            "handover of broker 1",
             "the leaderships of broker 1 have moved, and it may stop when the others have replayed that",
         ),
         ("committed", "the records below the high watermark of any leader so far"),

@@ -43,6 +43,6 @@ const GUIDE: Guide = Guide {
     notation: &[
         ("#2", "the second request, or its record"),
         ("unread", "requests that were sent and have not started"),
-        ("pending #1 committed at 0", "the response waits until offset 0 is committed"),
+        ("pending", "the responses that are not sent yet, in their order"),
     ],
 };

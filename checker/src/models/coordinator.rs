@@ -51,10 +51,15 @@ const GUIDE: Guide = Guide {
     about: "The leader of a replicated log runs a state machine, with the functions of kraftig's coordinators and of its controller. A step \
             is an election, a decision, an append, a commit, the moment in which a node notices one of them, or a fault.",
     notation: &[
-        ("[set1 mark2]", "the records of the first request, a set, and of the second, a mark"),
+        ("[write1 mark2]", "the records of the first request, a write, and of the second, a mark"),
+        (
+            "write, create",
+            "requests that store a value, like an offset commit; a create only if there is none",
+        ),
         ("mark", "a request to end a transaction, whose marker goes to the partitions"),
-        ("state [set1]", "the records in the state machine, which may be uncommitted"),
-        ("marker based on set1 mark2", "an output that was decided on these records"),
+        ("in memory write1", "the records in the state machine, which may be uncommitted"),
+        ("marker based on write1 mark2", "an output that was decided on these records"),
+        ("acknowledged write1", "a response or a marker based on this record was sent"),
         ("holds back", "the outputs that wait for a commit"),
         ("read-only", "the log lacks replicas, so only requests without records are decided"),
     ],

@@ -59,6 +59,10 @@ const GUIDE: Guide = Guide {
             server. A step is one action of the specification: a message is sent or handled, or a server restarts.",
     notation: &[
         ("Follower e2 of 3", "role, epoch, and the leader that the server knows"),
+        (
+            "Illegal e0",
+            "the specification's mark for a server that has no transition for a message",
+        ),
         ("log", "the entries, each with its epoch"),
         ("fetches from 1", "the server waits for a response of server 1"),
         ("followers 1 at 2", "the followers' log end offsets that a leader knows: 2 for server 1"),

@@ -160,8 +160,13 @@ const GUIDE: Guide = Guide {
             "the partition's leader, its in-sync replicas, and the eligible leader replicas (KIP-966)",
         ),
         (
-            "handover of 1",
+            "handover of broker 1",
             "the leaderships of broker 1 have moved, and it may stop when the others have replayed that",
+        ),
+        ("registered 1 (e2)", "the controller's registration of broker 1, with its broker epoch"),
+        (
+            "no heartbeat session",
+            "the controller does not count the broker as running, so another process may register with its id",
         ),
         ("in flight", "the messages that are sent, and have not arrived"),
     ],

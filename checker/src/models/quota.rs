@@ -45,7 +45,8 @@ const GUIDE: Guide = Guide {
         ("last request", "size of the connection's last request or response"),
         ("beyond the limit", "accepted bytes beyond the limit, in the worst interval until now"),
         ("rate windows", "the periods over which the broker measures the rate"),
-        ("allowed beyond", "the limit for all windows, plus the last request of each connection"),
+        ("measured", "the bytes that the broker still counts in its rate windows"),
+        ("allowed burst", "the quota of all windows, plus the last request of each connection"),
         ("unused for", "the time since bytes were last accepted"),
     ],
 };

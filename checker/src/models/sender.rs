@@ -58,7 +58,11 @@ const GUIDE: Guide = Guide {
             "bc (e1 sequence 2)",
             "a batch with the records b and c, its producer epoch and its sequence number",
         ),
-        ("log [0:a 1:bc]", "the batches, each after its producer epoch"),
+        ("log [e0:a e1:bc]", "the batches, each after its producer epoch"),
+        (
+            "expects e0 sequence 1",
+            "the next batch that the leader accepts; a new epoch starts at 0",
+        ),
         ("sequence broken", "a batch was given up, so the producer needs a new epoch"),
         ("sequence in doubt", "the same, and a late request may still close the gap"),
     ],

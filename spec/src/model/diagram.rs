@@ -199,8 +199,8 @@ pub struct LogEntry<'a> {
 }
 
 /// Returns the entries of a field that is a log, such as `[1:L1 1:v1|2:L2]`. An entry may start
-/// with its epoch, or consist of it as in `e2`. If there is a bar, the entries after it are not
-/// flushed.
+/// with its epoch, also as in `e2:a`, or consist of it as in `e2`. If there is a bar, the entries
+/// after it are not flushed.
 pub fn log_entries(value: &str) -> Option<Vec<LogEntry<'_>>> {
     let entries = value.strip_prefix('[')?.strip_suffix(']')?;
     let (flushed, unflushed) = entries.split_once('|').unwrap_or((entries, ""));
@@ -208,7 +208,7 @@ pub fn log_entries(value: &str) -> Option<Vec<LogEntry<'_>>> {
     let unflushed = unflushed.split_whitespace().map(|text| (text, false));
     let entries = flushed.chain(unflushed).map(|(text, is_flushed)| {
         let epoch = text.split_once(':').map(|(epoch, _)| epoch).or_else(|| text.strip_prefix('e'));
-        let epoch = epoch.and_then(|epoch| epoch.parse().ok());
+        let epoch = epoch.and_then(|epoch| epoch.trim_start_matches('e').parse().ok());
         LogEntry { epoch, text, is_flushed }
     });
     Some(entries.collect())
@@ -227,8 +227,8 @@ mod tests {
             entries("[1:L1 1:v1|2:L2]"),
             [(Some(1), true), (Some(1), true), (Some(2), false)]
         );
-        assert_eq!(entries("[e0 e2]"), [(Some(0), true), (Some(2), true)]);
-        assert_eq!(entries("[set1]"), [(None, true)]);
+        assert_eq!(entries("[e0 e2:a]"), [(Some(0), true), (Some(2), true)]);
+        assert_eq!(entries("[write1]"), [(None, true)]);
         assert_eq!(log_entries("[|]"), Some(Vec::new()));
         assert_eq!(log_entries("1+2"), None);
     }

@@ -154,7 +154,7 @@ pub fn brief(fields: &[(&'static str, String)]) -> String {
             "epoch" => (format!("e{value}"), true),
             "leader" if has_role => (format!("of {value}"), true),
             "high watermark" => (format!("hw {value}"), true),
-            "leader" | "voted" | "votes" | "log" | "isr" | "elr" => {
+            "leader" | "voted" | "pre-votes" | "votes" | "log" | "isr" | "elr" => {
                 (format!("{name} {value}"), true)
             }
             name => (format!("{name} {value}"), false),

@@ -34,11 +34,12 @@ pub(super) fn wrapped(text: &str, max_width: usize) -> Vec<String> {
 }
 
 /// Returns the end of the part of a word that fits into a line. A long name is split before a
-/// capital or a sign.
+/// sign, or a capital that follows no other.
 fn split_point(word: &str, max_width: usize) -> usize {
     let (mut used, mut boundary) = (0, None);
     for (at, letter) in word.char_indices() {
-        if at > 0 && !letter.is_lowercase() && !letter.is_ascii_digit() {
+        let continues_capitals = letter.is_uppercase() && word[..at].ends_with(char::is_uppercase);
+        if at > 0 && !letter.is_lowercase() && !letter.is_ascii_digit() && !continues_capitals {
             boundary = Some(at);
         }
         used += width(&word[at..at + letter.len_utf8()]);
@@ -57,6 +58,7 @@ mod tests {
     fn lines_fit_and_omit_nothing() {
         assert_eq!(wrapped("one two three", 52), ["one two", "three"]);
         assert_eq!(wrapped("a BeginQuorumEpoch", 90), ["a", "BeginQuorum", "Epoch"]);
+        assert_eq!(wrapped("NOT_ENOUGH", 60), ["NOT_", "ENOUGH"]);
         assert_eq!(wrapped("abcde", 14), ["ab", "cd", "e"]);
         assert_eq!(wrapped("äö", 1), ["ä", "ö"]);
         assert!(wrapped(" ", 50).is_empty());

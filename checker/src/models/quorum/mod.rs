@@ -85,8 +85,8 @@ const GUIDE: Guide = Guide {
         ),
         ("hw 1", "high watermark: all entries before offset 1 are committed"),
         (
-            "votes 2, votes enough",
-            "nodes that granted their vote or pre-vote; enough: a majority, including a response that has yet to arrive",
+            "votes 2, pre-votes majority",
+            "the number of nodes that granted their vote or pre-vote; a majority includes a response that has yet to arrive",
         ),
         (
             "followers 2 at 1, 3 at 0",
@@ -106,8 +106,8 @@ const GUIDE: Guide = Guide {
              its way\": the response arrives in a later step. \"brings 1\": the response contains one entry",
         ),
         (
-            "1 crashes after effect 1 and keeps 0",
-            "a crash during a step, after its first effect; 0 of the unflushed entries remain",
+            "node 1 crashes midway (1 operation done) and restarts with 2 entries",
+            "a crash within a step, after its first operation, such as a write to disk or a message; 2 entries remain in the log",
         ),
         ("1 times out", "the timer of node 1 fires"),
     ],

@@ -6,20 +6,20 @@ use super::acl::{CLIENTS, QUERIED_OPERATIONS, Query, TOPICS, acl, queries, text}
 use super::actions::{Action, Change, index_of, with_change};
 use super::invariants::{Check, Property};
 use super::model::Authorizer;
-use super::state::{MOST, State};
+use super::state::State;
 use crate::authorizer::properties::scan;
 use crate::authorizer::{Decision, ResourceType, Rule, Rules, authorize_any};
 use crate::model::system::Fields;
-
-/// The names of the authorizer's fields.
-const ACL_NAMES: [&str; MOST] = ["ACL 1", "ACL 2", "ACL 3", "ACL 4"];
+use crate::model::text::join;
 
 /// The fields of the operator, the authorizer and the clients. Only the authorizer has a state.
 pub(super) fn state_fields(model: &Authorizer, state: State) -> Vec<Fields> {
-    let texts = model.acls_of(state).into_iter().map(|acl| text(&acl));
-    let texts = texts.chain(std::iter::repeat(String::new()));
-    let acls = ACL_NAMES.into_iter().zip(texts).take(model.bounds.acls.into());
-    vec![Vec::new(), acls.collect(), Vec::new()]
+    let texts: Vec<_> = model.acls_of(state).into_iter().map(|acl| text(&acl)).collect();
+    let field = |permission: &'static str| {
+        let acls = texts.iter().filter_map(|acl| acl.strip_prefix(permission));
+        (permission, join(acls.map(str::trim_start), "; "))
+    };
+    vec![Vec::new(), vec![field("ALLOW"), field("DENY")], Vec::new()]
 }
 
 /// Describes what violates a property in a step.
@@ -30,28 +30,35 @@ pub(super) fn violation(
     action: Action,
 ) -> String {
     let (before, rules) = (index_of(&model.acls_of(state)), Rules::default());
+    // A wrong decision shows best what is wrong with an index.
+    let shown = if property == Property::IndexIsExact { Property::IndexFindsAll } else { property };
     with_change(model, state, &before, action, |change| {
         let found = queries().find_map(|query| {
             let was_allowed = query.decide(&before, &rules).is_allowed;
             let decision = query.decide(change.index, &rules);
             let violations = Check::query(change, query, &decision, was_allowed);
-            (violations & property.bit() != 0).then_some((query, decision))
+            (violations & shown.bit() != 0).then_some((query, decision))
         });
         let Some((query, decision)) = found else {
             return match any_topic(change).filter(|_| property == Property::AnyMeansSome) {
                 Some(text) => text,
-                None => format!("the index after the change of {}", text(change.acl)),
+                None => format!("the index, which is wrong after \"{action}\""),
             };
         };
         let Query { client, operation, resource_type, name } = query;
         let decision = decision_text(&decision);
-        match property {
+        match shown {
             Property::IndexFindsAll => {
                 let scanned = scan(change.acls, &rules, client, operation, resource_type, name);
-                format!("{query}, which is {decision}, but in a scan {}", decision_text(&scanned))
+                format!(
+                    "the index: the request \"{query}\" is {decision}, but should be {}",
+                    decision_text(&scanned)
+                )
             }
-            Property::DefaultNeedsNoAcl => format!("{query}, which that setting allows"),
-            _ => format!("{query}, which is {decision}"),
+            Property::DefaultNeedsNoAcl => {
+                format!("the request \"{query}\", for which the index returns no ACL")
+            }
+            _ => format!("the request \"{query}\", which is {decision}"),
         }
     })
 }

@@ -22,7 +22,7 @@ properties! {
         query(change: &Change<'_>, query: Query, decision: &Decision<'_>, was_allowed: bool),
     }
 
-    /// After each change, the index equals a new one of the same ACLs.
+    /// After each change, the index of the ACLs equals one that is built from scratch.
     IndexIsExact {
         change: |change| change.index == change.new_index,
     }

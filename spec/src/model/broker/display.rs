@@ -112,8 +112,8 @@ impl Known {
             };
             let others = Set::first(brokers).without(Set::of(id));
             match others.filter(|other| self.registered(other).is_some_and(is_behind)) {
-                Set::NONE => format!("of {} replayed by all", id + 1),
-                behind => format!("of {} not replayed by {}", id + 1, behind.text()),
+                Set::NONE => format!("broker {} (replayed by all)", id + 1),
+                behind => format!("broker {} (not replayed by {})", id + 1, behind.text()),
             }
         });
         let mut fields: Fields = (0..brokers)
@@ -121,7 +121,7 @@ impl Known {
             .map(|(id, name)| (name, status(id).to_owned()))
             .collect();
         fields.extend(partition_fields(self.partition, epoch));
-        fields.push(("handover", join(handovers, "; ")));
+        fields.push(("handover of", join(handovers, "; ")));
         fields
     }
 }

@@ -61,7 +61,7 @@ properties! {
             | Input::Probe { finding: Finding::FormerRefused, .. } => it.changes_nothing(),
             _ => true,
         },
-        violation: "whose current registration was changed on behalf of a former one",
+        violation: "whose registration is changed by a heartbeat or probe of a former one",
     }
 
     /// A broker is unfenced only after it has replayed its own registration.
@@ -97,7 +97,7 @@ properties! {
         decision: |it| it.may_stop().is_none_or(|id| {
             !it.before.waits().contains(id) || is_seen(it.before, id, it.bounds)
         }),
-        violation: "which may stop before the others have replayed that",
+        violation: "which may stop before the others have replayed the handover",
     }
 
     /// A broker that was allowed to stop is not unfenced again.

@@ -117,7 +117,7 @@ fn broker_fields(broker: &Broker) -> Fields {
     } else {
         ("Follower", known.leader.map(number), Set::NONE)
     };
-    let log = broker.log.iter().map(|stored| format!("{}:{}", stored.epoch, stored.write));
+    let log = broker.log.iter().map(|stored| format!("e{}:{}", stored.epoch, stored.write));
     let reads = &broker.reads;
     let stable = (reads.committed_end != broker.high_watermark()).then_some(reads.committed_end);
     vec![

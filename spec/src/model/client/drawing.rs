@@ -23,7 +23,7 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
     };
     let (drawing, acknowledging) = match action {
         Action::Write { to, write, handling } => {
-            let kind = if write.is_marker() { "marker" } else { "Produce" };
+            let kind = if write.is_marker() { "marker" } else { "Produce (acks=all)" };
             let drawing =
                 drawing.request(PRODUCERS, lane(to), format!("{kind} {write}"), Transit::Delivered);
             let drawing = match handling {

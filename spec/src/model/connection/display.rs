@@ -15,6 +15,12 @@ pub(super) const LANES: [&str; 3] = ["client", "broker", "partition"];
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
     let unread = state.numbered().skip(state.started.into());
     let unread = unread.map(|(number, request)| format!("#{} {request}", number + 1));
+    let pending = state.pipeline.pending.iter().map(|response| match response.outcome {
+        Outcome::Committed(offset) if !response.is_ready(state.high_watermark) => {
+            format!("#{} waits for the commit of offset {offset}", response.request + 1)
+        }
+        _ => response.to_string(),
+    });
     let status = match (state.is_closed, state.pipeline.is_closing) {
         (true, _) => "closed",
         (false, true) => "closing",
@@ -25,7 +31,7 @@ pub(super) fn state_fields(state: &State) -> Vec<Fields> {
         vec![
             ("connection", status.to_owned()),
             ("unread", join(unread, ", ")),
-            ("pending", join(&state.pipeline.pending, ", ")),
+            ("pending", join(pending, ", ")),
         ],
         vec![("log", log(state)), ("high watermark", state.high_watermark.to_string())],
     ]
@@ -35,7 +41,18 @@ pub(super) fn state_fields(state: &State) -> Vec<Fields> {
 pub(super) fn violation(property: Property, state: &State) -> String {
     let responses = join(&state.responses, ", ");
     match property {
-        Property::AppendsAreSequential => format!("the log {}", log(state)),
+        Property::AppendsAreSequential => {
+            let served = state.served().count();
+            match state.log.iter().find(|number| usize::from(**number) > served) {
+                Some(number) => format!(
+                    "the broker, which appends #{} although #{} before it has failed. With acks=0, \
+                     a failure closes the connection, and later requests must be dropped",
+                    number + 1,
+                    served + 1
+                ),
+                None => format!("the log {}, which differs from the valid writes", log(state)),
+            }
+        }
         Property::ResponsesAreInOrder | Property::ReadSeesAcknowledged => {
             format!("the responses {responses}")
         }
@@ -65,8 +82,8 @@ impl fmt::Display for Response {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "#{} ", self.request + 1)?;
         match self.outcome {
-            Outcome::Committed(offset) => write!(f, "committed at {offset}"),
-            Outcome::Appended(offset) => write!(f, "appended at {offset}"),
+            Outcome::Committed(offset) => write!(f, "committed at offset {offset}"),
+            Outcome::Appended(offset) => write!(f, "appended at offset {offset}"),
             Outcome::Failed => f.write_str("error"),
             Outcome::HighWatermark(offset) => write!(f, "high watermark {offset}"),
         }

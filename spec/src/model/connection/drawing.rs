@@ -22,6 +22,10 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
             started.fold(drawing, |drawing, (number, request)| {
                 let number = number + 1;
                 let label = match request {
+                    Request::CLOSING => {
+                        let text = format!("rejects #{number}; acks=0 has no response, so the connection must close");
+                        return drawing.note(BROKER, text);
+                    }
                     Request::Produce { is_valid: false, .. } => {
                         return drawing.note(BROKER, format!("rejects #{number}"));
                     }

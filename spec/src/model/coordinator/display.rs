@@ -1,4 +1,4 @@
-//! States and actions as text. A record is its value and the number of its request: `set1`.
+//! States and actions as text. A record is its value and the number of its request: `write1`.
 
 use std::fmt;
 
@@ -27,7 +27,7 @@ pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
 impl fmt::Display for Request {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Set => "set",
+            Self::Set => "write",
             Self::Create => "create",
             Self::Mark => "mark",
             Self::Read => "read",
@@ -46,7 +46,7 @@ impl Action {
             Self::ReportLeadership(at) => (at, "notices the change of its leadership"),
             Self::ReportCommit(at) => (at, "notices the high watermark"),
             Self::Load(at) => (at, "loads its log"),
-            Self::Decide(at, request) => return (at, format!("decides on a {request}")),
+            Self::Decide(at, request) => return (at, format!("handles a {request} request")),
             Self::Append(at) => (at, "appends its records"),
             Self::ReportAppend(at) => (at, "notices the append"),
             Self::FailAppend(at, written) => {
@@ -80,6 +80,11 @@ fn records(records: &[Record]) -> String {
     format!("[{}]", join(records, " "))
 }
 
+/// Formats records that are not a log.
+fn names(records: &[Record]) -> String {
+    if records.is_empty() { "no records".to_owned() } else { join(records, " ") }
+}
+
 impl fmt::Display for Output {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = match self.kind {
@@ -88,10 +93,7 @@ impl fmt::Display for Output {
             Kind::Rejection => "rejection",
             Kind::Action => "marker",
         };
-        match &self.state[..] {
-            [] => write!(f, "{kind} based on no records"),
-            state => write!(f, "{kind} based on {}", join(state, " ")),
-        }
+        write!(f, "{kind} based on {}", names(&self.state))
     }
 }
 
@@ -109,7 +111,7 @@ fn node_fields(node: &Node) -> Fields {
         ("log", records(&node.log)),
         ("high watermark", node.high_watermark.to_string()),
         ("coordinator", format!("{access}{epoch}")),
-        ("state", text(node.driver.speculative.as_deref().map(records))),
+        ("in memory", text(node.driver.speculative.as_deref().map(names))),
         ("holds back", join(node.core.held(), "; ")),
     ]
 }
@@ -122,7 +124,7 @@ fn acknowledged(state: &State) -> &[Record] {
 
 /// The fields of each lane.
 pub(super) fn state_fields(state: &State) -> Vec<Fields> {
-    let mut lanes = vec![vec![("sent outputs rest on", records(acknowledged(state)))]];
+    let mut lanes = vec![vec![("acknowledged", join(acknowledged(state), " "))]];
     lanes.extend(state.nodes.iter().map(node_fields));
     lanes.push(Fields::new());
     lanes.push(vec![("log", records(&state.committed))]);
@@ -139,14 +141,14 @@ pub(super) fn violation(property: Property, after: &State) -> String {
         }
         let early = acknowledged(after).iter().filter(|it| !after.committed.contains(it));
         return match join(early, " and ").as_str() {
-            "" => "an output that is sent before the commit of its records".to_owned(),
-            names => format!("an output that is sent before the commit of {names}"),
+            "" => "a response or marker that is sent before its records are committed".to_owned(),
+            names => format!("a response or marker that is sent before the commit of {names}"),
         };
     };
     let loaded = records(violator.driver.speculative.as_deref().unwrap_or_default());
     let how = match property {
         Property::AcknowledgedSurvives => {
-            format!("whose state {loaded} lacks a record on which an earlier output rests")
+            format!("whose state {loaded} lacks an acknowledged record")
         }
         Property::StateIsRebuildOfLog if violator.epoch().is_none() => {
             format!("which has resigned, but keeps the state {loaded}")

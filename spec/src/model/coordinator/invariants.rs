@@ -20,8 +20,8 @@ properties! {
         commit(committed: &[Record], record: Record),
     }
 
-    /// A response or a marker rests only on committed records. The exceptions are a rejection, and
-    /// a response that acknowledges nothing while the log lacks replicas.
+    /// A response or a marker is sent only after the records that it is based on are committed. The
+    /// exceptions are a rejection, and a heartbeat response while the log lacks replicas.
     OutputRestsOnCommit {
         release: |committed, output, lacks_replicas| {
             committed.starts_with(&output.state)

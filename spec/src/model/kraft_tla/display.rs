@@ -15,7 +15,12 @@ use super::state::State;
 use crate::model::walk::name_violators;
 
 /// Names the servers that violate a property by themselves: single servers, or else a pair.
-pub(super) fn violation(model: &KraftTla, property: Property, state: &State) -> String {
+pub(super) fn violation(
+    model: &KraftTla,
+    property: Property,
+    before: &State,
+    state: &State,
+) -> String {
     let ids = || 1..=model.bounds().servers;
     let violates = |subset: &[u8]| {
         let mut alone = state.clone();
@@ -26,7 +31,20 @@ pub(super) fn violation(model: &KraftTla, property: Property, state: &State) -> 
     };
     let single: Vec<u8> = ids().filter(|id| violates(&[*id])).collect();
     if !single.is_empty() {
-        return name_violators("server", single, "whose state violates it");
+        let has_restarted = |id: &u8| {
+            before.server(*id).role() == Role::Follower && before.server(*id).leader() == 0
+        };
+        let how = match property {
+            Property::NoIllegalState if single.iter().all(has_restarted) => {
+                "which restarted as a follower without a leader, and then receives a message that \
+                 names the leader of its epoch. KRaft.tla has no transition for this, and marks \
+                 the server as Illegal in epoch 0. This is a flaw of the specification: Kafka is \
+                 not affected"
+            }
+            Property::NoIllegalState => "which receive(s) a leader that contradicts the known one",
+            _ => "which lead(s) without an acknowledged value",
+        };
+        return name_violators("server", single, how);
     }
     let mut pairs = ids().flat_map(|one| ids().map(move |other| [one, other]));
     let pair = pairs.find(|pair| pair[0] < pair[1] && violates(pair));
@@ -65,7 +83,7 @@ fn server(bounds: Bounds, server: Server) -> Vec<(&'static str, String)> {
         ("log", log(server)),
         ("high watermark", server.high_watermark().to_string()),
         ("fetches from", name(server.get(FETCH_TARGET))),
-        ("votes", votes.join(", ")),
+        ("votes of", votes.join("+")),
         ("followers", ends.collect::<Vec<_>>().join(", ")),
     ]
 }

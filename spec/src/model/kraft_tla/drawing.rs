@@ -3,6 +3,7 @@
 use super::actions::{Action, ActionKind};
 use super::display::Content;
 use super::message::{Kind, Message};
+use super::server::Role;
 use super::state::State;
 use crate::model::{Drawing, Transit};
 
@@ -11,13 +12,21 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
     let (drawing, server) = (Drawing::default(), lane(action.server));
     let drawing = match (action.message, action.what) {
         (Some(handled), _) => message(drawing, handled, Transit::Arrived),
-        (None, ActionKind::Restart) => drawing.crash(server, "crashes, restarts"),
+        (None, ActionKind::Restart) => {
+            drawing.crash(server, "crashes, restarts as a follower without a leader")
+        }
         (None, ActionKind::RequestVote) => drawing.note(server, "times out"),
         (None, ActionKind::BecomeLeader) => drawing.note(server, "has a majority"),
         (None, ActionKind::ClientRequest) => {
             drawing.note(server, format!("appends v{}", action.value))
         }
         (None, _) => drawing,
+    };
+    let is_illegal = |state: &State| state.server(action.server).role() == Role::Illegal;
+    let drawing = if is_illegal(after) && !is_illegal(before) {
+        drawing.note(server, "KRaft.tla has no transition for this message in this state")
+    } else {
+        drawing
     };
     let copies_before = |it: Message| {
         let mut messages = before.messages().iter();

@@ -205,10 +205,10 @@ impl Walk for KraftTla {
     fn describe_violating_step(
         &self,
         property: &str,
-        _: &State,
+        before: &State,
         _: &Action,
         after: &State,
     ) -> Option<String> {
-        Some(display::violation(self, Property::named(property)?, after))
+        Some(display::violation(self, Property::named(property)?, before, after))
     }
 }

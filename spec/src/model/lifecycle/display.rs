@@ -58,7 +58,7 @@ fn registration_fields(state: &State) -> Fields {
     vec![
         ("registered", join(epochs, ", ")),
         ("allowed to stop", join(stopped, ", ")),
-        ("without a session", join(silent, ", ")),
+        ("no heartbeat session", join(silent, ", ")),
     ]
 }
 

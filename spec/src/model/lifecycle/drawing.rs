@@ -13,7 +13,10 @@ pub(super) fn step(action: Action, after: &State) -> Drawing {
     let drawing = Drawing::default().fault_if(action.is_fault());
     let message = |drawing: Drawing, message: Message, transit: Transit| match message {
         Message::Request(request) => {
-            let label = format!("{}: {}", name(message), request_text(request));
+            // Only a delayed copy is drawn in two steps.
+            let is_copy = matches!(transit, Transit::Sent | Transit::Arrived);
+            let copy = if is_copy { "delayed copy of " } else { "" };
+            let label = format!("{copy}{}: {}", name(message), request_text(request));
             drawing.request(broker, controller, label, transit)
         }
         Message::Response(response) => {

@@ -42,7 +42,7 @@ properties! {
             let has_file = it.after.broker(it.id).disk.clean_shutdown.is_some();
             !(exits && it.process.has_flushed && has_epoch) || has_file
         },
-        violation: "which exits without that file",
+        violation: "which exits without the file of a clean shutdown",
     }
 
     /// Replicas apply metadata only after the process is registered and has recovered its logs.

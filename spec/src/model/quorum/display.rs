@@ -5,11 +5,12 @@ use std::fmt;
 
 use super::actions::{Action, CrashPoint, MessageLabel, Rpc};
 use super::directory::{FIRST, generation};
+use super::drawing;
 use super::network::{Network, label};
 use super::state::{Node, World, index};
 use super::value::{Value, decode_voters};
 use crate::model::explorable::brief;
-use crate::model::text::{join, text};
+use crate::model::text::{counted, join, text};
 use crate::model::walk::name_violators;
 use crate::quorum::properties::{self, Entry, NodeView, Property};
 use crate::quorum::{Role, State, VoterChange};
@@ -29,11 +30,9 @@ impl fmt::Display for Action {
             }
             Self::Wipe(node) => (node, "loses its disk, comes back with another".into(), None),
             Self::Recover(node) => (node, "goes on alone, the others are given up".into(), None),
-            Self::Crash(node, keeps, Offset::ZERO) => {
-                (node, format!("crashes, keeps {keeps}, restarts"), None)
-            }
+            Self::Crash(node, keeps, Offset::ZERO) => (node, drawing::crash_text(keeps), None),
             Self::Crash(node, keeps, end) => {
-                (node, format!("crashes, keeps {keeps} and a snapshot up to {end}, restarts"), None)
+                (node, format!("{} and a snapshot up to {end}", drawing::crash_text(keeps)), None)
             }
             Self::Load(node, leader, end, crash) => {
                 (node, format!("loads the snapshot up to {end} from {leader}"), crash)
@@ -84,7 +83,9 @@ fn response_text(entries: Option<u8>, if_missing: &str, if_entries: &str) -> Str
 
 fn crash_text(node: NodeId, crash: Option<CrashPoint>) -> String {
     let Some(CrashPoint { effects, keeps }) = crash else { return String::new() };
-    format!("; {node} crashes after effect {effects} and keeps {keeps}")
+    let (done, log) =
+        (counted(effects, "operation", "operations"), counted(keeps, "entry", "entries"));
+    format!("; node {node} crashes midway ({done} done) and restarts with {log}")
 }
 
 /// The fields of each node, and those of the remaining state.
@@ -152,13 +153,12 @@ impl Node {
             }
             _ => None,
         };
-        let votes = match role {
+        let (pre_votes, votes) = match role {
             // It makes no difference which nodes granted the other pre-votes.
-            Role::Prospective { .. } if self.promised => Some("enough".to_owned()),
-            Role::Prospective { granted, .. } | Role::Candidate { granted, .. } => {
-                Some(granted.len().to_string())
-            }
-            _ => None,
+            Role::Prospective { .. } if self.promised => (Some("majority".to_owned()), None),
+            Role::Prospective { granted, .. } => (Some(granted.len().to_string()), None),
+            Role::Candidate { granted, .. } => (None, Some(granted.len())),
+            _ => (None, None),
         };
         let directory = generation(config.local);
         vec![
@@ -173,6 +173,7 @@ impl Node {
             ("snapshot", text(snapshot.map(|(_, latest)| latest))),
             ("may know", text((self.known > Offset::ZERO).then_some(self.known))),
             ("loads", text(download)),
+            ("pre-votes", text(pre_votes)),
             ("votes", text(votes)),
             ("followers", follower_ends(role)),
             ("directory", text((directory > FIRST).then_some(directory))),
@@ -234,7 +235,9 @@ pub(super) fn describe_violation(
     let smallest = |how| smallest_violating_set(property, after, how);
     match property {
         Property::ElectionSafety => conflicting_leaders(after),
-        Property::LogMatching => smallest("whose logs differ up to such an entry"),
+        Property::LogMatching => {
+            smallest("whose logs differ although they share an offset and its epoch")
+        }
         Property::LeaderCompleteness => smallest("which lead(s) without all committed entries"),
         Property::HighWatermarkWithinLog => smallest("whose high watermark is beyond the log"),
         Property::NoSelfFollower => smallest("which follow(s) no other node"),

@@ -69,9 +69,13 @@ fn exchange(before: &World, rpc: Rpc, after: &World) -> Drawing {
     let drawing = Drawing::default().request(from, to, rpc.kind, Transit::Delivered);
     let drawing = match rpc.arrives {
         None if next.promised && !sender.promised => {
-            drawing.response(to, from, "granted", Transit::Sent)
+            drawing.response(to, from, "pre-vote granted", Transit::Sent)
         }
-        None if rpc.receiver.is_some() => drawing,
+        None if rpc.receiver.is_some() => {
+            let drawing = crashed(drawing, rpc.to, rpc.receiver);
+            let drawing = drawing.response(to, from, "no response", Transit::Lost);
+            return crashed(drawing, rpc.from, rpc.sender);
+        }
         None => drawing.response(to, from, content, Transit::Lost).fault_if(true),
         Some(0) if rpc.sender.is_none() && next.log.len() < sender.log.len() => {
             drawing.response(to, from, "the logs diverge", Transit::Delivered)

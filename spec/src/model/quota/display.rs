@@ -42,9 +42,9 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
     lanes.push(vec![
         ("limit", format!("{}/s", bytes(state.limit()))),
         ("rate windows", format!("{} of {} s each", WINDOWS.count, WINDOWS.size_ms / 1000)),
-        ("in the windows", size(measured as u8)),
+        ("measured", size(measured as u8)),
         ("beyond the limit", size(state.ahead)),
-        ("allowed beyond", bytes(allowed_excess(state))),
+        ("allowed burst", bytes(allowed_excess(state))),
         ("unused for", unused),
         ("quotas", join(entities.map(entities::text), "; ")),
     ]);
@@ -77,12 +77,9 @@ pub(super) fn violation(property: Property, action: Action, after: &State) -> St
     let (number, pause) = (by + 1, after.connections[usize::from(by)].paused_s);
     let how = match property {
         Property::AverageIsKept => format!(
-            "which exceeds the limit by {} instead of at most {}: {} for the {WINDOWS_S} s of the \
-             windows, and {} for the last request of each connection",
+            "whose request brings the traffic to {} beyond the limit, while the allowed burst is {}",
             bytes(after.ahead),
-            allowed_excess(after),
-            after.limit() * WINDOWS_S,
-            after.last()
+            bytes(allowed_excess(after))
         ),
         Property::PausesAreShort => {
             let allowed = WINDOWS_S + after.last().div_ceil(after.limit());

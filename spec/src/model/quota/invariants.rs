@@ -23,8 +23,8 @@ properties! {
         entities(entities: u8),
     }
 
-    /// In any time, the accepted bytes stay below the limit multiplied by this time and the
-    /// windows, without the last request of each connection.
+    /// Over any period, the traffic exceeds the limit by at most a burst: the quota of the rate
+    /// windows, plus the last request of each connection.
     AverageIsKept {
         accept: |after| after.ahead <= after.limit() * WINDOWS_S + after.last(),
     }

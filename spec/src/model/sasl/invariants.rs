@@ -21,12 +21,12 @@ properties! {
         /// Checks the client's authentication to the attacker's server.
         impostor(is_accepted: bool),
     }
-    violation: &'static str = "which violates the property";
+    violation: fn(&str) -> String = |_| "the last step".to_owned();
 
     /// A client is authenticated only as a user whose password or token it has.
     UserIsProved {
         accept: |_, number, user, _| Account::of(number).iter().any(|own| own.name() == user),
-        violation: "authenticated as a user of another client",
+        violation: |peer| format!("the server, which accepts the {peer} as another client's user"),
     }
 
     /// Requests are served only between an authentication and the next handshake, except
@@ -37,43 +37,43 @@ properties! {
             Stage::Authenticating => false,
             Stage::Authenticated { .. } | Stage::Closed => true,
         },
-        violation: "served before its authentication",
+        violation: |peer| format!("the server, which serves the {peer} before its authentication"),
     }
 
     /// No request is served after a failure.
     FailureIsFinal {
         serve: |stage, _, _| stage != Stage::Closed,
         accept: |connection, _, _, _| connection.stage != Stage::Closed,
-        violation: "served after a failure",
+        violation: |peer| format!("the server, which serves the {peer} after a failure"),
     }
 
     /// No request is served after the session has expired.
     ExpiredServesNothing {
         serve: |stage, _, clock| !stage.has_expired(clock),
-        violation: "served after the end of its session",
+        violation: |peer| format!("the server, which serves the {peer} after its session has ended"),
     }
 
     /// A client that authenticates again has the same user as before.
     UserStays {
         accept: |connection, _, user, _| connection.user.as_ref().is_none_or(|it| it == user),
-        violation: "authenticated as another user than before",
+        violation: |peer| format!("the server, which lets the {peer} change its user"),
     }
 
     /// The nonce of an exchange consists of the client's nonce and a new one of the server.
     NonceIsFresh {
         challenge: |received, created| received == format!("{CLIENT_NONCE}{created}"),
-        violation: "which received a nonce that is not new",
+        violation: |peer| format!("the server, whose challenge to the {peer} has no new nonce"),
     }
 
     /// A proof is accepted only with the nonce of its exchange.
     NonceIsRepeated {
         accept: |connection, _, _, nonce| nonce.is_none() || nonce == connection.nonce.as_deref(),
-        violation: "authenticated with another nonce",
+        violation: |peer| format!("the server, which accepts the {peer}'s proof with another nonce"),
     }
 
     /// A client that uses SCRAM accepts only a server that knows its password.
     ServerIsProved {
         impostor: |is_accepted| !is_accepted,
-        violation: "which accepted the attacker's server",
+        violation: |peer| format!("the {peer}, which accepts the attacker's server"),
     }
 }

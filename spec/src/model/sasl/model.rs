@@ -87,7 +87,7 @@ impl System for Authentication {
             Action::Send { connection, .. } => usize::from(connection),
             Action::MeetImpostor | Action::Wait => 0,
         };
-        format!("the {}, {}", client(connection), Check::ALL[property as usize].violation)
+        (Check::ALL[property as usize].violation)(client(connection))
     }
 
     fn describe_action(&self, action: Action) -> String {

@@ -5,7 +5,7 @@ use std::fmt;
 use super::actions::Action;
 use super::state::{Batch, MAX_RECORDS, State};
 use crate::model::system::Fields;
-use crate::model::text::{counted, join};
+use crate::model::text::{counted, join, text};
 use crate::sender::Response;
 use crate::sender::state::{self, Numbering, Status};
 
@@ -20,10 +20,10 @@ pub(super) fn response_text(response: Response) -> String {
         Response::Written(offset) => return format!("written at offset {offset}"),
         Response::NotSent => "not sent",
         Response::Unknown => "timed out",
-        Response::Unavailable => "unavailable",
-        Response::OutOfOrder => "out of order",
-        Response::TooLarge => "too large",
-        Response::Rejected => "rejected",
+        Response::Unavailable => "NOT_ENOUGH_REPLICAS",
+        Response::OutOfOrder => "OUT_OF_ORDER_SEQUENCE_NUMBER",
+        Response::TooLarge => "MESSAGE_TOO_LARGE",
+        Response::Rejected => "rejected (such as INVALID_RECORD)",
     }
     .to_owned()
 }
@@ -75,8 +75,14 @@ fn queued_text(batch: &state::Batch) -> String {
         Status::Finished(Err(_)) => "failed",
     };
     let is_delivered = matches!(batch.status, Status::Finished(Ok(_)));
-    let doubt = if batch.may_be_written && !is_delivered { " (may be written)" } else { "" };
-    format!("{} {status}{doubt}", letters(first..first + batch.records as usize))
+    let doubt = if batch.may_be_written && !is_delivered { ", may be written" } else { "" };
+    format!("{} ({status}{doubt})", letters(first..first + batch.records as usize))
+}
+
+/// The epoch and the next sequence number in the leader's producer state, if it has one.
+pub(super) fn next_sequence(state: &State) -> Option<(u8, u8)> {
+    let last = state.leader.log.iter().skip(state.leader.forgotten.into()).next_back()?;
+    Some((last.epoch, last.sequence + last.count))
 }
 
 /// Returns the fields of the producer, the leader and the network.
@@ -98,15 +104,20 @@ pub(super) fn state_fields(state: &State) -> Vec<Fields> {
         .leader
         .log
         .iter()
-        .map(|batch| format!("{}:{}", batch.epoch, letters(batch.records())));
+        .map(|batch| format!("e{}:{}", batch.epoch, letters(batch.records())));
     let limit = if state.leader.has_low_limit { "1 record" } else { "" };
+    let expected = next_sequence(state).map(|(epoch, next)| format!("e{epoch} sequence {next}"));
     vec![
         vec![
             ("epoch", state.sender.epoch.to_string()),
             ("sequence", numbering.to_owned()),
             ("batches", join(state.sender.batches.iter().map(queued_text), ", ")),
         ],
-        vec![("log", format!("[{}]", join(log, " "))), ("batch limit", limit.to_owned())],
+        vec![
+            ("log", format!("[{}]", join(log, " "))),
+            ("expects", text(expected)),
+            ("batch limit", limit.to_owned()),
+        ],
         vec![("in flight", join(in_flight, "; ")), ("delayed", join(&state.late, "; "))],
     ]
 }

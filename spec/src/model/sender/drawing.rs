@@ -1,7 +1,7 @@
 //! Steps in sequence diagrams.
 
 use super::actions::Action;
-use super::display::{letters, newly_reported, response_text};
+use super::display::{letters, newly_reported, next_sequence, response_text};
 use super::state::{Batch, State};
 use crate::model::text::counted;
 use crate::model::{Drawing, Transit};
@@ -37,7 +37,8 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
         }
         Action::Send(batch) => request(drawing, batch, Transit::Sent),
         Action::Arrive(batch) => {
-            response(request(drawing, batch, Transit::Arrived), after, batch, Transit::Sent)
+            let drawing = note_gap(request(drawing, batch, Transit::Arrived), after, batch);
+            response(drawing, after, batch, Transit::Sent)
         }
         Action::ArriveLate(batch) => request(drawing, batch, Transit::Arrived),
         Action::Respond(batch, _) => response(drawing, before, batch, Transit::Arrived),
@@ -75,4 +76,17 @@ pub(super) fn step(before: &State, action: Action, after: &State) -> Drawing {
         }
     }
     drawing
+}
+
+/// Adds the sequence number that the leader expects, if it has refused a batch for its number.
+fn note_gap(drawing: Drawing, after: &State, batch: Batch) -> Drawing {
+    let exchange = after.in_flight.iter().find(|it| it.batch == batch);
+    if exchange.and_then(|it| it.response) != Some(Response::OutOfOrder) {
+        return drawing;
+    }
+    let expected = match next_sequence(after) {
+        Some((epoch, next)) if epoch == batch.epoch => next.to_string(),
+        _ => "0 in a new epoch".to_owned(),
+    };
+    drawing.note(LEADER, format!("expects sequence {expected}, not {}", batch.sequence))
 }

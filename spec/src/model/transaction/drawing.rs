@@ -26,6 +26,19 @@ fn count_earlier(state: &State) -> u32 {
     current.fold(state.referenced_attempts(), |rest, at| rest & !(1 << at)).count_ones()
 }
 
+/// Returns a remark for a write that begins a transaction. A delayed write has none, so that it has
+/// the same label when it arrives.
+fn beginning(before: &State, action: Action) -> &'static str {
+    let Action::Asks { by, way, .. } = action else { return "" };
+    if way == Way::Delayed || before.clients[usize::from(by)].attempt.is_some() {
+        ""
+    } else if count_earlier(before) == 0 {
+        " (begins a transaction)"
+    } else {
+        " (begins the next transaction)"
+    }
+}
+
 /// Draws the event of a step, with its request and its response.
 fn messages(bounds: Bounds, before: &State, action: Action) -> Drawing {
     let coordinator = usize::from(bounds.producers);
@@ -41,7 +54,8 @@ fn messages(bounds: Bounds, before: &State, action: Action) -> Drawing {
     };
     let (receiver, label) = match request {
         Request::Write(write) => {
-            let label = format!("Produce {}, sequence {}", epoch(write.producer), write.sequence);
+            let (epoch, remark) = (epoch(write.producer), beginning(before, action));
+            let label = format!("Produce {epoch}, sequence {}{remark}", write.sequence);
             (coordinator + 1 + usize::from(write.partition), label)
         }
         Request::Mark(mark) => {
@@ -110,7 +124,9 @@ fn response_text(draft: &mut Draft, request: Request) -> String {
     let logs = draft.state.logs;
     let text = match (request, draft.deliver(request)) {
         (_, Ok(Some(producer))) => return format!("continue with {}", epoch(producer)),
-        (Request::Write(_), Ok(None)) if draft.state.logs == logs => "acknowledged as a duplicate",
+        (Request::Write(_), Ok(None)) if draft.state.logs == logs => {
+            "acknowledged as a duplicate, not appended"
+        }
         (Request::Write(_) | Request::Mark(_), Ok(None)) => "written",
         (_, Ok(None)) => "accepted",
         (Request::Mark(_), Err(_)) => "rejected",

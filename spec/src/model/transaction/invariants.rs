@@ -42,8 +42,14 @@ properties! {
         },
         marker: |attempt, _| !attempt.is_committed_and_aborted(),
         violation: |_, action, after| {
-            if !after.attempts.into_iter().any(Attempt::is_committed_and_aborted) {
-                return display::sender(action, "whose transaction is incomplete");
+            if let Action::Asks { request: Request::Write(write), .. }
+            | Action::Arrives(Request::Write(write)) = action
+            {
+                return format!(
+                    "a lost record: partition {} mistakes it for a duplicate from another \
+                     transaction, and acknowledges it without appending it",
+                    write.partition
+                );
             }
             if matches!(action, Action::Asks { request: Request::End(_, _, true), .. }) {
                 let how = "whose commit succeeds although a partition has aborted the transaction";

@@ -19,7 +19,7 @@ impl fmt::Display for LiveAction {
             Self::Timer(node, timer) => write!(f, "{node} times out ({timer:?})"),
             Self::Early(node, timer) => write!(f, "{node} times out too early ({timer:?})"),
             Self::Lose(from, to, kind) => write!(f, "{kind} {from} -> {to}, answer lost"),
-            Self::Crash(node, keeps) => write!(f, "{node} crashes, keeps {keeps}, restarts"),
+            Self::Crash(node, keeps) => write!(f, "{node} {}", crash_text(*keeps)),
             Self::Cut(one, other) => write!(f, "the link {one} - {other} goes down"),
             Self::Isolate(node) => write!(f, "{node} is cut off"),
             Self::Mend(one, other) => write!(f, "the link {one} - {other} comes up"),
