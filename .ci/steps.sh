@@ -58,6 +58,8 @@ gate_models() {
     step 'a mutant of groups is found' "$KRAFTIG_CHECK" mutants group --mutant late-members-stay
     step 'model partition' model partition
     step 'a mutant of partitions is found' "$KRAFTIG_CHECK" mutants partition --mutant counts-what-was-sent
+    step 'model partition, comparisons' model partition --faults lossy --with comparisons
+    step 'a mutant of comparisons is found' "$KRAFTIG_CHECK" mutants partition --mutant compares-first-reports
     step 'model broker' model broker --brokers 3
     step 'a mutant of brokers is found' "$KRAFTIG_CHECK" mutants broker --mutant stops-before-others-know
     step 'model lifecycle' model lifecycle
@@ -129,6 +131,12 @@ part_models() {
     step 'model partition, late answers' model partition --brokers 2 --with late-answers
     step 'model partition, reassignments' model partition --with reassignments
     step 'model partition, logs of 2' model partition --length 2
+    step 'model partition, comparisons, min ISR 1' model partition --faults kills --with comparisons --min-insync 1
+    step 'model partition, comparisons, logs of 2' model partition --brokers 2 --faults lossy --with comparisons --length 2
+    step 'model partition, comparisons, long forms' model partition --brokers 2 --faults lossy --with comparisons,restarts,fencing
+    step 'model partition, comparisons, late fetches' model partition --brokers 2 --faults lossy --with comparisons,late-fetch
+    step 'model partition, outdated reports' model partition --brokers 2 --faults lossy --with late-reports,old-reports
+    step 'model partition, comparisons time out' model partition --brokers 2 --faults kills --with comparison-timeout
     step 'partitions lose records without a guarantee' partition_loses
     step 'model broker, late requests' model broker --brokers 3 --with late
     step 'model broker, one id twice' model broker --with rival,late,unregister

@@ -85,6 +85,7 @@ group_liveness() { # for members of each protocol; a known bug violates each pro
 partition_liveness() {
     "$KRAFTIG_CHECK" live partition --mutants
     "$KRAFTIG_CHECK" live partition --faults lossy --with same-boot
+    "$KRAFTIG_CHECK" live partition --faults lossy --with comparisons
 }
 
 broker_liveness() {
@@ -111,7 +112,8 @@ partition_loses() { # cases without a guarantee: see `docs/replication.md`
     fails 1 "$KRAFTIG_CHECK" check partition --faults lossy
     fails 1 "$KRAFTIG_CHECK" check partition --with no-elr
     fails 1 "$KRAFTIG_CHECK" check partition --faults lossy --with same-boot,small-reassignments
-    echo "3 passed, 0 failed"
+    fails 1 "$KRAFTIG_CHECK" check partition --brokers 2 --faults lossy --with comparison-timeout
+    echo "4 passed, 0 failed"
 }
 
 liveness_can_fail() {

@@ -90,7 +90,8 @@ fn group() {
 
 fn partition() {
     use partition::Switch::{
-        Elections, Fencing, LateAlter, LateAnswers, LateFetch, Replays, SmallReassignments, Stops,
+        ComparisonTimeout, Elections, Fencing, LateAlter, LateAnswers, LateFetch, Replays,
+        SmallReassignments, Stops,
     };
     for (brokers, faults, with, epochs) in [
         (1, Faults::Unclean, &[Stops, Fencing][..], 3),
@@ -98,6 +99,7 @@ fn partition() {
         (2, Faults::Kills, &[LateAlter, LateFetch], 2),
         (2, Faults::Unclean, &[Replays], 3),
         (2, Faults::Kills, &[SmallReassignments], 3),
+        (2, Faults::Kills, &[ComparisonTimeout], 4),
         (3, Faults::Kills, &[Elections, Fencing], 2),
     ] {
         let with = partition::Switches::of(with);

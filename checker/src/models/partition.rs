@@ -196,6 +196,11 @@ const GUIDE: Guide = Guide {
             "the partition's leader, its in-sync replicas, and the eligible leader replicas (KIP-966)",
         ),
         ("last leader 1", "the broker that becomes leader if ISR and ELR are empty"),
+        (
+            "former candidates 1+2",
+            "with comparisons: the replicas that left ISR or ELR by a crash. If both are empty, the logs of these replicas decide the election",
+        ),
+        ("reports 1 has [e0]", "the log that broker 1 has reported to the controller"),
         ("committed", "the records below the high watermark of any leader so far"),
     ],
 };

@@ -126,6 +126,14 @@ impl Comparisons {
     }
 }
 
+#[cfg(feature = "model")]
+impl Sessions {
+    /// Returns the stored report of a broker, with its broker epoch.
+    pub(crate) fn stored_report(&self, key: Key, broker: NodeId) -> Option<&(i64, LogReport)> {
+        self.comparisons.0.get(&key)?.reports.get(&broker)
+    }
+}
+
 impl From<Vec<(Key, Comparison)>> for Comparisons {
     fn from(comparisons: Vec<(Key, Comparison)>) -> Self {
         Self(comparisons.into_iter().collect())
@@ -316,7 +324,7 @@ impl<'a> Logs<'a> {
         let report = |id: &NodeId| {
             let (broker_epoch, log) = comparison.reports.get(id)?;
             // A later process may have lost records.
-            let is_same_process = image.brokers.get(id)?.epoch == *broker_epoch;
+            let is_same_process = is_registered_process(image, *id, *broker_epoch);
             (is_same_process && may_lead(image, *id, partition.directory(*id)))
                 .then_some((*id, log))
         };
@@ -373,6 +381,11 @@ impl<'a> Logs<'a> {
             all.filter(|(id, log)| *id == best_id || log.extends(best)).collect();
         most_complete(&complete).map(|(id, _)| id)
     }
+}
+
+#[mutable]
+fn is_registered_process(image: &Image, id: NodeId, broker_epoch: i64) -> bool {
+    image.brokers.get(&id).is_some_and(|broker| broker.epoch == broker_epoch)
 }
 
 /// Returns the log with the latest epoch, and among those the longest. Of equal ones it returns the

@@ -1,5 +1,5 @@
 //! The actions of the model, and the successors of a state. Those of replicas are in
-//! `replication.rs`, delayed messages in `late.rs`.
+//! `replication.rs`, delayed messages in `late.rs`, comparisons of logs in `comparison.rs`.
 
 use kraftig_mutable::mutable;
 
@@ -67,10 +67,23 @@ pub enum Action {
     Expire(u8),
     /// From now on, no faults occur.
     Calm,
+    /// A broker replays the metadata, and reports its log to the controller.
+    Report(u8),
+    /// A broker replays the metadata and reports its log, and the report is delayed.
+    DelayReport(u8),
+    /// The delayed report arrives.
+    LateReport,
+    /// The controller compares the logs, and waits only for the former candidates.
+    Compare,
+    /// The controller's wait for the former candidates times out.
+    ComparisonTimeout,
+    /// Another controller becomes active. It has no reports.
+    Failover,
 }
 
 impl Action {
-    /// The number of faults: crashes, fenced brokers, and messages that are lost, late or refused.
+    /// The number of faults: crashes, fenced brokers, failovers, timeouts, and messages that are
+    /// lost, late or refused.
     pub(in crate::model) fn faults(self) -> u8 {
         u8::from(matches!(
             self,
@@ -83,6 +96,9 @@ impl Action {
                 | Self::Alter { is_refused: true, .. }
                 | Self::DelayAlter(_)
                 | Self::Expire(_)
+                | Self::DelayReport(_)
+                | Self::ComparisonTimeout
+                | Self::Failover
         ))
     }
 }
@@ -101,7 +117,7 @@ pub type Transition = crate::model::system::Transition<Action, State>;
 
 pub(super) struct Successors<'a> {
     pub(super) bounds: Bounds,
-    controller: &'a Controller,
+    pub(super) controller: &'a Controller,
     enabled: Violations,
     pub(super) state: &'a State,
     found: Vec<Transition>,
@@ -142,6 +158,9 @@ impl<'a> Successors<'a> {
             if !state.faults_stopped {
                 successors.restarts(id);
             }
+        }
+        if bounds.compares_logs() {
+            successors.compares();
         }
         if !state.faults_stopped {
             successors.late();
@@ -196,16 +215,19 @@ impl<'a> Successors<'a> {
 
     // ---------- the controller
 
-    pub(super) fn outcomes(&self, input: Input) -> std::sync::Arc<[Outcome]> {
+    pub(super) fn serving(&self) -> Serving {
         let all = Set::first(self.bounds.brokers);
-        let serving = if self.has(Switch::Fencing) {
+        if self.has(Switch::Fencing) {
             Serving::Known(all.without(self.state.long.fenced))
         } else if self.state.faults_stopped {
             Serving::Known(all)
         } else {
             Serving::Open
-        };
-        self.controller.outcomes(self.state.partition, input, serving)
+        }
+    }
+
+    pub(super) fn outcomes(&self, input: Input) -> std::sync::Arc<[Outcome]> {
+        self.controller.outcomes(self.state.partition, input, self.serving())
     }
 
     /// Applies a decision of the controller to the metadata.
@@ -215,9 +237,12 @@ impl<'a> Successors<'a> {
         }
         let before = state.partition;
         let next = outcome.next;
+        // A broker may crash after its report. Like a member of the ISR that crashes, it does not
+        // act before its next registration, which leads to another comparison.
+        let crashed = if self.bounds.compares_logs() { state.long.down } else { Set::NONE };
         if let Some(winner) = next.leader
             && next.leader != before.leader
-            && !before.isr.with(before.elr).contains(winner)
+            && !before.isr.with(before.elr).with(crashed).contains(winner)
         {
             state.violations |= Check::unclean_election(state, winner);
             let log = state.node(winner).log;
@@ -234,6 +259,9 @@ impl<'a> Successors<'a> {
         let in_sync = next.isr.without(state.long.down);
         state.lossy = state.lossy.without(in_sync).and(next.replicas);
         state.overtakes_late(next.epoch != before.epoch);
+        if next.epoch != before.epoch {
+            state.reports.begin_leader_epoch(self.has(Switch::OldReports));
+        }
         if self.has(Switch::Replays) {
             state.long.before = Some(before);
             state.long.registered = Set::NONE;
@@ -419,6 +447,7 @@ impl<'a> Successors<'a> {
         for outcome in self.outcomes(Input::Register { broker: id, stopped_cleanly }).iter() {
             let mut next = *ended;
             next.processes[usize::from(id)] += 1;
+            next.reports.register(id);
             self.decide(&mut next, outcome);
             if self.has(Switch::Fencing) {
                 next.long.fenced = next.long.fenced.with(Set::of(id));
@@ -438,8 +467,9 @@ impl<'a> Successors<'a> {
 
     fn stop_faults(&mut self) {
         let (late_fetch, late_alter, late_answer) = (None, None, None);
-        let next =
+        let mut next =
             State { faults_stopped: true, late_fetch, late_alter, late_answer, ..*self.state };
+        next.reports.late = None;
         self.push(Action::Calm, next);
     }
 }

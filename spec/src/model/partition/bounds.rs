@@ -61,6 +61,12 @@ impl Bounds {
     pub(super) fn has(self, switch: Switch) -> bool {
         self.with.has(switch)
     }
+
+    /// Whether the brokers take part in comparisons of logs.
+    pub(super) fn compares_logs(self) -> bool {
+        use Switch::{ComparisonTimeout, Comparisons, LateReports, OldReports};
+        [Comparisons, ComparisonTimeout, LateReports, OldReports].into_iter().any(|it| self.has(it))
+    }
 }
 
 /// The records that restarts may lose. An affected broker counts until it is in the ISR again;
@@ -93,7 +99,7 @@ impl Faults {
     }
 }
 
-switches! { u16;
+switches! { u32;
     /// Any member of the ISR can become the leader at any time.
     Elections = "elections",
     /// Brokers can stop cleanly and restart.
@@ -129,4 +135,13 @@ switches! { u16;
     Formers = "formers",
     /// From some time on, no faults occur. For liveness properties.
     Heals = "heals",
+    /// The controller compares the logs of the former candidates if ISR and ELR are empty.
+    Comparisons = "comparisons",
+    /// Like `comparisons`, but the wait for the former candidates can time out.
+    ComparisonTimeout = "comparison-timeout",
+    /// Like `comparisons`, and the report of a log can be delayed.
+    LateReports = "late-reports",
+    /// A long form of `comparisons`: stored reports remain after their leader epoch, until the
+    /// controller discards them.
+    OldReports = "old-reports",
 }

@@ -1,5 +1,6 @@
 //! States as bytes.
 
+use super::comparison::{LateReport, Report, Reports};
 use super::controller::Decided;
 use super::late::{Content, LateAlter, LateAnswer, LateFetch};
 use super::node::{Leading, Node, Peer, PendingIsr, Role};
@@ -54,7 +55,10 @@ variants!(Content {
 fields!(LateFetch { by, process, leader, epoch, offset, last_epoch });
 fields!(LateAlter { leader, leads, is_current, isr, processes, reorders });
 fields!(LateAnswer { to, epoch, content });
-fields!(Decided { leader, epoch, replicas, adding, removing, isr, elr, last_known });
+fields!(Decided { leader, epoch, replicas, adding, removing, isr, elr, last_known, former });
+fields!(Report { log, has_current_process, has_current_epoch });
+fields!(LateReport { by, report });
+fields!(Reports { stored, late, has_failed_over });
 fields!(Node { log, flushed, high_watermark, epoch, role });
 fields!(Leading { start, replicas, isr, is_current, peers, pending_isr });
 fields!(Peer { end, process });
@@ -69,6 +73,7 @@ fields!(State {
     late_fetch,
     late_alter,
     late_answer,
+    reports,
     faults_stopped,
     long,
     violations

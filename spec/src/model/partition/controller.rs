@@ -5,10 +5,12 @@
 
 use std::sync::Arc;
 
+use super::comparison::{Compared, Stored, Trigger};
 use crate::controller::{
     AlterPartition, AlterReassignments, Broker, Decision, ElectLeaders, ElectionType, ErrorCode,
     Heartbeat, Image, IsrChange, Now, Partition, Reassignment, Record, Sessions, alter_partition,
-    alter_partition_reassignments, elect_leaders, heartbeat, register_broker,
+    alter_partition_reassignments, elect_leaders, heartbeat, log_comparison_feature,
+    register_broker,
 };
 use crate::model::cache::Memo;
 use crate::model::metadata::{self, NAME, TOPIC, directory, registration};
@@ -27,6 +29,8 @@ pub(super) struct Decided {
     pub(super) isr: Set,
     pub(super) elr: Set,
     pub(super) last_known: Option<u8>,
+    /// The former candidates, if logs are compared. They include the last known leader.
+    pub(super) former: Set,
 }
 
 impl Renamed for Decided {
@@ -40,6 +44,7 @@ impl Renamed for Decided {
             isr: self.isr.renamed(names),
             elr: self.elr.renamed(names),
             last_known: self.last_known.renamed(names),
+            former: self.former.renamed(names),
         }
     }
 }
@@ -103,6 +108,7 @@ pub(super) struct Rules {
     pub(super) has_elr: bool,
     /// Whether the last known leader is elected when ISR and ELR are empty.
     pub(super) elects_last_known: bool,
+    pub(super) compares_logs: bool,
 }
 
 /// The unfenced brokers.
@@ -120,14 +126,15 @@ type Outcomes = Arc<[Outcome]>;
 pub(super) struct Controller {
     rules: Rules,
     known: Memo<(Decided, Input, Serving), Outcomes>,
+    pub(super) compared: Memo<(Decided, Stored, Trigger, Serving), Compared>,
 }
 
 /// The epoch of a broker's current registration. Former ones are smaller.
-const PROCESS: i64 = 5;
+pub(super) const PROCESS: i64 = 5;
 
 impl Controller {
     pub(super) fn new(rules: Rules) -> Self {
-        Self { rules, known: Memo::default() }
+        Self { rules, known: Memo::default(), compared: Memo::default() }
     }
 
     pub(super) fn rules(&self) -> Rules {
@@ -174,8 +181,9 @@ impl Controller {
     }
 
     /// The possible sets of unfenced brokers. Members of the ISR are unfenced while there is a
-    /// leader; without one, all candidates are fenced.
-    fn serving(&self, state: Decided, serving: Serving) -> Vec<Set> {
+    /// leader; without one, all candidates are fenced. The last known leader is a candidate unless
+    /// logs are compared.
+    pub(super) fn serving(&self, state: Decided, serving: Serving) -> Vec<Set> {
         if let Serving::Known(serving) = serving {
             return vec![serving];
         }
@@ -185,7 +193,8 @@ impl Controller {
             return others.subsets().map(|some| some.with(state.isr)).collect();
         }
         let mut candidates = state.isr.with(state.elr);
-        if candidates.is_empty() {
+        let compares_logs = self.rules.compares_logs && state.replicas.len() > 1;
+        if candidates.is_empty() && !compares_logs {
             candidates = state.last_known.map_or(Set::NONE, Set::of);
         }
         all.without(candidates).subsets().collect()
@@ -249,11 +258,16 @@ impl Controller {
             }
             Input::Cancel => reassigns(None),
         };
+        self.outcome(image, &records, answer)
+    }
+
+    /// Replays the records of a decision on its image.
+    pub(super) fn outcome(&self, image: Image, records: &[Record], answer: Answer) -> Outcome {
         let mut after = image;
         let mut is_recorded = false;
         for record in records.iter().filter(|record| matches!(record, Record::PartitionChange(_))) {
             after
-                .replay(record, now.next_offset, after.epoch)
+                .replay(record, Offset(PROCESS + 1), after.epoch)
                 .expect("it was decided on this image");
             is_recorded = true;
         }
@@ -261,9 +275,10 @@ impl Controller {
         Outcome { next, is_recorded, answer }
     }
 
-    fn image(&self, state: Decided, first: u8, serving: Set) -> Image {
+    pub(super) fn image(&self, state: Decided, first: u8, serving: Set) -> Image {
         let broker = |id| Broker {
             fenced: !serving.contains(id),
+            features: self.rules.compares_logs.then(log_comparison_feature).into_iter().collect(),
             ..metadata::broker(id, PROCESS, Uuid([1; 16]), directory(id))
         };
         let ordered = |set: Set| {
@@ -272,6 +287,7 @@ impl Controller {
             ids
         };
         let replicas = ordered(state.replicas);
+        let others = ordered(state.former.filter(|id| state.last_known != Some(id)));
         let partition = Partition {
             directories: replicas.iter().map(|id| directory(number(*id))).collect(),
             replicas,
@@ -279,7 +295,7 @@ impl Controller {
             removing_replicas: state.removing.ids(),
             adding_replicas: state.adding.ids(),
             elr: state.elr.ids(),
-            last_known_elr: state.last_known.map(node).into_iter().collect(),
+            last_known_elr: state.last_known.map(node).into_iter().chain(others).collect(),
             leader: state.leader.map(node),
             recovering: false,
             leader_epoch: state.epoch.into(),
@@ -291,6 +307,9 @@ impl Controller {
 
     fn decided(&self, partition: &Partition) -> Decided {
         let set = |ids: &[NodeId]| ids.iter().copied().collect::<Set>();
+        let Rules { elects_last_known, compares_logs, .. } = self.rules;
+        // While there is a leader, the order of the former candidates has no meaning.
+        let is_ordered = !compares_logs || partition.leader.is_none();
         let last_known = partition.last_known_elr.first().copied().map(number);
         Decided {
             leader: partition.leader.map(number),
@@ -300,7 +319,8 @@ impl Controller {
             removing: set(&partition.removing_replicas),
             isr: set(&partition.isr),
             elr: set(&partition.elr),
-            last_known: last_known.filter(|_| self.rules.elects_last_known),
+            last_known: last_known.filter(|_| elects_last_known && is_ordered),
+            former: if compares_logs { set(&partition.last_known_elr) } else { Set::NONE },
         }
     }
 }

@@ -4,6 +4,7 @@ use std::fmt;
 
 use super::actions::{Action, Brings};
 use super::bounds::{Bounds, Switch};
+use super::comparison::Report;
 use super::invariants::{Check, Property};
 use super::model::Replicas;
 use super::node::Role;
@@ -26,7 +27,8 @@ pub(super) fn lanes(bounds: Bounds) -> Vec<Lane> {
 }
 
 fn has_delays(bounds: Bounds) -> bool {
-    [Switch::LateFetch, Switch::LateAlter, Switch::LateAnswers].into_iter().any(|it| bounds.has(it))
+    use Switch::{LateAlter, LateAnswers, LateFetch, LateReports};
+    [LateFetch, LateAlter, LateAnswers, LateReports].into_iter().any(|it| bounds.has(it))
 }
 
 /// The fields of each lane.
@@ -41,14 +43,34 @@ pub(super) fn state_fields(bounds: Bounds, state: &State) -> Vec<Fields> {
         ("removing", partition.removing.text()),
         ("fenced", state.long.fenced.text()),
     ]);
+    if bounds.compares_logs() {
+        let stored = (1_u8..).zip(state.reports.stored);
+        let stored = stored.filter_map(|(id, it)| Some(format!("{id} has {}", report_text(it?))));
+        controller.extend([
+            ("former candidates", partition.former.text()),
+            ("reports", join(stored, ", ")),
+        ]);
+    }
     lanes.extend([controller, state.committed_fields()]);
     if has_delays(bounds) {
         let fetch = state.late_fetch.map(|late| format!("Fetch of {}", late.by + 1));
         let alter = state.late_alter.map(|late| format!("AlterPartition of {}", late.leader + 1));
         let response = state.late_answer.map(|late| format!("response to {}", late.to + 1));
-        lanes.push(vec![("delayed", join([fetch, alter, response].into_iter().flatten(), "; "))]);
+        let report = state.reports.late.map(|late| format!("ReportLogs of {}", late.by + 1));
+        let delayed = [fetch, alter, response, report].into_iter().flatten();
+        lanes.push(vec![("delayed", join(delayed, "; "))]);
     }
     lanes
+}
+
+/// Formats a reported log, with the reason why it is outdated.
+pub(super) fn report_text(report: Report) -> String {
+    let outdated = match (report.has_current_process, report.has_current_epoch) {
+        (true, true) => "",
+        (false, _) => " (earlier process)",
+        (true, false) => " (earlier epoch)",
+    };
+    format!("{}{outdated}", report.log.text(None))
 }
 
 impl State {
@@ -135,6 +157,12 @@ impl fmt::Display for Action {
             Self::LateAlter => f.write_str("the delayed AlterPartition arrives"),
             Self::Expire(by) => write!(f, "the AlterPartition of {} expires", name(by)),
             Self::Calm => f.write_str("nothing fails any more"),
+            Self::Report(by) => write!(f, "{} reports its log", name(by)),
+            Self::DelayReport(by) => write!(f, "a ReportLogs of {} is delayed", name(by)),
+            Self::LateReport => f.write_str("the delayed ReportLogs arrives"),
+            Self::Compare => f.write_str("the controller compares the logs"),
+            Self::ComparisonTimeout => f.write_str("the wait for the former candidates times out"),
+            Self::Failover => f.write_str("another controller becomes active"),
         }
     }
 }

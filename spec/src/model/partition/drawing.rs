@@ -2,7 +2,7 @@
 
 use super::actions::{Action, Brings};
 use super::bounds::{Bounds, Switch};
-use super::display::records;
+use super::display::{records, report_text};
 use super::late::{Content, LateAnswer};
 use super::node::Role;
 use super::state::State;
@@ -77,7 +77,46 @@ pub(super) fn step(bounds: Bounds, before: &State, action: Action, after: &State
         Action::Drop { by, who } => drawing.note(by.into(), format!("{} lags behind", who + 1)),
         Action::Expire(by) => drawing.note(by.into(), "its AlterPartition expires"),
         Action::Calm => drawing.note(controller, "no more faults"),
+        Action::Failover => drawing.note(controller, "fails over, loses the reports"),
+        Action::Report(_)
+        | Action::DelayReport(_)
+        | Action::LateReport
+        | Action::Compare
+        | Action::ComparisonTimeout => comparison(drawing, controller, before, action, after),
     }
+}
+
+/// Draws a report or a comparison of logs, and the election that results from it.
+fn comparison(
+    mut drawing: Drawing,
+    controller: usize,
+    before: &State,
+    action: Action,
+    after: &State,
+) -> Drawing {
+    let label = |log: String| format!("ReportLogs: {log}");
+    let winner = after.partition.leader.filter(|_| before.partition.leader.is_none());
+    let mut notes = Vec::new();
+    match (action, before.reports.late) {
+        (Action::Report(by) | Action::DelayReport(by), _) => {
+            if before.node(by).role != Role::Idle {
+                drawing = drawing.response(controller, by.into(), "metadata", Transit::Delivered);
+            }
+            let is_delayed = action == Action::DelayReport(by);
+            let transit = if is_delayed { Transit::Sent } else { Transit::Delivered };
+            let log = before.node(by).log.text(None);
+            drawing = drawing.request(by.into(), controller, label(log), transit);
+        }
+        (Action::LateReport, Some(late)) => {
+            let log = report_text(late.report);
+            drawing = drawing.request(late.by.into(), controller, label(log), Transit::Arrived);
+        }
+        (Action::ComparisonTimeout, _) => notes.push("stops waiting".to_owned()),
+        _ if winner.is_none() => notes.push("discards outdated reports".to_owned()),
+        _ => {}
+    }
+    notes.extend(winner.map(|id| format!("compares the logs, elects {}", id + 1)));
+    if notes.is_empty() { drawing } else { drawing.note(controller, notes.join(", ")) }
 }
 
 /// Adds the request that a replica sends in a state. Also returns the lane of its receiver.

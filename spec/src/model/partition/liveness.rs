@@ -27,6 +27,7 @@ impl Liveness for Replicas {
         "the ISR grows",
         "logs are flushed",
         "brokers start",
+        "logs are compared",
     ];
 
     fn with_end_of_faults(bounds: Bounds) -> Bounds {
@@ -40,6 +41,7 @@ impl Liveness for Replicas {
             Action::Add { .. } | Action::Alter { .. } => 1 << 2,
             Action::Flush(_) => 1 << 3,
             Action::Register(_) | Action::Unfence(_) => 1 << 4,
+            Action::Report(_) | Action::Compare => 1 << 5,
             _ => 0,
         }
     }

@@ -15,12 +15,14 @@
 //! | `model.rs` | the [`System`](super::System) and its initial state |
 //! | `state.rs` | [`State`] |
 //! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `comparison.rs` | the reports of logs, and the elections that compare them |
 //! | `invariants.rs` | the safety properties, each with its check |
 //! | `liveness.rs` | the liveness properties, and fairness |
 
 mod actions;
 mod bounds;
 mod bytes;
+mod comparison;
 mod controller;
 mod display;
 mod drawing;

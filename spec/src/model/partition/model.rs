@@ -101,7 +101,8 @@ impl System for Replicas {
     }
 
     fn abstract_step(&self, before: &State, action: Action, after: &State) -> Option<AbstractStep> {
-        Some(proved::abstract_step(self.bounds, before, action, after))
+        let has_steps = !self.bounds.compares_logs();
+        has_steps.then(|| proved::abstract_step(self.bounds, before, action, after))
     }
 
     fn describe_action(&self, action: Action) -> String {
@@ -127,5 +128,6 @@ fn rules(bounds: Bounds) -> Rules {
         min_isr: bounds.min_isr,
         has_elr: !bounds.has(Switch::NoElr),
         elects_last_known: !bounds.has(Switch::NoLastKnown),
+        compares_logs: bounds.compares_logs(),
     }
 }

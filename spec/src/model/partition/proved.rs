@@ -21,8 +21,11 @@ static PROOF: LazyLock<Proof> =
 pub(super) const UNPROVED: Violations = 1 << Property::ALL.len();
 
 /// Whether the assumption of the proof holds: a replica that may have lost flushed records is no
-/// candidate.
+/// candidate. The abstraction has no steps for comparisons of logs.
 pub(super) fn is_covered(bounds: Bounds) -> bool {
+    if bounds.compares_logs() {
+        return false;
+    }
     let has = |switch| bounds.has(switch);
     let keeps_all = bounds.faults == Faults::Kills || has(Switch::Flushes);
     keeps_all
@@ -58,7 +61,7 @@ pub(super) fn abstract_start(bounds: Bounds, state: &State) -> Option<AbstractSt
     let replicas = after.replicas.map(|replica| replica.map(|_| Replica::default()));
     let before = View { replicas, ..after };
     let change = Change { is_start: true, ..Change::between(bounds, before, after) };
-    (!bounds.has(Switch::LateFetch)).then(|| AbstractStep::new(change))
+    (!bounds.has(Switch::LateFetch) && !bounds.compares_logs()).then(|| AbstractStep::new(change))
 }
 
 /// The replicas that the controller may elect next: ISR, ELR and the last known leader, unless that

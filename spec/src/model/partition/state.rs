@@ -1,6 +1,7 @@
 //! The state of the partition model: the controller's partition, the brokers with their replicas,
 //! and the committed records.
 
+use super::comparison::Reports;
 use super::controller::{Alter, Decided, Rules};
 use super::invariants::Violations;
 use super::late::{LateAlter, LateAnswer, LateFetch};
@@ -23,6 +24,7 @@ pub struct State {
     pub(super) late_fetch: Option<LateFetch>,
     pub(super) late_alter: Option<LateAlter>,
     pub(super) late_answer: Option<LateAnswer>,
+    pub(super) reports: Reports,
     /// Whether no more faults occur.
     pub(super) faults_stopped: bool,
     pub(super) long: Long,

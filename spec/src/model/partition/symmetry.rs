@@ -2,6 +2,7 @@
 //! affect later steps.
 
 use super::bounds::{Bounds, Switch};
+use super::comparison::Report;
 use super::node::{Node, Role};
 use super::state::{Long, State};
 use crate::model::set::{BROKERS, Names, Renamed, Set, moved};
@@ -106,6 +107,9 @@ fn each_epoch(state: &mut State, visit: &mut impl FnMut(&mut i8)) {
     if let Some(late) = &mut state.late_answer {
         late.each_epoch(&mut visit);
     }
+    for Report { log, .. } in state.reports.iter_mut() {
+        log.epochs[..usize::from(log.end)].iter_mut().for_each(&mut visit);
+    }
 }
 
 /// Numbers broker processes by rank. It matters only whether a process is the registered one and,
@@ -204,6 +208,7 @@ impl Renamed for State {
             late_fetch: self.late_fetch.map(|late| late.renamed(names)),
             late_alter: self.late_alter.map(|late| late.renamed(names)),
             late_answer: self.late_answer.map(|late| late.renamed(names)),
+            reports: self.reports.renamed(names),
             long,
             ..self
         }

@@ -23,6 +23,14 @@ fn the_only_replica_stops() {
     assert_eq!(count(2, 1, 1, &with), 4_631);
 }
 
+/// With Kafka's rule, these faults lose committed records.
+#[test]
+fn comparisons_keep_committed_records() {
+    let (faults, with) = (Faults::Lossy, Switches::of(&[Switch::Comparisons]));
+    let bounds = Bounds { brokers: 2, length: 1, min_isr: 2, faults, with, epochs: None };
+    assert_eq!(checked::count::<Replicas>(bounds), 2_370);
+}
+
 /// Each path of the model is one of the proof, and these searches need each step of the proof.
 #[test]
 fn paths_are_those_of_the_proof() {
