@@ -304,6 +304,8 @@ fn a_replica_reports_its_last_epochs_only_while_there_is_no_leader() {
         |other: &[i32]| report.extends(&replica.log_report(&Records(other.into())).unwrap());
     assert!(extends(&[]) && extends(&[0]) && extends(&[0, 0, 2]) && extends(&log.0));
     assert!(!extends(&[0, 0, 0]) && !extends(&[0, 1]) && !extends(&[0, 0, 2, 5, 5, 5]));
+    let first_two = replica.log_report(&Records(vec![0, 1])).unwrap();
+    assert_eq!(first_two.epochs.len(), 2);
     let many = replica.log_report(&Records((0..40).collect())).unwrap();
     assert_eq!(many.epochs.len(), MAX_REPORTED_EPOCHS);
 }

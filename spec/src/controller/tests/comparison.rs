@@ -257,3 +257,163 @@ fn a_replica_on_a_new_disk_is_no_former_candidate() {
     controller.decide(&Event::AssignReplicas(request)).unwrap();
     assert_eq!(controller.partition("t", 0).last_known_elr, ids(&[3]));
 }
+
+#[test]
+fn a_replica_that_is_offline_after_its_report_is_not_elected() {
+    let mut controller = after_outage("2");
+    controller.returns(2, &[(0, 9)]);
+    controller.expire_all();
+    assert_eq!(controller.returns(3, &[(0, 5)]), None);
+    assert_eq!(controller.wait(1, &[2, 3])[0].leader, NodeId(2));
+}
+
+#[test]
+fn reports_from_before_the_last_leader_are_replaced() {
+    let mut controller = after_outage("2");
+    controller.returns(1, &[(0, 4)]);
+    controller.returns(2, &[(0, 9)]);
+    let request = ElectLeaders { election: ElectionType::Unclean, partitions: None };
+    controller.decide(&Event::ElectLeaders(request)).unwrap();
+    assert_eq!(controller.leader(), Some(2));
+    controller.start(2);
+    let Controller { sessions, now_ms, settings, .. } = &controller;
+    assert_eq!(waiting_partitions(controller.image(), sessions, *now_ms, settings), []);
+    assert_eq!(controller.report(2, &[(0, 5)]), None);
+    assert_eq!(controller.report(1, &[(0, 9)]), Some(1));
+}
+
+#[test]
+fn a_partition_that_is_reported_twice_changes_once() {
+    let mut controller = waiting_for_the_other_than(3);
+    controller.register_controller();
+    let mut request = controller.reports_of(3, &[(0, 5)]);
+    request.logs.push(request.logs[0].clone());
+    let before = controller.records.len();
+    controller.decide(&Event::ReportLogs(request)).unwrap();
+    assert_eq!((controller.leader(), controller.records.len()), (Some(3), before + 1));
+}
+
+#[test]
+fn the_timeout_begins_when_the_elr_is_empty() {
+    let mut controller = after_outage("2");
+    controller.returns(3, &[(0, 5)]);
+    assert_eq!(controller.wait(DEFAULT_COMPARISON_TIMEOUT_MS, &[3]), []);
+    controller.start(2);
+    assert_eq!(controller.wait(1, &[2, 3]), []);
+    assert_eq!(controller.waiting().remaining_ms, Some(DEFAULT_COMPARISON_TIMEOUT_MS));
+}
+
+#[test]
+fn a_running_broker_is_not_awaited_beyond_the_timeout() {
+    let mut controller = after_outage("1");
+    controller.settings.static_config.insert(COMPARISON_TIMEOUT.to_owned(), "100".to_owned());
+    controller.start(1);
+    assert_eq!(controller.returns(3, &[(0, 3)]), None);
+    assert_eq!(controller.wait(100, &[1, 3])[0].leader, NodeId(3));
+}
+
+#[test]
+fn a_broker_in_controlled_shutdown_is_not_awaited() {
+    let mut controller = after_outage("1");
+    controller.start(1);
+    controller.returns(2, &[]);
+    let mut topic = controller.topic("u", -1, -1);
+    topic.assignments = vec![(0, ids(&[1, 2]))];
+    controller.create(vec![topic]);
+    assert!(!controller.shut_down(1).should_shut_down);
+    assert_eq!(controller.returns(3, &[(0, 3)]), Some(3));
+}
+
+#[test]
+fn after_the_timeout_a_later_epoch_still_does_not_suffice() {
+    let mut controller = waiting_for_the_other_than(3);
+    controller.returns(1, &[(1, 7), (0, 4)]);
+    assert_eq!(controller.wait(60_000, &[1, 3])[0].leader, NodeId(3));
+}
+
+#[test]
+fn a_controller_that_compares_logs_keeps_the_former_candidates() {
+    let mut controller = waiting_for_the_other_than(3);
+    let request = RegisterController {
+        controller_id: NodeId(1),
+        incarnation_id: controller.new_id(),
+        zk_migration_ready: false,
+        end_points: vec![endpoint("CONTROLLER", 19502)],
+        features: [features(), vec![log_comparison_feature()]].concat(),
+    };
+    controller.take(register_controller(controller.image(), request).unwrap());
+    assert_eq!(controller.partition("t", 0).last_known_elr, ids(&[3, 2]));
+}
+
+#[test]
+fn an_only_replica_leads_without_a_report() {
+    let mut controller = cluster(&[]);
+    let topic = controller.topic("u", 1, 1);
+    controller.create(vec![topic]);
+    let only = controller.partition("u", 0).replicas[0];
+    controller.expire_all();
+    controller.start(only.0);
+    assert_eq!(controller.partition("u", 0).leader, Some(only));
+}
+
+#[test]
+fn an_emptied_log_loses_only_if_a_former_candidate_is_as_long() {
+    for (end, winner) in [(8, 3), (9, 1)] {
+        let mut controller = after_outage("2");
+        controller.returns(1, &[(0, 12)]);
+        controller.returns(2, &[(0, end)]);
+        controller.start(3);
+        let mut request = controller.reports_of(3, &[]);
+        request.logs[0].2.end = Offset(9);
+        controller.decide(&Event::ReportLogs(request)).unwrap();
+        // Broker 1 extends the log of broker 2, but no report shows that it extends an empty one.
+        assert_eq!(controller.leader(), Some(winner));
+    }
+}
+
+#[test]
+fn an_unclean_election_awaits_only_the_reports_of_its_partitions() {
+    let mut controller = after_outage("2");
+    controller.start(1);
+    for (name, number, awaits) in [("t", 0, true), ("t", 1, false), ("u", 0, false)] {
+        let partitions = Some(vec![(name.to_owned(), vec![number])]);
+        let request = ElectLeaders { election: ElectionType::Unclean, partitions };
+        let Controller { sessions, now_ms, .. } = &controller;
+        assert_eq!(awaits_reports(controller.image(), sessions, &request, *now_ms), awaits);
+    }
+}
+
+#[test]
+fn a_crashed_follower_is_a_former_candidate_only_if_nothing_is_committed_without_it() {
+    for (min_isr, former) in [("2", ids(&[])), ("3", ids(&[2]))] {
+        let mut controller = cluster(&[("min.insync.replicas", min_isr)]);
+        controller.start(2);
+        assert_eq!(controller.partition("t", 0).last_known_elr, former);
+    }
+}
+
+#[test]
+fn the_last_leader_in_the_elr_is_no_former_candidate_beside_a_new_leader() {
+    let mut controller = after_outage("2");
+    controller.unfence(2);
+    assert_eq!(controller.leader(), Some(2));
+    assert_eq!(controller.partition("t", 0).last_known_elr, []);
+}
+
+#[test]
+fn moved_and_lost_directories_do_not_change_the_former_candidates() {
+    let mut controller = waiting_for_the_other_than(3);
+    let mut request = controller.registration(2, None);
+    request.features.push(log_comparison_feature());
+    request.log_dirs.push(directory(12));
+    controller.try_register(&request).unwrap();
+    let topic_id = controller.image().topic("t").unwrap().id;
+    let lost = DirectoryId::LOST;
+    for (broker, directory) in [(1, lost), (2, directory(12)), (2, lost), (2, directory(12))] {
+        let Heartbeat { broker_id, broker_epoch, .. } = controller.beat(broker);
+        let assignments = vec![Assignment { topic_id, partition: 0, directory }];
+        let request = AssignReplicas { broker_id, broker_epoch, assignments };
+        controller.decide(&Event::AssignReplicas(request)).unwrap();
+        assert_eq!(controller.partition("t", 0).last_known_elr, ids(&[3, 2]));
+    }
+}
