@@ -431,7 +431,7 @@ impl<'a> Logs<'a> {
     /// Returns the most complete former candidate, or a replica that has all its records and more.
     ///
     /// A later epoch does not suffice for other replicas. A leader also commits records of earlier
-    /// epochs, and a replica outside the ISR may have other ones at their offsets (Raft's figure 8).
+    /// epochs, and a replica outside the ISR may have others at their offsets (Raft's figure 8).
     fn safest(&self) -> Option<NodeId> {
         let all = self.reports.iter().copied();
         let former: Vec<_> = all.clone().filter(|(id, _)| self.former.contains(id)).collect();

@@ -5,7 +5,7 @@
 //!
 //! 1. Find a broker that responds.
 //! 2. Query the quorum, and every broker for its disks, offsets and groups.
-//! 3. Examine what looks wrong: voters, elections, `min.insync.replicas`, lag and open transactions.
+//! 3. Examine what looks wrong: voters, elections, `min.insync.replicas`, lag, open transactions.
 
 mod brokers;
 mod elections;
