@@ -234,8 +234,7 @@ def test_a_broker_that_advertises_a_closed_port(tmp_path):
 
 def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2):
     """Starts the only broker of an empty cluster, and returns its address. It does not respond to the API `ignores`."""
-    port = free_ports(1)[0]
-    broker = {"BrokerId": 1, "Host": "127.0.0.1", "Port": port} | ({"IsFenced": True} if is_fenced else {})
+    broker = {"BrokerId": 1, "Host": "127.0.0.1"} | ({"IsFenced": True} if is_fenced else {})
     log = {"LeaderId": 1, "CurrentVoters": [{"ReplicaId": 1}]}
     apis: dict = {
         "ApiVersions": (4, {}),
@@ -258,7 +257,8 @@ def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2):
                         header = encode("ResponseHeader", int(api != "ApiVersions"), {"CorrelationId": correlation_id})
                         self.wfile.write(framed(header + encode(api + "Response", version, apis[api][1])))
 
-    listener = socketserver.ThreadingTCPServer(("127.0.0.1", port), Handler)
+    listener = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler)
+    port = broker["Port"] = listener.server_address[1]
     listener.daemon_threads = True
     threading.Thread(target=listener.serve_forever, args=(0.02,), daemon=True).start()
     defer(listener.server_close)
