@@ -101,6 +101,10 @@ impl Segment {
             let file = self.file(directory)?;
             file.set_len(kept.into())?;
             file.sync()?;
+        } else if scan.end <= flushed.up_to {
+            // The previous process may have truncated the file without a flush. Later flushes omit
+            // a segment that ends at the recovery point.
+            self.file(directory)?.sync()?;
         }
         ignore_full_disk(Paths::new(directory, self.base).preallocate(config.index_bytes))?;
         Ok(scan)
