@@ -133,7 +133,7 @@ impl DevDirectory {
     }
 
     fn format(&self, config: &Config) -> Result<(), NodeError> {
-        let features = bootstrap_records(MetadataVersion::LATEST);
+        let features = bootstrap_records(MetadataVersion::DEFAULT);
         let levels = features.iter().filter_map(|record| match record {
             Record::FeatureLevel { name, feature_level } => Some((name.as_str(), *feature_level)),
             _ => None,

@@ -198,6 +198,7 @@ fn describe(
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("kraftig"),
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+        ..Default::default()
     };
     let response = block_on(bootstrap.send(node_id.map_or(To::Any, To::Node), &request))?;
     refuse(response.error_code, None)?;

@@ -1,4 +1,4 @@
-//! The error codes of Kafka 4.2.
+//! The error codes of Kafka 4.4.
 
 use std::fmt;
 
@@ -161,6 +161,9 @@ error_codes! {
     STREAMS_INVALID_TOPOLOGY_EPOCH = 131,
     STREAMS_TOPOLOGY_FENCED = 132,
     SHARE_SESSION_LIMIT_REACHED = 133,
+    GROUP_DELETION_FAILED = 134,
+    STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED = 135,
+    CONTROLLER_ID_NOT_REGISTERED = 136,
 }
 
 impl ErrorCode {

@@ -142,7 +142,7 @@ fn decode(bytes: &Stored) -> Result<Record, Deviation> {
 
 /// Returns whether a record is stored in this form.
 fn is_stored(record: Option<&Record>, bytes: &Stored, image: &Image) -> bool {
-    let version = image.metadata_version().unwrap_or(MetadataVersion::LATEST);
+    let version = image.metadata_version().unwrap_or(MetadataVersion::DEFAULT);
     let stored = record.map(|record| records::encode(record, version));
     stored.is_some_and(|stored| stored.is_ok_and(|stored| *stored == *bytes.0))
 }

@@ -153,7 +153,11 @@ impl Producer {
         committed_offset: i64,
     ) -> ErrorCode {
         let partition = TxnOffsetCommitRequestPartition { committed_offset, ..Default::default() };
-        let topic = TxnOffsetCommitRequestTopic { name: topic.into(), partitions: vec![partition] };
+        let topic = TxnOffsetCommitRequestTopic {
+            name: topic.into(),
+            partitions: vec![partition],
+            ..Default::default()
+        };
         let request = TxnOffsetCommitRequest {
             transactional_id: self.name.into(),
             group_id: group.into(),

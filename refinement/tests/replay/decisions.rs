@@ -82,7 +82,7 @@ impl Controller {
         let mut stored = Vec::new();
         for record in decided {
             let version = self.metadata.image().metadata_version();
-            let bytes = records::encode(record, version.unwrap_or(MetadataVersion::LATEST));
+            let bytes = records::encode(record, version.unwrap_or(MetadataVersion::DEFAULT));
             stored.push(Stored(bytes.unwrap().to_vec()));
             self.metadata.replay(record, self.next_offset, self.epoch).unwrap();
             self.next_offset = self.next_offset.plus(1);
@@ -110,7 +110,7 @@ impl Controller {
 /// second continues.
 fn traces() -> [String; 2] {
     let mut first = Controller::begin(1, 1, Metadata::default(), Offset::ZERO);
-    first.append(&bootstrap_records(MetadataVersion::LATEST), None);
+    first.append(&bootstrap_records(MetadataVersion::DEFAULT), None);
     let directory = DirectoryId(Uuid([7; 16]));
     let supported = |feature: Feature| SupportedFeature {
         name: feature.name.to_owned(),
@@ -207,7 +207,7 @@ fn a_fault_is_found_by_its_name() {
 #[test]
 fn a_transaction_that_is_left_open_is_aborted() {
     let mut first = Controller::begin(1, 1, Metadata::default(), Offset::ZERO);
-    first.append(&bootstrap_records(MetadataVersion::LATEST), None);
+    first.append(&bootstrap_records(MetadataVersion::DEFAULT), None);
     first.append(&[Record::BeginTransaction { name: None }], None);
     let second = Controller::begin(2, 2, first.metadata.clone(), first.next_offset);
     assert_eq!(second.metadata.transaction_begin(), None);
@@ -221,7 +221,7 @@ fn a_transaction_that_is_left_open_is_aborted() {
 #[test]
 fn a_leader_that_never_becomes_active_may_replace_a_decision() {
     let mut first = Controller::begin(1, 1, Metadata::default(), Offset::ZERO);
-    first.append(&bootstrap_records(MetadataVersion::LATEST), None);
+    first.append(&bootstrap_records(MetadataVersion::DEFAULT), None);
     let committed = first.metadata.clone();
     let name = ELR_VERSION.to_owned();
     first.append(&[Record::FeatureLevel { name, feature_level: 0 }], None);

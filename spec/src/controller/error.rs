@@ -41,6 +41,7 @@ pub enum ErrorCode {
     IneligibleReplica = 107,
     NewLeaderElected = 108,
     InvalidRegistration = 119,
+    ControllerIdNotRegistered = 136,
 }
 
 impl ErrorCode {

@@ -6,7 +6,7 @@ use super::record::{DelegationToken, RegisterController};
 use super::{
     ActivationError, AlterClientQuotas, AlterConfigs, AlterPartition, AlterReassignments,
     AlterScramCredentials, AlteredConfigs, AlteredCredential, AlteredPartitions, AlteredQuotas,
-    ApiError, AssignReplicas, BrokerRegistration, ChangeFeatures, CreateAcls,
+    ApiError, AssignReplicas, BrokerRegistration, ChangeFeatures, Cordon, CreateAcls,
     CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, DeleteAcls, DeleteTopics,
     DeletedAcls, DeletedTopic, ElectLeaders, ErrorCode, ExpireDelegationToken, Heartbeat,
     HeartbeatReply, LogElection, PartitionOutcomes, RenewDelegationToken, ReportLogs,
@@ -92,6 +92,10 @@ pub enum Event {
     ReportLogs(ReportLogs),
     /// Time has passed while [logs are reported](super::Sessions::has_log_reports).
     CompareLogs,
+    /// A heartbeat reports other cordoned directories than the metadata has.
+    Cordon(Cordon),
+    /// Removes the registration of a controller.
+    UnregisterController(NodeId),
 }
 
 /// The response to the [`Event`] of the same name. Later releases may add responses.
@@ -155,4 +159,8 @@ pub enum Response {
     ReportLogs(Vec<LogElection>),
     /// The leaders that are elected.
     CompareLogs(Vec<LogElection>),
+    /// The cordoned directories are stored.
+    Cordon,
+    /// The controller is unregistered.
+    UnregisterController,
 }

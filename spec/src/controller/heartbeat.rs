@@ -461,15 +461,19 @@ fn registration_change(
     broker: &Broker,
     change: impl FnOnce(&mut BrokerRegistrationChange),
 ) -> Record {
-    let mut record = BrokerRegistrationChange {
+    let mut record = unchanged_registration(broker);
+    change(&mut record);
+    Record::BrokerRegistrationChange(record)
+}
+
+pub(super) fn unchanged_registration(broker: &Broker) -> BrokerRegistrationChange {
+    BrokerRegistrationChange {
         broker_id: broker.id,
         broker_epoch: broker.epoch,
         fenced: 0,
         in_controlled_shutdown: 0,
         log_dirs: Vec::new(),
-    };
-    change(&mut record);
-    Record::BrokerRegistrationChange(record)
+    }
 }
 
 /// A session in a model.

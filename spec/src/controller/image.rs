@@ -31,6 +31,9 @@ pub struct Image {
     pub features_end: Offset,
     /// The registered brokers.
     pub brokers: OrdMap<NodeId, Arc<Broker>>,
+    /// The cordoned log directories of each broker that has reported them since its registration
+    /// (KIP-1066).
+    pub cordoned_directories: OrdMap<NodeId, Vec<DirectoryId>>,
     /// The registered controllers.
     pub controllers: OrdMap<NodeId, Arc<Controller>>,
     /// The brokers that registered during a migration from `ZooKeeper`. Only snapshots need them.
@@ -249,6 +252,11 @@ impl Image {
     /// Whether replicas are assigned to directories (KIP-858).
     pub fn has_directory_assignment(&self) -> bool {
         self.metadata_version().is_some_and(MetadataVersion::has_directory_assignment)
+    }
+
+    /// Whether the finalized `metadata.version` is at least `level`.
+    pub fn has_level(&self, level: MetadataVersion) -> bool {
+        self.metadata_version() >= Some(level)
     }
 
     /// Whether eligible leader replicas are enabled.

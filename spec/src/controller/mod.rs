@@ -19,6 +19,7 @@ mod alter_user_scram_credentials;
 pub mod client_metrics;
 mod comparison;
 mod config_value;
+mod cordon;
 mod create_acls;
 mod create_partitions;
 mod create_topics;
@@ -55,6 +56,7 @@ mod step;
 pub mod topic_config;
 pub mod trace;
 mod unregister_broker;
+mod unregister_controller;
 mod update_features;
 
 #[cfg(test)]
@@ -79,6 +81,7 @@ pub use comparison::{
     Waiting, awaits_reports, compare_logs, controller_without_comparisons, is_compared,
     log_comparison_feature, report_logs, waiting_partitions,
 };
+pub use cordon::{Cordon, changes_cordon, cordon_directories};
 pub use create_acls::{CreateAcls, create_acls};
 pub use create_partitions::{
     CreatePartitions, GROUPS_TOPIC, MorePartitions, TRANSACTIONS_TOPIC, create_partitions,
@@ -110,7 +113,7 @@ pub use error::{ApiError, ErrorCode};
 pub use event::{Event, Response};
 pub use features::{
     ELR_VERSION, FEATURES, Feature, KRAFT_VERSION, METADATA_VERSION, MetadataVersion,
-    bootstrap_records, feature_dependency,
+    SHARE_VERSION, bootstrap_records, feature_dependency,
 };
 #[cfg(feature = "model")]
 pub(crate) use heartbeat::Remembered;
@@ -136,6 +139,7 @@ pub use settings::Settings;
 pub use snapshot::snapshot_records;
 pub use step::{Context, step};
 pub use unregister_broker::unregister_broker;
+pub use unregister_controller::unregister_controller;
 pub use update_features::{
     ChangeFeatures, FeatureUpdate, UpgradeType, change_features, update_features,
 };

@@ -88,6 +88,8 @@ impl Outcome {
             }
             Response::RegisterController
             | Response::UnregisterBroker
+            | Response::UnregisterController
+            | Response::Cordon
             | Response::ReportLogs(_)
             | Response::CreateDelegationToken(_) => vec![Self::success([])],
             // These are not sent.

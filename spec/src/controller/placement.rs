@@ -6,8 +6,11 @@
 
 use std::collections::BTreeMap;
 
+use kraftig_mutable::mutable;
+
+use super::cordon::takes_replicas;
 use super::error::{ApiError, ErrorCode};
-use super::image::Image;
+use super::image::{Broker, Image};
 use crate::types::NodeId;
 
 /// Returns the replicas of each of `partitions` partitions, or an error message if placement is
@@ -25,11 +28,14 @@ pub(super) fn place(
         ));
     }
     if racks.unfenced == 0 {
-        return Err("All brokers are currently fenced.".to_owned());
+        return Err(
+            "All brokers are currently fenced, or have all their log directories cordoned."
+                .to_owned(),
+        );
     }
     if usize::try_from(replication_factor).is_ok_and(|wanted| wanted > racks.total) {
         return Err(format!(
-            "The target replication factor of {replication_factor} cannot be reached because only {} broker(s) are registered.",
+            "The target replication factor of {replication_factor} cannot be reached because only {} broker(s) are registered or some brokers have all their log directories cordoned.",
             racks.total
         ));
     }
@@ -38,6 +44,7 @@ pub(super) fn place(
 
 /// Checks replicas that a client has assigned to a partition. `factor` is the number of replicas of
 /// the topic's other partitions, if it has to be the same.
+#[mutable]
 pub(super) fn check_assignment(
     image: &Image,
     replicas: &[NodeId],
@@ -54,8 +61,11 @@ pub(super) fn check_assignment(
     sorted.sort_unstable();
     let mut previous = None;
     for broker in sorted {
-        if !image.brokers.contains_key(&broker) {
+        let Some(registered) = image.brokers.get(&broker) else {
             return refuse(format!("broker {broker}, but no such broker is registered."));
+        };
+        if !takes_replicas(image, registered) {
+            return refuse(format!("broker {broker}, but all its log directories are cordoned."));
         }
         if previous == Some(broker) {
             return refuse(format!("the broker {broker} more than once."));
@@ -69,6 +79,12 @@ pub(super) fn check_assignment(
         )),
         _ => Ok(()),
     }
+}
+
+/// A broker in controlled shutdown gets no new replicas. One that has shut down may restart.
+#[mutable]
+fn is_usable(image: &Image, broker: &Broker) -> bool {
+    (broker.fenced || !broker.in_controlled_shutdown) && takes_replicas(image, broker)
 }
 
 struct Racks {
@@ -119,10 +135,7 @@ impl Racks {
         let mut random = Random(seed);
         let mut racks: BTreeMap<Option<&str>, Rack> = BTreeMap::new();
         let (mut total, mut unfenced) = (0, 0);
-        // A broker in controlled shutdown gets no new replicas. One that has shut down may restart.
-        for broker in
-            image.brokers.values().filter(|broker| broker.fenced || !broker.in_controlled_shutdown)
-        {
+        for broker in image.brokers.values().filter(|broker| is_usable(image, broker)) {
             let rack = racks.entry(broker.rack.as_deref()).or_default();
             total += 1;
             if broker.fenced {

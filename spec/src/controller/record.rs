@@ -174,6 +174,15 @@ pub enum Record {
         /// Its version.
         version: i32,
     },
+    /// 29: removes the registration of a controller (KIP-1312).
+    UnregisterController {
+        /// The controller.
+        controller_id: NodeId,
+    },
+    /// 0, with the log directories that the broker has reported as cordoned (KIP-1066).
+    RegisterBrokerWithCordon(RegisterBroker, Vec<DirectoryId>),
+    /// 17, with the log directories that the broker has reported as cordoned (KIP-1066).
+    BrokerRegistrationChangeWithCordon(BrokerRegistrationChange, Vec<DirectoryId>),
 }
 
 /// A listener of a node.
@@ -339,7 +348,7 @@ impl Record {
     /// Returns the type of the record in Kafka's format.
     pub fn api_key(&self) -> i32 {
         match self {
-            Self::RegisterBroker(_) => 0,
+            Self::RegisterBroker(_) | Self::RegisterBrokerWithCordon(..) => 0,
             Self::UnregisterBroker { .. } => 1,
             Self::Topic { .. } => 2,
             Self::Partition(_) => 3,
@@ -353,7 +362,7 @@ impl Record {
             Self::FeatureLevel { .. } => 12,
             Self::ClientQuota { .. } => 14,
             Self::ProducerIds { .. } => 15,
-            Self::BrokerRegistrationChange(_) => 17,
+            Self::BrokerRegistrationChange(_) | Self::BrokerRegistrationChangeWithCordon(..) => 17,
             Self::AccessControlEntry { .. } => 18,
             Self::RemoveAccessControlEntry { .. } => 19,
             Self::NoOp => 20,
@@ -365,6 +374,7 @@ impl Record {
             Self::RemoveDelegationToken { .. } => 26,
             Self::RegisterController(_) => 27,
             Self::ClearElr { .. } => 28,
+            Self::UnregisterController { .. } => 29,
             Self::Unknown { api_key, .. } => *api_key,
         }
     }
@@ -374,6 +384,12 @@ impl Record {
     /// As in Kafka, a registration change has the lowest version with the fields that it uses.
     pub fn version(&self, metadata_version: MetadataVersion) -> i32 {
         match self {
+            Self::RegisterBrokerWithCordon(..) => 4,
+            Self::RegisterBroker(_)
+                if metadata_version >= MetadataVersion::CORDONED_DIRECTORIES =>
+            {
+                4
+            }
             Self::RegisterBroker(_) if metadata_version.has_directory_assignment() => 3,
             Self::RegisterBroker(_) if metadata_version >= MetadataVersion(8) => 2,
             Self::RegisterBroker(_) => 1,
@@ -381,6 +397,7 @@ impl Record {
             Self::Partition(_) | Self::PartitionChange(_) => {
                 i32::from(metadata_version.has_directory_assignment())
             }
+            Self::BrokerRegistrationChangeWithCordon(..) => 3,
             Self::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => 2,
             Self::BrokerRegistrationChange(change) => i32::from(change.in_controlled_shutdown != 0),
             Self::Unknown { version, .. } => *version,

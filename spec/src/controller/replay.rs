@@ -107,8 +107,13 @@ impl Image {
     ) -> Result<(), ReplayFault> {
         match record {
             Record::RegisterBroker(record) => self.register_broker(record, offset),
+            Record::RegisterBrokerWithCordon(record, cordoned) => {
+                self.register_broker(record, offset);
+                self.cordoned_directories.insert(record.broker_id, cordoned.clone());
+            }
             Record::UnregisterBroker { broker_id, .. } => {
                 self.brokers.remove(broker_id);
+                self.cordoned_directories.remove(broker_id);
                 self.migrating_zk_brokers.remove(broker_id);
             }
             Record::Topic { name, topic_id } => self.add_topic(name, *topic_id)?,
@@ -139,16 +144,14 @@ impl Image {
                 self.next_producer_id = *next_producer_id;
             }
             Record::BrokerRegistrationChange(record) => self.change_registration(record)?,
-            Record::RegisterController(record) => {
-                let controller = Controller {
-                    id: record.controller_id,
-                    incarnation_id: record.incarnation_id,
-                    end_points: record.end_points.clone(),
-                    features: record.features.clone(),
-                };
-                self.controllers.insert(record.controller_id, Arc::new(controller));
-                let ready = record.zk_migration_ready;
-                set_member(&mut self.zk_migration_ready, record.controller_id, ready);
+            Record::BrokerRegistrationChangeWithCordon(record, cordoned) => {
+                self.change_registration(record)?;
+                self.cordoned_directories.insert(record.broker_id, cordoned.clone());
+            }
+            Record::RegisterController(record) => self.register_controller(record),
+            Record::UnregisterController { controller_id } => {
+                self.controllers.remove(controller_id);
+                self.zk_migration_ready.remove(controller_id);
             }
             Record::ClearElr { topic_name } => self.clear_elr(topic_name, alike)?,
             Record::AccessControlEntry { id, acl } => {
@@ -193,8 +196,20 @@ impl Image {
             registration_offset: offset,
         };
         self.brokers.insert(record.broker_id, Arc::new(broker));
+        self.cordoned_directories.remove(&record.broker_id);
         let migrating = record.is_migrating_zk_broker;
         set_member(&mut self.migrating_zk_brokers, record.broker_id, migrating);
+    }
+
+    fn register_controller(&mut self, record: &record::RegisterController) {
+        let controller = Controller {
+            id: record.controller_id,
+            incarnation_id: record.incarnation_id,
+            end_points: record.end_points.clone(),
+            features: record.features.clone(),
+        };
+        self.controllers.insert(record.controller_id, Arc::new(controller));
+        set_member(&mut self.zk_migration_ready, record.controller_id, record.zk_migration_ready);
     }
 
     fn registered(&self, id: NodeId, epoch: i64) -> Result<&Arc<Broker>, ReplayFault> {

@@ -37,7 +37,7 @@ fn features(image: &Image) -> impl Iterator<Item = Record> {
 
 fn register_broker(image: &Image, broker: &Broker, version: Option<MetadataVersion>) -> Record {
     let has_directories = version.is_some_and(MetadataVersion::has_directory_assignment);
-    Record::RegisterBroker(RegisterBroker {
+    let record = RegisterBroker {
         broker_id: broker.id,
         is_migrating_zk_broker: image.migrating_zk_brokers.contains(&broker.id)
             && version >= Some(MetadataVersion(8)),
@@ -49,7 +49,11 @@ fn register_broker(image: &Image, broker: &Broker, version: Option<MetadataVersi
         fenced: broker.fenced,
         in_controlled_shutdown: broker.in_controlled_shutdown,
         log_dirs: if has_directories { broker.directories.clone() } else { Vec::new() },
-    })
+    };
+    match image.cordoned_directories.get(&broker.id) {
+        Some(cordoned) => Record::RegisterBrokerWithCordon(record, cordoned.clone()),
+        None => Record::RegisterBroker(record),
+    }
 }
 
 fn register_controller(image: &Image, controller: &Controller) -> Record {

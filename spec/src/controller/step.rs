@@ -5,11 +5,11 @@ use super::{
     ApiError, Decision, Event, Metadata, Now, Record, Response, Sessions, Settings, activate,
     allocate_producer_ids, alter_client_quotas, alter_configs, alter_partition,
     alter_partition_reassignments, alter_user_scram_credentials, assign_replicas_to_dirs,
-    change_features, compare_logs, create_acls, create_delegation_token, create_partitions,
-    create_topics, delete_acls, delete_topics, expire_delegation_token,
+    change_features, compare_logs, cordon_directories, create_acls, create_delegation_token,
+    create_partitions, create_topics, delete_acls, delete_topics, expire_delegation_token,
     maybe_balance_partition_leaders, maybe_elect_unclean_leaders, maybe_fence_stale_broker, no_op,
     process_broker_heartbeat, register_broker, register_controller, remove_expired_tokens,
-    renew_delegation_token, report_logs, unregister_broker,
+    renew_delegation_token, report_logs, unregister_broker, unregister_controller,
 };
 
 /// What a decision depends on besides the sessions and the event.
@@ -32,6 +32,7 @@ pub struct Context<'a> {
 ///
 /// The caller must append the records, replay them into the metadata before the next step, and send
 /// the response after their commit.
+#[expect(clippy::too_many_lines, reason = "a table of all events")]
 pub fn step(
     sessions: &mut Sessions,
     context: Context<'_>,
@@ -101,6 +102,10 @@ pub fn step(
         Event::UnregisterBroker(id) => {
             unregister_broker(image, sessions, *id, settings)?.map(|()| Response::UnregisterBroker)
         }
+        Event::UnregisterController(id) => {
+            unregister_controller(image, *id, settings)?.map(|()| Response::UnregisterController)
+        }
+        Event::Cordon(report) => cordon_directories(image, report)?.map(|()| Response::Cordon),
         Event::CreateDelegationToken(request) => {
             create_delegation_token(image, request)?.map(Response::CreateDelegationToken)
         }

@@ -54,7 +54,7 @@ pub(super) fn image(
     has_elr: bool,
 ) -> Image {
     let mut image = Image::default();
-    image.features.insert(METADATA_VERSION.into(), MetadataVersion::LATEST.0);
+    image.features.insert(METADATA_VERSION.into(), MetadataVersion::DEFAULT.0);
     if has_elr {
         image.features.insert(ELR_VERSION.into(), 1);
     }

@@ -315,7 +315,8 @@ fn offsets_by_topic(offsets: &BTreeMap<Partition, i64>) -> Vec<TxnOffsetCommitRe
             committed_metadata: Some(Str::default()),
         });
     }
-    let topic = |(name, partitions)| TxnOffsetCommitRequestTopic { name, partitions };
+    let topic =
+        |(name, partitions)| TxnOffsetCommitRequestTopic { name, partitions, ..Default::default() };
     topics.into_iter().map(topic).collect()
 }
 

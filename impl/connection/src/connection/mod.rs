@@ -22,6 +22,7 @@ use kraftig_host::task::spawn;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
 use kraftig_wire::messages::response_header::ResponseHeader;
+use kraftig_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use kraftig_wire::{
     DecodeError, ErrorCode, Message, Reader, Request, Str, encode_request_frame,
     header_version_response,
@@ -75,6 +76,9 @@ pub fn in_common(api: &ApiVersion, peer: &[ApiVersion]) -> Option<ApiVersion> {
     };
     Some(common).filter(|common| common.min_version <= common.max_version)
 }
+
+/// The last version of `TxnOffsetCommit` with the names of topics (KIP-1319).
+const TXN_OFFSET_COMMIT_WITH_NAMES: i16 = 5;
 
 struct Outgoing {
     frame: BytesMut,
@@ -175,6 +179,7 @@ impl Connection {
         let request = ApiVersionsRequest {
             client_software_name: Str::from_static("kraftig"),
             client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+            ..Default::default()
         };
         let response: ApiVersionsResponse =
             self.send_version(API_VERSIONS_VERSION, &request).await?;
@@ -190,9 +195,13 @@ impl Connection {
         &self.served
     }
 
-    /// Returns the newest version of an API that both sides support.
+    /// Returns the newest version of an API that both sides support. For `TxnOffsetCommit` it is
+    /// one with the names of topics, which callers rely on; [`Self::send_version`] sends any.
     pub fn version<R: Request>(&self) -> Result<i16, ClientError> {
-        let (api_key, min_version, max_version) = (R::KEY, R::MIN_VERSION, R::MAX_VERSION);
+        let (api_key, min_version, mut max_version) = (R::KEY, R::MIN_VERSION, R::MAX_VERSION);
+        if api_key == TxnOffsetCommitRequest::KEY {
+            max_version = max_version.min(TXN_OFFSET_COMMIT_WITH_NAMES);
+        }
         let common = in_common(&ApiVersion { api_key, min_version, max_version }, &self.served);
         common.map(|api| api.max_version).ok_or(ClientError::NotServed(R::NAME))
     }

@@ -25,17 +25,19 @@ pub(super) fn handle(
 ) -> ApiVersionsResponse {
     let named = is_software_name(&request.client_software_name)
         && is_software_name(&request.client_software_version);
-    if version >= 3 && !named {
-        return ApiVersionsResponse {
-            error_code: ErrorCode::INVALID_REQUEST.0,
-            ..ApiVersionsResponse::default()
-        };
+    let refuse =
+        |error: ErrorCode| ApiVersionsResponse { error_code: error.0, ..Default::default() };
+    if version >= 3 && !named || request.cluster_id.is_some() != (request.node_id != -1) {
+        return refuse(ErrorCode::INVALID_REQUEST);
+    }
+    // The client has an outdated address, which now belongs to another broker (KIP-1242).
+    let is_other =
+        |cluster: &Str| *cluster != broker.cluster_id || request.node_id != broker.id().0;
+    if !context.listener.is_controller && request.cluster_id.as_ref().is_some_and(is_other) {
+        return refuse(ErrorCode::REBOOTSTRAP_REQUIRED);
     }
     if context.client_id.as_ref().is_some_and(|id| broker.quorum.is_own_check(id)) {
-        return ApiVersionsResponse {
-            error_code: REACHED_ITSELF.0,
-            ..ApiVersionsResponse::default()
-        };
+        return refuse(REACHED_ITSELF);
     }
     // Requests are forwarded unchanged, so only versions that the active controller supports are
     // advertised (KIP-590). The connection for heartbeats always leads to it.

@@ -16,8 +16,8 @@ use super::handler::Listeners::{Both, Brokers, Controllers};
 use super::handler::{Api, Handler, controller, node};
 use super::{api_versions, configs, delegation_tokens, forward, records};
 use crate::broker::{
-    acls, delete_records, describe_client_quotas, describe_cluster, describe_configs,
-    describe_log_dirs, describe_producers, describe_topic_partitions,
+    acls, alter_replica_log_dirs, delete_records, describe_client_quotas, describe_cluster,
+    describe_configs, describe_log_dirs, describe_producers, describe_topic_partitions,
     describe_user_scram_credentials, init_producer_id, list_config_resources, list_offsets,
     metadata, offset_for_leader_epoch, sasl, write_txn_markers,
 };
@@ -25,7 +25,7 @@ use crate::controller::{
     alter_client_quotas, alter_partition, alter_partition_reassignments,
     alter_user_scram_credentials, comparisons, create_partitions, create_topics, delete_topics,
     describe_quorum, elect_leaders, list_partition_reassignments, messages, unregister_broker,
-    update_features, voters,
+    unregister_controller, update_features, voters,
 };
 use crate::coordinator::{
     consumer_group_describe, consumer_group_heartbeat, delete_groups, describe_groups,
@@ -246,6 +246,12 @@ static APIS: &[Row] = &[
         "Topics, brokers, groups, client metrics (`match` without look-ahead and \
         back-references)",
     ),
+    node!(
+        Brokers,
+        wire::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest,
+        |call, request| { alter_replica_log_dirs::handle(call.broker, &request).await }
+    )
+    .documented("[Moves replicas](disks.md#move-a-replica) between the directories of a broker"),
     node!(Brokers, wire::describe_log_dirs_request::DescribeLogDirsRequest, |call, request| {
         let _permit = DESCRIBING_LOG_DIRS.get().acquire().await;
         block_in_place(|| describe_log_dirs::handle(&call.broker.replicas, &request))
@@ -389,7 +395,7 @@ static APIS: &[Row] = &[
         },
         |error| update_features::refuse(error)
     )
-    .documented("All [features](features.md) of Kafka 4.2"),
+    .documented("All [features](features.md) of Kafka 4.4"),
     // The request inside is handled by the active controller.
     node!(Controllers, wire::envelope_request::EnvelopeRequest, |call, request| forward::open(
         &call, request
@@ -517,6 +523,13 @@ static APIS: &[Row] = &[
         call.broker.voters.update_raft_voter(&request, |id| call.controller(id)).await
     })
     .documented("The addresses of a voter. With static voters they are stored for an upgrade"),
+    controller!(
+        Both,
+        wire::unregister_controller_request::UnregisterControllerRequest,
+        |call, request| unregister_controller::handle(&call.broker.controller, request).await,
+        |error| unregister_controller::refuse(error)
+    )
+    .documented("From `metadata.version` 33 (KIP-1312)"),
     node!(Controllers, wire::report_logs_request::ReportLogsRequest, |call, request| {
         comparisons::report_logs(&call.broker.controller, &request).await
     })

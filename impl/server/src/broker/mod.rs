@@ -2,6 +2,7 @@
 
 pub mod acls;
 pub mod alter_configs;
+pub mod alter_replica_log_dirs;
 pub(crate) mod auto_create;
 pub mod delegation_tokens;
 pub mod delete_records;

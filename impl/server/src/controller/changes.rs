@@ -204,7 +204,7 @@ mod tests {
     #[test]
     fn each_kind_of_change_is_one_line() {
         let mut image = Image::default();
-        let bootstrap = bootstrap_records(MetadataVersion::LATEST);
+        let bootstrap = bootstrap_records(MetadataVersion::DEFAULT);
         assert!(lines(&mut image, &bootstrap)[0].starts_with("INFO Changed feature levels: "));
         let mut created = Vec::new();
         let id = |topic| TopicId(Uuid([topic; 16]));

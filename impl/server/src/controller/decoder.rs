@@ -105,7 +105,7 @@ mod tests {
         let mut decoder = Decoder::default();
         let mut last = Bytes::new();
         for record in &all {
-            last = records::encode(record, MetadataVersion::LATEST).unwrap();
+            last = records::encode(record, MetadataVersion::DEFAULT).unwrap();
             assert_eq!(decoder.decode(&last).unwrap(), record);
         }
         for cut in 0..last.len() {

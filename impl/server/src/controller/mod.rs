@@ -40,6 +40,7 @@ mod requests;
 mod snapshots;
 mod tracer;
 pub mod unregister_broker;
+pub mod unregister_controller;
 pub mod update_features;
 pub(crate) mod voters;
 

@@ -19,8 +19,8 @@ use crate::quorum::QuorumStatus;
 /// The size of the length at the start of a frame.
 const LENGTH_BYTES: usize = 4;
 /// The APIs whose messages are traced: all requests of other nodes, and `CreateTopics`,
-/// `DeleteTopics`, `CreatePartitions` and `UnregisterBroker`. None of them contains secrets.
-const TRACED_KEYS: [i16; 11] = [56, 62, 63, 67, 70, 73, 20000, 19, 20, 37, 64];
+/// `DeleteTopics`, `CreatePartitions` and the unregistration of nodes. None of them has secrets.
+const TRACED_KEYS: [i16; 12] = [56, 62, 63, 67, 70, 73, 20000, 19, 20, 37, 64, 94];
 /// Maximum number of records of an image that gets a digest whenever it is published.
 const MAX_SMALL_IMAGE: usize = 500;
 /// After the digest of a larger image, none is computed for this multiple of the time it took.

@@ -6,7 +6,7 @@ use kraftig_spec::controller::record::{Acl, DelegationToken, RegisterController}
 use kraftig_spec::controller::{
     self, AlterClientQuotas, AlterConfigs, AlterPartition, AlterReassignments,
     AlterScramCredentials, AlteredConfigs, AlteredCredential, AlteredPartitions, AlteredQuotas,
-    ApiError, AssignReplicas, BrokerRegistration, ChangeFeatures, CreateAcls,
+    ApiError, AssignReplicas, BrokerRegistration, ChangeFeatures, Cordon, CreateAcls,
     CreateDelegationToken, CreatePartitions, CreateTopics, CreatedTopic, DeleteAcls, DeleteTopics,
     DeletedAcls, DeletedTopic, ElectLeaders, Event, ExpireDelegationToken, Heartbeat,
     HeartbeatReply, LogElection, PartitionOutcomes, RenewDelegationToken, ReportLogs, Response,
@@ -134,6 +134,16 @@ impl ControllerHandle {
     /// Removes the registration of a broker.
     pub async fn unregister_broker(&self, id: NodeId) -> Result<(), ControllerError> {
         self.decide(Event::UnregisterBroker(id)).await.map(drop)
+    }
+
+    /// Stores the cordoned log directories of a broker.
+    pub async fn cordon(&self, report: Cordon) -> Result<(), ControllerError> {
+        self.decide(Event::Cordon(report)).await.map(drop)
+    }
+
+    /// Removes the registration of a controller.
+    pub async fn unregister_controller(&self, id: NodeId) -> Result<(), ControllerError> {
+        self.decide(Event::UnregisterController(id)).await.map(drop)
     }
 
     /// Registers another controller.

@@ -185,7 +185,7 @@ mod tests {
 
     fn image() -> Image {
         let mut image = Image::default();
-        for record in kraftig_spec::controller::bootstrap_records(MetadataVersion::LATEST) {
+        for record in kraftig_spec::controller::bootstrap_records(MetadataVersion::DEFAULT) {
             image.replay(&record, image.end, Epoch(1)).unwrap();
         }
         image

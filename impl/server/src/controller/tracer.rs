@@ -222,7 +222,7 @@ fn snapshot(file: &SnapshotFile) -> Option<Vec<Stored>> {
 
 /// Returns the serialized records of a snapshot of `image`.
 pub fn stored(image: &Image) -> Vec<Stored> {
-    let version = image.metadata_version().unwrap_or(MetadataVersion::LATEST);
+    let version = image.metadata_version().unwrap_or(MetadataVersion::DEFAULT);
     let records = snapshot_records(image);
     // Unknown records of newer nodes cannot be serialized. The controller makes no decisions with
     // them.

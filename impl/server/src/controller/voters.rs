@@ -335,6 +335,7 @@ impl VoterChanges {
             let request = ApiVersionsRequest {
                 client_software_name: Str::from_static("kraftig"),
                 client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+                ..Default::default()
             };
             connection.send(&request).await
         };

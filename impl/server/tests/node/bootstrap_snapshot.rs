@@ -30,6 +30,7 @@ async fn the_cluster_begins_with_the_records_of_the_snapshot() {
     let request = ApiVersionsRequest {
         client_software_name: "test".into(),
         client_software_version: "1".into(),
+        ..Default::default()
     };
     for _ in 0..2 {
         let node = start(dir.path(), &[]).await;

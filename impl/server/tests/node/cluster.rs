@@ -17,6 +17,7 @@ fn software() -> ApiVersionsRequest {
     ApiVersionsRequest {
         client_software_name: Str::from("test"),
         client_software_version: Str::from("1.0"),
+        ..Default::default()
     }
 }
 

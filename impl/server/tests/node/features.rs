@@ -14,6 +14,7 @@ async fn finalized(node: &Node, listener: &str) -> (Vec<(String, i16)>, i64) {
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("test"),
         client_software_version: Str::from_static("1"),
+        ..Default::default()
     };
     let answer = connect(node, listener).await.call(4, &request).await;
     let level = |it: &_| {

@@ -81,6 +81,7 @@ async fn versions_are_limited_to_those_of_the_controller() {
     let versions = ApiVersionsRequest {
         client_software_name: Str::from_static("test"),
         client_software_version: Str::from_static("1"),
+        ..Default::default()
     };
     for (node, listener, last) in [
         (&broker, BROKER, LAST),

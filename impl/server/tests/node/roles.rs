@@ -75,7 +75,7 @@ async fn a_controller_with_a_log_of_levels_that_are_too_new_is_not_elected() {
     let mut bytes = std::fs::read(&log).unwrap();
     let last = batches(bytes.clone().into()).last().unwrap().unwrap();
     let level = Record::FeatureLevel { name: "metadata.version".to_owned(), feature_level: 30 };
-    let value = records::encode(&level, MetadataVersion::LATEST).unwrap();
+    let value = records::encode(&level, MetadataVersion::DEFAULT).unwrap();
     let header = last.header();
     let mut batch = BatchBuilder::new(header.next_offset(), header.leader_epoch, 0);
     batch.push(None, Some(&value));

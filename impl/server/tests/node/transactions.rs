@@ -369,7 +369,11 @@ async fn a_group_with_only_aborted_offsets_exists() {
         producer_id: producer.number.0,
         producer_epoch: producer.number.1,
         generation_id: -1,
-        topics: vec![TxnOffsetCommitRequestTopic { name: TOPIC, partitions: vec![partition] }],
+        topics: vec![TxnOffsetCommitRequestTopic {
+            name: TOPIC,
+            partitions: vec![partition],
+            ..Default::default()
+        }],
         ..TxnOffsetCommitRequest::default()
     };
     let error = until_it_is_served(async || {

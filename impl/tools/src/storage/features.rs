@@ -58,7 +58,7 @@ pub(super) fn metadata_version(
         (None, Some(level)) => fail(format!(
             "No MetadataVersion with feature level {level}. Valid feature levels are from {oldest} to {latest}."
         )),
-        (None, None) => Ok(MetadataVersion::LATEST),
+        (None, None) => Ok(MetadataVersion::DEFAULT),
     }
 }
 
@@ -85,7 +85,7 @@ pub(super) fn resolve(
         let level = match requested.get(feature.name) {
             Some(level) => *level,
             None if feature.name == KRAFT_VERSION => i16::from(dynamic == Some(true)),
-            None if version >= feature.default_from => feature.max,
+            None if version >= feature.default_from => feature.default_level(version),
             None => 0,
         };
         if !(feature.min..=feature.max).contains(&level) {

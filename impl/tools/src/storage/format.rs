@@ -248,7 +248,7 @@ impl Founding {
 impl NewNode {
     /// Returns the metadata for a node of a new cluster with static voters, at the latest release.
     pub(crate) fn latest(cluster_id: String, node_id: NodeId) -> Result<Self, Failure> {
-        let version = MetadataVersion::LATEST;
+        let version = MetadataVersion::DEFAULT;
         let levels = features::resolve(version, &features::Levels::new(), Some(false))?;
         let credentials = Vec::new();
         Ok(Self { cluster_id, node_id, version, levels, credentials, quorum: None })

@@ -44,7 +44,7 @@ impl VersionMapping {
     pub(crate) fn run(self, out: &mut Output) -> Result<(), Failure> {
         let (version, name) = match &self.release_version {
             Some(text) => (features::parse_release(text)?, text.as_str()),
-            None => (MetadataVersion::LATEST, MetadataVersion::LATEST.name().unwrap_or_default()),
+            None => (MetadataVersion::DEFAULT, MetadataVersion::DEFAULT.name().unwrap_or_default()),
         };
         let levels = ORDER.map(|name| {
             let feature = FEATURES.iter().find(|feature| feature.name == name);

@@ -119,6 +119,7 @@ async fn versions(
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("kraftig"),
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+        ..Default::default()
     };
     let response = client.send(To::Any, &request, |response| response.error_code).await?;
     check(response.error_code, None)?;

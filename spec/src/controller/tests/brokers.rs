@@ -265,7 +265,7 @@ fn activation_at_each_level() {
     assert_eq!(kinds(&empty, 29), [23, 12, 12, 12, 12, 12, 12, 4, 24]);
     // The previous controller failed while it wrote the records, so none of them takes effect.
     let mut torn = Metadata::default();
-    for record in &activate(&empty, &bootstrap_records(MetadataVersion::LATEST), &settings())
+    for record in &activate(&empty, &bootstrap_records(MetadataVersion::DEFAULT), &settings())
         .unwrap()
         .records[..3]
     {
@@ -277,13 +277,13 @@ fn activation_at_each_level() {
     );
     assert_eq!(kinds(&torn, 29)[..3], [25, 23, 12]);
     let decision =
-        activate(&torn, &bootstrap_records(MetadataVersion::LATEST), &settings()).unwrap();
+        activate(&torn, &bootstrap_records(MetadataVersion::DEFAULT), &settings()).unwrap();
     for record in &decision.records {
         torn.replay(record, torn.end(), Epoch(2)).unwrap();
     }
     assert_eq!(
         (torn.image().metadata_version(), torn.transaction_begin()),
-        (Some(MetadataVersion::LATEST), None)
+        (Some(MetadataVersion::DEFAULT), None)
     );
     assert_eq!(kinds(&torn, 29), [0; 0]);
     assert_eq!(activate(&empty, &[], &settings()), Err(ActivationError::NoMetadataVersion));

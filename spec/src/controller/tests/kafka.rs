@@ -177,7 +177,7 @@ impl Controller {
 
 fn named(records: &[Record]) -> String {
     let mut text: String =
-        records.iter().map(|record| dump(record, MetadataVersion::LATEST) + "\n").collect();
+        records.iter().map(|record| dump(record, MetadataVersion::DEFAULT) + "\n").collect();
     number_values(&mut text, "\"incarnationId\":\"", "I");
     number_values(&mut text, "\"topicId\":\"", "T");
     number_values(&mut text, "\"brokerEpoch\":", "E");

@@ -98,7 +98,7 @@ impl Controller {
     }
 
     fn activate(&mut self) {
-        let bootstrap = bootstrap_records(MetadataVersion::LATEST);
+        let bootstrap = bootstrap_records(MetadataVersion::DEFAULT);
         let decision = activate(&self.metadata, &bootstrap, &self.settings).unwrap();
         self.take(decision);
         self.sessions = Sessions::new(self.image(), SESSION_MS, self.now_ms);

@@ -177,7 +177,7 @@ fn unsupported_levels_prevent_activation() {
         assert!(error.to_string().contains(says), "{error}");
 
         // A new cluster cannot start with such a level either.
-        let mut bootstrap = bootstrap_records(MetadataVersion::LATEST);
+        let mut bootstrap = bootstrap_records(MetadataVersion::DEFAULT);
         bootstrap.push(record);
         let error = activate(&Metadata::default(), &bootstrap, &controller.settings).unwrap_err();
         assert!(error.to_string().contains(says), "{error}");
@@ -186,7 +186,7 @@ fn unsupported_levels_prevent_activation() {
 
 #[test]
 fn bootstrap_records_keep_their_order() {
-    for (version, transaction) in [(MetadataVersion(11), false), (MetadataVersion::LATEST, true)] {
+    for (version, transaction) in [(MetadataVersion(11), false), (MetadataVersion::DEFAULT, true)] {
         let mut bootstrap = bootstrap_records(version);
         bootstrap.push(credential("alice"));
         bootstrap.push(credential("bob"));

@@ -53,7 +53,7 @@ proptest! {
     #[test]
     fn arbitrary_records_survive_snapshots(records in vec(record(), 0..60)) {
         let mut metadata = Metadata::default();
-        let bootstrap = bootstrap_records(MetadataVersion::LATEST);
+        let bootstrap = bootstrap_records(MetadataVersion::DEFAULT);
         for record in bootstrap.iter().chain(&records) {
             let _ = metadata.replay(record, metadata.end(), Epoch(1));
         }

@@ -7,7 +7,7 @@ impl Controller {
         let context = Context {
             metadata: &self.metadata,
             settings: &self.settings,
-            bootstrap: &bootstrap_records(MetadataVersion::LATEST),
+            bootstrap: &bootstrap_records(MetadataVersion::DEFAULT),
             now: self.now(),
             is_regex: &|_| true,
         };

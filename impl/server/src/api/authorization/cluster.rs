@@ -7,7 +7,7 @@ use kraftig_wire::messages as wire;
 use kraftig_wire::{ErrorCode, Request};
 
 use super::{Access, Authorize, Verdict, message, whole, with, with_message};
-use crate::broker::acls;
+use crate::broker::{acls, alter_replica_log_dirs};
 use crate::controller::{
     alter_client_quotas, alter_partition_reassignments, alter_user_scram_credentials,
     elect_leaders, list_partition_reassignments,
@@ -61,6 +61,7 @@ with_error_code! {
     Alter: ;
     update_features_request::UpdateFeaturesRequest,
     unregister_broker_request::UnregisterBrokerRequest,
+    unregister_controller_request::UnregisterControllerRequest,
     add_raft_voter_request::AddRaftVoterRequest,
     remove_raft_voter_request::RemoveRaftVoterRequest,
 }
@@ -105,6 +106,8 @@ with_entries! {
     Alter: wire::delete_acls_request::DeleteAclsRequest => |request, _version, error| {
         acls::refuse_deletion(request, error)
     },
+    Alter: wire::alter_replica_log_dirs_request::AlterReplicaLogDirsRequest =>
+        |request, _version, error| alter_replica_log_dirs::refuse(request, error.code),
     Alter: wire::elect_leaders_request::ElectLeadersRequest => |request, version, error| {
         elect_leaders::refuse(version, request, error)
     },
@@ -133,6 +136,8 @@ for_everyone! {
     wire::api_versions_request::ApiVersionsRequest,
     wire::sasl_handshake_request::SaslHandshakeRequest,
     wire::sasl_authenticate_request::SaslAuthenticateRequest,
+    wire::get_telemetry_subscriptions_request::GetTelemetrySubscriptionsRequest,
+    wire::push_telemetry_request::PushTelemetryRequest,
     // The owner and the renewers of a token need no ACL.
     wire::renew_delegation_token_request::RenewDelegationTokenRequest,
     wire::expire_delegation_token_request::ExpireDelegationTokenRequest,

@@ -208,7 +208,11 @@ impl Authorize for DeleteGroupsRequest {
         each(
             &mut self.groups_names,
             |group| access.group(Delete, group),
-            |group_id, error| DeletableGroupResult { group_id, error_code: error.0 },
+            |group_id, error| DeletableGroupResult {
+                group_id,
+                error_code: error.0,
+                ..Default::default()
+            },
             |response| &mut response.results,
         )
     }

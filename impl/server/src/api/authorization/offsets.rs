@@ -75,7 +75,7 @@ impl Authorize for TxnOffsetCommitRequest {
                 error_code: error.0,
             });
             let partitions = partitions.collect();
-            TxnOffsetCommitResponseTopic { name: topic.name, partitions }
+            TxnOffsetCommitResponseTopic { name: topic.name, partitions, ..Default::default() }
         };
         let checked = access
             .transactional_id(Write, &self.transactional_id)

@@ -111,7 +111,7 @@ impl Controller {
         let mut free_bytes = 0;
         for record in decided {
             // The version of a record does not depend on records in the same batch.
-            let version = metadata.image().metadata_version().unwrap_or(MetadataVersion::LATEST);
+            let version = metadata.image().metadata_version().unwrap_or(MetadataVersion::DEFAULT);
             let bytes = records::encode(record, version)?;
             metadata.replay(record, offset, active.epoch)?;
             offset = offset.plus(1);

@@ -28,6 +28,7 @@ use kraftig_wire::messages::{
     remove_user_scram_credential_record::RemoveUserScramCredentialRecord,
     topic_record::TopicRecord, unfence_broker_record::UnfenceBrokerRecord,
     unregister_broker_record::UnregisterBrokerRecord,
+    unregister_controller_record::UnregisterControllerRecord,
     user_scram_credential_record::UserScramCredentialRecord,
     zk_migration_state_record::ZkMigrationStateRecord,
 };
@@ -111,7 +112,10 @@ fn directories(ids: &[Uuid]) -> Vec<DirectoryId> {
 fn to_wire(record: &Record) -> Option<MetadataRecord> {
     let text = |text: &str| Str::from(text);
     Some(match record {
-        Record::RegisterBroker(record) => register_broker(record),
+        Record::RegisterBroker(record) => register_broker(record, None),
+        Record::RegisterBrokerWithCordon(record, cordoned) => {
+            register_broker(record, Some(cordoned))
+        }
         Record::UnregisterBroker { broker_id, broker_epoch } => {
             MetadataRecord::UnregisterBroker(UnregisterBrokerRecord {
                 broker_id: broker_id.0,
@@ -179,14 +183,9 @@ fn to_wire(record: &Record) -> Option<MetadataRecord> {
                 next_producer_id: *next_producer_id,
             })
         }
-        Record::BrokerRegistrationChange(record) => {
-            MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
-                broker_id: record.broker_id.0,
-                broker_epoch: record.broker_epoch,
-                fenced: record.fenced,
-                in_controlled_shutdown: record.in_controlled_shutdown,
-                log_dirs: uuids(&record.log_dirs),
-            })
+        Record::BrokerRegistrationChange(record) => registration_change(record, None),
+        Record::BrokerRegistrationChangeWithCordon(record, cordoned) => {
+            registration_change(record, Some(cordoned))
         }
         Record::NoOp => MetadataRecord::NoOp(NoOpRecord {}),
         Record::ZkMigrationState { zk_migration_state } => {
@@ -206,6 +205,11 @@ fn to_wire(record: &Record) -> Option<MetadataRecord> {
             })
         }
         Record::RegisterController(record) => register_controller(record),
+        Record::UnregisterController { controller_id } => {
+            MetadataRecord::UnregisterController(UnregisterControllerRecord {
+                controller_id: controller_id.0,
+            })
+        }
         Record::ClearElr { topic_name } => {
             MetadataRecord::ClearElr(ClearElrRecord { topic_name: text(topic_name) })
         }
@@ -274,7 +278,7 @@ fn client_quota(entity: &QuotaEntity, key: &str, value: Option<QuotaValue>) -> C
     }
 }
 
-fn register_broker(record: &RegisterBroker) -> MetadataRecord {
+fn register_broker(record: &RegisterBroker, cordoned: Option<&[DirectoryId]>) -> MetadataRecord {
     MetadataRecord::RegisterBroker(RegisterBrokerRecord {
         broker_id: record.broker_id.0,
         is_migrating_zk_broker: record.is_migrating_zk_broker,
@@ -286,6 +290,21 @@ fn register_broker(record: &RegisterBroker) -> MetadataRecord {
         fenced: record.fenced,
         in_controlled_shutdown: record.in_controlled_shutdown,
         log_dirs: uuids(&record.log_dirs),
+        cordoned_log_dirs: cordoned.map(uuids),
+    })
+}
+
+fn registration_change(
+    record: &BrokerRegistrationChange,
+    cordoned: Option<&[DirectoryId]>,
+) -> MetadataRecord {
+    MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
+        broker_id: record.broker_id.0,
+        broker_epoch: record.broker_epoch,
+        fenced: record.fenced,
+        in_controlled_shutdown: record.in_controlled_shutdown,
+        log_dirs: uuids(&record.log_dirs),
+        cordoned_log_dirs: cordoned.map(uuids),
     })
 }
 
@@ -303,18 +322,27 @@ fn register_controller(record: &RegisterController) -> MetadataRecord {
 #[expect(clippy::too_many_lines, reason = "a table of all records")]
 pub fn from_wire(message: MetadataRecord) -> Record {
     match message {
-        MetadataRecord::RegisterBroker(record) => Record::RegisterBroker(RegisterBroker {
-            broker_id: NodeId(record.broker_id),
-            is_migrating_zk_broker: record.is_migrating_zk_broker,
-            incarnation_id: record.incarnation_id,
-            broker_epoch: record.broker_epoch,
-            end_points: endpoints!(record, Endpoint),
-            features: features!(record, SupportedFeature),
-            rack: record.rack.map(String::from),
-            fenced: record.fenced,
-            in_controlled_shutdown: record.in_controlled_shutdown,
-            log_dirs: directories(&record.log_dirs),
-        }),
+        MetadataRecord::RegisterBroker(record) => {
+            let broker = RegisterBroker {
+                broker_id: NodeId(record.broker_id),
+                is_migrating_zk_broker: record.is_migrating_zk_broker,
+                incarnation_id: record.incarnation_id,
+                broker_epoch: record.broker_epoch,
+                end_points: endpoints!(record, Endpoint),
+                features: features!(record, SupportedFeature),
+                rack: record.rack.map(String::from),
+                fenced: record.fenced,
+                in_controlled_shutdown: record.in_controlled_shutdown,
+                log_dirs: directories(&record.log_dirs),
+            };
+            match record.cordoned_log_dirs.as_deref().map(directories) {
+                Some(cordoned) => Record::RegisterBrokerWithCordon(broker, cordoned),
+                None => Record::RegisterBroker(broker),
+            }
+        }
+        MetadataRecord::UnregisterController(record) => {
+            Record::UnregisterController { controller_id: NodeId(record.controller_id) }
+        }
         MetadataRecord::RegisterController(record) => {
             Record::RegisterController(RegisterController {
                 controller_id: NodeId(record.controller_id),
@@ -383,13 +411,17 @@ pub fn from_wire(message: MetadataRecord) -> Record {
             next_producer_id: record.next_producer_id,
         },
         MetadataRecord::BrokerRegistrationChange(record) => {
-            Record::BrokerRegistrationChange(BrokerRegistrationChange {
+            let change = BrokerRegistrationChange {
                 broker_id: NodeId(record.broker_id),
                 broker_epoch: record.broker_epoch,
                 fenced: record.fenced,
                 in_controlled_shutdown: record.in_controlled_shutdown,
                 log_dirs: directories(&record.log_dirs),
-            })
+            };
+            match record.cordoned_log_dirs.as_deref().map(directories) {
+                Some(cordoned) => Record::BrokerRegistrationChangeWithCordon(change, cordoned),
+                None => Record::BrokerRegistrationChange(change),
+            }
         }
         MetadataRecord::NoOp(_) => Record::NoOp,
         MetadataRecord::ZkMigrationState(record) => {

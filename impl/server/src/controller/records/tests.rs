@@ -13,11 +13,11 @@ fn what_is_written_is_read() {
     let kinds: BTreeSet<_> = every_kind().iter().map(Record::api_key).collect();
     assert_eq!(kinds, (0..=5).chain(7..=12).chain([14, 15]).chain(17..=28).collect());
     for record in every_kind() {
-        let bytes = encode(&record, MetadataVersion::LATEST).unwrap();
+        let bytes = encode(&record, MetadataVersion::DEFAULT).unwrap();
         assert_eq!(decode(&bytes).unwrap(), record);
     }
     // The expected bytes are from Apache Kafka 4.2.0.
-    let encoded = |record: &Record| encode(record, MetadataVersion::LATEST).unwrap();
+    let encoded = |record: &Record| encode(record, MetadataVersion::DEFAULT).unwrap();
     assert_eq!(encoded(&Record::NoOp)[..], [1, 0x14, 0, 0]);
     assert_eq!(
         encoded(&Record::FeatureLevel { name: "metadata.version".into(), feature_level: 29 })[..],
@@ -174,7 +174,7 @@ fn unknown_records_are_preserved_but_not_written() {
     for (bytes, api_key, version) in [(&[1, 0x7f, 0, 9][..], 127, 0), (&[1, 3, 9, 9], 3, 9)] {
         let record = decode(bytes).unwrap();
         assert_eq!(record, Record::Unknown { api_key, version });
-        assert!(encode(&record, MetadataVersion::LATEST).is_err());
+        assert!(encode(&record, MetadataVersion::DEFAULT).is_err());
     }
     assert!(decode(&[]).is_err());
 }

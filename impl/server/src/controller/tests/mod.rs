@@ -79,7 +79,7 @@ impl Running {
         session_timeout_ms: i64,
         max_idle_interval_ms: u64,
     ) -> Self {
-        let bootstrap = bootstrap_records(MetadataVersion::LATEST);
+        let bootstrap = bootstrap_records(MetadataVersion::DEFAULT);
         let configure = |options: &mut ControllerOptions| {
             options.decisions.session_timeout_ms = session_timeout_ms;
             options.decisions.max_idle_interval_ms = max_idle_interval_ms;
@@ -462,7 +462,7 @@ async fn restarted_controller_publishes_nothing_without_a_leader() {
 async fn cluster_with_invalid_bootstrap_records_does_not_start() {
     let dir = tempfile::tempdir().unwrap();
     let (quorum, events) = quorum::start(quorum_options(dir.path(), &[BROKER])).unwrap();
-    let mut bootstrap = bootstrap_records(MetadataVersion::LATEST);
+    let mut bootstrap = bootstrap_records(MetadataVersion::DEFAULT);
     bootstrap.push(Record::RemoveTopic { topic_id: TopicId(Uuid([9; 16])) });
     let node = Running::formatted(quorum, events, dir.path(), bootstrap, |_| {});
     let error = node.task.await.unwrap().unwrap_err().to_string();
@@ -511,7 +511,7 @@ async fn settled(events: &mpsc::Sender<QuorumEvent>) {
 }
 
 fn bytes(record: &Record) -> Bytes {
-    records::encode(record, MetadataVersion::LATEST).unwrap()
+    records::encode(record, MetadataVersion::DEFAULT).unwrap()
 }
 
 fn level(feature_level: i16) -> Bytes {

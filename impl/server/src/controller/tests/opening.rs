@@ -6,7 +6,7 @@ use super::*;
 async fn an_image_from_before_the_registration_is_not_applied() {
     let dir = tempfile::tempdir().unwrap();
     let (quorum, events) = quorum::start(quorum_options(dir.path(), &[BROKER])).unwrap();
-    let bootstrap = bootstrap_records(MetadataVersion::LATEST);
+    let bootstrap = bootstrap_records(MetadataVersion::DEFAULT);
     let node = Running::formatted(quorum, events, dir.path(), bootstrap, |it| it.is_broker = true);
     assert!(node.controller.wait_until_active().await);
 

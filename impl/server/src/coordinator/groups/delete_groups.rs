@@ -23,7 +23,7 @@ pub async fn handle(
             Ok(_) => ErrorCode::UNKNOWN_SERVER_ERROR,
             Err(error) => error,
         };
-        DeletableGroupResult { group_id: group.clone(), error_code: error.0 }
+        DeletableGroupResult { group_id: group.clone(), error_code: error.0, ..Default::default() }
     };
     let results = concurrently(groups.map(delete)).await;
     DeleteGroupsResponse { results, ..DeleteGroupsResponse::default() }

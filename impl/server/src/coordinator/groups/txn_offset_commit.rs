@@ -34,7 +34,7 @@ pub async fn handle(
             TxnOffsetCommitResponsePartition { partition_index: index, error_code: error.0 }
         });
         let partitions = partitions.collect();
-        TxnOffsetCommitResponseTopic { name: requested.name, partitions }
+        TxnOffsetCommitResponseTopic { name: requested.name, partitions, ..Default::default() }
     });
     let mut response = TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() };
     if offsets.is_empty() {

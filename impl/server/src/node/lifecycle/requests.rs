@@ -128,6 +128,7 @@ pub(super) async fn heartbeat(
         want_fence: heartbeat.want_fence,
         want_shut_down: heartbeat.want_shut_down,
         offline_log_dirs: heartbeat.offline_log_dirs.iter().map(|directory| directory.0).collect(),
+        cordoned_log_dirs: None,
     };
     let within = millis(broker.config.broker.session_timeout_ms);
     let response = tracer::send_heartbeat(broker, &request, within).await?;

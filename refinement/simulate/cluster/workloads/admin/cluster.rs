@@ -60,7 +60,7 @@ pub(super) async fn change_voters(admin: &mut Administrator) -> Option<()> {
 pub(super) async fn change_feature(admin: &mut Administrator) -> Option<()> {
     let known = admin.known();
     let version = known.image.metadata_version()?.0;
-    let other_version = admin.random.i16(version.min(23)..=MetadataVersion::LATEST.0);
+    let other_version = admin.random.i16(version.min(23)..=MetadataVersion::DEFAULT.0);
     let mut targets = vec![
         (METADATA_VERSION, other_version),
         ("transaction.version", (level(&known, "transaction.version") + 1).min(2)),

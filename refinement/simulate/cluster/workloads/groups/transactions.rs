@@ -73,7 +73,11 @@ async fn transact(client: &mut Client) -> Option<()> {
         group_id: group_id.clone(),
         producer_id,
         producer_epoch,
-        topics: vec![TxnOffsetCommitRequestTopic { name, partitions: vec![partition] }],
+        topics: vec![TxnOffsetCommitRequestTopic {
+            name,
+            partitions: vec![partition],
+            ..Default::default()
+        }],
         ..TxnOffsetCommitRequest::default()
     };
     let first = |response: &TxnOffsetCommitResponse| {

@@ -269,6 +269,7 @@ async fn read_features(listener: &Listener) -> Option<Lines> {
     let request = ApiVersionsRequest {
         client_software_name: "kraftig".into(),
         client_software_version: "0".into(),
+        ..Default::default()
     };
     let response = listener.send(&request).await.filter(|it| it.error_code == 0)?;
     // That level follows the voters, which take effect before they are committed.

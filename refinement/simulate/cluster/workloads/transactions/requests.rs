@@ -140,7 +140,11 @@ impl Identity {
             group_id: group.clone(),
             producer_id: self.producer.id,
             producer_epoch: self.producer.epoch,
-            topics: vec![TxnOffsetCommitRequestTopic { name: INPUT, partitions: vec![partition] }],
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: INPUT,
+                partitions: vec![partition],
+                ..Default::default()
+            }],
             ..TxnOffsetCommitRequest::default()
         };
         Call {

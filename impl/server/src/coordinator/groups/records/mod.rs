@@ -178,7 +178,14 @@ fn value(record: &Record) -> Option<(GroupValue, i16)> {
         Record::Member(_, member) => (member_value(member.as_ref()?).into(), 0),
         Record::TargetEpoch(epoch) => {
             let assignment_epoch = (*epoch)?;
-            (ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch }.into(), 0)
+            (
+                ConsumerGroupTargetAssignmentMetadataValue {
+                    assignment_epoch,
+                    ..Default::default()
+                }
+                .into(),
+                0,
+            )
         }
         Record::Target(_, partitions) => {
             let topic = |(id, partitions)| target::TopicPartition { topic_id: id, partitions };
@@ -188,8 +195,11 @@ fn value(record: &Record) -> Option<(GroupValue, i16)> {
         Record::Current(_, assignment) => {
             let assignment = assignment.as_ref()?;
             let topics = |partitions| {
-                let topic =
-                    |(id, partitions)| current::TopicPartitions { topic_id: id, partitions };
+                let topic = |(id, partitions)| current::TopicPartitions {
+                    topic_id: id,
+                    partitions,
+                    ..Default::default()
+                };
                 listed(partitions).map(topic).collect()
             };
             let value = current::ConsumerGroupCurrentMemberAssignmentValue {
