@@ -15,7 +15,7 @@ from typing import NamedTuple
 from tests.harness import cleanup
 
 MACHINE = f"{platform.machine()}, {os.cpu_count()} cores"
-KINDS = {"kraftig": "kraftig", "kafka": f"Kafka {os.environ.get('KAFKA_VERSION', '4.2.0')}"}  # with their names in tables
+KINDS = {"kraftig": "kraftig", "kafka": f"Kafka {os.environ['KAFKA_VERSION']}"}  # with their names in tables
 
 
 def command_line(doc: str, has_marks: bool = False) -> argparse.ArgumentParser:

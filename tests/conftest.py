@@ -29,7 +29,7 @@ def pytest_configure():
 
 
 def pytest_report_header():
-    return f"kraftig: {KRAFTIG}" + ("" if KRAFTIG.is_file() else " is missing: run `cargo build --release`, or set KRAFTIG")
+    return f"Kafka: {os.environ['KAFKA_VERSION']}, kraftig: {KRAFTIG}" + ("" if KRAFTIG.is_file() else " is missing: run `cargo build --release`, or set KRAFTIG")
 
 
 def pytest_generate_tests(metafunc):

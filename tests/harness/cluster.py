@@ -23,7 +23,7 @@ from tests.harness.disks import Disk
 from tests.harness.node import STOPPED_WHILE_READING, Node
 from tests.harness.node_client import Partition, Quorum
 from tests.harness.ports import free_ports
-from tests.harness.programs import KRAFTIG, kafka_tool, run
+from tests.harness.programs import KRAFTIG, kafka_release, kafka_tool, run
 from tests.harness.records import parse_batches
 from tests.harness.voters import change_voters
 from tests.harness.waiting import LIMIT_S, until
@@ -164,12 +164,14 @@ class Cluster:
     All controllers are static voters, unless `voters` are given: these are the first dynamic voters, if `dynamic` is not False, and the other controllers are
     observers. Further arguments are configuration keys for all nodes; `cluster[i].configure(...)` sets keys of one node before it starts. With `traced`,
     kraftig nodes write traces. `links` are those of links.py or namespaces.py: nodes connect to controllers through them, and with
-    namespaces to all nodes."""
+    namespaces to all nodes. All nodes are formatted with the feature levels of `release`: by default those of Kafka if any node is of that kind, and otherwise
+    the default ones of kraftig."""
 
     member_class = Member
 
     def __init__(self, base: Path, combined: str = "", controllers: str = "", brokers: str = "", *, ids: Iterable[int] | None = None,
-                 voters: Collection[int] | None = None, dynamic: bool | None = None, traced: bool = False, links: type | None = None, **properties: object):
+                 voters: Collection[int] | None = None, dynamic: bool | None = None, traced: bool = False, links: type | None = None,
+                 release: str | None = None, **properties: object):
         kinds = combined + controllers + brokers
         roles = ["broker,controller"] * len(combined) + ["controller"] * len(controllers) + ["broker"] * len(brokers)
         self.base, self.id, self.dynamic = base, new_id(), voters is not None if dynamic is None else dynamic
@@ -182,6 +184,7 @@ class Cluster:
         self._first_directories = {i: new_id() for i in self.voters}  # directory ids of the first voters
         for node in self.nodes.values():
             node.traced = traced
+            node.release = release or (kafka_release() if "a" in kinds else None)
             node.configure(**self.quorum_properties(node), **properties)
 
     def _member(self, i: int, kind: str, role: str) -> Member:

@@ -26,6 +26,7 @@ class Node:
 
     program = KRAFTIG  # the binary, if the kind is "kraftig"
     traced = False  # whether it writes traces, also outside of `traces.replayed`
+    release = None  # the `--release-version` to format with; the defaults of kraftig and Kafka differ
     disks = 1  # number of disks so far
 
     def __init__(self, kind, base, node_id=1, dirs=("data",), ports=None, roles="broker,controller", host="127.0.0.1", **properties):
@@ -83,6 +84,8 @@ class Node:
     def format(self, cluster_id=None, *args):
         """Formats the log directories with a given or a new cluster id. Returns the id."""
         cluster_id = cluster_id or self.random_uuid()
+        if self.release and not {"-r", "--release-version"} & set(args):
+            args = (*args, "--release-version", self.release)
         self.storage("format", "-t", cluster_id, "-c", self.file, *args)
         return cluster_id
 

@@ -1,6 +1,7 @@
 """The programs under test, and running them.
 
-The variables KRAFTIG and KRAFTIG_CHECK name the binaries; by default they are in target/release. KAFKA_VERSION selects Apache Kafka's release.
+The variables KRAFTIG and KRAFTIG_CHECK name the binaries; by default they are in target/release.
+KAFKA_VERSION selects the version of Kafka's nodes and tools; a test can set it with `monkeypatch.setenv`.
 """
 
 import os
@@ -16,6 +17,12 @@ KAFKA = ROOT / "tests" / "kafka" / "apache" / "kafka"
 KRAFTIG = Path(os.environ.get("KRAFTIG", ROOT / "target" / "release" / "kraftig")).absolute()
 KRAFTIG_CHECK = Path(os.environ.get("KRAFTIG_CHECK", ROOT / "target" / "release" / "kraftig-check")).absolute()
 PROGRAMS = ROOT / "tests" / "programs"  # clients in Java and Go
+os.environ.setdefault("KAFKA_VERSION", "4.4.0")
+
+
+def kafka_release():
+    """Returns the `--release-version` with which the selected Kafka formats by default, such as "4.4"."""
+    return os.environ["KAFKA_VERSION"].rpartition(".")[0]
 
 
 def run(*command, ok=True, stdin="", limit=LIMIT_S, env=None):

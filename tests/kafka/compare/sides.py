@@ -17,7 +17,7 @@ from typing import Any
 from tests.harness.assertions import one_line
 from tests.harness.cleanup import kill
 from tests.harness.cluster import Cluster, long_timeouts_file
-from tests.harness.programs import KAFKA, KRAFTIG, run
+from tests.harness.programs import KAFKA, KRAFTIG, kafka_release, run
 from tests.harness.waiting import LIMIT_S
 from tests.kafka.compare.table import Case, Difference, Result, lines
 
@@ -144,9 +144,9 @@ def cluster_side(name: str, cluster: Cluster, broker: int = 1) -> Side:
 
 
 def two_clusters(base: Path, server: str, brokers: int = 0, **properties: Any) -> list[Cluster]:
-    """Returns a cluster of Kafka and one of the server under test, each with a combined node and further brokers."""
+    """Returns a cluster of Kafka and one of the server under test, each with a combined node and further brokers, and with Kafka's feature levels."""
     kinds = {"kafka": "a", "ours": "a" if server == "kafka" else "k"}
-    return [Cluster(base / name, combined=kind, brokers=kind * brokers, **properties) for name, kind in kinds.items()]
+    return [Cluster(base / name, combined=kind, brokers=kind * brokers, release=kafka_release(), **properties) for name, kind in kinds.items()]
 
 
 @contextmanager
