@@ -39,9 +39,9 @@ fn a_snapshot() {
     assert_eq!(lines[1], "Snapshot end offset: 7, epoch: 2");
     assert!(lines[2].starts_with("baseOffset: 0 lastOffset: 0 count: 1 "), "{}", lines[2]);
     assert_eq!(lines[3], "", "a control record has metadata alone");
-    let payload = r#" payload: {"type":"FEATURE_LEVEL_RECORD","version":0,"data":{"name":"metadata.version","featureLevel":29}}"#;
+    let payload = r#"| payload: {"type":"FEATURE_LEVEL_RECORD","version":0,"data":{"name":"metadata.version","featureLevel":29}}"#;
     assert_eq!(lines[5], payload);
-    assert!(lines[6].starts_with(" payload: Error at 2, skipping. "), "{}", lines[6]);
+    assert!(lines[6].starts_with("| payload: Error at 2, skipping. "), "{}", lines[6]);
     let output = dump(&file, &["--deep-iteration"]);
     let header = r#" SnapshotHeader {"version":0,"lastContainedLogTimestamp":55}"#;
     assert!(text(&output.stdout).lines().nth(3).unwrap().ends_with(header), "{output:?}");

@@ -86,9 +86,9 @@ pub(super) fn dump_times(
         let position = before.map_or(0, |(_, position)| *position);
         match largest_at(&log, position, offset)? {
             Err(found) => {
-                let heading = "The following indexed offsets are not found in the log.";
+                let heading = format!("The following indexed offsets are not found in :{shown}");
                 let line = format!("Indexed offset: {offset}, found log offset: {found}");
-                findings.add(heading, line);
+                findings.add(&heading, line);
             }
             Ok(largest) => {
                 if largest != timestamp {

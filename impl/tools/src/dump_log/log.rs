@@ -192,7 +192,7 @@ fn record_line(batch: &Batch, record: &Record, options: &DumpLog) -> String {
     }
     if options.prints_data() && !header.is_control() {
         if options.cluster_metadata_decoder {
-            let _ = write!(line, " payload: {}", metadata(record));
+            let _ = write!(line, "{prefix}payload: {}", metadata(record));
         } else if let Some(topic) = options.internal_topic() {
             let _ = match internal(topic, record) {
                 Ok((key, value)) => {
@@ -204,9 +204,10 @@ fn record_line(batch: &Batch, record: &Record, options: &DumpLog) -> String {
         } else {
             if let Some(key) = record.key {
                 let _ = write!(line, "{prefix}key: {}", String::from_utf8_lossy(key));
+                prefix = " ";
             }
             if let Some(value) = record.value {
-                let _ = write!(line, " payload: {}", String::from_utf8_lossy(value));
+                let _ = write!(line, "{prefix}payload: {}", String::from_utf8_lossy(value));
             }
         }
     }

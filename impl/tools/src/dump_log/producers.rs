@@ -16,7 +16,7 @@ pub(super) fn dump(path: &Path, printer: &mut Printer<'_>) -> Result<(), Failure
     };
     for (id, producer) in producers {
         let mut line = format!(
-            "producerId: {id} producerEpoch: {} coordinatorEpoch: {} currentTxnFirstOffset: {} lastTimestamp: {} ",
+            "producerId: {id} producerEpoch: {} coordinatorEpoch: {} currentTxnFirstOffset: {} lastTimestamp: {}",
             producer.epoch,
             producer.coordinator_epoch,
             optional(producer.current_transaction_first_offset),
@@ -26,7 +26,7 @@ pub(super) fn dump(path: &Path, printer: &mut Printer<'_>) -> Result<(), Failure
             // Writing to a String cannot fail.
             let _ = write!(
                 line,
-                "firstSequence: {} lastSequence: {} lastOffset: {} offsetDelta: {} timestamp: {}",
+                " firstSequence: {} lastSequence: {} lastOffset: {} offsetDelta: {} timestamp: {}",
                 batch.first_sequence(),
                 batch.last_sequence,
                 batch.last_offset,

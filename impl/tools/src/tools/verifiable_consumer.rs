@@ -8,6 +8,7 @@ use clap::Args;
 use kraftig_client::{Consumer, Event, Fetched, Partition, Source};
 use kraftig_wire::Str;
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use super::consuming;
 use super::records::{Connection, block_on, merge};
@@ -51,6 +52,9 @@ pub(crate) struct VerifiableConsumer {
     /// The coordinator removes the member if it sends no heartbeat for this time
     #[arg(long, value_name = "MS")]
     session_timeout: Option<u32>,
+    /// Maximum time for the last commit and for leaving the group
+    #[arg(long, value_name = "MS", default_value_t = 30_000)]
+    close_timeout: u32,
     /// Print each record
     #[arg(long)]
     verbose: bool,
@@ -102,7 +106,14 @@ impl VerifiableConsumer {
             print_event("startup_complete", &json!({}));
             let result = self.read(&mut consumer).await;
             let partitions = consumer.partitions();
-            let result = consuming::close(consumer, result).await;
+            let limit_ms = self.close_timeout;
+            let closing = consuming::close(consumer, result);
+            let closed = timeout(Duration::from_millis(limit_ms.into()), closing).await;
+            let result = closed.unwrap_or_else(|_| {
+                fail(format!(
+                    "The consumer did not leave its group within {limit_ms} ms. Raise --close-timeout."
+                ))
+            });
             if !partitions.is_empty() {
                 print_event("partitions_revoked", &json!({ "partitions": list(&partitions) }));
             }
@@ -118,7 +129,10 @@ impl VerifiableConsumer {
         while remaining > 0 {
             let event = tokio::select! {
                 biased;
-                status = &mut signal => return Ok(status?.into()),
+                status = &mut signal => {
+                    print_event("shutdown_requested", &json!({}));
+                    return Ok(status?.into());
+                }
                 event = consumer.poll(Duration::MAX) => event?,
             };
             match event {

@@ -30,6 +30,29 @@ fn rates_are_measured() {
 }
 
 #[test]
+fn keys_follow_their_distribution_and_seed() {
+    let node = Node::start();
+    let write = "producer-perf-test --num-records 20 --record-size 5 --throughput -1 --topic";
+    let records = |topic: &str, flags: &str| -> Vec<String> {
+        let (text, status) = node.run(&format!("{write} {topic} --record-key-range 3 {flags}"));
+        assert_eq!(status, 0, "{text}");
+        let read = "--from-beginning --max-messages 20 --formatter-property print.key=true";
+        let (text, _) = node.run(&format!("console-consumer --partition 0 --topic {topic} {read}"));
+        text.lines().take(20).map(str::to_owned).collect()
+    };
+    let keys = |records: &[String]| records.iter().map(|line| &line[..1]).collect::<String>();
+    let in_turn = keys(&records("a", "--key-distribution range"));
+    assert_eq!(in_turn, "01201201201201201201");
+    let random = records("b", "--key-distribution random --random-seed -7");
+    assert!(keys(&random).chars().all(|key| "012".contains(key)) && keys(&random) != in_turn);
+    assert_eq!(records("c", "--key-distribution random --random-seed -7"), random);
+    assert_ne!(keys(&records("d", "--key-distribution random")), keys(&random));
+    for flags in ["--key-distribution range", "--record-key-range 3"] {
+        assert_eq!(node.run(&format!("{write} e {flags}")).1, 1);
+    }
+}
+
+#[test]
 fn every_record_has_an_event() {
     let node = Node::start();
     let events = |call: &str| -> Vec<Value> {

@@ -7,6 +7,7 @@ use kraftig_spec::controller::record::{
     Acl, DelegationToken, Endpoint, QuotaEntity, ScramCredential, SupportedFeature,
 };
 use kraftig_spec::controller::{Broker, ConfigResource, Controller, Partition};
+use kraftig_spec::types::DirectoryId;
 
 use super::load::Loaded;
 use crate::tools::acls::entry::{PATTERNS, PERMISSIONS};
@@ -73,10 +74,10 @@ fn supported_features(features: &[SupportedFeature]) -> String {
     format!("{{{}}}", features.collect::<Vec<_>>().join(", "))
 }
 
-pub(super) fn broker(broker: &Broker) -> String {
+pub(super) fn broker(broker: &Broker, cordoned: Option<&Vec<DirectoryId>>) -> String {
     format!(
         "BrokerRegistration(id={}, epoch={}, incarnationId={}, listeners={}, supportedFeatures={}, rack={}, fenced={}, \
-         inControlledShutdown={}, isMigratingZkBroker=false, directories={})",
+         inControlledShutdown={}, isMigratingZkBroker=false, directories={}, cordonedDirectories={})",
         broker.id,
         broker.epoch,
         broker.incarnation_id,
@@ -85,7 +86,8 @@ pub(super) fn broker(broker: &Broker) -> String {
         optional(broker.rack.as_ref()),
         broker.fenced,
         broker.in_controlled_shutdown,
-        list(&broker.directories)
+        list(&broker.directories),
+        cordoned.map_or_else(|| "null".to_owned(), list)
     )
 }
 

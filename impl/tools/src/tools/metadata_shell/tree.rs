@@ -111,7 +111,10 @@ fn features(loaded: &Loaded) -> Node<'_> {
 
 fn brokers(loaded: &Loaded) -> Node<'_> {
     let ids = loaded.image().brokers.keys().map(|id| (id.to_string(), *id));
-    directory(ids, |id: NodeId| Node::File(records::broker(&loaded.image().brokers[&id])))
+    directory(ids, |id: NodeId| {
+        let image = loaded.image();
+        Node::File(records::broker(&image.brokers[&id], image.cordoned_directories.get(&id)))
+    })
 }
 
 fn controllers(loaded: &Loaded) -> Node<'_> {

@@ -1,5 +1,6 @@
 //! `kraftig producer-perf-test`: the flags and the output of `kafka-producer-perf-test.sh`.
 
+mod contents;
 mod stats;
 
 use std::io::ErrorKind;
@@ -23,6 +24,7 @@ use crate::arguments::environment;
 use crate::client::address;
 use crate::logging;
 use crate::output::{Failure, Output, fail};
+use contents::{KeyDistribution, Keys, Payloads};
 use stats::Stats;
 
 const EXAMPLES: &str = "\
@@ -57,6 +59,15 @@ pub(crate) struct ProducerPerfTest {
     /// The text between the values in the file [default: a new line]
     #[arg(long, value_name = "TEXT", default_value = "\\n", hide_default_value = true)]
     payload_delimiter: String,
+    /// The choice of keys
+    #[arg(long, value_name = "KIND", value_enum, default_value = "none")]
+    key_distribution: KeyDistribution,
+    /// The keys are the numbers below this one, with --key-distribution range or random
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..=i64::from(i32::MAX)))]
+    record_key_range: Option<u32>,
+    /// The seed of random keys and values. The same seed gives the same records
+    #[arg(long, value_name = "NUMBER", default_value_t = 0, allow_negative_numbers = true)]
+    random_seed: i64,
     /// Maximum number of records per second. -1 is no limit
     #[arg(long, value_name = "RATE", allow_hyphen_values = true)]
     throughput: f64,
@@ -123,6 +134,8 @@ impl ProducerPerfTest {
                 "The value for --warmup-records must be strictly fewer than the number of records in the test, --num-records.",
             );
         }
+        let keys = Keys::new(self.key_distribution, self.record_key_range, self.random_seed)
+            .or_else(fail)?;
         let mut payloads = self.payloads(out)?;
         let old = [
             (!self.producer_props.is_empty(), "--producer-props", "--command-property"),
@@ -142,7 +155,7 @@ impl ProducerPerfTest {
         if warmup > 0 {
             self.note(out, &format!("Warmup first {warmup} records. Steady state results will print after the complete test summary."));
         }
-        let summaries = block_on(self.write(&mut payloads, &properties, warmup))?;
+        let summaries = block_on(self.write(keys, &mut payloads, &properties, warmup))?;
         let Summaries { total, steady, acknowledged } = &mut *lock(&summaries);
         let now = now_ms();
         for stats in std::iter::once(&mut *total).chain(steady) {
@@ -184,7 +197,7 @@ impl ProducerPerfTest {
             self.note(out, &format!("Number of records read: {}", values.len()));
         }
         let size = self.record_size.unwrap_or_default() as usize;
-        Ok(Payloads { values, words: vec![[0; 8]; size.div_ceil(8)], size, random: Random(1) })
+        Ok(Payloads::new(values, size, self.random_seed))
     }
 
     fn bootstrap(&self, properties: &Properties) -> Result<Bootstrap, Failure> {
@@ -208,6 +221,7 @@ impl ProducerPerfTest {
 
     async fn write(
         &self,
+        mut keys: Option<Keys>,
         payloads: &mut Payloads,
         properties: &Properties,
         warmup: u64,
@@ -252,9 +266,14 @@ impl ProducerPerfTest {
             } else {
                 payloads.next()
             };
+            let key = keys.as_mut().map(|keys| keys.key(number));
             let at_ms = now_ms();
-            let record =
-                NewRecord { value: Some(value), timestamp: Some(at_ms), ..NewRecord::default() };
+            let record = NewRecord {
+                key: key.as_deref().map(str::as_bytes),
+                value: Some(value),
+                timestamp: Some(at_ms),
+                ..NewRecord::default()
+            };
             if let Err(error) = producer.send(&record, Sent { at_ms, size: value.len() }).await {
                 report(1, &error);
                 if is_transactional {
@@ -284,43 +303,4 @@ fn report(records: usize, error: &ProduceError) {
 
 fn now_ms() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as i64
-}
-
-/// The values of the records.
-struct Payloads {
-    /// The values from the file.
-    values: Vec<Vec<u8>>,
-    /// The buffer of a random value, with an element for each random number.
-    words: Vec<[u8; 8]>,
-    /// The size of a random value in bytes.
-    size: usize,
-    random: Random,
-}
-
-impl Payloads {
-    fn next(&mut self) -> &[u8] {
-        if self.values.is_empty() {
-            for word in &mut self.words {
-                *word = self.random.next().to_le_bytes();
-            }
-            for byte in self.words.as_flattened_mut() {
-                *byte = b'A' + ((u16::from(*byte) * 26) >> 8) as u8;
-            }
-            return &self.words.as_flattened()[..self.size];
-        }
-        let index = self.random.next() % self.values.len() as u64;
-        &self.values[index as usize]
-    }
-}
-
-/// `SplitMix64`. Each run has the same numbers.
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let next = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let next = (next ^ (next >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        next ^ (next >> 31)
-    }
 }
