@@ -50,7 +50,7 @@ def topic_create_again(node):
 
 def topic_create_refusals(node):
     has(refused(node, "topics", "--create", "--topic", "c", "--replication-factor", "3"),
-        "Unable to replicate the partition 3 time(s): The target replication factor of 3 cannot be reached because only 1 broker(s) are registered.")
+        "Unable to replicate the partition 3 time(s): The target replication factor of 3 cannot be reached because only 1 broker(s) are registered")
     has(refused(node, "topics", "--create", "--topic", "c", "--config", "retention.ms=pear"), "Invalid value pear for configuration retention.ms")
     has(refused(node, "topics", "--create", "--topic", "c", "--config", "no.such=1"), "no.such")
     eq(node.kafka("topics", "--list").stdout.split(), ["a", "b"], "topics after the rejected requests")

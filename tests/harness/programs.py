@@ -17,7 +17,8 @@ KAFKA = ROOT / "tests" / "kafka" / "apache" / "kafka"
 KRAFTIG = Path(os.environ.get("KRAFTIG", ROOT / "target" / "release" / "kraftig")).absolute()
 KRAFTIG_CHECK = Path(os.environ.get("KRAFTIG_CHECK", ROOT / "target" / "release" / "kraftig-check")).absolute()
 PROGRAMS = ROOT / "tests" / "programs"  # clients in Java and Go
-os.environ.setdefault("KAFKA_VERSION", "4.4.0")
+LATEST_KAFKA = "4.4.0"
+os.environ.setdefault("KAFKA_VERSION", LATEST_KAFKA)
 
 
 def kafka_release():

@@ -1,7 +1,8 @@
 """Backward compatibility: compares earlier commits with the build under test. Additions are allowed, removals are failures.
 
 Builds each commit in target/earlier from the history of this clone. Compares commands and flags, fields of JSON output, configuration keys with their
-defaults, and the APIs of both listeners, and opens a directory, a trace and a checkpoint that the earlier build wrote.
+defaults, and the APIs of both listeners, and opens a directory, a trace and a checkpoint that the earlier build wrote. The earlier build must
+open a directory of this one, until its feature levels are raised.
 
 The variable KRAFTIG_EARLIER names a binary to use instead of building one, with kraftig-check beside it.
 """
@@ -14,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import pytest
-from confluent_kafka.admin import ConfigResource
+from confluent_kafka.admin import ConfigResource, NewTopic
 
 from tests.harness.assertions import eq
 from tests.harness.connection import send
@@ -22,7 +23,7 @@ from tests.harness.contents import Contents
 from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG, KRAFTIG_CHECK, ROOT, run
 from tests.harness.topic_creations import admin
-from tests.harness.waiting import LIMIT_S
+from tests.harness.waiting import LIMIT_S, until
 
 pytestmark = pytest.mark.slow
 COMMITS = ["a96cf1c", "2934795", "b5c8e0d"]  # the first commit whose files and commands must remain compatible, and later releases
@@ -177,6 +178,49 @@ def test_upgrade_of_a_node(earlier, tmp_path, step):
     step("APIs of the clients' listener", same_apis, was[0], now[0])
     step("APIs of the controllers' listener", same_apis, was[1], now[1])
     step("configuration keys and defaults", same_configurations, was[2], now[2])
+
+
+def metadata_version(node):
+    [level] = (one["MaxVersionLevel"] for one in send(node.port, "ApiVersions", 3, ClientSoftwareName="test", ClientSoftwareVersion="1")["FinalizedFeatures"]
+               if one["Name"] == "metadata.version")
+    return level
+
+
+def test_level_stays_until_it_is_raised(earlier, tmp_path):
+    """The earlier build can take over again after this one has written records and a snapshot. Then this build raises the level."""
+    node = Upgraded(tmp_path, earlier.kraftig)
+    for node.binary in (earlier.kraftig, KRAFTIG, earlier.kraftig, KRAFTIG):
+        node.start_and_write()
+        eq(metadata_version(node), 29, f"metadata.version with {node.binary}")
+        await_snapshot(node)
+        node.stop()
+    assert " ERROR " not in node.output()
+    node.start_and_write()
+    run(KRAFTIG, "features", "--bootstrap-server", node.bootstrap, "upgrade", "--release-version", "4.4")
+    until("the broker has the new level", lambda: metadata_version(node) == 33)
+    await_snapshot(node)
+    node.kill()
+    node.start_and_write()
+    eq(metadata_version(node), 33, "metadata.version after a restart")
+    node.stop()
+
+
+def await_snapshot(node):
+    """Waits for another snapshot: the records of a topic with many partitions exceed the limit between snapshots."""
+    before = set(node.metadata_log.parent.glob("*.checkpoint"))
+    client = admin(node)
+    client.create_topics([NewTopic("large", 50, 1)])["large"].result(LIMIT_S)
+    client.delete_topics(["large"])["large"].result(LIMIT_S)
+    until("there is another snapshot", lambda: set(node.metadata_log.parent.glob("*.checkpoint")) - before)
+
+
+def test_earlier_build_opens_a_new_directory(earlier, tmp_path):
+    """With the default levels of this build."""
+    node = Upgraded(tmp_path, KRAFTIG)
+    for node.binary in (earlier.kraftig, KRAFTIG):
+        node.start_and_write()
+        eq(metadata_version(node), 29, f"metadata.version with {node.binary}")
+        node.stop()
 
 
 def test_checkpoint(earlier, tmp_path):

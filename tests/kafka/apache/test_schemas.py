@@ -23,6 +23,8 @@ OWN_KEYS = 20000
 OWN_MESSAGES = [name for name, schema in schemas().items() if (schema.key or 0) >= OWN_KEYS]
 # The record types of control batches are in no schema; KIP-595, KIP-630 and KIP-853 number them.
 CONTROL = {"LeaderChangeMessage": 2, "SnapshotHeaderRecord": 3, "SnapshotFooterRecord": 4, "KRaftVersionRecord": 5, "VotersRecord": 6}
+# Fields that Kafka has renamed, with our names: these are public items.
+FORMER_NAMES = {("TxnOffsetCommitRequest", "GenerationIdOrMemberEpoch"): "GenerationId"}
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +68,7 @@ def convert(theirs) -> Schema:
     def add(struct, fields):
         converted = schema.structs.setdefault(struct, [])
         for one in fields:
-            field = convert_field(one)
+            field = replace(convert_field(one), name=FORMER_NAMES.get((struct, one["name"]), one["name"]))
             if field.versions and field.versions.start < schema.versions.stop:
                 assert field.tag is None or version_range(one["taggedVersions"]) == field.versions, f"{struct}.{field.name} is tagged in some versions only"
                 converted.append(field)

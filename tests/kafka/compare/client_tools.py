@@ -64,6 +64,12 @@ PRODUCER_PERF_TEST = Table(
         (f"{WRITE} --record-size 100 --warmup-records 10", "steady state records sent"),
         (f"{WRITE} --record-size 100 --transactional-id $MY.perf", "50 records sent"),
         (f"{WRITE} --record-size 100 --print-metrics", "record-send-total"),
+        ("topics --create --topic $MY.keys --replica-assignment 1", "Created topic"),
+        f"{WRITE.replace('.perf', '.keys')} --payload-monotonic --key-distribution range --record-key-range 3",
+        ("console-consumer --topic $MY.keys --partition 0 --offset 0 --max-messages 5 --formatter-property print.key=true", "1\t4"),
+        (f"{WRITE} --record-size 100 --key-distribution random --record-key-range 3 --random-seed 7", "50 records sent"),
+        wrong(f"{WRITE} --record-size 1 --key-distribution range", "record-key-range is required"),
+        wrong(f"{WRITE} --record-size 1 --record-key-range 3", "key-distribution must be"),
         unnoticed(wrong(f"{WRITE_ONE} --topic nope", "nope not present in metadata")),
         wrong(WRITE, "record-size"),
         wrong(f"{WRITE} --record-size 1 --nope", "nope"),
@@ -118,11 +124,11 @@ VERIFIABLE_CONSUMER = Table(
         ("topics --create --topic $MY.read --replica-assignment 1", "Created topic"),
         Case("console-producer --topic $MY.read --timeout 1000", stdin="a\nb\n"),
         ("verifiable-consumer --topic $MY.read --group-id $MY.first --max-messages 2 --verbose", "offsets_committed"),
-        ("verifiable-consumer --topic $MY.read --group-id $MY.second --max-messages 2 --group-protocol consumer", "records_consumed"),
+        ("verifiable-consumer --topic $MY.read --group-id $MY.second --max-messages 2 --group-protocol consumer --close-timeout 60000", "records_consumed"),
         wrong("verifiable-consumer --topic orders", "group-id"),
         wrong("verifiable-consumer --topic orders --group-id g --nope", "nope"),
     ],
-    allowed=EVENTS,
+    allowed=[*EVENTS, Difference("Kafka's tool prints this event at every exit, and kraftig after a signal", r'^.*"shutdown_requested".*\n')],
 )
 
 
@@ -226,6 +232,7 @@ ACLS = Table(
     [
         (f"{READER} --add", "Adding ACLs"),
         (f"acls {ADMIN} --add --deny-principal User:$MY --deny-host 192.0.2.1 --operation All --topic $MY --resource-pattern-type prefixed", "DENY"),
+        (f"acls {ADMIN} --add --allow-principal User:$MY --allow-host 192.0.2.0/24 --operation Read --group $MY.range", "192.0.2.0/24"),
         (f"acls {ADMIN} --add --allow-principal User:$MY --consumer --topic $MY --group $MY", "GROUP"),
         (f"acls {ADMIN} --add --allow-principal User:$MY --producer --topic $MY --transactional-id $MY", "TRANSACTIONAL_ID"),
         (f"acls {ADMIN} --list --topic $MY --resource-pattern-type match", "PREFIXED"),
@@ -269,6 +276,7 @@ METADATA_SHELL = Table(
     [
         (f"{SHELL} ls /image", "topics"),
         (f"{SHELL} cat /image/topics/byName/orders/0", "replicas"),
+        (f"{SHELL} cat /image/cluster/brokers/1", "cordonedDirectories="),
         (f"{SHELL} tree /image/topics/byName", "orders"),
         (f"{SHELL} find /image/configs", "orders"),
         unnoticed((f"{SHELL} cat /image/topics/byName/nope", "No such file or directory")),

@@ -26,19 +26,22 @@ Runner = Callable[[str, str, Sequence[str]], tuple[str, str, int]]
 
 
 class KafkaTools:
-    """Kafka's tools, in one JVM if that is possible. It starts with the first call."""
+    """The tools of a version of Kafka, by default the selected one. They run in one JVM if that is possible, which starts with the first call."""
 
     # These print when their JVM ends, or use its terminal.
     WITH_OWN_JVM = ("verifiable-producer", "verifiable-consumer", "metadata-shell", "console-consumer")
     _process: subprocess.Popen[str] | None = None
 
+    def __init__(self, version: str = ""):
+        self._env = {"KAFKA_LOG_LEVEL": "OFF"} | ({"KAFKA_VERSION": version} if version else {})
+
     def __call__(self, tool: str, stdin: str, args: Sequence[str]) -> tuple[str, str, int]:
         if tool in self.WITH_OWN_JVM:
-            result = run("env", "KAFKA_LOG_LEVEL=OFF", KAFKA, tool, *args, stdin=stdin, ok=False)
+            result = run(KAFKA, tool, *args, stdin=stdin, ok=False, env=self._env)
             return result.stdout, result.stderr, result.returncode
         if not self._process:
             self._log = tempfile.TemporaryFile("w+")
-            env = {**os.environ, "KAFKA_LOG_LEVEL": "OFF", "KAFKA_HEAP_OPTS": "-Xmx512M"}
+            env = {**os.environ, **self._env, "KAFKA_HEAP_OPTS": "-Xmx512M"}
             self._process = subprocess.Popen([str(KAFKA), "tools"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=self._log, text=True, env=env)
         process = self._process
         assert process.stdin and process.stdout

@@ -15,6 +15,14 @@ class Difference(NamedTuple):
     by: str = ""
 
 
+UNPUBLISHED = Difference("Kafka's tool also lists a release that is not published yet", ", 4.5-IV0")
+FEATURE_COLUMNS = Difference(
+    "Kafka 4.4 aligns the features with spaces; kraftig keeps the tabs of Kafka 4.2, which scripts rely on",
+    r"[ \t]+(?=(SupportedM..Version|FinalizedVersionLevel|Epoch): )",
+    " ",
+)
+
+
 @dataclass(frozen=True)
 class Case:
     """A command line, or a function of a side that returns a value. The result must be the same on each side, and contain the text `has`.

@@ -12,7 +12,7 @@ from tests.harness.contents import CODECS
 from tests.harness.waiting import LIMIT_S, until
 from tests.kafka.compare.comparison import Comparison, for_each
 from tests.kafka.compare.sides import Side, cluster_side, faulty_tools, kafka_tools, two_clusters
-from tests.kafka.compare.table import Row, Table
+from tests.kafka.compare.table import Difference, Row, Table
 
 pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 
@@ -59,7 +59,7 @@ def write(cluster: Cluster) -> None:
             _, err, status = side.run(f"configs --alter --entity-type users --entity-name 'u\"ä' --add-config {config}")
             assert status == 0, err
         # A snapshot is taken when records arrive, which happens continuously.
-        until("there is a snapshot of the metadata", lambda: list(node.metadata_log.parent.glob("*.checkpoint")))
+        until("there is a snapshot of the metadata", node.snapshots)
     cluster.stop()
 
 
@@ -95,7 +95,7 @@ def dumps(directory: str) -> list[Row]:
         (f"dump-log --cluster-metadata-decoder {metadata}", "REGISTER_BROKER_RECORD"),
         (f"dump-log --cluster-metadata-decoder --skip-record-metadata {metadata}", "REGISTER_BROKER_RECORD"),
         (f"dump-log {metadata}", "baseOffset: "),
-        (f"dump-log --cluster-metadata-decoder --files {directory}/__cluster_metadata-0/*.checkpoint,{directory}/bootstrap.checkpoint", "SnapshotHeader"),
+        (f"dump-log --cluster-metadata-decoder --files {directory}/__cluster_metadata-0/*.checkpoint,{directory}/*.checkpoint", "SnapshotHeader"),
         (f"dump-log --transaction-log-decoder --files {directory}/__transaction_state-*/*.log", "transactionalId"),
         (f"dump-log --deep-iteration {data}", "| offset: "),
         (f"dump-log --print-data-log {data}", "payload: "),
@@ -108,6 +108,11 @@ def dumps(directory: str) -> list[Row]:
     ]
 
 
+ALLOWED = (
+    Difference("Kafka 4.4 reports a gap before the first record of each segment after offset 0", r"^Non-consecutive offsets in .*\n  -1 is followed by \d+\n"),
+    Difference("Kafka 4.4 prints the name of a state; kraftig keeps the number of Kafka 4.2, which scripts rely on", r'(?<="transactionStatus":)(\d+|"\w+")'),
+)
+
 TABLES = (
     Table("files of Kafka", [*dumps("$KAFKA"), ("dump-log --files $KAFKA/*/*.txnindex", "producerId: ")], ordered=True),
     Table("files of kraftig", dumps("$OURS"), ordered=True),
@@ -118,7 +123,7 @@ TABLES = (
             ("dump-log --files $DAMAGED/flipped/*.log", "isvalid: false"),
             ("dump-log --files $DAMAGED/index/*.index", "Mismatches in :"),
             ("dump-log --files $DAMAGED/times/*.timeindex", "Found timestamp mismatch in :"),
-            ("dump-log --files $DAMAGED/lost/*.timeindex", "not found in the log"),
+            ("dump-log --files $DAMAGED/lost/*.timeindex", "are not found in :"),
             ("dump-log --files $DAMAGED/x.y", "Ignoring unknown file"),
         ],
         ordered=True,
@@ -131,6 +136,7 @@ def directories(tmp_path_factory):
     base = tmp_path_factory.mktemp("files")
     sizes = {"log_segment_bytes": 1048576, "log_index_interval_bytes": 4096, "metadata_log_max_record_bytes_between_snapshots": 2000}
     clusters = two_clusters(base, "kraftig", auto_create_topics_enable="false", **sizes)
+    clusters[1][1].release = None  # with its default levels, kraftig writes bootstrap.checkpoint
     for cluster in clusters:
         write(cluster)
     kafka, ours = (cluster[1].dirs[0] for cluster in clusters)
@@ -139,7 +145,7 @@ def directories(tmp_path_factory):
 
 
 def with_kafkas_tool(tools, base, directories):
-    return Comparison([Side("kafka-dump-log", kafka_tools, base, directories), Side("kraftig dump-log", tools, base, directories)])
+    return Comparison([Side("kafka-dump-log", kafka_tools, base, directories), Side("kraftig dump-log", tools, base, directories)], ALLOWED)
 
 
 @for_each(TABLES)

@@ -13,7 +13,7 @@ from tests.harness.cluster import Cluster
 from tests.harness.waiting import until
 from tests.kafka.compare.comparison import Comparison, for_each
 from tests.kafka.compare.sides import Side, kraftig_tools, running, two_clusters
-from tests.kafka.compare.table import Case, Difference, Result, Row, Table
+from tests.kafka.compare.table import FEATURE_COLUMNS, UNPUBLISHED, Case, Difference, Result, Row, Table
 
 pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 OLD = "3.9.1"
@@ -27,7 +27,7 @@ COMMANDS: dict[str, list[Row]] = {
         f"features upgrade --feature {ELR}=1",
         f"features upgrade --feature {ELR}=1 --feature metadata.version=23 --dry-run",
         "features upgrade --metadata 3.8",
-        "features upgrade --metadata 4.3",
+        "features upgrade --metadata 4.6",
         "features upgrade --feature metadata.version=6",
         "features downgrade --metadata 3.8 --dry-run",
         "features downgrade --metadata 3.8",
@@ -44,7 +44,7 @@ COMMANDS: dict[str, list[Row]] = {
         "controller features describe",
         "features upgrade --release-version 4.2",
         "controller features upgrade --release-version 4.2",
-        "features upgrade --release-version 4.3",
+        "features upgrade --release-version 4.6",
     ],
     "down and up": [
         "features downgrade --release-version 4.0 --dry-run",
@@ -74,7 +74,7 @@ COMMANDS: dict[str, list[Row]] = {
     "wrong": [
         "features upgrade",
         "features upgrade --feature no.such=1",
-        "features upgrade --feature share.version=2",
+        "features upgrade --feature share.version=3",
         "features upgrade --feature kraft.version=2",
         "features upgrade --feature share.version=0",
         "features upgrade --feature share.version=-1",
@@ -87,14 +87,25 @@ COMMANDS: dict[str, list[Row]] = {
         "features describe --node-id -1",
         "features describe",
     ],
+    "to 4.4": [
+        "features upgrade --feature share.version=2 --dry-run",
+        "features upgrade --metadata 4.3",
+        "features downgrade --metadata 4.2",
+        "features upgrade --metadata 4.4-IV0",
+        "features downgrade --metadata 4.3",
+        "features upgrade --release-version 4.4 --dry-run",
+        "features upgrade --release-version 4.4",
+        "features describe",
+        "features downgrade --release-version 4.2",
+        "features downgrade --metadata 4.4-IV1 --unsafe",
+        "features disable --feature share.version",
+        "features describe",
+    ],
 }
 
 PLANTED = {"as 3.9 left it": "features upgrade --feature transaction.version=1"}
 
-ALLOWED = (
-    Difference("the epoch is an offset of the metadata log", r"Epoch: \d+", "Epoch: N"),
-    Difference("Kafka's tool also lists a release that is not published yet", ", 4.3-IV0"),
-)
+ALLOWED = (Difference("the epoch is an offset of the metadata log", r"Epoch: \d+", "Epoch: N"), UNPUBLISHED, FEATURE_COLUMNS)
 
 
 # ---------- functions of a side

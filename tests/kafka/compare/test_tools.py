@@ -13,13 +13,13 @@ from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from tests.harness.cluster import Cluster
 from tests.harness.node import Node
 from tests.harness.ports import free_ports
-from tests.harness.programs import KRAFTIG, run
+from tests.harness.programs import KRAFTIG, kafka_release, run
 from tests.harness.waiting import LIMIT_S, until
 from tests.kafka.compare.admin_tools import TOOLS
 from tests.kafka.compare.client_tools import ON_FILLED_CLUSTER, ON_SECURED_NODE
 from tests.kafka.compare.comparison import Comparison, for_each
 from tests.kafka.compare.sides import Runner, Side, faulty_tools, kafka_tools, running, two_clusters
-from tests.kafka.compare.table import Difference, Table, case
+from tests.kafka.compare.table import FEATURE_COLUMNS, UNPUBLISHED, Difference, Table, case
 
 pytestmark = pytest.mark.kafka
 ALLOWED = (
@@ -29,7 +29,8 @@ ALLOWED = (
     Difference("Kafka's tool writes the causes of delays to its log", r"^Warning: .*(Trying again( for up to \d+ s)?|Still waiting|Skipping it|advertised\.listeners)\.$"),
     Difference("kraftig warns of what it ignores", r"^Warning: (Ignoring |--\S+ takes no value|--\S+ is given more than once|No ACL of ).*"),
     Difference("replicas are placed from a random broker on", r"(Topic: (?:my.sized|__consumer_offsets)\s+)(TopicId: \S+|Partition: \d+\s.*)", r"\1"),
-    Difference("Kafka's tool also lists a release that is not published yet", ", 4.3-IV0"),
+    UNPUBLISHED,
+    FEATURE_COLUMNS,
 )
 ALLOWED_BETWEEN_CLUSTERS = (
     *ALLOWED,
@@ -37,8 +38,8 @@ ALLOWED_BETWEEN_CLUSTERS = (
     Difference("times", r"\b\d{13}\b", "TIME"),
     Difference("the log of groups has another size; the reason is not known yet", r'("partition":"__consumer_offsets-\d","size":)\d+', r"\g<1>0"),
     Difference(
-        "kraftig has no share groups, no groups with the protocol `streams`, and moves no replicas between directories",
-        r"^(\s*(?:\w*Share\w*|Streams\w+|AlterReplicaLogDirs)\(\d+\): )[^,\n]*",
+        "kraftig has no share groups, and no groups with the protocol `streams`",
+        r"^(\s*(?:\w*Share\w*|Streams\w+)\(\d+\): )[^,\n]*",
         r"\1?",
     ),
     Difference("only kraftig has DescribeElections", r",\n\tUNKNOWN\(20001\): 0$"),
@@ -127,7 +128,8 @@ def with_kafkas_tools(tools: Runner, side: Side) -> Comparison:
 def cluster(request, base):
     """Kafka's tools with three nodes of the kind that the class names."""
     kind = request.cls.nodes
-    nodes = Cluster(base / "kafka-tool", combined=kind, brokers=kind * 2, offsets_topic_replication_factor=3, auto_create_topics_enable="false")
+    properties = {"offsets_topic_replication_factor": 3, "auto_create_topics_enable": "false"}
+    nodes = Cluster(base / "kafka-tool", combined=kind, brokers=kind * 2, release=kafka_release(), **properties)
     with running(nodes) as [side], filled(side):
         yield side
 
@@ -148,6 +150,7 @@ def secured_node(base):
         delegation_token_secret_key="secret",
         metadata_log_max_record_bytes_between_snapshots=1,
     )
+    node.release = kafka_release()
     node.format()
     node.start()
     values = {"$BROKER": f"127.0.0.1:{sasl_port}", "$PORT3": str(closed_port), "$IMPATIENT": impatient(base), "$SNAPSHOT": copy_of_snapshot(node)}

@@ -6,7 +6,7 @@ import struct
 import uuid
 from pathlib import Path
 
-from tests.harness.programs import ROOT, kafka_tool, run
+from tests.harness.programs import LATEST_KAFKA, ROOT, kafka_tool, run
 from tests.kafka.directories.reads import START_MS
 
 # The segments of each partition of `formats`, as FORMAT:CODEC:RECORDS of their batches.
@@ -76,7 +76,8 @@ def put_old_formats(node):
             segments.append(f"{directory}/{offset:020}.log={batches}")
             offset += sum(int(b.split(":")[2]) for b in batches.split(","))
             sizes.append(offset)
-    ends = kafka_tool("run", ROOT / "tests/kafka/apache/OldFormats.java", START_MS, *segments).stdout.split()
+    # The program uses internal classes, whose names depend on the version.
+    ends = kafka_tool("run", ROOT / "tests/kafka/apache/OldFormats.java", START_MS, *segments, env={"KAFKA_VERSION": LATEST_KAFKA}).stdout.split()
     assert ends == [str(s) for s in sizes], ends
 
 

@@ -1,4 +1,4 @@
-"""Every type of metadata record that Kafka 4.2 writes: kraftig must read the log, and write all records to a snapshot.
+"""Every type of metadata record that Kafka writes: kraftig must read the log, and write all records to a snapshot.
 
 The snapshots are compared record by record, without the changes of a restart: registrations, and epochs and directories of partitions.
 """
@@ -16,7 +16,7 @@ from confluent_kafka.admin import (AclBinding, AclBindingFilter, AclOperation, A
 from tests.harness.assertions import eq, in_time
 from tests.harness.cluster import Member, new_id
 from tests.harness.ports import free_ports
-from tests.harness.programs import kafka_tool, output_when_ready
+from tests.harness.programs import kafka_release, kafka_tool, output_when_ready
 from tests.harness.waiting import LIMIT_S, until
 from tests.kafka.directories.aging import wait_all
 
@@ -163,12 +163,14 @@ def test_every_kind_of_record(step, node, server):
     take_over_and_return(step, node, server, want)
 
 
-@pytest.mark.parametrize("release", ["3.5", "4.1"])
+@pytest.mark.parametrize("release", ["3.5", "4.1", kafka_release()])
 def test_first_controller_writes_the_bootstrap_records(node, server, release):
-    """`kafka-storage format` writes bootstrap.checkpoint. Kafka continues with the log that the node under test begins."""
+    """`kafka-storage format` writes them to bootstrap.checkpoint, or since 4.4 to the snapshot at offset 0. Kafka continues with the log that the node under
+    test begins."""
     scram = ("--add-scram", "SCRAM-SHA-256=[name=alice,password=a]", "--add-scram", "SCRAM-SHA-512=[name=bob,password=b]")
     node.format(new_id(), "--release-version", release, *scram)
-    want = records(node.dirs[0] / "bootstrap.checkpoint")
+    [file] = node.dirs[0].rglob("*.checkpoint")
+    want = records(file)
     assert [kind for kind, _, _ in want].count("USER_SCRAM_CREDENTIAL_RECORD") == 2, want
     node.kind = server
     node.start()
@@ -180,11 +182,11 @@ def test_first_controller_writes_the_bootstrap_records(node, server, release):
 
 
 def test_cluster_that_kafka_upgraded(step, node, server):
-    """A cluster of the oldest release that 4.2 can read, upgraded level by level."""
+    """A cluster of the oldest release that Kafka can read, upgraded level by level."""
     node.format(new_id(), "--release-version", "3.3-IV3")
     node.start()
     admin = AdminClient({"bootstrap.servers": node.bootstrap, "log_level": 0})
-    for release in ("3.4", "3.6-IV1", "3.7-IV0", "3.7-IV2", "4.0-IV1", "4.2"):
+    for release in sorted({"3.4", "3.6-IV1", "3.7-IV0", "3.7-IV2", "4.0-IV1", "4.2", kafka_release()}):
         wait_all(admin.create_topics([NewTopic(f"before-{release}", 2, 1)]))
         output_when_ready(*node.command("features", "--bootstrap-server", node.bootstrap, "upgrade", "--release-version", release))
     want = content(next_snapshot(node))

@@ -12,7 +12,7 @@ import pytest
 from tests.harness.assertions import eq, in_time
 from tests.harness.contents import Contents
 from tests.harness.node import Node
-from tests.harness.programs import kafka_tool
+from tests.harness.programs import kafka_release, kafka_tool
 
 pytestmark = [pytest.mark.slow, pytest.mark.kafka]
 
@@ -92,8 +92,11 @@ def test_directory_that_kafka_formatted(step, server, seconds, tmp_path):
         node.stop()
 
 
-def test_directory_that_kraftig_formatted(step, server, seconds, tmp_path):
+@pytest.mark.parametrize("release", sorted({"4.2", kafka_release()}))
+def test_directory_that_kraftig_formatted(step, server, seconds, tmp_path, release):
+    """With the default levels of kraftig, and with those of Kafka."""
     node = Node(server, tmp_path)
+    node.release = release
     contents = Contents(node)
     node.format()
     runs_on(node, contents, "kafka", seconds)

@@ -103,10 +103,10 @@ fn golden_messages_are_read_and_written() {
         ("RemoveRaftVoter", vec![0]),
         ("UpdateRaftVoter", vec![0]),
         ("BrokerRegistration", vec![0, 1, 2, 3, 4]),
-        ("BrokerHeartbeat", vec![0, 1]),
+        ("BrokerHeartbeat", vec![0, 1, 2]),
         ("ControllerRegistration", vec![0]),
         ("Envelope", vec![0]),
-        ("ApiVersions", vec![4]),
+        ("ApiVersions", vec![4, 5]),
     ] {
         assert_eq!(versions(&format!("{name}Request")), expected, "requests of {name}");
         assert_eq!(versions(&format!("{name}Response")), expected, "responses of {name}");
