@@ -121,6 +121,7 @@ fn event_text(event: &Event) -> (String, bool) {
         Event::Join => "joins the cluster",
         Event::LogsRecovered => "has recovered its logs",
         Event::ControllerChanged => "finds a new controller",
+        Event::CordonChanged => "cordons other directories",
         Event::DirectoryFailed(_) => "loses a directory",
         Event::Stop => "gets the signal to stop",
         Event::Fail => "has a fatal error",

@@ -172,6 +172,8 @@ fn local_text(event: &Event<u32>) -> (String, i64) {
         Event::TimerFired { timer } => (format!("times out ({})", variant(timer)), FAILURE),
         Event::Resign => ("resigns".to_owned(), FAILURE),
         Event::Unreachable { node } => (format!("cannot reach {node}"), FAILURE),
+        Event::Unfit { unfit: true } => ("cannot follow the feature levels".to_owned(), LOCAL),
+        Event::Unfit { unfit: false } => ("can follow the feature levels".to_owned(), LOCAL),
         Event::DiskFull { full: true } => ("has a full disk".to_owned(), LOCAL),
         Event::DiskFull { full: false } => ("has disk space again".to_owned(), LOCAL),
         Event::Flushed { end } => (format!("has flushed up to {end}"), LOCAL),

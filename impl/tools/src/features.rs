@@ -45,7 +45,7 @@ Example:
     /// Raise levels
     #[command(after_help = "\
 Examples:
-  kraftig features --bootstrap-server localhost:9092 upgrade --release-version 4.2-IV1 --dry-run
+  kraftig features --bootstrap-server localhost:9092 upgrade --release-version 4.4 --dry-run
   kraftig features --bootstrap-server localhost:9092 upgrade --feature group.version=1")]
     Upgrade(Change),
     /// Lower levels
@@ -55,7 +55,7 @@ Example:
     Downgrade {
         #[command(flatten)]
         change: Change,
-        /// Accept the loss of metadata. Not supported by Kafka 4.2 and kraftig
+        /// Accept the loss of metadata. Not supported by Kafka 4.4 and kraftig
         #[arg(long)]
         r#unsafe: bool,
     },
@@ -67,7 +67,7 @@ Example:
         /// A feature. Can be repeated
         #[arg(long = "feature", value_name = "NAME")]
         features: Vec<String>,
-        /// Accept the loss of metadata. Not supported by Kafka 4.2 and kraftig
+        /// Accept the loss of metadata. Not supported by Kafka 4.4 and kraftig
         #[arg(long)]
         r#unsafe: bool,
         /// Check the change without making it
@@ -149,7 +149,7 @@ impl Change {
             }
             let version = parse_release(release)?;
             for feature in FEATURES {
-                let level = if version >= feature.default_from { feature.max } else { 0 };
+                let level = feature.default_level(version);
                 if kind != UPGRADE || level > 0 {
                     levels.insert(feature.name.to_owned(), level);
                 }

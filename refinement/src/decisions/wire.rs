@@ -28,6 +28,7 @@ use kraftig_wire::messages::delete_topics_request::DeleteTopicsRequest;
 use kraftig_wire::messages::report_logs_request::{ReportLogsRequest, ReportedLog};
 use kraftig_wire::messages::response_header::ResponseHeader;
 use kraftig_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
+use kraftig_wire::messages::unregister_controller_request::UnregisterControllerRequest;
 use kraftig_wire::{
     ErrorCode, Message, Reader, Request, Str, decode_request_header, header_version_response,
 };
@@ -68,6 +69,7 @@ impl Exchange {
             DeleteTopicsRequest::KEY => translate(bodies, delete_topics),
             CreatePartitionsRequest::KEY => translate(bodies, create_partitions),
             UnregisterBrokerRequest::KEY => translate(bodies, unregister_broker),
+            UnregisterControllerRequest::KEY => translate(bodies, unregister_controller),
             _ => None,
         }?;
         let is_decided = |outcome: &Outcome| !UNDECIDED.contains(&ErrorCode(outcome.error));
@@ -112,6 +114,7 @@ pub(super) fn parts(event: &Event) -> Option<BTreeSet<String>> {
         | Event::AssignReplicas(_)
         | Event::ReportLogs(_)
         | Event::RegisterController(_)
+        | Event::UnregisterController(_)
         | Event::UnregisterBroker(_) => all([event]),
         Event::CreateTopics(request) => all(request.topics.iter().map(|topic| {
             (
@@ -378,5 +381,14 @@ fn unregister_broker(
     _: i16,
 ) -> Exchange {
     let event = Event::UnregisterBroker(NodeId(request.broker_id));
+    Exchange::of_client(event, [Outcome::new("", response.error_code)])
+}
+
+fn unregister_controller(
+    request: UnregisterControllerRequest,
+    response: Response<UnregisterControllerRequest>,
+    _: i16,
+) -> Exchange {
+    let event = Event::UnregisterController(NodeId(request.controller_id));
     Exchange::of_client(event, [Outcome::new("", response.error_code)])
 }

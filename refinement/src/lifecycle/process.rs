@@ -162,7 +162,7 @@ impl Process {
                 self.unreported_election = None;
                 Ok(())
             }
-            Event::Start | Event::Join | Event::DirectoryFailed(_) => Ok(()),
+            Event::Start | Event::Join | Event::DirectoryFailed(_) | Event::CordonChanged => Ok(()),
         }
     }
 

@@ -44,6 +44,8 @@ pub enum Event {
         /// The log directories in which every log is recovered, flushed and closed.
         directories: Vec<DirectoryId>,
     },
+    /// The cordoned log directories have changed. Each heartbeat reports them (KIP-1066).
+    CordonChanged,
 }
 
 /// A log directory at the start of a process.

@@ -58,8 +58,11 @@ pub fn step(state: &mut State, event: Event) -> Effects {
             _ => {}
         },
         (_, Event::Metadata(metadata)) => state.handle_metadata(metadata, effects),
-        // A new controller does not know how far this broker has replayed the metadata.
-        (Serving, Event::ControllerChanged) => state.request_heartbeat(effects),
+        // A new controller does not know how far this broker has replayed the metadata, and no
+        // controller knows a new cordon.
+        (Serving, Event::ControllerChanged | Event::CordonChanged) => {
+            state.request_heartbeat(effects);
+        }
         (_, Event::DirectoryFailed(id)) => state.handle_failed_directory(id, effects),
         (_, Event::Timeout(timer)) => handle_timeout(state, timer, effects),
         (phase, Event::Stop) if phase < ControlledShutdown => state.handle_stop(effects),

@@ -17,7 +17,7 @@ pub enum ActivationError {
     NoMetadataVersion,
     /// The node does not support the `metadata.version`.
     #[error(
-        "metadata.version is {0}, and this node serves levels {min} to {max}; run a release here that serves {0}, or set the level back with 'kafka-features downgrade' while another controller leads",
+        "metadata.version is {0}, and this node serves levels {min} to {max}; run a release here that serves {0}, such as the one that raised the level. It can use this node's directories",
         min = MetadataVersion::MINIMUM.0,
         max = MetadataVersion::LATEST.0
     )]
@@ -49,7 +49,10 @@ pub enum ActivationError {
 pub fn obstacles(image: &Image) -> Vec<ActivationError> {
     let levels = image.features.iter().map(|(name, level)| (name.as_ref(), *level));
     let incomplete = image.unreplayed.as_deref().cloned().map(ActivationError::Incomplete);
-    levels.filter_map(unsupported).chain(incomplete).collect()
+    let mut all: Vec<_> = levels.filter_map(unsupported).chain(incomplete).collect();
+    // A newer metadata.version is usually the cause of the others.
+    all.sort_by_key(|it| !matches!(it, ActivationError::UnsupportedMetadataVersion(_)));
+    all
 }
 
 fn unsupported((name, level): (&str, i16)) -> Option<ActivationError> {

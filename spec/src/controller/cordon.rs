@@ -25,15 +25,17 @@ pub struct Cordon {
     pub directories: Vec<DirectoryId>,
 }
 
-/// Whether a report differs from the metadata, at a level that has cordoned directories.
+/// Whether a report differs from the metadata, at a level that has cordoned directories. An image
+/// from before the broker's registration says nothing about its directories.
 #[mutable]
 pub fn changes_cordon(image: &Image, report: &Cordon) -> bool {
     let is_in = |some: &[DirectoryId], all: &[DirectoryId]| some.iter().all(|id| all.contains(id));
     let is_same = |known: &Vec<DirectoryId>| {
         is_in(known, &report.directories) && is_in(&report.directories, known)
     };
-    image.has_level(MetadataVersion::CORDONED_DIRECTORIES)
-        && !image.cordoned_directories.get(&report.broker_id).is_some_and(is_same)
+    let is_current = registered(image, report.broker_id, report.broker_epoch).is_ok();
+    let known = image.cordoned_directories.get(&report.broker_id).filter(|_| is_current);
+    image.has_level(MetadataVersion::CORDONED_DIRECTORIES) && !known.is_some_and(is_same)
 }
 
 /// Stores the cordoned directories of a broker if they have changed.

@@ -80,6 +80,12 @@ pub enum Event<P> {
         /// The unreachable node.
         node: NodeId,
     },
+    /// The node's controller cannot work with the committed metadata, or can again. Until then the
+    /// node neither leads nor campaigns. It still fetches, votes and responds.
+    Unfit {
+        /// Whether the controller cannot work.
+        unfit: bool,
+    },
 }
 
 /// A change of one voter (KIP-853).

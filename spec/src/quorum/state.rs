@@ -213,6 +213,8 @@ pub struct State {
     pub(crate) high_watermark: Option<Offset>,
     /// Whether disk space has run out. The node then does nothing that needs new records.
     pub(crate) disk_full: bool,
+    /// Whether the node's controller cannot work with the committed metadata.
+    pub(crate) unfit: bool,
 }
 
 #[mutable]
@@ -291,6 +293,11 @@ impl State {
     /// Whether disk space has run out.
     pub fn is_disk_full(&self) -> bool {
         self.disk_full
+    }
+
+    /// Whether this node does not lead or campaign at present, even if it is a voter.
+    pub(super) fn abstains(&self) -> bool {
+        self.disk_full || self.unfit
     }
 
     /// Whether this node is the leader.

@@ -74,6 +74,7 @@ impl<P> Event<P> {
             Self::Clean { to } => Event::Clean { to: *to },
             Self::Resign => Event::Resign,
             Self::DiskFull { full } => Event::DiskFull { full: *full },
+            Self::Unfit { unfit } => Event::Unfit { unfit: *unfit },
             Self::Unreachable { node } => Event::Unreachable { node: *node },
         }
     }

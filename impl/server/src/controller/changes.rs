@@ -29,6 +29,8 @@ pub(super) struct Changes {
     in_sync: Summary,
     registered: Summary,
     unregistered: Summary,
+    unregistered_controllers: Summary,
+    cordoned: Summary,
     fenced: Summary,
     unfenced: Summary,
     stopping: Summary,
@@ -71,6 +73,16 @@ impl Changes {
             }
             Record::UnregisterBroker { broker_id, .. } => {
                 self.unregistered.add(&broker_id.to_string());
+            }
+            Record::UnregisterController { controller_id } => {
+                self.unregistered_controllers.add(&controller_id.to_string());
+            }
+            Record::BrokerRegistrationChangeWithCordon(change, cordoned) => {
+                let id = change.broker_id;
+                let had_some = image.cordoned_directories.get(&id).is_some_and(|it| !it.is_empty());
+                if had_some || !cordoned.is_empty() {
+                    self.cordoned.add(&format!("{} on broker {id}", cordoned.len()));
+                }
             }
             Record::FenceBroker { id, .. } => self.fenced.add(&id.to_string()),
             Record::UnfenceBroker { id, .. } => self.unfenced.add(&id.to_string()),
@@ -138,6 +150,8 @@ impl Changes {
             (Level::INFO, "Changed configurations", &self.configured),
             (Level::INFO, "Registered brokers", &self.registered),
             (Level::INFO, "Unregistered brokers", &self.unregistered),
+            (Level::INFO, "Unregistered controllers", &self.unregistered_controllers),
+            (Level::INFO, "Cordoned log directories", &self.cordoned),
             (Level::INFO, "Brokers in controlled shutdown", &self.stopping),
             (Level::INFO, "Fenced brokers", &self.fenced),
             (Level::INFO, "Unfenced brokers", &self.unfenced),

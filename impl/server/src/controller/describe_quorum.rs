@@ -146,6 +146,7 @@ fn standing(quorum: &QuorumHandle, config: &Config) -> Standing {
         flushed_offset: status.flushed.0,
         high_watermark: offset(status.high_watermark),
         disk_full: status.disk_full,
+        obstacle: quorum.obstacle().borrow().as_deref().map(Str::from),
         voters: quorum.voters().voters.iter().map(voter).collect(),
     }
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use kraftig_host::clock::Instant;
 use kraftig_log::snapshot::{SnapshotError, SnapshotFile};
-use kraftig_spec::controller::{Metadata, Record};
+use kraftig_spec::controller::{Metadata, Record, obstacles};
 use kraftig_spec::types::{Epoch, Offset, SnapshotId};
 use tokio::sync::watch;
 
@@ -190,8 +190,8 @@ fn replay(
 ) {
     if let Err(error) = metadata.replay(record, offset, epoch) {
         replayed.count_error();
-        // Similar records may follow.
-        if metadata.image().unreplayed.is_none() {
+        // Similar records may follow, and an unknown level is reported as their cause.
+        if obstacles(metadata.image()).is_empty() {
             tracing::error!("{error}. Skipping the record; this node takes no more snapshots");
         } else {
             tracing::debug!("{error}");

@@ -5,7 +5,7 @@
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::record::{Endpoint, RegisterController, SupportedFeature};
 use kraftig_spec::controller::{
-    self, AssignReplicas, Assignment, BrokerRegistration, Heartbeat, PRODUCER_ID_BLOCK,
+    self, AssignReplicas, Assignment, BrokerRegistration, Cordon, Heartbeat, PRODUCER_ID_BLOCK,
 };
 use kraftig_spec::types::{DirectoryId, NodeId, Offset, TopicId};
 use kraftig_wire::messages::allocate_producer_ids_request::AllocateProducerIdsRequest;
@@ -99,7 +99,19 @@ pub async fn heartbeat(
         want_shut_down: request.want_shut_down,
         offline_log_dirs: request.offline_log_dirs.into_iter().map(DirectoryId).collect(),
     };
-    match controller.heartbeat(heartbeat, sender).await {
+    let cordon = request.cordoned_log_dirs.map(|ids| Cordon {
+        broker_id: heartbeat.broker_id,
+        broker_epoch: heartbeat.broker_epoch,
+        directories: ids.into_iter().map(DirectoryId).collect(),
+    });
+    let reply = async {
+        // The cordon comes first, so that no replica is placed between it and an unfencing.
+        if let Some(cordon) = cordon {
+            controller.cordon(cordon).await?;
+        }
+        controller.heartbeat(heartbeat, sender).await
+    };
+    match reply.await {
         Ok(reply) => BrokerHeartbeatResponse {
             is_caught_up: reply.is_caught_up,
             is_fenced: reply.is_fenced,

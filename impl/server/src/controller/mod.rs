@@ -237,6 +237,7 @@ pub struct ControllerHandle {
     requests: mpsc::Sender<Request>,
     active: watch::Receiver<bool>,
     shown: watch::Receiver<Offset>,
+    published: Arc<ArcSwap<Image>>,
     registered: Arc<watch::Sender<Option<Offset>>>,
     contacts: Arc<Contacts>,
     processes: Arc<Processes>,

@@ -10,7 +10,7 @@ use arc_swap::ArcSwap;
 use kraftig_host::clock::Instant;
 use kraftig_host::task::{block_in_place, spawn};
 use kraftig_mutable::mutable;
-use kraftig_spec::controller::{Image, MetadataVersion, obstacles};
+use kraftig_spec::controller::{Image, MetadataVersion};
 use kraftig_spec::types::Offset;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
@@ -147,11 +147,6 @@ impl Publishing {
         let is_first = may_apply && self.applied.is_none();
         if new.end == old.end && old.end != Offset::ZERO && !is_first {
             return;
-        }
-        if new.features_end != old.features_end || new.unreplayed != old.unreplayed {
-            for obstacle in obstacles(&new) {
-                tracing::warn!("this node follows, but could not lead the cluster: {obstacle}");
-            }
         }
         if let Some(warning) = invalid_acls::warning(&old, &new) {
             tracing::warn!("{warning}");

@@ -12,6 +12,7 @@ use kraftig_spec::controller::{
     HeartbeatReply, LogElection, PartitionOutcomes, RenewDelegationToken, ReportLogs, Response,
 };
 use kraftig_spec::types::NodeId;
+use kraftig_wire::ErrorCode;
 
 use super::create_topics::no_random;
 use super::{ControllerError, ControllerHandle, Request, Sender};
@@ -136,9 +137,17 @@ impl ControllerHandle {
         self.decide(Event::UnregisterBroker(id)).await.map(drop)
     }
 
-    /// Stores the cordoned log directories of a broker.
+    /// Stores the cordoned log directories in a heartbeat, if they have changed. The decision on the
+    /// heartbeat itself rejects an outdated broker epoch.
     pub async fn cordon(&self, report: Cordon) -> Result<(), ControllerError> {
-        self.decide(Event::Cordon(report)).await.map(drop)
+        if !controller::changes_cordon(&self.published.load(), &report) {
+            return Ok(());
+        }
+        let _in_progress = self.contacts.begin(report.broker_id, report.broker_epoch);
+        match self.decide(Event::Cordon(report)).await {
+            Err(error) if error.code != ErrorCode::STALE_BROKER_EPOCH => Err(error),
+            _ => Ok(()),
+        }
     }
 
     /// Removes the registration of a controller.

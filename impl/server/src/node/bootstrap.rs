@@ -66,7 +66,7 @@ fn of_checkpoint(directory: &Path) -> Result<Vec<Record>, NodeError> {
     })?;
     Ok(match records {
         Some(records) => records.into_iter().map(records::from_wire).collect(),
-        // Kafka starts with the latest metadata.version and no other feature.
+        // Kafka starts with its default metadata.version and no other feature.
         None => bootstrap_records(MetadataVersion::DEFAULT).into_iter().take(1).collect(),
     })
 }

@@ -48,7 +48,7 @@ pub enum NodeError {
     #[error(
         "{} is formatted for another release: {feature} is {level}, and this node serves levels {min} to {max}. \
          The directory has no metadata yet. Delete meta.properties and {METADATA_DIR_NAME} in it, and format it \
-         again, with 'kraftig storage format' or with 'kafka-storage.sh format --release-version 4.2'",
+         again, with 'kraftig storage format' or with 'kafka-storage.sh format --release-version 4.4'",
         .directory.display()
     )]
     FormattedLevel {

@@ -1,5 +1,5 @@
 //! Checks at startup whether a controller supports the feature levels in its metadata log, before
-//! it takes part in an election.
+//! it takes part in an election, and logs when it does not.
 
 use kraftig_spec::controller::{Metadata, activate};
 use kraftig_spec::types::{Epoch, Offset};
@@ -8,7 +8,7 @@ use kraftig_wire::record_frame::metadata_record_kind;
 use super::NodeError;
 use crate::config::Config;
 use crate::controller::{ControllerFailure, DecisionOptions, records};
-use crate::quorum::{QuorumError, Recovered};
+use crate::quorum::{QuorumError, QuorumHandle, Recovered};
 
 /// The types of the records that determine the feature levels: `FeatureLevelRecord`, and the begin,
 /// end and abort of a transaction.
@@ -16,27 +16,42 @@ const OF_LEVELS: [i16; 4] = [12, 23, 24, 25];
 /// Maximum size of the frame, which contains the record type.
 const MAX_FRAME_BYTES: usize = 16;
 
-/// Returns an error if this node is the only voter but does not support the feature levels in its
-/// log: it would be elected and then fail. With other voters it can follow, so this is only logged.
+/// Returns why this node cannot lead with the feature levels in its log. With other voters it can
+/// still follow. For the only voter it is an error: it would be elected and then fail.
 pub(super) fn check_levels(
     config: &Config,
     recovered: &mut Recovered,
     decisions: &DecisionOptions,
-) -> Result<(), NodeError> {
+) -> Result<Option<String>, NodeError> {
     if !config.roles.controller {
-        return Ok(());
+        return Ok(None);
     }
     let levels = levels(recovered)?;
     let Err(obstacle) = activate(&levels, &decisions.bootstrap, &decisions.settings) else {
-        return Ok(());
+        return Ok(None);
     };
     match &recovered.voters().voters[..] {
         [voter] if voter.replica.id == config.node_id => {
             Err(ControllerFailure::from(obstacle).into())
         }
-        _ => {
-            tracing::warn!("This controller can follow, but cannot lead the quorum: {obstacle}");
-            Ok(())
+        _ => Ok(Some(obstacle.to_string())),
+    }
+}
+
+/// Logs each reason why this controller cannot lead once, until the node stops.
+pub(super) async fn report_obstacles(quorum: QuorumHandle) {
+    let mut obstacle = quorum.obstacle();
+    let mut reported = None;
+    loop {
+        let now = obstacle.borrow_and_update().clone();
+        match &now {
+            _ if now == reported => {}
+            Some(why) => tracing::error!("This controller votes, but does not lead: {why}"),
+            None => tracing::info!("This controller can lead again"),
+        }
+        reported = now;
+        if obstacle.changed().await.is_err() {
+            return;
         }
     }
 }

@@ -70,8 +70,10 @@ impl Parts {
         let options = quorum_options(&config, &ensemble, &bound, security.controllers(), options)?;
         let (quorum, events) = block_in_place(|| {
             let mut recovered = crate::quorum::recover(options)?;
-            check_levels(&config, &mut recovered, &decisions)?;
-            Ok::<_, NodeError>(recovered.start()?)
+            let obstacle = check_levels(&config, &mut recovered, &decisions)?;
+            let (quorum, events) = recovered.start()?;
+            quorum.set_obstacle(obstacle);
+            Ok::<_, NodeError>((quorum, events))
         })?;
         // A controller without the broker role has no partitions. It ignores other files in its
         // directories.

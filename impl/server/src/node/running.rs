@@ -18,7 +18,7 @@ use tokio::task::{JoinError, JoinHandle};
 
 use super::lifecycle::{Lifecycle, Serving};
 use super::parts::Parts;
-use super::{NodeError, ServerOptions, membership};
+use super::{NodeError, ServerOptions, levels, membership};
 use crate::api::Services;
 use crate::broker::Broker;
 use crate::config::Config;
@@ -101,6 +101,7 @@ impl Running {
         if config.roles.controller {
             let task = membership::maintain(self.broker.clone(), announced.end_points.clone());
             self.controller_tasks.push(spawn(task));
+            self.controller_tasks.push(spawn(levels::report_obstacles(self.broker.quorum.clone())));
             let Broker { controller, metadata, .. } = &*self.broker;
             let listener = config.listeners.inter_broker_name.clone();
             let addresses = self.addresses.iter().map(|(_, address)| *address).collect();

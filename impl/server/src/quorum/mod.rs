@@ -250,6 +250,8 @@ enum Command {
         place: OwnedSemaphorePermit,
     },
     Resign,
+    /// Whether the controller cannot work with the committed metadata.
+    Unfit(bool),
     Leave {
         reply: oneshot::Sender<()>,
     },
@@ -267,6 +269,8 @@ pub struct QuorumHandle {
     voters: watch::Receiver<Arc<Voters>>,
     addresses: Addresses,
     outcomes: Outcomes,
+    /// Why this node cannot work with the committed metadata.
+    obstacle: watch::Sender<Option<String>>,
     /// Limits the queue slots of requests from other nodes. A request holds its permit until the
     /// thread has received it.
     places: Arc<Semaphore>,
@@ -395,6 +399,21 @@ impl QuorumHandle {
         let (appended, end) = oneshot::channel();
         self.send(Command::ChangeVoters { change, when, reply, appended });
         end
+    }
+
+    /// Sets why this node cannot work with the committed metadata, such as a feature level of a
+    /// newer release. It does not lead or campaign until the obstacle is gone.
+    pub(crate) fn set_obstacle(&self, obstacle: Option<String>) {
+        let is_unfit = obstacle.is_some();
+        if *self.obstacle.borrow() != obstacle {
+            self.obstacle.send_replace(obstacle);
+            self.send(Command::Unfit(is_unfit));
+        }
+    }
+
+    /// Returns a receiver for the obstacle.
+    pub(crate) fn obstacle(&self) -> watch::Receiver<Option<String>> {
+        self.obstacle.subscribe()
     }
 
     /// Resigns as the leader.

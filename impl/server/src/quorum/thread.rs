@@ -89,6 +89,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
     let mut driver = Driver::recover(options, env)?;
     driver.publish_voters();
     let handle = QuorumHandle {
+        obstacle: watch::Sender::new(None),
         local,
         commands,
         status: watched,
@@ -280,6 +281,7 @@ async fn serve(
                     let _ = reply.send(driver.describe());
                 }
                 Ok(Command::Resign) => driver.resign()?,
+                Ok(Command::Unfit(unfit)) => driver.set_unfit(unfit)?,
                 Ok(Command::Leave { reply }) => {
                     driver.resign()?;
                     leaving = Some((reply, driver.env().now() + RESIGNATION_TIMEOUT));

@@ -55,11 +55,11 @@ async fn a_controller_alone_is_no_broker() {
 async fn a_controller_reports_unsupported_levels_before_its_election() {
     let dir = tempfile::tempdir().unwrap();
     format(dir.path());
-    let levels = bootstrap::feature_records([("metadata.version", 30)]);
+    let levels = bootstrap::feature_records([("metadata.version", 99)]);
     bootstrap::write(dir.path(), &levels, 0).unwrap();
     let error = try_start(dir.path(), &[]).await.err().expect("it leads").to_string();
     assert!(
-        error.contains("metadata.version is 30, and this node serves levels 7 to 29"),
+        error.contains("metadata.version is 99, and this node serves levels 7 to 33"),
         "{error}"
     );
     assert!(!dir.path().join("__cluster_metadata-0").exists());
@@ -74,7 +74,7 @@ async fn a_controller_with_a_log_of_levels_that_are_too_new_is_not_elected() {
     let log = dir.path().join("__cluster_metadata-0/00000000000000000000.log");
     let mut bytes = std::fs::read(&log).unwrap();
     let last = batches(bytes.clone().into()).last().unwrap().unwrap();
-    let level = Record::FeatureLevel { name: "metadata.version".to_owned(), feature_level: 30 };
+    let level = Record::FeatureLevel { name: "metadata.version".to_owned(), feature_level: 99 };
     let value = records::encode(&level, MetadataVersion::DEFAULT).unwrap();
     let header = last.header();
     let mut batch = BatchBuilder::new(header.next_offset(), header.leader_epoch, 0);
@@ -84,7 +84,7 @@ async fn a_controller_with_a_log_of_levels_that_are_too_new_is_not_elected() {
 
     let error = try_start(dir.path(), &[]).await.err().expect("it leads").to_string();
     assert!(
-        error.contains("metadata.version is 30, and this node serves levels 7 to 29"),
+        error.contains("metadata.version is 99, and this node serves levels 7 to 33"),
         "{error}"
     );
     assert_eq!(std::fs::read(&log).unwrap(), bytes, "it was elected");

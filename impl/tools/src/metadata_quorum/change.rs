@@ -3,12 +3,13 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use kraftig_client::{Error, To};
+use kraftig_client::{Client, Error, To};
 use kraftig_log::meta_properties::MetaProperties;
 use kraftig_server::config::{Config, Properties};
 use kraftig_spec::types::{NodeId, Uuid};
 use kraftig_wire::messages::add_raft_voter_request::{AddRaftVoterRequest, Listener};
 use kraftig_wire::messages::remove_raft_voter_request::RemoveRaftVoterRequest;
+use kraftig_wire::messages::unregister_controller_request::UnregisterControllerRequest;
 use kraftig_wire::{ErrorCode, Request, Str};
 
 use crate::client::{Bootstrap, block_on, refuse};
@@ -42,6 +43,10 @@ pub(super) struct RemoveController {
     /// The id of its metadata directory, as printed by describe --replication
     #[arg(short = 'd', long, value_name = "ID")]
     controller_directory_id: String,
+    /// Also remove its registration. Needs metadata.version 33, and lasts only if the controller has
+    /// stopped
+    #[arg(long)]
+    unregister: bool,
     /// Print what would be done, and change nothing
     #[arg(long)]
     dry_run: bool,
@@ -83,7 +88,7 @@ impl AddController {
 
 impl RemoveController {
     pub(super) fn run(&self, bootstrap: &Bootstrap, out: &mut Output) -> Result<(), Failure> {
-        let Self { controller_id, controller_directory_id, dry_run } = self;
+        let Self { controller_id, controller_directory_id, unregister, dry_run } = self;
         if *controller_id < 0 {
             return fail(format!("Invalid negative --controller-id: {controller_id}"));
         }
@@ -102,12 +107,41 @@ impl RemoveController {
                 (answer.error_code, answer.error_message)
             }))?;
         }
-        // Kafka prints two blanks as well.
+        // Kafka 4.2 prints two blanks as well.
         out.line(format!(
             "{}  KRaft controller {controller_id} with directory id {directory}",
             if *dry_run { "DRY RUN of removing" } else { "Removed" },
         ));
+        if *unregister {
+            if !dry_run {
+                let done = block_on(async {
+                    unregister_controller(&bootstrap.client(CHANGE_TIMEOUT), *controller_id).await
+                });
+                done.map_err(|Failure(why)| {
+                    Failure(format!(
+                        "Failed to unregister controller {controller_id}: {why}\n  do:   kraftig cluster unregister-controller {} --id {controller_id}",
+                        bootstrap.flag()
+                    ))
+                })?;
+            }
+            let verb = if *dry_run { "DRY RUN of unregistering" } else { "Unregistered" };
+            out.line(format!("{verb} KRaft controller {controller_id}"));
+        }
         Ok(())
+    }
+}
+
+/// Removes the registration of a controller.
+pub(crate) async fn unregister_controller(client: &Client, id: i32) -> Result<(), Failure> {
+    let request = UnregisterControllerRequest { controller_id: id };
+    match client.send(To::Controller, &request, |response| response.error_code).await {
+        Err(error) if error.is_unsupported() => {
+            fail("The target cluster does not support the controller unregistration API.")
+        }
+        response => {
+            let response = response?;
+            refuse(response.error_code, response.error_message.as_ref())
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand};
 
 use crate::client::Bootstrap;
 use crate::output::{Failure, Output};
+pub(crate) use change::unregister_controller;
 
 #[derive(Args)]
 pub(crate) struct MetadataQuorum {

@@ -218,7 +218,7 @@ fn new_config(dir: &Path, text: &str) -> Result<Config, Failure> {
 fn format(dir: &Path, file: &Path, text: &str, config: &Config) -> Result<(), Failure> {
     fs::create_dir_all(dir)?;
     secured::write_private(file, text)?;
-    NewNode::latest(random_uuid()?.to_string(), config.node_id)?.write(dir, None)
+    NewNode::latest(random_uuid()?.to_string(), config.node_id)?.write(dir, true)
 }
 
 fn utf8(path: &Path) -> Result<&str, Failure> {

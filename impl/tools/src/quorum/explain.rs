@@ -93,6 +93,7 @@ fn object(controllers: &[Controller], finding: &Finding) -> Value {
             "flushedOffset": it.flushed,
             "highWatermark": it.high_watermark,
             "diskFull": it.disk_full,
+            "obstacle": it.obstacle,
             "directoryId": it.directory.map(|id| id.to_string()),
         })
     };

@@ -41,7 +41,7 @@ pub(crate) fn parse_level(text: &str) -> Result<(String, i16), Failure> {
 }
 
 /// Returns the metadata version to format with: that of `--release-version`, or of
-/// `--feature metadata.version`, or the latest.
+/// `--feature metadata.version`, or the default.
 pub(super) fn metadata_version(
     release: Option<MetadataVersion>,
     levels: &Levels,
@@ -85,8 +85,7 @@ pub(super) fn resolve(
         let level = match requested.get(feature.name) {
             Some(level) => *level,
             None if feature.name == KRAFT_VERSION => i16::from(dynamic == Some(true)),
-            None if version >= feature.default_from => feature.default_level(version),
-            None => 0,
+            None => feature.default_level(version),
         };
         if !(feature.min..=feature.max).contains(&level) {
             return fail(format!("No feature:{} with feature level {level}", feature.name));

@@ -33,8 +33,8 @@ pub(crate) struct Format {
     /// Format only the directories that are not formatted yet, instead of failing if one is
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
-    /// The release whose features the cluster starts with, from 3.3-IV3 to 4.2-IV1 [default:
-    /// 4.2-IV1]
+    /// The release whose features the cluster starts with, from 3.3-IV3 to 4.4-IV2. Kafka 4.2 cannot
+    /// use a cluster of a later one [default: 4.2-IV1]
     #[arg(short, long, value_name = "VERSION")]
     release_version: Option<String>,
     /// The initial level of one feature. Can be repeated
@@ -141,6 +141,7 @@ impl Format {
             levels,
             credentials: scram::records(&self.add_scram, version)?,
             quorum: self.quorum(config, founders)?,
+            is_controller: config.roles.controller,
         })
     }
 
@@ -215,6 +216,7 @@ pub(crate) struct NewNode {
     /// Records of SCRAM credentials.
     pub(crate) credentials: Vec<MetadataRecord>,
     pub(crate) quorum: Option<Founding>,
+    pub(crate) is_controller: bool,
 }
 
 /// A new dynamic quorum (KIP-853).
@@ -225,33 +227,51 @@ pub(crate) struct Founding {
     directory_id: Option<DirectoryId>,
 }
 
-impl Founding {
-    /// Writes the snapshot of an empty log, which contains the initial voters.
-    fn write(&self, directory: &Path, now: i64) -> Result<(), Failure> {
-        let directory = directory.join(METADATA_DIR_NAME);
-        disk::create_dir_durably(&directory)?;
-        let id = SnapshotId { end: Offset(0), epoch: Epoch(0) };
-        // A snapshot of an interrupted format contains a directory id that was never used.
-        disk::remove(&snapshot::path(&directory, id))?;
-        let header = SnapshotHeader {
-            last_contained_log_timestamp: now,
-            kraft_version: 1,
-            voters: Some(self.voters.clone()),
-        };
-        if let Some(writer) = SnapshotWriter::create(&directory, id, &header, now)? {
-            writer.freeze(now)?;
+/// The first level whose directories have the bootstrap records in their first snapshot, and no
+/// `bootstrap.checkpoint` (KIP-1170). Kafka 4.3 would not read them there.
+const BOOTSTRAP_SNAPSHOT_FROM: MetadataVersion = MetadataVersion(31);
+
+/// Writes the snapshot of an empty log, with the initial voters of a dynamic quorum and `records`.
+fn write_first_snapshot(
+    directory: &Path,
+    quorum: Option<&Founding>,
+    records: &[MetadataRecord],
+    now: i64,
+) -> Result<(), Failure> {
+    let directory = directory.join(METADATA_DIR_NAME);
+    disk::create_dir_durably(&directory)?;
+    let id = SnapshotId { end: Offset(0), epoch: Epoch(0) };
+    // A snapshot of an interrupted format contains a directory id that was never used.
+    disk::remove(&snapshot::path(&directory, id))?;
+    let header = SnapshotHeader {
+        last_contained_log_timestamp: now,
+        kraft_version: i16::from(quorum.is_some()),
+        voters: quorum.map(|quorum| quorum.voters.clone()),
+    };
+    if let Some(mut writer) = SnapshotWriter::create(&directory, id, &header, now)? {
+        for record in records {
+            writer.append(&record.encode(0)?, now)?;
         }
-        Ok(())
+        writer.freeze(now)?;
     }
+    Ok(())
 }
 
 impl NewNode {
-    /// Returns the metadata for a node of a new cluster with static voters, at the latest release.
+    /// Returns the metadata for a node of a new cluster with static voters, at the default release.
     pub(crate) fn latest(cluster_id: String, node_id: NodeId) -> Result<Self, Failure> {
         let version = MetadataVersion::DEFAULT;
         let levels = features::resolve(version, &features::Levels::new(), Some(false))?;
         let credentials = Vec::new();
-        Ok(Self { cluster_id, node_id, version, levels, credentials, quorum: None })
+        Ok(Self {
+            cluster_id,
+            node_id,
+            version,
+            levels,
+            credentials,
+            quorum: None,
+            is_controller: true,
+        })
     }
 
     /// Formats those of `directories` that are not formatted.
@@ -336,22 +356,27 @@ impl NewNode {
             } else {
                 format!("Formatting {kind} {shown} with metadata.version {version}.")
             });
-            self.write(directory, quorum)?;
+            self.write(directory, directory == metadata_dir)?;
         }
         Ok(())
     }
 
     /// Formats a directory, and creates the dynamic quorum if it contains the metadata log.
     /// `meta.properties` is written last, so a directory that contains it is complete.
-    pub(crate) fn write(&self, directory: &Path, quorum: Option<&Founding>) -> Result<(), Failure> {
+    pub(crate) fn write(&self, directory: &Path, has_metadata_log: bool) -> Result<(), Failure> {
+        let quorum = self.quorum.as_ref().filter(|_| has_metadata_log);
         let now =
             SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as i64);
         disk::create_dir_durably(directory)?;
         let mut records = bootstrap::feature_records(self.records());
         records.extend_from_slice(&self.credentials);
-        bootstrap::write(directory, &records, now)?;
-        if let Some(quorum) = quorum {
-            quorum.write(directory, now)?;
+        if self.version < BOOTSTRAP_SNAPSHOT_FROM {
+            bootstrap::write(directory, &records, now)?;
+            if quorum.is_some() {
+                write_first_snapshot(directory, quorum, &[], now)?;
+            }
+        } else if has_metadata_log && self.is_controller {
+            write_first_snapshot(directory, quorum, &records, now)?;
         }
         let directory_id = match quorum.and_then(|quorum| quorum.directory_id) {
             Some(voter) => voter,

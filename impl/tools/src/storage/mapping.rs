@@ -12,7 +12,7 @@ use crate::output::{Failure, Output, fail};
 
 #[derive(Args)]
 pub(crate) struct VersionMapping {
-    /// The release, from 3.3-IV3 to 4.2-IV1 [default: 4.2-IV1]
+    /// The release, from 3.3-IV3 to 4.4-IV2 [default: 4.2-IV1]
     #[arg(short, long, value_name = "VERSION")]
     release_version: Option<String>,
     /// Print JSON
@@ -48,8 +48,7 @@ impl VersionMapping {
         };
         let levels = ORDER.map(|name| {
             let feature = FEATURES.iter().find(|feature| feature.name == name);
-            let level = feature.filter(|feature| version >= feature.default_from);
-            (name, level.map_or(0, |feature| feature.max))
+            (name, feature.map_or(0, |feature| feature.default_level(version)))
         });
         if self.json {
             let all = levels.into_iter().chain([(METADATA_VERSION, version.0)]);

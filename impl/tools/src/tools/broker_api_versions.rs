@@ -22,7 +22,7 @@ Examples:
 
 /// Print the APIs of each broker and their versions (kafka-broker-api-versions.sh)
 ///
-/// The output is that of Kafka's tool. `usable` is the newest version that clients of Kafka 4.2 use
+/// The output is that of Kafka's tool. `usable` is the newest version that clients of Kafka 4.4 use
 /// with the broker.
 #[derive(Args)]
 #[group(skip)]
@@ -35,11 +35,8 @@ pub(crate) struct BrokerApiVersions {
     json: bool,
 }
 
-/// APIs of Kafka 4.2 that are not in [`APIS`].
-static OTHER_APIS: [Api; 17] = [
-    api(34, "AlterReplicaLogDirs", 1, 2),
-    api(71, "GetTelemetrySubscriptions", 0, 0),
-    api(72, "PushTelemetry", 0, 0),
+/// APIs of Kafka 4.4 that are not in [`APIS`].
+static OTHER_APIS: [Api; 15] = [
     api(76, "ShareGroupHeartbeat", 1, 1),
     api(77, "ShareGroupDescribe", 1, 1),
     api(78, "ShareFetch", 1, 2),
@@ -49,11 +46,12 @@ static OTHER_APIS: [Api; 17] = [
     api(85, "WriteShareGroupState", 0, 1),
     api(86, "DeleteShareGroupState", 0, 0),
     api(87, "ReadShareGroupStateSummary", 0, 1),
-    api(88, "StreamsGroupHeartbeat", 0, 0),
-    api(89, "StreamsGroupDescribe", 0, 0),
+    api(88, "StreamsGroupHeartbeat", 0, 1),
+    api(89, "StreamsGroupDescribe", 0, 1),
     api(90, "DescribeShareGroupOffsets", 0, 1),
     api(91, "AlterShareGroupOffsets", 0, 0),
     api(92, "DeleteShareGroupOffsets", 0, 0),
+    api(93, "StreamsGroupTopologyDescriptionUpdate", 0, 0),
 ];
 
 /// The APIs that only controllers serve.
@@ -68,42 +66,47 @@ const fn api(key: i16, name: &'static str, min_version: i16, max_version: i16) -
 
 impl BrokerApiVersions {
     pub(crate) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
-        block_on(self.print(out))?;
+        block_on(async { print(&self.brokers.client()?, false, self.json, out).await })?;
         Ok(ExitCode::SUCCESS)
     }
+}
 
-    async fn print(&self, out: &mut Output) -> Result<(), Failure> {
-        let client = self.brokers.client()?;
-        let mut brokers = client.cluster().await?.brokers;
-        brokers.sort_by_key(|broker| broker.broker_id);
-        let mut objects = Vec::new();
-        for broker in brokers {
-            let versions = versions(&client, &broker).await;
-            if versions.is_err() {
-                out.set_failed();
-            }
-            if self.json {
-                objects.push(object(&broker, &versions));
-                continue;
-            }
-            let versions = match versions {
-                Ok(versions) => format!("(\n\t{}\n)", lines(&versions).join(",\n\t")),
-                Err(error) => format!("ERROR: {error}"),
-            };
-            out.line(format!(
-                "{}:{} (id: {} rack: {} isFenced: {}) -> {versions}",
-                broker.host,
-                broker.port,
-                broker.broker_id,
-                broker.rack.as_deref().unwrap_or("null"),
-                broker.is_fenced
-            ));
+/// Prints the APIs of each broker, or of each controller.
+pub(super) async fn print(
+    client: &Client,
+    are_controllers: bool,
+    is_json: bool,
+    out: &mut Output,
+) -> Result<(), Failure> {
+    let mut brokers = client.cluster().await?.brokers;
+    brokers.sort_by_key(|broker| broker.broker_id);
+    let mut objects = Vec::new();
+    for broker in brokers {
+        let versions = versions(client, &broker, are_controllers).await;
+        if versions.is_err() {
+            out.set_failed();
         }
-        if self.json {
-            out.line(Value::from(objects));
+        if is_json {
+            objects.push(object(&broker, &versions));
+            continue;
         }
-        Ok(())
+        let versions = match versions {
+            Ok(versions) => format!("(\n\t{}\n)", lines(&versions).join(",\n\t")),
+            Err(error) => format!("ERROR: {error}"),
+        };
+        out.line(format!(
+            "{}:{} (id: {} rack: {} isFenced: {}) -> {versions}",
+            broker.host,
+            broker.port,
+            broker.broker_id,
+            broker.rack.as_deref().unwrap_or("null"),
+            broker.is_fenced
+        ));
     }
+    if is_json {
+        out.line(Value::from(objects));
+    }
+    Ok(())
 }
 
 /// Returns the APIs of a broker. The request is sent once, because one broker that is down must not
@@ -111,11 +114,13 @@ impl BrokerApiVersions {
 async fn versions(
     client: &Client,
     broker: &DescribeClusterBroker,
+    is_controller: bool,
 ) -> Result<Vec<ApiVersion>, Error> {
     let port = u16::try_from(broker.port).unwrap_or_default();
     let address = HostPort { host: broker.host.to_string(), port };
     let once = Options { retries: 0, ..client.options().clone() };
-    let client = Client::new(Bootstrap::Brokers(vec![address]), once);
+    let bootstrap = if is_controller { Bootstrap::Controllers } else { Bootstrap::Brokers };
+    let client = Client::new(bootstrap(vec![address]), once);
     let request = ApiVersionsRequest {
         client_software_name: Str::from_static("kraftig"),
         client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
@@ -126,7 +131,7 @@ async fn versions(
     Ok(response.api_keys)
 }
 
-/// Returns the APIs of Kafka 4.2.
+/// Returns the APIs of Kafka 4.4.
 fn known_apis() -> impl Iterator<Item = &'static Api> {
     APIS.iter().filter(|api| api.key < FIRST_OWN_KEY).chain(&OTHER_APIS)
 }

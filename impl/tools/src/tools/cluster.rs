@@ -10,8 +10,10 @@ use kraftig_wire::messages::describe_cluster_response::DescribeClusterBroker;
 use kraftig_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use serde_json::{Value, json};
 
+use super::broker_api_versions;
 use super::columns::pad;
 use crate::client::{address, block_on, client, refuse};
+use crate::metadata_quorum::unregister_controller;
 use crate::output::{Failure, Output};
 
 const EXAMPLES: &str = "\
@@ -19,9 +21,11 @@ Examples:
   kraftig cluster cluster-id --bootstrap-server localhost:9092
   kraftig cluster list-endpoints --bootstrap-server localhost:9092 --include-fenced-brokers
   kraftig cluster list-endpoints --bootstrap-controller localhost:9093
-  kraftig cluster unregister --bootstrap-server localhost:9092 --id 3";
+  kraftig cluster unregister --bootstrap-server localhost:9092 --id 3
+  kraftig cluster unregister-controller --bootstrap-controller localhost:9093 --id 4
+  kraftig cluster api-versions --bootstrap-controller localhost:9093";
 
-/// Print the id and the nodes of a cluster, and unregister brokers (kafka-cluster.sh)
+/// Print the id and the nodes of a cluster, and unregister nodes (kafka-cluster.sh)
 ///
 /// The output is that of Kafka's tool.
 #[derive(Args)]
@@ -49,6 +53,22 @@ enum Command {
         /// The id of the broker
         #[arg(short, long)]
         id: i32,
+    },
+    /// Remove the registration of a controller that will not start again. Needs metadata.version 33
+    UnregisterController {
+        #[command(flatten)]
+        nodes: Nodes,
+        /// The id of the controller
+        #[arg(short, long)]
+        id: i32,
+    },
+    /// Print the APIs of each broker, or of each controller, and their versions
+    ApiVersions {
+        #[command(flatten)]
+        nodes: Nodes,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
     },
     /// Print the addresses of the brokers, or of the controllers
     ListEndpoints {
@@ -118,6 +138,15 @@ impl Command {
                 Ok(())
             }
             Self::Unregister { nodes, id } => unregister(&nodes.client(out)?, id, out).await,
+            Self::UnregisterController { nodes, id } => {
+                unregister_controller(&nodes.client(out)?, id).await?;
+                out.line(format!("Controller {id} is no longer registered."));
+                Ok(())
+            }
+            Self::ApiVersions { nodes, json } => {
+                let are_controllers = !nodes.bootstrap_controller.is_empty();
+                broker_api_versions::print(&nodes.client(out)?, are_controllers, json, out).await
+            }
             Self::ListEndpoints { nodes, include_fenced_brokers, json } => {
                 let are_controllers = !nodes.bootstrap_controller.is_empty();
                 let request = DescribeClusterRequest {

@@ -6,6 +6,7 @@ mod alter_partition;
 mod brokers;
 mod comparison;
 mod configs;
+mod cordon;
 mod credentials;
 mod delegation_tokens;
 mod directories;
@@ -66,7 +67,7 @@ impl Controller {
         }
     }
 
-    /// Returns an active controller at the newest level.
+    /// Returns an active controller at the default level.
     fn active() -> Self {
         let mut controller = Self::new();
         controller.activate();

@@ -165,9 +165,9 @@ fn incomplete_image_prevents_activation() {
 #[test]
 fn unsupported_levels_prevent_activation() {
     for (name, finalized, says) in [
-        (METADATA_VERSION, 30, "metadata.version is 30, and this node serves levels 7 to 29"),
+        (METADATA_VERSION, 99, "metadata.version is 99, and this node serves levels 7 to 33"),
         (METADATA_VERSION, 4, "metadata.version is 4,"),
-        ("share.version", 2, "share.version is at level 2, and this node serves levels 0 to 1;"),
+        ("share.version", 3, "share.version is at level 3, and this node serves levels 0 to 2;"),
         ("future.version", 1, "future.version is at level 1, and this node serves levels 0 to 0;"),
     ] {
         let mut controller = serving();

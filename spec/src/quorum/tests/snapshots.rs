@@ -336,3 +336,28 @@ fn node_with_a_full_disk_only_votes() {
     full(&mut alone, false);
     assert!(alone.is_leader());
 }
+
+#[test]
+fn unfit_node_fetches_and_votes_but_does_not_campaign() {
+    let unfit = |state: &mut State, unfit| step::<u8>(state, Event::Unfit { unfit });
+    let mut state = leader_with_records();
+    unfit(&mut state, true);
+    assert!(matches!(state.role(), Role::Resigned { .. }));
+    // Disk space does not make it fit.
+    step::<u8>(&mut state, Event::DiskFull { full: false });
+    for _ in 0..3 {
+        step::<u8>(&mut state, Event::TimerFired { timer: Timer::Election });
+        assert_eq!(*state.role(), Role::Unattached);
+    }
+    let effects = ask(&mut state, vote(7, 2, 6, 9));
+    assert_eq!(respond(&effects).answer, Answer::Vote(VoteAnswer { granted: true }));
+    unfit(&mut state, false);
+    step::<u8>(&mut state, Event::TimerFired { timer: Timer::Election });
+    assert!(matches!(state.role(), Role::Prospective { .. }));
+
+    let mut follower = node(3, elected(4, Some(2), None), log(&[(1, 3)]));
+    unfit(&mut follower, true);
+    assert_eq!(requests(&follower).len(), 1);
+    step::<u8>(&mut follower, Event::TimerFired { timer: Timer::Fetch });
+    assert_eq!(*follower.role(), Role::Follower { contact: Contact::Lost, download: None });
+}

@@ -40,6 +40,7 @@ impl When {
         match event {
             Event::RegisterBroker { .. }
             | Event::Heartbeat(_)
+            | Event::Cordon(_)
             | Event::AllocateProducerIds { .. }
             | Event::AssignReplicas(_)
             | Event::ReportLogs(_)
@@ -121,7 +122,7 @@ impl Controller {
             Ok(()) => {}
             // Another voter may be able to lead. A single voter would be elected again and again.
             Err(error) if self.quorum.voters().voters.len() > 1 => {
-                tracing::error!("This controller cannot lead the cluster and resigns: {error}");
+                self.quorum.set_obstacle(Some(error.to_string()));
                 self.quorum.resign();
                 self.advance(coordinator::Event::Resigned);
                 return Ok(());

@@ -17,7 +17,7 @@ use kraftig_log::bootstrap;
 use kraftig_log::snapshot::SnapshotError;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::trace::TraceRecord;
-use kraftig_spec::controller::{ActivationError, Metadata, Sessions};
+use kraftig_spec::controller::{ActivationError, Metadata, Sessions, obstacles};
 use kraftig_spec::coordinator::{self, Access};
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::DecodeError;
@@ -103,8 +103,13 @@ pub fn start(
     let (node, session_timeout_ms) = (decisions.settings.node_id, decisions.session_timeout_ms);
     tracer.line(|| TraceRecord::Start { node, session_timeout_ms });
     let observer = Observer::new(&tracer, quorum.watch());
-    let (publisher, publishing) =
-        publisher::start(published, apply, shown_sender, recently_fenced.clone(), observer.clone());
+    let (publisher, publishing) = publisher::start(
+        published.clone(),
+        apply,
+        shown_sender,
+        recently_fenced.clone(),
+        observer.clone(),
+    );
     let controller = Controller {
         options: decisions,
         quorum,
@@ -125,6 +130,7 @@ pub fn start(
         requests: sender,
         active,
         shown,
+        published,
         registered,
         contacts,
         processes,
@@ -294,9 +300,18 @@ impl Controller {
         Ok(())
     }
 
-    /// Publishes the metadata if it is recent enough.
+    /// Publishes the metadata if it is recent enough, and whether this node can lead with it.
     fn publish(&mut self) {
-        self.loader.maybe_publish(&self.quorum.status());
+        let status = self.quorum.status();
+        self.loader.maybe_publish(&status);
+        // An earlier level says nothing about the present one. A single voter has to lead, and
+        // stops if it cannot.
+        let is_current = status.high_watermark.is_some_and(|end| self.loader.end >= end);
+        let is_alone = matches!(&self.quorum.voters().voters[..], [voter] if voter.replica.id == self.options.settings.node_id);
+        if is_current && !is_alone {
+            let first = obstacles(self.loader.committed.image()).into_iter().next();
+            self.quorum.set_obstacle(first.map(|obstacle| obstacle.to_string()));
+        }
     }
 }
 

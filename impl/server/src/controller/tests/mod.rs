@@ -554,7 +554,7 @@ async fn controller_with_an_unknown_record_resigns() {
 async fn partitions_are_unchanged_at_an_unsupported_metadata_version() {
     let dir = tempfile::tempdir().unwrap();
     let (node, events) = with_simulated_quorum(dir.path(), &[BROKER, NodeId(2)]);
-    events.send(committed(0, vec![level(30), topic("one", 1)])).await.unwrap();
+    events.send(committed(0, vec![level(99), topic("one", 1)])).await.unwrap();
     events.send(leads()).await.unwrap();
     assert!(node.shown(Offset(2)).await.topic("one").is_some());
     assert_eq!(node.applied.load(Ordering::Acquire), 0);

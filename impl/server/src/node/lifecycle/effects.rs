@@ -108,7 +108,7 @@ impl Lifecycle {
     }
 
     async fn end_tasks(&mut self, reason: Reason) {
-        if let Some(error) = self.reports.stops(reason, &self.broker.config) {
+        if let Some(error) = self.reports.stops(reason, &self.broker) {
             self.error.get_or_insert(error.into());
         }
         (self.recovery, self.registration, self.heartbeat) = (None, None, None);

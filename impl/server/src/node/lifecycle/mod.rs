@@ -21,7 +21,7 @@ use kraftig_mutable::mutable;
 use kraftig_spec::broker::trace::Moment;
 use kraftig_spec::broker::{Effect, Event, Metadata, Phase, State};
 use kraftig_spec::controller::HeartbeatReply;
-use kraftig_spec::types::{DirectoryId, Offset};
+use kraftig_spec::types::{DirectoryId, Offset, Uuid};
 use kraftig_wire::messages::broker_registration_request::BrokerRegistrationRequest;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
@@ -80,6 +80,8 @@ pub(super) struct Lifecycle {
     /// The end offset of the metadata that is applied and published.
     shown: watch::Receiver<Offset>,
     leadership: Leadership,
+    /// The cordoned directories at the last wakeup.
+    cordon: Option<Vec<Uuid>>,
     reports: Reports,
     /// Why the start has failed.
     error: Option<NodeError>,
@@ -122,6 +124,7 @@ impl Lifecycle {
             flush: None,
             shown: broker.controller.shown(),
             leadership: broker.to_controller_alone.leadership(),
+            cordon: None,
             reports: Reports::default(),
             error: None,
             broker,
@@ -246,6 +249,11 @@ impl Lifecycle {
         }
         if let Some(metadata) = self.unreported_metadata() {
             self.handle(Event::Metadata(metadata)).await;
+            // A configuration changes only with the metadata.
+            let cordon = requests::cordon(&self.broker);
+            if std::mem::replace(&mut self.cordon, cordon) != self.cordon {
+                self.handle(Event::CordonChanged).await;
+            }
         }
         if let Some(event) = event {
             self.handle(event).await;

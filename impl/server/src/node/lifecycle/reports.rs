@@ -6,19 +6,13 @@ use kraftig_spec::broker::{Phase, Reason, RegistrationResult};
 
 use super::requests::{Failure, registration_result};
 use super::timers::MAX_SHUTDOWN;
-use crate::config::Config;
+use crate::broker::Broker;
 use crate::controller::NoAnswer;
 
 /// The registration of the broker has failed.
 #[derive(Debug, thiserror::Error)]
-#[error(
-    "Shutting down because we were unable to register with the controller quorum within {timeout_ms} ms \
-     (initial.broker.registration.timeout.ms): {last}"
-)]
-pub struct RegistrationError {
-    timeout_ms: u64,
-    last: Failure,
-}
+#[error("{0}")]
+pub struct RegistrationError(String);
 
 /// Logs a recurring error once, and its end.
 #[derive(Default)]
@@ -81,12 +75,21 @@ impl Reports {
     }
 
     /// Returns the error of the start, if the reason is one.
-    pub(super) fn stops(&self, reason: Reason, config: &Config) -> Option<RegistrationError> {
+    pub(super) fn stops(&self, reason: Reason, broker: &Broker) -> Option<RegistrationError> {
         match (reason, self.failure) {
+            (Reason::NotRegistered, Some(last @ Failure::Levels)) => {
+                let why = broker.quorum.obstacle().borrow().clone();
+                let why = why.unwrap_or_else(|| last.to_string());
+                return Some(RegistrationError(format!(
+                    "This broker cannot join the cluster: {why}"
+                )));
+            }
             (Reason::NotRegistered, Some(last)) => {
-                let timeout_ms = config.broker.initial_registration_timeout_ms;
-                let timeout_ms = u64::try_from(timeout_ms).unwrap_or_default();
-                return Some(RegistrationError { timeout_ms, last });
+                let timeout_ms = broker.config.broker.initial_registration_timeout_ms;
+                return Some(RegistrationError(format!(
+                    "Shutting down because we were unable to register with the controller quorum within {timeout_ms} ms \
+                     (initial.broker.registration.timeout.ms): {last}"
+                )));
             }
             (Reason::ControlledShutdownFailed, Some(failure)) => {
                 tracing::warn!("The controlled shutdown failed: {failure}");

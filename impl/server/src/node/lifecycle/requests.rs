@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use kraftig_mutable::mutable;
 use kraftig_spec::broker::{HeartbeatResult, Registration, RegistrationResult};
-use kraftig_spec::controller::{Heartbeat, HeartbeatReply};
-use kraftig_spec::types::NodeId;
+use kraftig_spec::controller::{Heartbeat, HeartbeatReply, MetadataVersion};
+use kraftig_spec::types::{NodeId, Uuid};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
 use kraftig_wire::messages::broker_registration_request::BrokerRegistrationRequest;
@@ -21,11 +21,19 @@ use crate::quorum::{Contact, Peer};
 /// warnings.
 const SILENCE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(10));
 
+/// How long a broker that is refused for its feature levels may take to replay the metadata log.
+const LEVEL_WAIT: Duration = Duration::from_secs(10);
+
 /// The reason why a request to the controller has failed.
 #[derive(Clone, Copy, Debug, thiserror::Error)]
 pub(super) enum Failure {
     #[error("the controller responded with {0}")]
     Refused(ErrorCode),
+    #[error(
+        "the controller responded with UNSUPPORTED_VERSION: this node does not serve metadata.version or another feature \
+         at the cluster's level, which 'kraftig features describe' prints. Run a release here that serves it"
+    )]
+    Levels,
     #[error(
         "the controller responded with DUPLICATE_BROKER_REGISTRATION: the cluster already has a broker with node.id={0}. After a \
          crash, its session expires soon. Otherwise stop the other broker, or give this node another node.id in its \
@@ -62,6 +70,12 @@ pub(super) async fn register(
     match ErrorCode(response.error_code) {
         ErrorCode::NONE => Ok(response.broker_epoch),
         ErrorCode::DUPLICATE_BROKER_REGISTRATION => Err(Failure::SameId(broker.id())),
+        ErrorCode::UNSUPPORTED_VERSION => {
+            // The response does not name the level, but the metadata log does.
+            let mut obstacle = broker.quorum.obstacle();
+            let _ = tokio::time::timeout(LEVEL_WAIT, obstacle.wait_for(Option::is_some)).await;
+            Err(Failure::Levels)
+        }
         error => Err(Failure::Refused(error)),
     }
 }
@@ -108,11 +122,17 @@ pub(super) fn registration_result(result: Result<i64, Failure>) -> RegistrationR
         Err(Failure::SameId(_)) => RegistrationResult::DuplicateId,
         // Until its ACLs are loaded, a controller responds with this error to all but super users.
         Err(Failure::Refused(ErrorCode::UNKNOWN_SERVER_ERROR)) => RegistrationResult::NotReady,
-        Err(Failure::Refused(_)) => RegistrationResult::Refused,
+        Err(Failure::Refused(_) | Failure::Levels) => RegistrationResult::Refused,
         Err(Failure::NoAnswer(_) | Failure::SameIdThenNoAnswer(..)) => {
             RegistrationResult::NoResponse
         }
     }
+}
+
+/// Returns the cordoned log directories, or `None` at a `metadata.version` without them.
+pub(super) fn cordon(broker: &Broker) -> Option<Vec<Uuid>> {
+    let is_supported = broker.metadata.load().has_level(MetadataVersion::CORDONED_DIRECTORIES);
+    is_supported.then(|| broker.replicas.cordoned_directories().iter().map(|id| id.0).collect())
 }
 
 /// Sends a heartbeat to the active controller.
@@ -128,7 +148,7 @@ pub(super) async fn heartbeat(
         want_fence: heartbeat.want_fence,
         want_shut_down: heartbeat.want_shut_down,
         offline_log_dirs: heartbeat.offline_log_dirs.iter().map(|directory| directory.0).collect(),
-        cordoned_log_dirs: None,
+        cordoned_log_dirs: cordon(broker),
     };
     let within = millis(broker.config.broker.session_timeout_ms);
     let response = tracer::send_heartbeat(broker, &request, within).await?;

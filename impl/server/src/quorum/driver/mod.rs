@@ -260,6 +260,12 @@ impl<E: Environment> Driver<E> {
         Ok(())
     }
 
+    /// Sets whether the controller cannot work with the committed metadata.
+    pub fn set_unfit(&mut self, unfit: bool) -> Result<(), QuorumError> {
+        self.step(Event::Unfit { unfit })?;
+        Ok(())
+    }
+
     /// Whether this node has resigned and has to notify other voters.
     pub fn is_leaving(&self) -> bool {
         matches!(self.state.role(), Role::Resigned { .. })

@@ -93,6 +93,9 @@ impl Change {
             Self::of_fencing(id, record.fenced > 0)
         } else if record.in_controlled_shutdown > 0 {
             Self::of_broker(id, Tone::Doubt, "began to shut down")
+        } else if let Some(cordoned) = &record.cordoned_log_dirs {
+            let what = format!("has {} cordoned log directories", cordoned.len());
+            Self::of_broker(id, Tone::Plain, &what)
         } else {
             Self::of_broker(id, Tone::Bad, "lost a log directory")
         }
@@ -172,6 +175,10 @@ impl Describer {
         Some(match record {
             Record::RegisterController(it) => {
                 let title = format!("Controller {} registered", it.controller_id);
+                Change::single(Category::Quorum, Tone::Plain, title)
+            }
+            Record::UnregisterController(it) => {
+                let title = format!("Controller {} was unregistered", it.controller_id);
                 Change::single(Category::Quorum, Tone::Plain, title)
             }
             Record::RegisterBroker(it) => Change {

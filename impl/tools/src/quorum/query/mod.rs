@@ -375,6 +375,7 @@ fn of_itself(standing: Standing, answer: Answer) -> Answer {
         flushed: some(standing.flushed_offset),
         high_watermark: some(standing.high_watermark),
         disk_full: standing.disk_full,
+        obstacle: standing.obstacle.map(String::from),
         voters: standing.voters.into_iter().map(voter).collect(),
         ..answer
     }

@@ -85,6 +85,8 @@ pub(super) struct Answer {
     pub(super) high_watermark: Option<i64>,
     /// Whether its disk is full. Then it cannot lead.
     pub(super) disk_full: bool,
+    /// Why it cannot work with the metadata, and so does not campaign.
+    pub(super) obstacle: Option<String>,
     /// The voters, or empty if it does not report them.
     pub(super) voters: Vec<Voter>,
     /// The registered controllers, if it does not report the voters.
@@ -273,7 +275,30 @@ fn of_voters(voters: &[&Controller], voter_source: VoterSource, cluster_id: &str
             full.join(", ")
         ));
     }
-    none(without_leader(voters, &present, cluster_id, epoch))
+    let unfit = unfit(&present);
+    if present.iter().all(|(_, it)| it.obstacle.is_some()) {
+        let troubles: Vec<String> = troubles.into_iter().chain(unfit).collect();
+        return none(format!("No leader: no voter can lead ({}).", troubles.join(", ")));
+    }
+    let sentence = without_leader(voters, &present, cluster_id, epoch);
+    if unfit.is_empty() {
+        return none(sentence);
+    }
+    none(format!("{sentence} In addition, {}.", unfit.join(", ")))
+}
+
+/// Returns why voters do not campaign. Voters with a common reason are named together.
+fn unfit(present: &[(&Controller, &Answer)]) -> Vec<String> {
+    let mut names: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+    for (voter, answer) in present {
+        if let Some(obstacle) = &answer.obstacle {
+            names.entry(obstacle).or_default().push(voter.name());
+        }
+    }
+    let describe = |(why, names): (&str, Vec<String>)| {
+        format!("{} cannot lead, as {why}", names.join(" and "))
+    };
+    names.into_iter().map(describe).collect()
 }
 
 /// Returns the reasons why voters cannot take part. Voters with a common reason are named together.
@@ -349,6 +374,7 @@ fn led(
             notes.push(format!("{} lags by {lag} records", voter.name()));
         }
     }
+    notes.extend(unfit(present));
     if with_it <= voters.len() / 2 {
         return none(format!(
             "No majority: only {with_it} of {} voters are with node {name}, which leads epoch {epoch} and is about to resign ({}).",

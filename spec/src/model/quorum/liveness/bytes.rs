@@ -128,6 +128,7 @@ fn member(nodes: u8, node: u8, desired: NodeSet, bytes: &mut Reader<'_>) -> Memb
         log: summary(&log, flushed),
         high_watermark,
         disk_full: false,
+        unfit: false,
     };
     Member { state, log }
 }

@@ -529,6 +529,7 @@ fn read_node<const N: usize>(
         log: summary,
         high_watermark: (high_watermark > Offset::ZERO).then_some(high_watermark),
         disk_full: false,
+        unfit: false,
     };
     Node { state, log, promised, known }
 }
