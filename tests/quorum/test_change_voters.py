@@ -14,7 +14,7 @@ import pytest
 from tests.harness.assertions import eq, has, in_time
 from tests.harness.cluster import KINDS, Cluster
 from tests.harness.node import Node
-from tests.harness.programs import KAFKA, KRAFTIG, kafka_tool, output_when_ready, run
+from tests.harness.programs import KAFKA, KRAFTIG, kafka_release, kafka_tool, output_when_ready, run
 from tests.harness.voters import change_voters
 from tests.harness.waiting import unless_changed, until
 from tests.quorum.tools import explain
@@ -31,7 +31,7 @@ class Quorum(Cluster):
     """One controller that is a voter, three that are not, of which the last one does not run, and a broker."""
 
     def __init__(self, base, letter):
-        super().__init__(base, controllers=letter * 4, brokers=letter, ids=(1, 2, 3, 4, BROKER), voters=[1], **LONG_TIMEOUTS)
+        super().__init__(base, controllers=letter * 4, brokers=letter, ids=(1, 2, 3, 4, BROKER), voters=[1], release=kafka_release(), **LONG_TIMEOUTS)
         self.kind, self.printed = KINDS[letter], {}
 
     def command(self, at):
@@ -92,7 +92,7 @@ class Quorum(Cluster):
 
     def removed(self, tool, i, at, *want):
         change_voters(lambda: self.tool(tool, at, "remove-controller", "-i", i, "-d", self[i].directory, ok=False),
-                      re.escape(f"Removed  KRaft controller {i} with directory id {self[i].directory}\n"))
+                      "Removed +" + re.escape(f"KRaft controller {i} with directory id {self[i].directory}\n"))
         self.vote(*want)
 
     def refused(self, name, *args, at=1):
@@ -135,8 +135,9 @@ class Quorum(Cluster):
     def dry_runs(self):
         add = ("--command-config", self[2].file, "add-controller", "--dry-run")
         gone = ("remove-controller", "--controller-id", 1, "--controller-directory-id", self[1].directory, "--dry-run")
-        for args in (add, gone):
-            eq(self.tool("ours", 1, *args).stdout, self.tool("kafka", 1, *args).stdout, f"{args[-2]} --dry-run")
+        for args in (add, gone, (*gone, "--unregister")):
+            # Like Kafka 4.2, kraftig prints two blanks before "KRaft".
+            eq(self.tool("ours", 1, *args).stdout.replace("  KRaft", " KRaft"), self.tool("kafka", 1, *args).stdout, " ".join(map(str, args)))
         self.vote(1)
 
     def scenario(self, step):
@@ -165,7 +166,7 @@ class Upgrade(Quorum):
     """Three controllers with static voters."""
 
     def __init__(self, base, letter):
-        Cluster.__init__(self, base, controllers=letter * 3, controller_quorum_request_timeout_ms=10_000)
+        Cluster.__init__(self, base, controllers=letter * 3, release=kafka_release(), controller_quorum_request_timeout_ms=10_000)
         self.kind, self.printed = KINDS[letter], {}
 
     def features(self, *args, ok=True):
@@ -176,7 +177,8 @@ class Upgrade(Quorum):
         self.vote(1, 2, 3)
 
     def is_finalized(self, level):
-        has(self.features("describe").stdout, f"Feature: kraft.version\tSupportedMinVersion: 0\tSupportedMaxVersion: 1\tFinalizedVersionLevel: {level}\t")
+        described = " ".join(self.features("describe").stdout.split())
+        has(described, f"Feature: kraft.version SupportedMinVersion: 0 SupportedMaxVersion: 1 FinalizedVersionLevel: {level} ")
 
     def refused_features(self):
         for args in (("upgrade", "--feature", "nope=1"), ("upgrade", "--feature", "kraft.version=2"), ("downgrade", "--feature", "nope=0")):

@@ -97,7 +97,7 @@ pub(crate) fn client_config(
     overrides: &[(String, String)],
 ) -> Result<Properties, Failure> {
     if let Some(file) = file.filter(|file| !file.exists()) {
-        return fail(format!("Properties file {} does not exists!", file.display()));
+        return fail(format!("Properties file {} does not exist.", file.display()));
     }
     let mut warnings = Vec::new();
     let mut properties = config::read_client(file, overrides, &mut warnings)?;
