@@ -7,7 +7,7 @@ use kraftig_spec::coordinator::trace::{Batch, Line};
 use kraftig_spec::coordinator::{self, Kind};
 use kraftig_spec::group::trace::{Input, Step, digest_of_groups};
 use kraftig_spec::group::{
-    Answer, Caller, Config, Context, Decision, Effect, Event, Record, Store, Text, Timer,
+    Answer, Caller, Config, Context, Decision, Effect, Event, Options, Record, Store, Text, Timer,
 };
 use kraftig_spec::trace::{Digest, digest};
 
@@ -23,6 +23,8 @@ const COMMIT_KEY: &[u8] = &[0, 0, 0, 1];
 pub(super) struct Machine {
     store: Store,
     config: Config,
+    /// `None` in the traces of releases that followed Kafka 4.2.
+    options: Option<Options>,
     timers: Timers<(Text, Timer)>,
     /// Whether the groups were started, and the log has not lacked replicas since.
     is_started: bool,
@@ -54,6 +56,10 @@ struct Commit {
 impl Machine {
     pub(super) fn store(&self) -> &Store {
         &self.store
+    }
+
+    pub(super) fn set_options(&mut self, options: Options) {
+        self.options = Some(options);
     }
 
     /// Processes a line of the runtime.
@@ -145,6 +151,7 @@ impl Machine {
         if let Some(config) = &step.config {
             self.config.clone_from(config);
         }
+        self.store.set_options(self.options.unwrap_or(Options::KAFKA_4_2));
         let fits = |records: &[Record]| size_of_all(group, records) <= step.max_bytes;
         let (config, topics, now) = (&self.config, &step.topics, step.now);
         let context = Context { config, topics, embedded: &ConsumerProtocol, now, fits: &fits };
@@ -168,11 +175,14 @@ impl Machine {
                 decision
             }
             Input::CommitInTransaction(commit, producer) => {
+                let mut commit = commit.clone();
+                // Those releases set the flag for all versions, and ignored it.
+                commit.knows_epochs &= self.options.is_some();
                 let result = self.store.commit_in_transaction(group, context, commit.clone());
                 let (answer, records) = require_result(step, result)?;
                 let decided = Decided {
                     since: position,
-                    event: Event::Commit(Caller(0), commit.clone()),
+                    event: Event::Commit(Caller(0), commit),
                     answer: Answer::Commit(answer),
                     ticket: Some(coordinator.ticket(self.unappended.len())),
                     producer: Some(*producer),

@@ -133,6 +133,7 @@ impl Groups {
             }
             GroupLine::Step(step) => step.coordinator,
             GroupLine::Starting { coordinator, .. }
+            | GroupLine::Options { coordinator, .. }
             | GroupLine::Pending { coordinator }
             | GroupLine::Marker { coordinator, .. } => *coordinator,
         };
@@ -142,6 +143,10 @@ impl Groups {
         let checked = coordinator.require_active().and_then(|()| match *line {
             GroupLine::Starting { groups, .. } => machine.starting(groups),
             GroupLine::Step(ref step) => machine.step(coordinator, step, ledger, position),
+            GroupLine::Options { options, .. } => {
+                machine.set_options(options);
+                Ok(())
+            }
             GroupLine::Pending { .. } => machine.apply_pending(),
             GroupLine::Marker { producer_id, offset, is_committed, .. } => {
                 if machine.store().is_ended_by(producer_id, offset) {

@@ -129,23 +129,25 @@ pub(super) fn commit_in_transaction(
     exchange: &Exchange<TxnOffsetCommitRequest>,
     causes: &mut Causes<'_>,
 ) -> Result<(), Deviation> {
-    let Exchange { request, response, .. } = exchange;
+    let Exchange { version, request, response, .. } = exchange;
     let offsets = request.topics.iter().flat_map(|topic| {
         topic.partitions.iter().map(|it| {
             let metadata = it.committed_metadata.as_deref().unwrap_or_default();
             let position = (it.committed_offset, it.committed_leader_epoch, metadata);
-            (named(&topic.name, it.partition_index), position)
+            ((topic.name.as_str(), topic.topic_id, it.partition_index), position)
         })
     });
     let results = Results::new(response.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|it| (named(&topic.name, it.partition_index), it.error_code))
+        let partitions = topic.partitions.iter();
+        partitions
+            .map(|it| ((topic.name.as_str(), topic.topic_id, it.partition_index), it.error_code))
     }));
     let commit = CommitRequest {
         group: &request.group_id,
         member: &request.member_id,
         instance: request.group_instance_id.as_deref(),
         epoch: request.generation_id,
-        knows_epochs: true,
+        knows_epochs: *version >= 6,
         retention_ms: None,
         producer: Some((request.producer_id, request.producer_epoch)),
         offsets: offsets.collect(),

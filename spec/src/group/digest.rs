@@ -18,10 +18,11 @@ digest_fields!(ClassicMember:
 digest_fields!(ClassicRecord: protocol_type, generation, protocol, leader, since, members);
 digest_fields!(Client: id, host);
 digest_fields!(Committed: offset, leader_epoch, metadata, since, expires, topic_id);
-// No record contains the omitted fields.
+// No record contains `wanted` and `soft`. The other omitted fields would change the digests in
+// earlier traces, because each group with partitions has assignment epochs.
 digest_fields!(Consumer:
     epoch, topics_hash, target_epoch, members, targets, regexes, has_partition_metadata;
-    except wanted, soft);
+    except wanted, soft, assignment_epochs, target_since);
 digest_fields!(ConsumerAnswer: member, epoch, heartbeat_ms, assignment);
 digest_fields!(CurrentAssignment: epoch, previous_epoch, state, assigned, revoking);
 digest_fields!(Decision: effects, kind);
@@ -95,6 +96,10 @@ impl Digest for Record {
             Self::Other(kind, exists) => digester.variant(9).add(kind).add(exists),
             Self::OfOther(kind, key, exists) => digester.variant(10).add(kind).add(key).add(exists),
             Self::OtherTargetEpoch(kind) => digester.variant(11).add(kind),
+            Self::CurrentWithEpochs(id, assignment, epochs) => {
+                digester.variant(12).add(id).add(assignment).add(epochs)
+            }
+            Self::TargetEpochWithTime(epoch, time) => digester.variant(13).add(epoch).add(time),
         };
     }
 }

@@ -188,7 +188,7 @@ pub struct Commit {
     /// The generation or member epoch; -1 for a consumer that assigns its partitions itself.
     pub epoch: i32,
     /// Whether the request's version supports member epochs. Older versions get
-    /// `ILLEGAL_GENERATION` for a stale epoch.
+    /// `ILLEGAL_GENERATION` for a stale epoch or a missing group.
     pub knows_epochs: bool,
     /// The retention time of the offsets, which only old clients send.
     pub retention_ms: Option<i64>,

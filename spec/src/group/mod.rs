@@ -15,6 +15,7 @@ mod migration;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 mod offsets;
+mod options;
 mod other;
 pub mod properties;
 mod record;
@@ -39,10 +40,11 @@ pub use offsets::{
     Committed, Offsets, TopicPartition, Unstable, commit_in_transaction, end_transaction,
     replay_pending,
 };
+pub use options::Options;
 pub use other::Other;
 pub use record::{
-    ClassicMember, ClassicRecord, CurrentAssignment, MemberRecord, MemberState, Partitions, Record,
-    ResolvedRegex, Taken,
+    AssignmentEpochs, ClassicMember, ClassicRecord, CurrentAssignment, MemberRecord, MemberState,
+    Partitions, Record, ResolvedRegex, Taken,
 };
 pub use state::{
     Config, Context, EmbeddedAssignment, EmbeddedProtocol, Group, Kind, MemberId, MigrationPolicy,

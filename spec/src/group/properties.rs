@@ -59,6 +59,7 @@ pub fn log_is_group(group: &Group, log: &Group) -> bool {
         (Kind::Consumer(group), Kind::Consumer(log)) => {
             (group.epoch, group.target_epoch, &group.members, &group.targets)
                 == (log.epoch, log.target_epoch, &log.members, &log.targets)
+                && group.assignment_epochs == log.assignment_epochs
         }
         (Kind::Classic(_), Kind::Classic(_)) => {
             let (Some(group), Some(log)) = (group.describe_classic(), log.describe_classic())

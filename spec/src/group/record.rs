@@ -13,6 +13,9 @@ use crate::types::TopicId;
 /// Partitions by topic id.
 pub type Partitions = BTreeMap<TopicId, BTreeSet<i32>>;
 
+/// The member epoch in which a member has received each partition, by topic id and index.
+pub type AssignmentEpochs = BTreeMap<(TopicId, i32), i32>;
+
 /// A record: a key, and its value or `None` to delete it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
@@ -44,6 +47,12 @@ pub enum Record {
     /// Deletes the target assignment's epoch of such a group. Kafka requires that for each group
     /// that is deleted.
     OtherTargetEpoch(Taken),
+    /// [`Self::Current`] with assignment epochs (KIP-1251). A partition without one counts as
+    /// received in the member's epoch.
+    CurrentWithEpochs(MemberId, CurrentAssignment, AssignmentEpochs),
+    /// [`Self::TargetEpoch`] with the time of the assignment, in milliseconds since 1970
+    /// (KIP-1263).
+    TargetEpochWithTime(i32, i64),
 }
 
 /// The unsupported kinds of groups.

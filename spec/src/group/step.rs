@@ -3,6 +3,7 @@
 
 use super::event::{Answer, Caller, Effect, Event, JoinAnswer, Timer};
 use super::offsets::Replaced;
+use super::options::Options;
 use super::record::Record;
 use super::state::{Config, Context, Group, Kind};
 
@@ -59,6 +60,7 @@ pub fn step(group: &mut Group, context: Context<'_>, event: Event) -> Vec<Effect
 pub(super) struct Step<'a> {
     pub(super) group: &'a mut Group,
     pub(super) context: Context<'a>,
+    pub(super) options: Options,
     pub(super) effects: Vec<Effect>,
     /// Whether records can be written. If not, a step that appends one has no effect on the group
     /// and is discarded.
@@ -69,7 +71,8 @@ pub(super) struct Step<'a> {
 
 impl<'a> Step<'a> {
     pub(super) fn new(group: &'a mut Group, context: Context<'a>) -> Self {
-        Self { group, context, effects: Vec::new(), takes_records: true, replaced: None }
+        let options = Options::default();
+        Self { group, context, options, effects: Vec::new(), takes_records: true, replaced: None }
     }
 }
 

@@ -386,7 +386,9 @@ fn record_as_text(record: &Record) -> String {
         Record::Classic(None) => "no classic group".into(),
         Record::Epoch(None) => "no consumer group".into(),
         Record::Epoch(Some((epoch, _))) => format!("epoch {epoch}"),
-        Record::TargetEpoch(Some(epoch)) => format!("targets of {epoch}"),
+        Record::TargetEpoch(Some(epoch)) | Record::TargetEpochWithTime(epoch, _) => {
+            format!("targets of {epoch}")
+        }
         Record::Target(member, Some(target)) => {
             format!("{member} is to read {}", partitions_as_text(target))
         }
@@ -396,7 +398,7 @@ fn record_as_text(record: &Record) -> String {
                 if about.classic.is_some() { "classic" } else { "consumer" }
             )
         }
-        Record::Current(member, Some(current)) => {
+        Record::Current(member, Some(current)) | Record::CurrentWithEpochs(member, current, _) => {
             let mut line = format!(
                 "{member} in {} reads {}",
                 current.epoch,

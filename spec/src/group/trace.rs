@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::{Commit, Config, Event, Store, Text, Topic, Topics};
+use super::{Commit, Config, Event, Options, Store, Text, Topic, Topics};
 use crate::trace::digest;
 use crate::types::TopicId;
 
@@ -68,6 +68,14 @@ pub enum Line {
         group: Text,
         /// The existing topics among those that are read.
         topics: Vec<(Text, TopicId)>,
+    },
+    /// The options of the following steps. Steps before the first such line of a coordinator have
+    /// [`Options::KAFKA_4_2`].
+    Options {
+        /// The coordinator.
+        coordinator: u64,
+        /// The options.
+        options: Options,
     },
 }
 

@@ -3,6 +3,7 @@
 
 use super::consumer::Soft;
 use super::event::{Effect, Event};
+use super::options::Options;
 use super::state::{Context, Group, Kind};
 use super::step::Step;
 
@@ -16,12 +17,21 @@ pub fn step_without_records(
     context: Context<'_>,
     event: Event,
 ) -> Option<Vec<Effect>> {
+    try_step(group, context, Options::default(), event)
+}
+
+/// [`step_without_records`] with options.
+pub(super) fn try_step(
+    group: &mut Group,
+    context: Context<'_>,
+    options: Options,
+    event: Event,
+) -> Option<Vec<Effect>> {
     if matches!(event, Event::Join(..)) {
         return None;
     }
     let before = Before::of(group, &event);
-    let mut step = Step::new(group, context);
-    step.takes_records = false;
+    let mut step = Step { options, takes_records: false, ..Step::new(group, context) };
     step.take(event);
     let effects = step.effects;
     if effects.iter().any(|effect| matches!(effect, Effect::Append(_))) {
@@ -69,12 +79,25 @@ impl Before {
 /// record is needed, and none otherwise.
 #[cfg(test)]
 pub(super) fn checked_step(group: &mut Group, context: Context<'_>, event: Event) -> Vec<Effect> {
+    checked_step_with(group, context, Options::default(), event)
+}
+
+/// [`checked_step`] with options.
+#[cfg(test)]
+pub(super) fn checked_step_with(
+    group: &mut Group,
+    context: Context<'_>,
+    options: Options,
+    event: Event,
+) -> Vec<Effect> {
     let what = format!("{event:?}");
     let is_join = matches!(event, Event::Join(..));
     let before = group.clone();
     let mut without = before.clone();
-    let taken = step_without_records(&mut without, context, event.clone());
-    let effects = super::step(group, context, event);
+    let taken = try_step(&mut without, context, options, event.clone());
+    let mut step = Step { options, ..Step::new(group, context) };
+    step.take(event);
+    let effects = step.effects;
     let needs_one = effects.iter().any(|effect| matches!(effect, Effect::Append(_)));
     if needs_one || is_join {
         assert_eq!((taken, without), (None, before), "{what}");

@@ -13,6 +13,8 @@ use super::{ConfigError, config_error};
 pub struct GroupsConfig {
     /// The configuration of the groups themselves.
     pub groups: Config,
+    /// `group.consumer.assignment.interval.ms`.
+    pub assignment_interval_ms: i32,
     /// Whether `group.coordinator.rebalance.protocols` contains `consumer` (KIP-848).
     pub serves_consumer_protocol: bool,
     /// `group.coordinator.append.linger.ms`: the maximum time to wait for more records in a batch.
@@ -62,6 +64,7 @@ impl GroupsConfig {
                 offset_metadata_max_bytes: usize::try_from(values.int("offset.metadata.max.bytes"))
                     .unwrap_or_default(),
             },
+            assignment_interval_ms: values.int("group.consumer.assignment.interval.ms"),
             serves_consumer_protocol: values
                 .list("group.coordinator.rebalance.protocols")
                 .iter()

@@ -26,7 +26,7 @@ use kraftig_wire::messages::txn_offset_commit_request::{
 use kraftig_wire::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
 };
-use kraftig_wire::{ErrorCode, Str};
+use kraftig_wire::{ErrorCode, Str, Uuid};
 
 use crate::client::Client;
 use crate::groups::{self, GROUP};
@@ -388,6 +388,40 @@ async fn a_group_with_only_aborted_offsets_exists() {
     for error in [ErrorCode::NONE, ErrorCode::GROUP_ID_NOT_FOUND] {
         let answer = producer.client.call(2, &delete).await;
         assert_eq!(ErrorCode(answer.results[0].error_code), error);
+    }
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn offsets_are_committed_by_topic_id_since_version_6() {
+    let (_dir, node) = fresh(&[&ALONE[..], &groups::ALONE].concat()).await;
+    let created = connect(&node, BROKER).await.call(7, &create(&["t"], 1)).await;
+    let known = created.topics[0].topic_id;
+    groups::find(&node).await;
+    let mut producer = Producer::new(&node, Release::New, "id", MINUTE).await;
+    for (version, topic_id, generation_id, expected) in [
+        (5, Uuid::ZERO, 1, ErrorCode::ILLEGAL_GENERATION),
+        (6, known, 1, ErrorCode::GROUP_ID_NOT_FOUND),
+        (6, Uuid([9; 16]), -1, ErrorCode::UNKNOWN_TOPIC_ID),
+        (6, Uuid::ZERO, -1, ErrorCode::UNKNOWN_TOPIC_ID),
+        (6, known, -1, ErrorCode::NONE),
+    ] {
+        let partitions = vec![TxnOffsetCommitRequestPartition::default()];
+        let commit = TxnOffsetCommitRequest {
+            transactional_id: producer.id.clone(),
+            group_id: GROUP,
+            producer_id: producer.number.0,
+            producer_epoch: producer.number.1,
+            generation_id,
+            topics: vec![TxnOffsetCommitRequestTopic { name: TOPIC, topic_id, partitions }],
+            ..TxnOffsetCommitRequest::default()
+        };
+        let error = until_it_is_served(async || {
+            let answer = producer.client.call(version, &commit).await;
+            assert_eq!(answer.topics[0].topic_id, topic_id);
+            ErrorCode(answer.topics[0].partitions[0].error_code)
+        });
+        assert_eq!(error.await, expected);
     }
     node.stop().await;
 }

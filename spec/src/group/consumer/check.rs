@@ -3,12 +3,15 @@
 use kraftig_mutable::mutable;
 
 use super::super::event::{Commit, Error};
+use super::super::options::Options;
 use super::{Consumer, Member};
 
+#[mutable]
 impl Consumer {
     /// Validates a commit of offsets. The rules are less strict for commits in a transaction.
     pub(in crate::group) fn may_commit(
         &self,
+        options: Options,
         commit: &Commit,
         in_transaction: bool,
     ) -> Result<(), Error> {
@@ -27,8 +30,12 @@ impl Consumer {
                 "members of the consumer protocol commit with OffsetCommit 9 or above".to_owned(),
             ));
         }
+        let is_older = options.records_assignment_history && commit.epoch < member.current.epoch;
+        if is_older && self.has_owned_since(commit) {
+            return Ok(());
+        }
         match member.is_in(commit.epoch) {
-            Err(Error::StaleMemberEpoch) if in_transaction => Err(Error::IllegalGeneration),
+            Err(Error::StaleMemberEpoch) if !commit.knows_epochs => Err(Error::IllegalGeneration),
             answer => answer,
         }
     }

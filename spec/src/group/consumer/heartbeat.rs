@@ -44,6 +44,7 @@ impl Step<'_> {
         if let Some(consumer) = upgraded {
             self.upgrade(consumer);
         }
+        let rejoins = heartbeat.epoch == JOINS && self.consumer().members.contains_key(id);
         if let Some(former) = former {
             self.replace_member(&former, id);
         }
@@ -51,8 +52,11 @@ impl Step<'_> {
         let before = self.consumer().members.get(id).map(|member| &*member.about);
         let about = updated_record(before, heartbeat);
         let subscription_changed = self.update_member(id, about);
-        self.assign();
-        let has_new_partitions = self.reconcile(id, subscription_changed, heartbeat.owned.as_ref());
+        if !self.is_in_assignment_interval() {
+            self.assign();
+        }
+        let owned = heartbeat.owned.as_ref();
+        let has_new_partitions = self.reconcile(id, subscription_changed, owned, rejoins);
         self.set_session_timer(id);
 
         let Some(Member { current, .. }) = self.consumer().members.get(id) else {
@@ -159,25 +163,35 @@ impl Step<'_> {
 
     /// Moves a member one step towards its target assignment. Returns whether its partitions have
     /// changed.
+    ///
+    /// A member that `rejoins` has lost its partitions, and reads their offsets again. They get new
+    /// assignment epochs, so that a delayed commit cannot replace a later one.
     pub(in crate::group) fn reconcile(
         &mut self,
         id: &MemberId,
         subscription_changed: bool,
         owned: Option<&Partitions>,
+        rejoins: bool,
     ) -> bool {
         let consumer = self.consumer();
-        let Some(next) =
-            consumer.next_assignment(id, self.context.topics, subscription_changed, owned)
-        else {
-            return false;
-        };
         let Some(member) = consumer.members.get(id) else { return false };
+        let resets_epochs = rejoins && self.options.records_assignment_history;
+        let next = consumer.next_assignment(id, self.context.topics, subscription_changed, owned);
+        let next = match next {
+            Some(next) => next,
+            None if resets_epochs && consumer.has_received_before(id, member.current.epoch) => {
+                member.current.clone()
+            }
+            None => return false,
+        };
+        let epochs =
+            if resets_epochs { next.initial_epochs() } else { consumer.next_epochs(id, &next) };
         let has_changed = next.assigned != member.current.assigned;
         let revocation_ms = member.about.rebalance_ms;
         let is_classic = member.about.classic.is_some();
         let had_timer = member.current.has_to_revoke();
         let needs_timer = next.has_to_revoke();
-        self.append(Record::Current(id.clone(), Some(next)));
+        self.append_current(id, next, epochs);
         if is_classic {
             // The timer of a classic member is for its next `JoinGroup` or `SyncGroup`.
         } else if needs_timer {

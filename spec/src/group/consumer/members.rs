@@ -102,7 +102,7 @@ impl Step<'_> {
         let current = CurrentAssignment { epoch: 0, previous_epoch: 0, ..current };
         self.append(Record::Member(id.clone(), Some(about)));
         self.append(Record::Target(id.clone(), Some(target)));
-        self.append(Record::Current(id.clone(), Some(current)));
+        self.append_initial(id, current);
     }
 
     /// Marks a static member as temporarily absent. It retains its partitions, and its session
@@ -117,7 +117,7 @@ impl Step<'_> {
             current.state = MemberState::Stable;
             self.cancel_timer(Timer::Revocation(id.clone()));
         }
-        self.append(Record::Current(id.clone(), Some(current)));
+        self.append_initial(id, current);
     }
 
     fn delete_member_records(&mut self, id: &MemberId) {

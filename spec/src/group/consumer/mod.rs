@@ -8,6 +8,7 @@
 mod assignor;
 mod check;
 mod describe;
+mod epochs;
 mod hash;
 mod heartbeat;
 mod members;
@@ -20,7 +21,9 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::record::{CurrentAssignment, MemberRecord, Partitions, Record, ResolvedRegex};
+use super::record::{
+    AssignmentEpochs, CurrentAssignment, MemberRecord, Partitions, Record, ResolvedRegex,
+};
 use super::state::{Group, Kind, MemberId, Text};
 use super::step::Step;
 
@@ -36,11 +39,15 @@ pub struct Consumer {
     pub topics_hash: i64,
     /// The epoch of the target assignment.
     pub target_epoch: i32,
+    /// The time of the target assignment in milliseconds since 1970, or 0 if it is unknown.
+    pub(in crate::group) target_since: i64,
     /// The members.
     pub members: BTreeMap<MemberId, Member>,
     /// Number of members that have subscribed to each topic by name. Counting them each time would
     /// be slow in a large group.
     pub(in crate::group) wanted: BTreeMap<Text, usize>,
+    /// The assignment epochs of each member that has partitions.
+    pub(in crate::group) assignment_epochs: BTreeMap<MemberId, AssignmentEpochs>,
     /// The target assignment of each member.
     pub targets: BTreeMap<MemberId, Partitions>,
     /// The topics that match the members' regular expressions.
@@ -77,8 +84,10 @@ impl Consumer {
         epoch: 0,
         topics_hash: 0,
         target_epoch: 0,
+        target_since: 0,
         members: BTreeMap::new(),
         wanted: BTreeMap::new(),
+        assignment_epochs: BTreeMap::new(),
         targets: BTreeMap::new(),
         regexes: BTreeMap::new(),
         has_partition_metadata: false,
@@ -98,6 +107,7 @@ impl Consumer {
     }
 
     fn remove(&mut self, id: &MemberId) {
+        self.assignment_epochs.remove(id);
         if let Some(member) = self.members.remove(id) {
             self.no_longer_wants(&member.about.topics);
         }
@@ -156,7 +166,12 @@ pub(super) fn replay(group: &mut Group, record: &Record) {
             consumer.epoch = *epoch;
             consumer.topics_hash = *hash;
         }
-        Record::TargetEpoch(epoch) => consumer.target_epoch = epoch.unwrap_or(-1),
+        Record::TargetEpoch(epoch) => {
+            (consumer.target_epoch, consumer.target_since) = (epoch.unwrap_or(-1), 0);
+        }
+        Record::TargetEpochWithTime(epoch, time) => {
+            (consumer.target_epoch, consumer.target_since) = (*epoch, *time);
+        }
         Record::Member(id, Some(about)) => {
             consumer.set_about(id, about.clone());
         }
@@ -168,9 +183,11 @@ pub(super) fn replay(group: &mut Group, record: &Record) {
             consumer.targets.remove(id);
         }
         Record::Current(id, Some(current)) => {
-            consumer.members.entry(id.clone()).or_default().current = current.clone();
+            consumer.set_current(id, current, &AssignmentEpochs::new());
         }
+        Record::CurrentWithEpochs(id, current, epochs) => consumer.set_current(id, current, epochs),
         Record::Current(id, None) => {
+            consumer.assignment_epochs.remove(id);
             if let Some(member) = consumer.members.get_mut(id) {
                 member.current = CurrentAssignment::default();
             }

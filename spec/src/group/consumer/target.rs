@@ -97,6 +97,14 @@ impl Step<'_> {
         self.soft(|soft| soft.topics_version = Some(topics.version()));
     }
 
+    /// Whether the last target assignment is too recent for another one (KIP-1263). If the clock
+    /// was set back, it is not.
+    pub(super) fn is_in_assignment_interval(&self) -> bool {
+        let since = self.consumer().target_since;
+        let end = since.saturating_add(self.options.assignment_interval_ms.into());
+        since != 0 && (since..end).contains(&self.context.now)
+    }
+
     /// Computes the target assignment for the group's epoch unless it exists.
     pub(in crate::group) fn assign(&mut self) {
         let consumer = self.consumer();
@@ -113,6 +121,12 @@ impl Step<'_> {
                 self.append(Record::Target(id, Some(partitions)));
             }
         }
-        self.append(Record::TargetEpoch(Some(epoch)));
+        // In the log, 0 means that the time is unknown.
+        let now = self.context.now;
+        self.append(if self.options.records_assignment_history && now != 0 {
+            Record::TargetEpochWithTime(epoch, now)
+        } else {
+            Record::TargetEpoch(Some(epoch))
+        });
     }
 }

@@ -295,7 +295,8 @@ const SCRIPTS: &[(&str, &str, &str)] = &[
          commit a 1 old -> UnsupportedVersion
          commit a 1 txn -> yes
          commit a 0 -> StaleMemberEpoch
-         commit a 0 txn -> IllegalGeneration
+         commit a 0 txn -> StaleMemberEpoch
+         commit a 0 txn old -> IllegalGeneration
          commit b 1 -> UnknownMemberId
          commit - -1 -> UnknownMemberId
          commit - -1 txn -> yes
@@ -306,6 +307,77 @@ const SCRIPTS: &[(&str, &str, &str)] = &[
          a -1
          commit - -1 -> yes
          commit a 1 -> UnknownMemberId",
+    ),
+    (
+        "An older epoch is valid for partitions that the member has owned since then",
+        "KIP-1251",
+        "topic t 2
+         a 0 topics=t -> 1 t:01
+         b 0 topics=t -> 2 -
+         a 1 owned=t:0 -> 2 t:0
+         restart
+         commit a 1 t:0 -> yes
+         commit a 1 t:0 txn old -> yes
+         commit a 1 t:01 -> StaleMemberEpoch
+         commit a 0 t:0 -> StaleMemberEpoch
+         commit a 3 t:0 -> StaleMemberEpoch
+         fetch a 1 -> StaleMemberEpoch
+         b -1
+         a 2 -> 3 t:01
+         commit a 2 t:1 -> StaleMemberEpoch
+         c 0 topics=t -> 4 -
+         a 3 -> 3 t:0
+         commit a 1 t:0 -> yes
+         a 0 topics=t -> 4 t:0
+         commit a 3 t:0 -> StaleMemberEpoch",
+    ),
+    (
+        "A partition retains its assignment epoch until it is revoked; joining again resets it",
+        "KIP-1251",
+        "topic t 2
+         topic u 1
+         a 0 topics=t -> 1 t:01
+         b 0 topics=u -> 2 u:0
+         a 1 -> 2
+         c 0 topics=t -> 3 -
+         a 2 -> 2 t:0
+         commit a 1 t:01 -> yes
+         a 2 owned=t:0 -> 3
+         a 0 topics=t => current a 3<2 Stable t:0, timer Session a, answer 3 t:0
+         commit a 2 t:0 -> StaleMemberEpoch
+         a 0 topics=t => timer Session a, answer 3 t:0",
+    ),
+    (
+        "Partitions of a record without assignment epochs have the member's epoch",
+        "Utils.assignmentFromTopicPartitions",
+        "config kafka=4.2
+         topic t 1
+         a 0 topics=t -> 1 t:0
+         b 0 topics=t -> 2 -
+         a 1 -> 2
+         config interval=0
+         c 0 topics=t -> 3 -
+         a 2 -> 3
+         commit a 2 t:0 -> yes
+         commit a 1 t:0 -> StaleMemberEpoch",
+    ),
+    (
+        "The first heartbeat after the assignment interval computes the next assignment",
+        "KIP-1263",
+        "config interval=1000
+         after 5
+         topic t 2
+         a 0 topics=t -> 1 t:01
+         b 0 topics=t -> 1 -
+         state -> Assigning
+         restart
+         after 999
+         a 1 -> 1
+         after 1
+         a 1 -> 1 t:0
+         c 0 topics=t -> 2 -
+         after -1
+         c 2 -> 3",
     ),
     (
         "A group is assigning, reconciling, stable or empty",

@@ -36,9 +36,10 @@ impl Step<'_> {
         if was_modern && self.downgrade_without(&[]) {
             return self.join(caller, join);
         }
+        // The assignment interval does not apply: the member would join repeatedly until it ends.
         self.assign();
         let owned = with_ids(&subscription.owned, self.context.topics);
-        self.reconcile(&id, subscription_changed, Some(&owned));
+        self.reconcile(&id, subscription_changed, Some(&owned), false);
         self.set_session_timer(&id);
         // The member must send `SyncGroup` before the timeout (KAFKA-12890).
         self.soft(|soft| soft.expected.insert(id.clone()));

@@ -48,7 +48,7 @@ impl Step<'_> {
         }
         self.append(Record::TargetEpoch(Some(consumer.target_epoch)));
         for (id, member) in consumer.members {
-            self.append(Record::Current(id.clone(), Some(member.current)));
+            self.append_initial(&id, member.current);
             self.set_session_timer(&id);
         }
     }

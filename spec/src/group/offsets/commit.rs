@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use super::{Committed, TopicPartition};
 use crate::group::classic::Classic;
 use crate::group::event::{Answer, Caller, Commit, CommitAnswer, Committing, Error};
+use crate::group::options::Options;
 use crate::group::record::{Record, Taken};
 use crate::group::state::{Context, Group, Kind, Text};
 use crate::group::step::Step;
@@ -19,23 +20,38 @@ pub fn commit_in_transaction(
     context: Context<'_>,
     commit: Commit,
 ) -> (CommitAnswer, Vec<Record>) {
-    if let Err(error) = may_commit(group, &commit, true) {
+    validate_in_transaction(group, context, Options::default(), commit)
+}
+
+/// [`commit_in_transaction`] with options.
+pub(in crate::group) fn validate_in_transaction(
+    group: &Group,
+    context: Context<'_>,
+    options: Options,
+    commit: Commit,
+) -> (CommitAnswer, Vec<Record>) {
+    if let Err(error) = may_commit(group, options, &commit, true) {
         return (vec![Some(error); commit.offsets.len()], Vec::new());
     }
     written(context, commit)
 }
 
-fn may_commit(group: &Group, commit: &Commit, in_transaction: bool) -> Result<(), Error> {
+fn may_commit(
+    group: &Group,
+    options: Options,
+    commit: &Commit,
+    in_transaction: bool,
+) -> Result<(), Error> {
     match &group.kind {
         Kind::Classic(classic) => classic.may_commit(commit, in_transaction),
-        Kind::Consumer(consumer) => consumer.may_commit(commit, in_transaction),
+        Kind::Consumer(consumer) => consumer.may_commit(options, commit, in_transaction),
         Kind::Other(other) => other.may_commit(commit),
         // A consumer that assigns its partitions itself may commit to a group that does not exist.
         Kind::None if commit.epoch < 0 => Ok(()),
         Kind::None if !group.offsets.is_empty() => {
             Classic::default().may_commit(commit, in_transaction)
         }
-        Kind::None if in_transaction || !commit.knows_epochs => Err(Error::IllegalGeneration),
+        Kind::None if !commit.knows_epochs => Err(Error::IllegalGeneration),
         Kind::None => Err(Error::GroupIdNotFound),
     }
 }
@@ -100,7 +116,7 @@ fn committed(
 
 impl Step<'_> {
     pub(in crate::group) fn commit(&mut self, caller: Caller, commit: Commit) {
-        if let Err(error) = may_commit(self.group, &commit, false) {
+        if let Err(error) = may_commit(self.group, self.options, &commit, false) {
             let refused = vec![Some(error); commit.offsets.len()];
             return self.answer(caller, Answer::Commit(refused));
         }

@@ -8,6 +8,7 @@ mod open;
 mod tests;
 
 pub use commit::commit_in_transaction;
+pub(super) use commit::validate_in_transaction;
 
 use super::event::Error;
 use super::record::Record;

@@ -7,10 +7,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::event::{Answer, Commit, CommitAnswer, ConsumerAnswer, Effect, Event};
 use super::offsets::{self, Replaced};
+use super::options::Options;
 use super::record::Record;
 use super::state::{Context, Group, Text};
 use super::step::{self, Step};
-use super::without_records::step_without_records;
+use super::without_records::try_step;
 use crate::coordinator::Kind;
 
 /// The groups of a partition. Steps see all earlier records. [Reads](Self::read) see only
@@ -22,6 +23,7 @@ pub struct Store {
     replaced: HashMap<Text, Replaced>,
     /// Open transactions with offsets, by producer id.
     open: BTreeMap<i64, OpenTransaction>,
+    options: Options,
 }
 
 #[derive(Debug)]
@@ -44,6 +46,11 @@ impl Store {
     /// Returns the groups by id, including their uncommitted changes.
     pub fn groups(&self) -> &HashMap<Text, Group> {
         &self.groups
+    }
+
+    /// Sets the options of the following steps.
+    pub fn set_options(&mut self, options: Options) {
+        self.options = options;
     }
 
     /// Applies a record from the log.
@@ -91,9 +98,10 @@ impl Store {
 
     /// Applies an event to a group.
     pub fn step(&mut self, id: &Text, context: Context<'_>, event: Event) -> Decision {
+        let options = self.options;
         let (effects, replaced) = self.change(id, |group| {
-            let mut step = Step::new(group, context);
-            step.replaced = Some(Vec::new());
+            let mut step =
+                Step { options, replaced: Some(Vec::new()), ..Step::new(group, context) };
             step.take(event);
             (step.effects, step.replaced)
         });
@@ -114,8 +122,8 @@ impl Store {
         context: Context<'_>,
         event: &Event,
     ) -> Option<Decision> {
-        let effects =
-            self.change(id, |group| step_without_records(group, context, event.clone()))?;
+        let options = self.options;
+        let effects = self.change(id, |group| try_step(group, context, options, event.clone()))?;
         let keeps_alive = effects.iter().all(|effect| match effect {
             Effect::Answer(_, answer) => grants_nothing(event, answer),
             _ => true,
@@ -132,7 +140,8 @@ impl Store {
         commit: Commit,
     ) -> (CommitAnswer, Vec<Record>) {
         let absent = Group::default();
-        offsets::commit_in_transaction(self.groups.get(id).unwrap_or(&absent), context, commit)
+        let group = self.groups.get(id).unwrap_or(&absent);
+        offsets::validate_in_transaction(group, context, self.options, commit)
     }
 
     /// Makes the offsets of all steps visible, because their records are committed.

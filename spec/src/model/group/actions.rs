@@ -10,7 +10,7 @@ use super::request::{
     ALL, IDS, Id, Kind, MEMBERS, PARTITIONS, Protocol, Request, caller, caller_at_once,
     free_late_caller, member_of, timer_at,
 };
-use super::state::{ENDLESS, State};
+use super::state::State;
 use super::table::{CachedGroup, Input, Outcome, Table};
 use super::witnesses::Witness;
 use crate::group::properties::MemberView;
@@ -118,7 +118,7 @@ impl<'a> Successors<'a> {
         enabled: Violations,
         state: &'a State,
     ) -> Vec<Transition> {
-        if state.violations != 0 {
+        if state.violations != 0 || state.is_endless {
             return Vec::new();
         }
         let mut successors = Self::new(bounds, table, enabled, state);
@@ -239,6 +239,17 @@ impl<'a> Successors<'a> {
         let Some(mut stepped) = self.step(state, input, is_fault) else { return };
         stepped.seen |= Witness::PastIsRefused.when(self.group.is_outdated(&request));
         stepped.acknowledge(&request);
+        if let [(_, Answer::Commit(errors))] = &stepped.outcome.answers[..]
+            && self.bounds.speaks == Protocol::Consumer
+        {
+            let is_accepted = errors.iter().all(Option::is_none);
+            let is_delayed = member_of(caller).is_none();
+            let violations =
+                Check::commit(self.state, &self.group, &request, is_delayed, is_accepted);
+            stepped.state.violations |= violations;
+            let is_older = self.group.is_older_commit(&request);
+            stepped.seen |= Witness::OlderEpochCommits.when(is_accepted && is_older);
+        }
         self.respond(&stepped, action);
     }
 
@@ -250,12 +261,15 @@ impl<'a> Successors<'a> {
             if !self.is_live() {
                 return None;
             }
-            state.violations |= ENDLESS;
+            state.is_endless = true;
         }
         let Outcome { records, set, cancelled, .. } = &*outcome;
         state.group = next.fingerprint;
         state.log = self.table.written(state.log, self.group.fingerprint, input, records);
         state.timers = (state.timers | set) & !cancelled;
+        if !self.is_live() {
+            self.observe_assignments(&mut state, &next);
+        }
 
         let mut seen = 0;
         if next.members != 0 && state.log != self.state.log {
@@ -266,6 +280,19 @@ impl<'a> Successors<'a> {
         }
         state.violations |= Check::step(&self.group, input, &outcome, &next);
         Some(Stepped { state, outcome, seen, is_fault })
+    }
+
+    /// Records the epoch of each partition that a step assigns, also to a member that has just
+    /// revoked it.
+    fn observe_assignments(&self, state: &mut State, next: &CachedGroup) {
+        let revoked = self.group.revoking & !next.revoking;
+        for (at, owner) in next.owners.iter().enumerate() {
+            if *owner == Id::NONE {
+                state.assigned_in[at] = 0;
+            } else if *owner != self.group.owners[at] || revoked >> at & 1 == 1 {
+                state.assigned_in[at] = next.epochs(*owner).map_or(0, |(epoch, _)| epoch);
+            }
+        }
     }
 
     /// Delivers the responses of a step, with each possible set of lost ones.
@@ -392,7 +419,7 @@ impl<'a> Successors<'a> {
         next.late.sort_unstable();
 
         if self.is_live() {
-            next.violations &= ENDLESS;
+            next.violations = 0;
         } else {
             // A static member that missed a rebalance stays in the group, but its partitions are
             // assigned to other members.

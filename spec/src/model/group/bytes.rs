@@ -56,7 +56,8 @@ impl Bytes for State {
         [self.group, self.log].put(to);
         self.timers.put(to);
         self.acknowledged.put(to);
-        to.extend([self.faults, self.violations]);
+        self.assigned_in.put(to);
+        to.extend([u8::from(self.is_endless), self.faults, self.violations]);
         self.members.put(to);
         self.late.iter().for_each(|request| request.put(to));
     }
@@ -67,6 +68,8 @@ impl Bytes for State {
             log: Bytes::take(from),
             timers: Bytes::take(from),
             acknowledged: Bytes::take(from),
+            assigned_in: Bytes::take(from),
+            is_endless: u8::take(from) == 1,
             faults: Bytes::take(from),
             violations: Bytes::take(from),
             members: Bytes::take(from),

@@ -5,7 +5,7 @@ use {
     super::actions::Action,
     super::display,
     super::model::Members,
-    super::request::PARTITIONS,
+    super::request::{PARTITIONS, Request},
     super::state::State,
     super::table::{CachedGroup, Input, Outcome},
     crate::group::properties::MemberView,
@@ -23,6 +23,8 @@ properties! {
         state(state: &State, group: &CachedGroup, log: &CachedGroup),
         /// Checks a step of the group.
         step(before: &CachedGroup, input: Input, outcome: &Outcome, after: &CachedGroup),
+        /// Checks the decision on a commit in a consumer group, with the state and group before it.
+        commit(state: &State, group: &CachedGroup, request: &Request, is_delayed: bool, is_accepted: bool),
     }
     violation: fn(&Members, Action, &State) -> String = |_, _, _| "the last step".to_owned();
 
@@ -87,6 +89,33 @@ properties! {
         },
         violation: |_, action, _| {
             display::sender(action, "whose request led to a missing or second response")
+        },
+    }
+
+    /// A commit with an older member epoch is accepted only for partitions that the member has
+    /// owned since that epoch.
+    NoZombieCommit {
+        commit: |state, group, request, _, is_accepted| {
+            let is_owned =
+                |at: usize| group.owners[at] == request.id && state.assigned_in[at] <= request.epoch;
+            let mut partitions = (0..PARTITIONS).filter(|at| request.owned >> at & 1 == 1);
+            !is_accepted || !group.is_older_commit(request) || partitions.all(is_owned)
+        },
+        violation: |_, action, _| {
+            display::sender(action, "whose commit was accepted for a partition that it had lost")
+        },
+    }
+
+    /// A member of a consumer group can commit for the partitions that it reads, even if it has
+    /// missed new epochs.
+    NoFalseFence {
+        commit: |state, group, request, is_delayed, is_accepted| {
+            let is_member = group.members & request.id.bit() != 0;
+            let is_spoken_for = state.members[usize::from(request.member)].spoken_for;
+            is_accepted || is_delayed || !is_member || is_spoken_for
+        },
+        violation: |_, action, _| {
+            display::sender(action, "whose commit was refused for partitions that it owns")
         },
     }
 }

@@ -19,7 +19,7 @@ liveness_properties! {
     /// Eventually each partition has exactly one owner, if any member runs.
     PartitionsAreRead: EventuallyAlways(are_read),
     /// There are no more rebalances than the faults can explain.
-    RebalancesEnd: EventuallyAlways(|_, state| !state.is_endless()),
+    RebalancesEnd: EventuallyAlways(|_, state| !state.is_endless),
 }
 
 fn is_stable(model: &LiveGroup, state: &State) -> bool {

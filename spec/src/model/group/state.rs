@@ -7,9 +7,6 @@ use super::member::Member;
 use super::request::{MEMBERS, PARTITIONS, Request};
 use crate::model::cache::Fingerprint;
 
-/// The group reached a generation beyond the bounds although no more faults occur.
-pub(super) const ENDLESS: Violations = 1 << 7;
-
 /// A state of the model.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct State {
@@ -24,15 +21,13 @@ pub struct State {
     pub(super) late: Vec<Request>,
     /// The latest acknowledged offset of each partition.
     pub(super) acknowledged: [i8; PARTITIONS],
+    /// Consumer protocol: the member epoch in which each partition was assigned to its owner, as
+    /// observed in the steps of the group. 0: it has no owner.
+    pub(super) assigned_in: [i8; PARTITIONS],
+    /// Whether there were more generations than the faults can explain.
+    pub(super) is_endless: bool,
     /// The remaining number of faults.
     pub(super) faults: u8,
     /// The properties that this state or the step into it violates.
     pub(super) violations: Violations,
-}
-
-impl State {
-    /// Whether there were more generations than the faults can explain.
-    pub(super) fn is_endless(&self) -> bool {
-        self.violations & ENDLESS != 0
-    }
 }

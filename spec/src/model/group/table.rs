@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use super::request::{
-    Cluster, IDS, Id, Kind as RequestKind, MEMBERS, Protocol, Request, TOPIC, free_late_caller,
-    timer_at, timer_bit,
+    Cluster, IDS, Id, Kind as RequestKind, MEMBERS, Mask, PARTITIONS, Protocol, Request, TOPIC,
+    free_late_caller, mask, timer_at, timer_bit,
 };
 use crate::group::properties::{callers_mut, generation, log_is_group};
 use crate::group::{
@@ -61,6 +61,10 @@ pub(super) struct CachedGroup {
     pub(super) generation: i32,
     /// The committed offset of each partition; 0: none.
     pub(super) offsets: [i8; 8],
+    /// Consumer protocol: the member that has each partition, also while it revokes it.
+    pub(super) owners: [Id; PARTITIONS],
+    /// Consumer protocol: the partitions that their owners have to revoke.
+    pub(super) revoking: Mask,
     steps: Memo<Input, Arc<Outcome>>,
     /// For a group that is replayed from the log: the group after the records of a step are
     /// replayed too.
@@ -210,9 +214,18 @@ impl CachedGroup {
         }
     }
 
+    /// Whether a request is a commit with an older epoch than its member of a consumer group has.
+    pub(super) fn is_older_commit(&self, request: &Request) -> bool {
+        request.kind == RequestKind::Commit
+            && matches!(self.group.kind, Kind::Consumer(_))
+            && self.epochs(request.id).is_some_and(|(current, _)| request.epoch < current)
+    }
+
     /// Whether a request names a past generation or an id that is not a member.
     pub(super) fn is_outdated(&self, request: &Request) -> bool {
         let epochs = match request.kind {
+            // Its partitions decide whether it is valid.
+            RequestKind::Commit if self.is_older_commit(request) => return false,
             RequestKind::Join | RequestKind::Leave => return false,
             RequestKind::ConsumerHeartbeat if request.epoch <= 0 => return false,
             _ => self.epochs(request.id),
@@ -252,8 +265,20 @@ impl CachedGroup {
             committed.map_or(0, |committed| committed.offset as i8)
         };
         let offsets = std::array::from_fn(|number| offset(number as i32));
+        let (mut owners, mut revoking) = ([Id::NONE; PARTITIONS], 0);
+        if let Kind::Consumer(consumer) = &group.kind {
+            for (id, member) in &consumer.members {
+                revoking |= mask(&member.current.revoking);
+                let owned = mask(&member.current.assigned) | mask(&member.current.revoking);
+                for at in (0..PARTITIONS).filter(|at| owned >> at & 1 == 1) {
+                    owners[at] = Id::named(id);
+                }
+            }
+        }
         Self {
             fingerprint,
+            owners,
+            revoking,
             ids: Id::all().filter(known).fold(0, |ids, id| ids | id.bit()),
             callers,
             members,

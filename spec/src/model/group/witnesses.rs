@@ -18,4 +18,9 @@ witnesses! {
     /// The coordinator fails while members wait for responses.
     FailsInRebalance = "coordinator fails in a rebalance"
         if bounds.fails && bounds.speaks != super::Protocol::Consumer,
+    /// A commit with an older epoch than its member's is acknowledged.
+    OlderEpochCommits = "commit of an older epoch acknowledged"
+        if bounds.speaks == super::Protocol::Consumer
+            && bounds.members > 1
+            && bounds.generations > 1,
 }

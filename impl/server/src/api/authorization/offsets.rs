@@ -75,7 +75,7 @@ impl Authorize for TxnOffsetCommitRequest {
                 error_code: error.0,
             });
             let partitions = partitions.collect();
-            TxnOffsetCommitResponseTopic { name: topic.name, partitions, ..Default::default() }
+            TxnOffsetCommitResponseTopic { name: topic.name, topic_id: topic.topic_id, partitions }
         };
         let checked = access
             .transactional_id(Write, &self.transactional_id)
@@ -88,7 +88,7 @@ impl Authorize for TxnOffsetCommitRequest {
         }
         each(
             &mut self.topics,
-            |topic| access.topic(Read, &topic.name),
+            |topic| access.topic_or_id(Read, &topic.name, topic.topic_id),
             refuse,
             |response| &mut response.topics,
         )

@@ -23,7 +23,8 @@ pub async fn handle(
             Ok(_) => ErrorCode::UNKNOWN_SERVER_ERROR,
             Err(error) => error,
         };
-        DeletableGroupResult { group_id: group.clone(), error_code: error.0, ..Default::default() }
+        // Kafka has a message only if the state of a share or streams group cannot be deleted.
+        DeletableGroupResult { group_id: group.clone(), error_code: error.0, error_message: None }
     };
     let results = concurrently(groups.map(delete)).await;
     DeleteGroupsResponse { results, ..DeleteGroupsResponse::default() }

@@ -24,7 +24,14 @@ pub(super) struct GroupsImage {
     created: i64,
     config: Arc<Config>,
     /// The configurations of groups that have their own.
-    own: Arc<HashMap<Text, Config>>,
+    own: Arc<HashMap<Text, OwnConfig>>,
+}
+
+/// The configuration of a group that overrides keys of the broker.
+#[derive(Debug)]
+struct OwnConfig {
+    config: Config,
+    assignment_interval_ms: Option<i32>,
 }
 
 impl GroupsImage {
@@ -58,7 +65,12 @@ impl GroupsImage {
 
     /// Returns the configuration of a group.
     pub(super) fn config(&self, group: &str) -> &Config {
-        self.own.get(group).unwrap_or(&self.config)
+        self.own.get(group).map_or(&self.config, |own| &own.config)
+    }
+
+    /// Returns a group's `consumer.assignment.interval.ms`, if it is set.
+    pub(super) fn assignment_interval_ms(&self, group: &str) -> Option<i32> {
+        self.own.get(group)?.assignment_interval_ms
     }
 
     /// Returns the context for a step of a group.
@@ -104,7 +116,7 @@ fn racks(image: &Image) -> impl Iterator<Item = (i32, Option<&str>)> {
 }
 
 /// Returns the configurations of groups that have their own.
-fn own(image: &Image, config: &Config) -> HashMap<Text, Config> {
+fn own(image: &Image, config: &Config) -> HashMap<Text, OwnConfig> {
     let of_groups = image.configs.iter().filter(|(key, _)| key.resource_type == GROUP_RESOURCE);
     let own = of_groups.map(|(key, values)| {
         let number = |name| values.get(name).and_then(|value: &Arc<str>| value.trim().parse().ok());
@@ -115,7 +127,8 @@ fn own(image: &Image, config: &Config) -> HashMap<Text, Config> {
         if let Some(ms) = number("consumer.heartbeat.interval.ms") {
             config.group_consumer_heartbeat_interval_ms = ms;
         }
-        (key.name.clone(), config)
+        let assignment_interval_ms = number("consumer.assignment.interval.ms");
+        (key.name.clone(), OwnConfig { config, assignment_interval_ms })
     });
     own.collect()
 }

@@ -37,7 +37,7 @@ use arc_swap::ArcSwap;
 use kraftig_host::clock::Instant;
 use kraftig_mutable::mutable;
 use kraftig_spec::group::trace::Line;
-use kraftig_spec::group::{self, Answer, Caller, Commit, Event, Group, Text};
+use kraftig_spec::group::{self, Answer, Caller, Commit, Event, Group, Options, Text};
 use kraftig_spec::producer::Marker;
 use kraftig_spec::trace;
 use kraftig_spec::types::TopicId;
@@ -46,6 +46,7 @@ use tokio::sync::Semaphore;
 
 use super::runtime::{EndedTransaction, Partitions, Settings, of_log, with_deadline};
 use crate::broker::Broker;
+use crate::broker::dynamic_config::DynamicConfig;
 use crate::broker::transactions::{GroupOffsets, Transaction};
 use crate::config::GroupsConfig;
 use crate::net::ConnectionContext;
@@ -81,14 +82,27 @@ pub struct Coordinator {
 /// What all partitions share.
 struct Shared {
     config: GroupsConfig,
+    /// The source of the keys that can change. Without it, they have their values of `config`.
+    dynamic: Option<Arc<DynamicConfig>>,
     image: ArcSwap<GroupsImage>,
     searches: Semaphore,
 }
 
 impl Shared {
-    fn new(config: GroupsConfig) -> Self {
+    fn new(config: GroupsConfig, dynamic: Option<Arc<DynamicConfig>>) -> Self {
         let image = ArcSwap::from_pointee(GroupsImage::new(config.groups.clone()));
-        Self { config, image, searches: Semaphore::new(MAX_SEARCHES) }
+        Self { config, dynamic, image, searches: Semaphore::new(MAX_SEARCHES) }
+    }
+
+    /// Returns the current options of a group.
+    fn options(&self, image: &GroupsImage, group: &str) -> Options {
+        let of_broker = || match &self.dynamic {
+            Some(dynamic) => dynamic.current().groups.assignment_interval_ms,
+            None => self.config.assignment_interval_ms,
+        };
+        Options::with_assignment_interval(
+            image.assignment_interval_ms(group).unwrap_or_else(of_broker),
+        )
     }
 }
 
@@ -98,7 +112,7 @@ impl Coordinator {
     pub fn new(broker: Arc<Broker>) -> Self {
         let config = broker.config.groups.clone();
         let settings = settings(&config);
-        let shared = Arc::new(Shared::new(config));
+        let shared = Arc::new(Shared::new(config, Some(broker.dynamic.clone())));
         let partitions = Partitions::new(broker.clone(), shared.clone(), settings);
         Self { broker, shared, partitions, callers: AtomicU64::new(0) }
     }

@@ -11,8 +11,8 @@ use kraftig_spec::controller::{GROUPS_TOPIC, Image};
 use kraftig_spec::coordinator::Kind;
 use kraftig_spec::group::trace::{Input, Line, Recorder, Step, digest_of_groups};
 use kraftig_spec::group::{
-    Answer, Caller, Config, Context, Decision, Effect, Event, Group, Record, Refusal, Store, Text,
-    Timer,
+    Answer, Caller, Config, Context, Decision, Effect, Event, Group, Options, Record, Refusal,
+    Store, Text, Timer,
 };
 use kraftig_spec::trace::{self, Digest, digest};
 use kraftig_wire::Str;
@@ -53,6 +53,8 @@ pub(super) struct Groups {
     current_broadcast: Broadcast,
     /// The configuration of the last step in the trace.
     traced_config: Option<Config>,
+    /// The options of the last step in the trace.
+    traced_options: Option<Options>,
 }
 
 /// A broadcast in progress.
@@ -100,6 +102,7 @@ impl StateMachine for Groups {
             broadcast: Vec::new(),
             current_broadcast: Broadcast::default(),
             traced_config: None,
+            traced_options: None,
         }
     }
 
@@ -238,7 +241,14 @@ impl Groups {
         let fits = |records: &[Record]| records::size_of_all(id, records) <= max_bytes;
         let image = self.shared.image.load();
         let context = image.context(id, now, &fits);
+        let options = self.shared.options(&image, id);
+        self.store.set_options(options);
         let Some(input) = input else { return step(&mut self.store, context) };
+        if self.traced_options.replace(options) != Some(options) {
+            output
+                .trace
+                .write(|coordinator| trace::Line::Group(Line::Options { coordinator, options }));
+        }
         let recorder = Recorder::new(context.topics);
         let result = step(&mut self.store, Context { topics: &recorder, ..context });
         let is_new = self.traced_config.as_ref() != Some(context.config);

@@ -1,6 +1,7 @@
 //! `TxnOffsetCommit` (key 28): commits the offsets of a group in a producer's transaction.
 
 use kraftig_spec::group::Commit;
+use kraftig_spec::types::TopicId;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use kraftig_wire::messages::txn_offset_commit_response::{
@@ -15,6 +16,9 @@ use crate::broker::transactions::{Support, Transaction};
 
 /// The first version whose clients support `COORDINATOR_LOAD_IN_PROGRESS` (KAFKA-7296).
 const LOADING_SINCE: i16 = 2;
+/// The first version that identifies topics by id, and has the errors of the consumer protocol
+/// (KIP-1319).
+const IDS_SINCE: i16 = 6;
 
 /// Adds the offsets of known partitions to the transaction. Unknown ones have an error.
 pub async fn handle(
@@ -25,7 +29,11 @@ pub async fn handle(
     let image = coordinator.image().metadata.clone();
     let mut offsets = Vec::new();
     let topics = request.topics.into_iter().map(|requested| {
-        let topic = image.topic(&requested.name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
+        let topic = if version < IDS_SINCE {
+            image.topic(&requested.name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+        } else {
+            image.topics.get(&TopicId(requested.topic_id)).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)
+        };
         let partitions = requested.partitions.iter().map(|partition| {
             let index = partition.partition_index;
             let offset = (partition.committed_offset, partition.committed_leader_epoch);
@@ -34,7 +42,11 @@ pub async fn handle(
             TxnOffsetCommitResponsePartition { partition_index: index, error_code: error.0 }
         });
         let partitions = partitions.collect();
-        TxnOffsetCommitResponseTopic { name: requested.name, partitions, ..Default::default() }
+        TxnOffsetCommitResponseTopic {
+            name: requested.name,
+            topic_id: requested.topic_id,
+            partitions,
+        }
     });
     let mut response = TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() };
     if offsets.is_empty() {
@@ -44,7 +56,7 @@ pub async fn handle(
         member: text(&request.member_id),
         instance: optional(request.group_instance_id.as_ref()),
         epoch: request.generation_id,
-        knows_epochs: true,
+        knows_epochs: version >= IDS_SINCE,
         retention_ms: None,
         offsets,
     };

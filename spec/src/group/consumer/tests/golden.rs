@@ -1,4 +1,4 @@
-//! Compares responses and records for random consumers with those of Kafka's coordinator in
+//! Compares responses and records for random consumers with those of Kafka 4.2.0 in
 //! `tests/kafka/golden/consumer_groups.txt`.
 
 use std::collections::BTreeSet;
@@ -10,11 +10,11 @@ const GOLDEN: &str = include_str!("../../../../../tests/kafka/golden/consumer_gr
 
 #[test]
 fn responses_and_records_match_kafka() {
-    let (mut count, mut test, mut timers) = (0, TestGroup::default(), BTreeSet::new());
+    let (mut count, mut test, mut timers) = (0, TestGroup::of_kafka_4_2(), BTreeSet::new());
     for (number, line) in GOLDEN.lines().enumerate() {
         if line == "begin" {
             test.assert_replayed(&format!("before line {}", number + 1));
-            (test, timers) = (TestGroup::default(), BTreeSet::new());
+            (test, timers) = (TestGroup::of_kafka_4_2(), BTreeSet::new());
             continue;
         }
         let (event, expected) = line.split_once(" => ").unwrap_or((line, ""));

@@ -5,11 +5,12 @@ use std::fmt::Write;
 
 use bytes::Bytes;
 
-use super::super::super::without_records::checked_step;
+use super::super::super::without_records::checked_step_with;
 use super::super::super::{
-    Answer, Caller, Client, Commit, Config, ConsumerHeartbeat, Context, CurrentAssignment, Effect,
-    EmbeddedAssignment, EmbeddedProtocol, Error, Event, Group, Kind, MemberState, Partitions,
-    PartitionsByName, Record, Refusal, Subscription, Text, Timer, Topic, Topics, replay, start,
+    Answer, Caller, Client, Commit, Committing, Config, ConsumerHeartbeat, Context,
+    CurrentAssignment, Effect, EmbeddedAssignment, EmbeddedProtocol, Error, Event, Group, Kind,
+    MemberState, Options, Partitions, PartitionsByName, Record, Refusal, Subscription, Text, Timer,
+    Topic, TopicPartition, Topics, replay, start,
 };
 use super::super::{Consumer, Soft};
 use crate::types::{TopicId, Uuid};
@@ -18,6 +19,7 @@ use crate::types::{TopicId, Uuid};
 pub(super) struct TestGroup {
     group: Group,
     config: Config,
+    options: Options,
     topics: Cluster,
     now: i64,
     log: Vec<Record>,
@@ -71,6 +73,10 @@ fn id_of(name: &str) -> TopicId {
 }
 
 impl TestGroup {
+    pub(super) fn of_kafka_4_2() -> Self {
+        Self { options: Options::KAFKA_4_2, ..Self::default() }
+    }
+
     /// Handles an event or a query, and returns the result as text.
     pub(super) fn handle_line(&mut self, line: &str) -> Vec<String> {
         let mut words = line.split(' ');
@@ -84,12 +90,29 @@ impl TestGroup {
             }
             "commit" => {
                 let epoch = words.next().unwrap().parse().unwrap();
-                let (kind, retention_ms) = (words.next(), None);
-                let (member, knows_epochs) = (what.trim_matches('-').into(), kind != Some("old"));
-                let offsets = Vec::new();
+                let (words, retention_ms) = (words.collect::<Vec<_>>(), None);
+                let (member, knows_epochs) =
+                    (what.trim_matches('-').into(), !words.contains(&"old"));
+                let indexes = words.iter().find_map(|word| word.strip_prefix("t:")).unwrap_or("0");
+                let offsets = indexes.bytes().map(|digit| Committing {
+                    partition: TopicPartition {
+                        topic: "t".into(),
+                        partition: (digit - b'0').into(),
+                    },
+                    topic_id: id_of("t"),
+                    offset: 0,
+                    leader_epoch: -1,
+                    metadata: "".into(),
+                });
+                let offsets = offsets.collect();
                 let commit =
                     Commit { member, instance: None, epoch, knows_epochs, retention_ms, offsets };
-                vec![check_as_text(&self.consumer().may_commit(&commit, kind == Some("txn")))]
+                let in_transaction = words.contains(&"txn");
+                vec![check_as_text(&self.consumer().may_commit(
+                    self.options,
+                    &commit,
+                    in_transaction,
+                ))]
             }
             "restart" => {
                 self.assert_replayed("restart");
@@ -120,6 +143,10 @@ impl TestGroup {
                 match what.split_once('=').unwrap() {
                     ("capacity", size) => self.capacity = size.parse().ok(),
                     ("max", size) => self.config.group_consumer_max_size = size.parse().unwrap(),
+                    ("interval", ms) => {
+                        self.options = Options::with_assignment_interval(ms.parse().unwrap());
+                    }
+                    ("kafka", "4.2") => self.options = Options::KAFKA_4_2,
                     (key, _) => panic!("{key}"),
                 }
                 return Vec::new();
@@ -156,7 +183,7 @@ impl TestGroup {
                 .is_none_or(|capacity| records.iter().all(|record| topics_in(record) <= capacity))
         };
         let context = context(&self.config, &self.topics, self.now, &fits);
-        let effects = checked_step(&mut self.group, context, event);
+        let effects = checked_step_with(&mut self.group, context, self.options, event);
         for effect in &effects {
             if let Effect::Append(record) = effect {
                 self.log.push(record.clone());
@@ -298,12 +325,14 @@ fn record_as_text(record: &Record) -> String {
         Record::Epoch(None) => "no group".to_owned(),
         Record::Member(id, Some(_)) => format!("member {id}"),
         Record::Member(id, None) => format!("no member {id}"),
-        Record::TargetEpoch(Some(epoch)) => format!("target epoch {epoch}"),
+        Record::TargetEpoch(Some(epoch)) | Record::TargetEpochWithTime(epoch, _) => {
+            format!("target epoch {epoch}")
+        }
         Record::TargetEpoch(None) => "no target epoch".to_owned(),
         Record::Target(id, Some(partitions)) => format!("target {id} {}", text(partitions)),
         Record::Target(id, None) => format!("no target {id}"),
         Record::Current(id, None) => format!("no current {id}"),
-        Record::Current(id, Some(current)) => {
+        Record::Current(id, Some(current)) | Record::CurrentWithEpochs(id, current, _) => {
             let CurrentAssignment { epoch, previous_epoch, state, assigned, revoking } = current;
             let mut line =
                 format!("current {id} {epoch}<{previous_epoch} {state:?} {}", text(assigned));

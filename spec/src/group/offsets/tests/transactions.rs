@@ -97,7 +97,8 @@ fn a_group_exists_after_its_last_offset_until_it_expires_or_is_deleted() {
 fn transactional_commits_may_omit_the_member() {
     let commit = |node: &Node, member: &str, epoch| {
         let offsets = vec![committing("t", 0, 5)];
-        let commit = Commit { member: member.into(), epoch, ..without_member(offsets) };
+        let (member, knows_epochs) = (member.into(), false);
+        let commit = Commit { member, epoch, knows_epochs, ..without_member(offsets) };
         let context = Context {
             config: &node.config,
             topics: &node.cluster,

@@ -1,5 +1,7 @@
-//! The records of `__consumer_offsets` in the format of Kafka 4.2.
+//! The records of `__consumer_offsets` in the format of Kafka 4.4. Kafka 4.2 skips the newer
+//! fields, which are tagged.
 
+mod current;
 mod encoder;
 mod size;
 
@@ -8,14 +10,13 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use kraftig_mutable::mutable;
 use kraftig_spec::group::{
-    ClassicMember, ClassicRecord, Client, Committed, CurrentAssignment, MemberRecord, MemberState,
-    Partitions, Protocol, Record, ResolvedRegex, Taken, Text, TopicPartition,
+    AssignmentEpochs, ClassicMember, ClassicRecord, Client, Committed, MemberRecord, Partitions,
+    Protocol, Record, ResolvedRegex, Taken, Text, TopicPartition,
 };
 use kraftig_spec::types::{TopicId, Uuid};
 use kraftig_wire::messages::{
     GroupKey, GroupValue,
     consumer_group_current_member_assignment_key::ConsumerGroupCurrentMemberAssignmentKey,
-    consumer_group_current_member_assignment_value as current,
     consumer_group_member_metadata_key::ConsumerGroupMemberMetadataKey,
     consumer_group_member_metadata_value as member,
     consumer_group_metadata_key::ConsumerGroupMetadataKey,
@@ -139,11 +140,13 @@ fn key(group: &str, record: &Record) -> GroupKey {
         Record::Member(member, _) => {
             ConsumerGroupMemberMetadataKey { group_id, member_id: id(member) }.into()
         }
-        Record::TargetEpoch(_) => ConsumerGroupTargetAssignmentMetadataKey { group_id }.into(),
+        Record::TargetEpoch(_) | Record::TargetEpochWithTime(..) => {
+            ConsumerGroupTargetAssignmentMetadataKey { group_id }.into()
+        }
         Record::Target(member, _) => {
             ConsumerGroupTargetAssignmentMemberKey { group_id, member_id: id(member) }.into()
         }
-        Record::Current(member, _) => {
+        Record::Current(member, _) | Record::CurrentWithEpochs(member, ..) => {
             ConsumerGroupCurrentMemberAssignmentKey { group_id, member_id: id(member) }.into()
         }
         Record::Regex(regex, _) => {
@@ -176,45 +179,18 @@ fn value(record: &Record) -> Option<(GroupValue, i16)> {
         | Record::OfOther(..)
         | Record::OtherTargetEpoch(_) => return None,
         Record::Member(_, member) => (member_value(member.as_ref()?).into(), 0),
-        Record::TargetEpoch(epoch) => {
-            let assignment_epoch = (*epoch)?;
-            (
-                ConsumerGroupTargetAssignmentMetadataValue {
-                    assignment_epoch,
-                    ..Default::default()
-                }
-                .into(),
-                0,
-            )
-        }
+        Record::TargetEpoch(epoch) => (target_epoch_value((*epoch)?, 0).into(), 0),
+        Record::TargetEpochWithTime(epoch, time) => (target_epoch_value(*epoch, *time).into(), 0),
         Record::Target(_, partitions) => {
             let topic = |(id, partitions)| target::TopicPartition { topic_id: id, partitions };
             let topic_partitions = listed(partitions.as_ref()?).map(topic).collect();
             (target::ConsumerGroupTargetAssignmentMemberValue { topic_partitions }.into(), 0)
         }
         Record::Current(_, assignment) => {
-            let assignment = assignment.as_ref()?;
-            let topics = |partitions| {
-                let topic = |(id, partitions)| current::TopicPartitions {
-                    topic_id: id,
-                    partitions,
-                    ..Default::default()
-                };
-                listed(partitions).map(topic).collect()
-            };
-            let value = current::ConsumerGroupCurrentMemberAssignmentValue {
-                member_epoch: assignment.epoch,
-                previous_member_epoch: assignment.previous_epoch,
-                state: match assignment.state {
-                    MemberState::Stable => 0,
-                    MemberState::UnrevokedPartitions => 1,
-                    MemberState::UnreleasedPartitions => 2,
-                    MemberState::Unknown => 127,
-                },
-                assigned_partitions: topics(&assignment.assigned),
-                partitions_pending_revocation: topics(&assignment.revoking),
-            };
-            (value.into(), 0)
+            (current::value(assignment.as_ref()?, &AssignmentEpochs::new()).into(), 0)
+        }
+        Record::CurrentWithEpochs(_, assignment, epochs) => {
+            (current::value(assignment, epochs).into(), 0)
         }
         Record::Regex(_, resolved) => {
             let resolved = resolved.as_ref()?;
@@ -241,6 +217,20 @@ fn offset_value(committed: &Committed) -> (OffsetCommitValue, i16) {
         topic_id: committed.topic_id.0,
     };
     (value, version)
+}
+
+fn target_epoch_value(
+    assignment_epoch: i32,
+    assignment_timestamp: i64,
+) -> ConsumerGroupTargetAssignmentMetadataValue {
+    ConsumerGroupTargetAssignmentMetadataValue { assignment_epoch, assignment_timestamp }
+}
+
+fn target_epoch_record(value: &ConsumerGroupTargetAssignmentMetadataValue) -> Record {
+    match value.assignment_timestamp {
+        0 => Record::TargetEpoch(Some(value.assignment_epoch)),
+        time => Record::TargetEpochWithTime(value.assignment_epoch, time),
+    }
 }
 
 fn listed(partitions: &Partitions) -> impl Iterator<Item = (Uuid, Vec<i32>)> {
@@ -341,9 +331,8 @@ fn from_wire(key: GroupKey, value: Option<Bytes>) -> Result<(Text, Record), Deco
             (text(&key.group_id), Record::Member(text(&key.member_id), member))
         }
         Key::ConsumerGroupTargetAssignmentMetadata(key) => {
-            let epoch = |value: &ConsumerGroupTargetAssignmentMetadataValue| value.assignment_epoch;
-            let epoch = of!(ConsumerGroupTargetAssignmentMetadata, epoch);
-            (text(&key.group_id), Record::TargetEpoch(epoch))
+            let record = of!(ConsumerGroupTargetAssignmentMetadata, target_epoch_record);
+            (text(&key.group_id), record.unwrap_or(Record::TargetEpoch(None)))
         }
         Key::ConsumerGroupTargetAssignmentMember(key) => {
             let partitions = |value: &target::ConsumerGroupTargetAssignmentMemberValue| {
@@ -353,8 +342,10 @@ fn from_wire(key: GroupKey, value: Option<Bytes>) -> Result<(Text, Record), Deco
             (text(&key.group_id), Record::Target(text(&key.member_id), partitions))
         }
         Key::ConsumerGroupCurrentMemberAssignment(key) => {
-            let assignment = of!(ConsumerGroupCurrentMemberAssignment, current_assignment);
-            (text(&key.group_id), Record::Current(text(&key.member_id), assignment))
+            let id = text(&key.member_id);
+            let record =
+                of!(ConsumerGroupCurrentMemberAssignment, |value| current::record(&id, value));
+            (text(&key.group_id), record.unwrap_or(Record::Current(id, None)))
         }
         Key::ConsumerGroupRegularExpression(key) => {
             let resolved = |value: &ConsumerGroupRegularExpressionValue| ResolvedRegex {
@@ -427,26 +418,6 @@ fn member_record(value: &member::ConsumerGroupMemberMetadataValue) -> MemberReco
             let protocols = classic.supported_protocols.iter().map(protocol).collect();
             (classic.session_timeout_ms, protocols)
         }),
-    }
-}
-
-fn current_assignment(
-    value: &current::ConsumerGroupCurrentMemberAssignmentValue,
-) -> CurrentAssignment {
-    let topics = |topics: &[current::TopicPartitions]| {
-        partitions(topics.iter().map(|topic| (topic.topic_id, &topic.partitions)))
-    };
-    CurrentAssignment {
-        epoch: value.member_epoch,
-        previous_epoch: value.previous_member_epoch,
-        state: match value.state {
-            0 => MemberState::Stable,
-            1 => MemberState::UnrevokedPartitions,
-            2 => MemberState::UnreleasedPartitions,
-            _ => MemberState::Unknown,
-        },
-        assigned: topics(&value.assigned_partitions),
-        revoking: topics(&value.partitions_pending_revocation),
     }
 }
 

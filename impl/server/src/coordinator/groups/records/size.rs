@@ -42,6 +42,10 @@ pub(in super::super) fn size(group: &str, record: &Record) -> usize {
                 current.as_ref().map(|it| partitions(&it.assigned) + partitions(&it.revoking));
             id.len() + both.unwrap_or_default()
         }
+        // Each partition has an epoch of the same size as its index.
+        Record::CurrentWithEpochs(id, current, _) => {
+            id.len() + 2 * (partitions(&current.assigned) + partitions(&current.revoking))
+        }
         Record::Regex(regex, resolved) => {
             regex.len() + resolved.as_ref().map_or(0, |resolved| texts(&resolved.topics))
         }
@@ -50,6 +54,7 @@ pub(in super::super) fn size(group: &str, record: &Record) -> usize {
         | Record::Epoch(_)
         | Record::PartitionMetadata(_)
         | Record::TargetEpoch(_)
+        | Record::TargetEpochWithTime(..)
         | Record::Other(..)
         | Record::OtherTargetEpoch(_) => 0,
     };

@@ -1,0 +1,32 @@
+//! The settings of groups that can change while their coordinator runs.
+
+use serde::{Deserialize, Serialize};
+
+/// The settings that a [`Store`](super::Store) applies to its next steps. The functions for a
+/// single group use the default.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Options {
+    /// `group.consumer.assignment.interval.ms`.
+    pub(super) assignment_interval_ms: i32,
+    /// Whether assignments are written with their epochs and time, and the epochs decide commits.
+    pub(super) records_assignment_history: bool,
+}
+
+impl Options {
+    /// The behaviour of Kafka 4.2, which the traces of earlier releases need: a commit requires the
+    /// member's current epoch, and records have neither assignment epochs nor a timestamp.
+    pub const KAFKA_4_2: Self =
+        Self { assignment_interval_ms: 0, records_assignment_history: false };
+
+    /// Returns the default with a minimum time between two target assignments (KIP-1263).
+    pub fn with_assignment_interval(ms: i32) -> Self {
+        Self { assignment_interval_ms: ms, records_assignment_history: true }
+    }
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self::with_assignment_interval(0)
+    }
+}
