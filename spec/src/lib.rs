@@ -34,6 +34,7 @@ pub mod quorum;
 pub mod quota;
 pub mod sasl;
 pub mod sender;
+pub mod telemetry;
 pub mod trace;
 pub mod transaction;
 pub mod types;

@@ -23,9 +23,11 @@ mod replication;
 mod signals;
 pub mod storage;
 mod summary;
+mod telemetry;
 mod threads;
 mod trace;
 
+pub use api::serves_api;
 pub use node::{Node, NodeError, ServerOptions, StoppedNode, check_unused, check_zookeeper};
 
 use std::ops::ControlFlow;

@@ -7,10 +7,10 @@ use super::image::{ConfigResource, Image};
 use super::record::CLIENT_METRICS_RESOURCE;
 use super::topic_config::{ConfigEntry, ConfigSource, ConfigSynonym};
 
-const METRICS: &str = "metrics";
-const INTERVAL: &str = "interval.ms";
+pub(crate) const METRICS: &str = "metrics";
+pub(crate) const INTERVAL: &str = "interval.ms";
 /// Selects the clients of the subscription.
-pub(super) const MATCH: &str = "match";
+pub(crate) const MATCH: &str = "match";
 
 /// Name, type, rule and default.
 type Definition = (&'static str, ConfigType, Rule, &'static str);
@@ -31,6 +31,11 @@ const MATCHED: [&str; 6] = [
     "client_source_address",
     "client_source_port",
 ];
+
+/// Returns the elements of `metrics` or `match`.
+pub(crate) fn elements(value: &str) -> impl Iterator<Item = &str> {
+    config_value::list(value.trim()).into_iter().filter(|element| !element.is_empty())
+}
 
 /// Whether a single configuration of a subscription is valid.
 pub(super) fn is_legal(name: &str, value: &str) -> bool {

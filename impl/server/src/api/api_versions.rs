@@ -10,19 +10,19 @@ use kraftig_wire::messages::produce_request::ProduceRequest;
 use kraftig_wire::{ErrorCode, Request, Str};
 
 use super::handler::Api;
-use super::table;
-use crate::broker::Broker;
+use super::{Services, table};
 use crate::net::RequestContext;
 use crate::net::client::in_common;
 use crate::quorum::REACHED_ITSELF;
 
 /// Returns the APIs of the listener.
 pub(super) fn handle(
-    broker: &Broker,
+    services: &Services,
     context: &RequestContext,
     version: i16,
     request: &ApiVersionsRequest,
 ) -> ApiVersionsResponse {
+    let broker = &services.broker;
     let named = is_software_name(&request.client_software_name)
         && is_software_name(&request.client_software_version);
     let refuse =
@@ -39,6 +39,10 @@ pub(super) fn handle(
     if context.client_id.as_ref().is_some_and(|id| broker.quorum.is_own_check(id)) {
         return refuse(REACHED_ITSELF);
     }
+    if named && services.telemetry.is_some() {
+        let (name, version) = (&request.client_software_name, &request.client_software_version);
+        context.connection.set_software(name, version);
+    }
     // Requests are forwarded unchanged, so only versions that the active controller supports are
     // advertised (KIP-590). The connection for heartbeats always leads to it.
     let controller = broker.to_controller_alone.served();
@@ -48,7 +52,7 @@ pub(super) fn handle(
         }
         _ => Some(api_version(api)),
     };
-    let served = table::all().filter(|api| api.is_served_on(&context.listener));
+    let served = table::all().filter(|api| services.serves(api, context));
     let mut response = ApiVersionsResponse {
         api_keys: served.filter_map(offered).collect(),
         ..ApiVersionsResponse::default()

@@ -14,6 +14,7 @@ mod produce;
 mod records;
 mod requests;
 mod table;
+mod telemetry;
 
 use std::future::poll_fn;
 use std::path::Path;
@@ -44,11 +45,17 @@ use crate::net::{
 };
 use crate::quotas::{self, ClientUsage};
 use crate::storage::now_ms;
+use crate::telemetry::Telemetry;
 use authorization::{Access, OF_BROKERS_SINCE};
-use handler::{Call, Handler, Listeners};
+use handler::{Api, Call, Handler, Listeners};
 pub(crate) use observed::Observer;
 pub(crate) use requests::{Phase, Requests};
 pub(crate) use table::documentation;
+
+/// Returns whether brokers or controllers serve the API with this key.
+pub fn serves_api(key: i16) -> bool {
+    table::by_key(key).is_some()
+}
 
 /// Handles the requests of all listeners.
 pub(crate) struct Services {
@@ -58,9 +65,17 @@ pub(crate) struct Services {
     pub(crate) requests: Requests,
     /// Traces requests and responses, if enabled.
     pub(crate) observer: Option<Observer>,
+    /// Receives the metrics of clients, if the node has a metrics page.
+    pub(crate) telemetry: Option<Telemetry>,
 }
 
 impl Services {
+    /// Returns whether this node serves and advertises the API on the request's listener.
+    fn serves(&self, api: &Api, context: &RequestContext) -> bool {
+        api.is_served_on(&context.listener)
+            && (self.telemetry.is_some() || !telemetry::KEYS.contains(&api.key))
+    }
+
     /// Returns the usage of a request if there are quotas, unless a node of the cluster has sent
     /// it.
     fn usage<'a>(
@@ -110,7 +125,7 @@ impl Service for Services {
         frame: Bytes,
     ) -> Result<Option<Answer>, RequestError> {
         let key = frame.first_chunk().map(|key| i16::from_be_bytes(*key));
-        let api = key.and_then(table::by_key).filter(|api| api.is_served_on(&context.listener));
+        let api = key.and_then(table::by_key).filter(|api| self.serves(api, context));
         // Another node receives the same bytes. Other requests must not be retained here: see
         // `Call::decode`.
         let is_forwarded = api.is_some_and(|api| api.is_forwarded_on(&context.listener));

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 
 use super::handler::Listeners::{Both, Brokers, Controllers};
 use super::handler::{Api, Handler, controller, node};
-use super::{api_versions, configs, delegation_tokens, forward, records};
+use super::{api_versions, configs, delegation_tokens, forward, records, telemetry};
 use crate::broker::{
     acls, alter_replica_log_dirs, delete_records, describe_client_quotas, describe_cluster,
     describe_configs, describe_log_dirs, describe_producers, describe_topic_partitions,
@@ -41,6 +41,8 @@ static DESCRIBING_LOG_DIRS: Local<Semaphore> = Local::new(|| Semaphore::new(1));
 
 const DELEGATION_TOKENS: &str =
     "For clients with a user or certificate, if `delegation.token.secret.key` is set";
+const TELEMETRY: &str =
+    "[Metrics of clients](metrics.md#metrics-of-clients), only with `kraftig.metrics.listener`";
 const NO_AUTHORIZER: &str = "SECURITY_DISABLED without an authorizer";
 const NO_SASL: &str = "ILLEGAL_SASL_STATE on a listener without SASL";
 
@@ -127,7 +129,7 @@ static APIS: &[Row] = &[
     })
     .documented(NO_SASL),
     node!(Both, wire::api_versions_request::ApiVersionsRequest, |call, request| {
-        api_versions::handle(call.broker, call.context, call.version, &request)
+        api_versions::handle(call.services, call.context, call.version, &request)
     })
     .reading()
     .documented(
@@ -480,6 +482,8 @@ static APIS: &[Row] = &[
         |call, request| { messages::register_controller(&call.broker.controller, request).await }
     )
     .documented(""),
+    telemetry::get_subscriptions().documented(TELEMETRY),
+    telemetry::push().documented(TELEMETRY),
     node!(
         Controllers,
         wire::assign_replicas_to_dirs_request::AssignReplicasToDirsRequest,

@@ -56,7 +56,8 @@ impl<'a> Page<'a> {
         Ok(())
     }
 
-    fn put(&mut self, text: impl Display) {
+    /// Adds text that is already in the format of the page.
+    pub(super) fn put(&mut self, text: impl Display) {
         // Writing to a String cannot fail.
         let _ = write!(self.text, "{text}");
     }

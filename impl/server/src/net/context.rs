@@ -18,6 +18,9 @@ use tokio::sync::{Mutex, Notify, mpsc};
 
 use super::allowed_topics::AllowedTopics;
 
+/// Maximum size of the name and the version of a client's library. Longer ones are not stored.
+const MAX_SOFTWARE_BYTES: usize = 512;
+
 /// The origin of a request.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
@@ -107,6 +110,8 @@ pub struct ConnectionContext {
     /// The client of the last authorized request. Requests that a broker forwards have different
     /// ones.
     identity: ArcSwapOption<Identity>,
+    /// The name and the version of the client's library, if the node receives telemetry.
+    software: OnceLock<Box<(String, String)>>,
 }
 
 impl Drop for ConnectionContext {
@@ -130,6 +135,18 @@ impl ConnectionContext {
             if self.is_cancelled.load(Ordering::Relaxed) { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
+    }
+
+    /// Stores the name and the version of the client's library. Further calls have no effect.
+    pub(crate) fn set_software(&self, name: &str, version: &str) {
+        if name.len() + version.len() <= MAX_SOFTWARE_BYTES {
+            self.software.get_or_init(|| Box::new((name.to_owned(), version.to_owned())));
+        }
+    }
+
+    /// Returns the name and the version of the client's library, if they are stored.
+    pub(crate) fn software(&self) -> Option<(&str, &str)> {
+        self.software.get().map(|software| (software.0.as_str(), software.1.as_str()))
     }
 
     /// Notifies `notify` when the connection closes. Further calls have no effect.

@@ -32,6 +32,7 @@ use crate::metrics::{self, Metrics};
 use crate::net::{BindError, Bound, Security};
 use crate::quorum::{QuorumEvent, QuorumHandle};
 use crate::storage::ReplicaManager;
+use crate::telemetry::Telemetry;
 use crate::trace::BrokerTrace;
 
 /// A node whose quorum and controller run, and whose listeners are bound but not served.
@@ -148,7 +149,9 @@ fn services(broker: &Arc<Broker>, has_metrics: bool, is_traced: bool) -> Arc<Ser
     broker.transactions.set_offsets(&coordinator);
     let requests = Requests::new(has_metrics);
     let observer = is_traced.then(Observer::default);
-    Arc::new(Services { broker: broker.clone(), coordinator, transactions, requests, observer })
+    let telemetry = has_metrics.then(Telemetry::new);
+    let broker = broker.clone();
+    Arc::new(Services { broker, coordinator, transactions, requests, observer, telemetry })
 }
 
 /// Returns the function that applies a new metadata image on this node.

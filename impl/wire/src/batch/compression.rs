@@ -57,7 +57,7 @@ impl Compression {
     }
 
     /// Decompresses `body`. Fails if the result is larger than `limit` bytes.
-    pub(super) fn decompress(self, body: Bytes, limit: usize) -> Result<Bytes, BatchError> {
+    pub fn decompress(self, body: Bytes, limit: usize) -> Result<Bytes, BatchError> {
         match self {
             Self::None if body.len() > limit => Err(BatchError::TooLarge { limit }),
             Self::None => Ok(body),

@@ -146,6 +146,11 @@ fn replicas(services: &Services, cluster: &Cluster, page: &mut Page<'_>) {
             "Log directories that cannot be used",
             directories.count(),
         ),
+        (
+            "kafka_log_logmanager_cordonedlogdirectorycount",
+            "Log directories that get no new replicas",
+            replicas.cordoned_directories().len(),
+        ),
     ] {
         page.metric(name, help).sample(&[], value);
     }

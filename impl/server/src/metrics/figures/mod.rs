@@ -2,6 +2,7 @@
 //! give to Kafka's metrics.
 
 mod broker;
+mod clients;
 mod cluster;
 mod controller;
 mod network;
@@ -35,6 +36,9 @@ pub(super) async fn write(observed: &Observed, page: &mut Page<'_>) -> io::Resul
     }
     if roles.broker {
         broker::write(observed, cluster, page).await?;
+        if let Some(telemetry) = &services.telemetry {
+            clients::write(telemetry, &services.broker, page).await?;
+        }
     }
     Ok(())
 }
