@@ -78,6 +78,16 @@ impl Segment {
 impl TimeSearch {
     /// Runs the search. Returns `None` if there is no such record.
     pub fn run(&mut self) -> Result<Option<TimestampedOffset>, LogError> {
+        // No record exceeds this limit.
+        Ok(self.run_with_limit(usize::MAX)?.unwrap_or_default())
+    }
+
+    /// Like [`Self::run`], but ends with [`BatchError::RecordTooLarge`] at a record of a compressed
+    /// batch that has more than `max_record_bytes` (`max.decompressed.message.bytes`).
+    pub fn run_with_limit(
+        &mut self,
+        max_record_bytes: usize,
+    ) -> Result<Result<Option<TimestampedOffset>, BatchError>, LogError> {
         let mut wanted = self.timestamp;
         if self.may_have_larger
             && let Some(first) = self.places.first_mut()
@@ -101,13 +111,13 @@ impl TimeSearch {
                     continue;
                 }
                 let batch = slice.part(position, header.size());
-                let found = find_record(&batch, position, self.start, wanted)?;
-                if found.is_some() {
+                let found = find_record(&batch, position, self.start, wanted, max_record_bytes)?;
+                if found != Ok(None) {
                     return Ok(found);
                 }
             }
         }
-        Ok(None)
+        Ok(Ok(None))
     }
 }
 
@@ -118,22 +128,28 @@ fn find_record(
     position: u64,
     start: i64,
     timestamp: i64,
-) -> Result<Option<TimestampedOffset>, LogError> {
+    max_record_bytes: usize,
+) -> Result<Result<Option<TimestampedOffset>, BatchError>, LogError> {
     let Some(batch) = Batches::new([slice.clone()]).next().transpose()? else {
-        return Ok(None);
+        return Ok(Ok(None));
     };
     let damaged = |e: BatchError| slice.damaged(position, &e);
-    for record in &batch.records(DECOMPRESSED_LIMIT).map_err(damaged)? {
+    let records = batch.records(DECOMPRESSED_LIMIT).map_err(damaged)?;
+    let sizes = records.check_record_sizes(max_record_bytes);
+    for (at, record) in records.iter().enumerate() {
+        if matches!(sizes, Err(BatchError::RecordTooLarge { index, .. }) if index == at) {
+            return Ok(sizes.map(|()| None));
+        }
         let record = record.map_err(damaged)?;
         if record.offset >= start && record.timestamp >= timestamp {
-            return Ok(Some(TimestampedOffset {
+            return Ok(Ok(Some(TimestampedOffset {
                 offset: record.offset,
                 timestamp: record.timestamp,
                 leader_epoch: batch.header().leader_epoch,
-            }));
+            })));
         }
     }
-    Ok(None)
+    Ok(Ok(None))
 }
 
 impl Log {

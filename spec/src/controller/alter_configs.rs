@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::create_topics::check_topic_name;
 use super::error::{ApiError, ErrorCode};
-use super::features::MIN_ISR;
+use super::features::{MIN_ISR, MetadataVersion};
 use super::image::{ConfigResource, Image};
 use super::record::{
     BROKER_LOGGER_RESOURCE, BROKER_RESOURCE, CLIENT_METRICS_RESOURCE, GROUP_RESOURCE,
@@ -21,7 +21,11 @@ use crate::types::NodeId;
 /// Maximum length of a value in UTF-16 units.
 const MAX_VALUE: usize = i16::MAX as usize;
 
-/// The broker configurations with a list as value that can change at runtime, with their defaults.
+/// The broker configuration with the log directories that get no new partitions (KIP-1066).
+const CORDONED: &str = "cordoned.log.dirs";
+
+/// The broker configurations with a list as value that can change at runtime at every
+/// `metadata.version`, with their defaults.
 pub const BROKER_LISTS: [(&str, &str); 8] = [
     ("config.providers", ""),
     ("listeners", "PLAINTEXT://:9092"),
@@ -51,6 +55,55 @@ pub struct AlteredResource {
     pub resource: ConfigResource,
     /// The changes.
     pub changes: ConfigChanges,
+}
+
+impl AlteredResource {
+    /// Checks changes that a client has sent directly to a controller. Only the broker knows the
+    /// paths of its log directories, so such changes can only remove entries of
+    /// `cordoned.log.dirs`.
+    pub fn check_unforwarded(&self, image: &Image) -> Result<(), ApiError> {
+        if self.resource.resource_type != BROKER_RESOURCE {
+            return Ok(());
+        }
+        let now = image.config(&self.resource, CORDONED);
+        // As in the decision, the last change of a name applies.
+        let new = match &self.changes {
+            ConfigChanges::All(configs) => {
+                configs.iter().rfind(|(name, _)| name == CORDONED).and_then(|(_, new)| new.clone())
+            }
+            ConfigChanges::Each(changes) => {
+                match changes.iter().rfind(|one| one.name == CORDONED) {
+                    Some(change) => changed_config(&self.resource, change, now)?,
+                    None => None,
+                }
+            }
+        };
+        let Some(new) = new else { return Ok(()) };
+        check_cordoning_level(image)?;
+        let now: BTreeSet<&str> = elements(now.unwrap_or_default()).map(str::trim).collect();
+        if elements(new.trim()).all(|entry| now.contains(entry.trim())) {
+            return Ok(());
+        }
+        let message = format!(
+            "When updating {CORDONED} via controllers,  the new value must be a subset of the current configuration value."
+        );
+        Err(ApiError::new(ErrorCode::InvalidConfig, message))
+    }
+}
+
+/// Checks that `cordoned.log.dirs` can be set. Unlike in Kafka, it can be deleted at every level,
+/// because earlier releases have stored it like any unknown key.
+fn check_cordoning_level(image: &Image) -> Result<(), ApiError> {
+    let level = MetadataVersion::CORDONED_DIRECTORIES;
+    if image.has_level(level) {
+        return Ok(());
+    }
+    let message = format!(
+        "The {CORDONED} configuration value cannot be set because it requires metadata.version >= {}. {}",
+        level.name().unwrap_or_default(),
+        level.advice()
+    );
+    Err(ApiError::new(ErrorCode::InvalidConfig, message))
 }
 
 /// The changes of a resource's configurations.
@@ -244,6 +297,9 @@ fn alter(
                 return Err(ApiError::new(ErrorCode::InvalidConfig, message));
             }
         }
+        if *name == CORDONED && resource.resource_type == BROKER_RESOURCE && value.is_some() {
+            check_cordoning_level(image)?;
+        }
         match value {
             Some(value) if value.encode_utf16().count() > MAX_VALUE => {
                 let message = format!(
@@ -302,6 +358,8 @@ pub fn changed_config(
     };
     let default = match resource.resource_type {
         TOPIC_RESOURCE => topic_config::list_default(name),
+        GROUP_RESOURCE => group_config::list_default(name),
+        BROKER_RESOURCE if name == CORDONED => Some(""),
         BROKER_RESOURCE => {
             BROKER_LISTS.iter().find(|(list, _)| *list == name).map(|(_, default)| *default)
         }

@@ -1,6 +1,7 @@
-//! The configurations of groups in Kafka 4.2 (KIP-848, KIP-932, KIP-1071): types, rules and
+//! The configurations of groups in Kafka 4.4 (KIP-848, KIP-932, KIP-1071): types, rules and
 //! defaults, which may depend on the broker's configuration.
 
+use super::config_value::ConfigType::{Boolean, Int, List, Long};
 use super::config_value::{self, ConfigType, Rule};
 use super::error::{ApiError, ErrorCode};
 use super::image::{ConfigResource, Image};
@@ -16,128 +17,209 @@ struct Definition {
     broker_key: Option<&'static str>,
     /// The default if the broker configuration is not set.
     default: &'static str,
+    /// Whether the broker configuration can change at runtime.
+    is_dynamic: bool,
+    /// Whether it is listed only for groups that set it.
+    is_internal: bool,
 }
 
-const fn ms(
+/// Defines a configuration for which the broker has no key.
+const fn own(
     name: &'static str,
-    min: i32,
-    broker_key: &'static str,
+    config_type: ConfigType,
+    rule: Rule,
     default: &'static str,
 ) -> Definition {
-    let (config_type, rule) = (ConfigType::Int, Rule::AtLeast(min));
-    Definition { name, config_type, rule, broker_key: Some(broker_key), default }
+    Definition {
+        name,
+        config_type,
+        rule,
+        broker_key: None,
+        default,
+        is_dynamic: false,
+        is_internal: false,
+    }
 }
 
-const fn text(name: &'static str, rule: Rule, default: &'static str) -> Definition {
-    Definition { name, config_type: ConfigType::String, rule, broker_key: None, default }
+/// Defines a configuration whose default is the broker's key with the prefix `group.`.
+macro_rules! inherited {
+    ($name:literal, $type:expr, $rule:expr, $default:literal $(, $flag:ident)*) => {
+        Definition {
+            broker_key: Some(concat!("group.", $name)),
+            $($flag: true,)*
+            ..own($name, $type, $rule, $default)
+        }
+    };
 }
+
+const TAGS: &str = "streams.rack.aware.assignment.tags";
+const ASSIGNOR: &str = "streams.assignor.name";
+const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 
 /// In Kafka's validation order.
 #[rustfmt::skip]
-static DEFINITIONS: [Definition; 11] = [
-    ms("consumer.session.timeout.ms", 1, "group.consumer.session.timeout.ms", "45000"),
-    ms("consumer.heartbeat.interval.ms", 1, "group.consumer.heartbeat.interval.ms", "5000"),
-    ms("share.session.timeout.ms", 1, "group.share.session.timeout.ms", "45000"),
-    ms("share.heartbeat.interval.ms", 1, "group.share.heartbeat.interval.ms", "5000"),
-    ms("share.record.lock.duration.ms", 1000, "group.share.record.lock.duration.ms", "30000"),
-    text("share.auto.offset.reset", Rule::ShareOffsetReset, "latest"),
-    text("share.isolation.level", Rule::OneOf(&["read_committed", "read_uncommitted"]), "read_uncommitted"),
-    ms("streams.session.timeout.ms", 1, "group.streams.session.timeout.ms", "45000"),
-    ms("streams.heartbeat.interval.ms", 1, "group.streams.heartbeat.interval.ms", "5000"),
-    ms("streams.num.standby.replicas", 0, "group.streams.num.standby.replicas", "0"),
-    ms("streams.initial.rebalance.delay.ms", 0, "group.streams.initial.rebalance.delay.ms", "3000"),
+static DEFINITIONS: [Definition; 27] = [
+    inherited!("consumer.session.timeout.ms", Int, Rule::AtLeast(1), "45000"),
+    inherited!("consumer.heartbeat.interval.ms", Int, Rule::AtLeast(1), "5000"),
+    inherited!("consumer.assignment.interval.ms", Int, Rule::AtLeast(0), "1000", is_dynamic),
+    inherited!("consumer.assignor.offload.enable", Boolean, Rule::Any, "true", is_dynamic, is_internal),
+    inherited!("share.session.timeout.ms", Int, Rule::AtLeast(1), "45000"),
+    inherited!("share.heartbeat.interval.ms", Int, Rule::AtLeast(1), "5000"),
+    inherited!("share.record.lock.duration.ms", Int, Rule::AtLeast(1000), "30000"),
+    inherited!("share.delivery.count.limit", Int, Rule::AtLeast(2), "5"),
+    inherited!("share.partition.max.record.locks", Int, Rule::AtLeast(100), "2000"),
+    own("share.auto.offset.reset", ConfigType::String, Rule::ShareOffsetReset, "latest"),
+    own("share.isolation.level", ConfigType::String, Rule::OneOf(&["read_committed", "read_uncommitted"]), "read_uncommitted"),
+    own("share.renew.acknowledge.enable", Boolean, Rule::Any, "true"),
+    inherited!("share.assignment.interval.ms", Int, Rule::AtLeast(0), "1000", is_dynamic),
+    inherited!("share.assignor.offload.enable", Boolean, Rule::Any, "true", is_dynamic, is_internal),
+    inherited!("streams.session.timeout.ms", Int, Rule::AtLeast(1), "45000"),
+    inherited!("streams.heartbeat.interval.ms", Int, Rule::AtLeast(1), "5000"),
+    inherited!("streams.num.standby.replicas", Int, Rule::AtLeast(0), "0"),
+    inherited!("streams.initial.rebalance.delay.ms", Int, Rule::AtLeast(0), "3000"),
+    inherited!("streams.assignment.interval.ms", Int, Rule::AtLeast(0), "1000", is_dynamic),
+    inherited!("streams.assignor.offload.enable", Boolean, Rule::Any, "true", is_dynamic, is_internal),
+    inherited!("streams.task.offset.interval.ms", Int, Rule::AtLeast(1), "60000", is_internal),
+    inherited!("streams.num.warmup.replicas", Int, Rule::AtLeast(0), "2", is_internal),
+    inherited!("streams.rack.aware.assignment.tags", List, Rule::AllOf(&[]), ""),
+    inherited!("streams.acceptable.recovery.lag", Long, Rule::AtLeast(0), "10000", is_internal),
+    Definition { broker_key: Some("group.streams.assignors"), ..own(ASSIGNOR, ConfigType::String, Rule::Any, "sticky") },
+    own(DEAD_LETTER_TOPIC, ConfigType::String, Rule::Any, ""),
+    own("errors.deadletterqueue.copy.record.enable", Boolean, Rule::Any, "false"),
 ];
+
+fn definition(name: &str) -> Option<&'static Definition> {
+    DEFINITIONS.iter().find(|definition| definition.name == name)
+}
 
 /// Returns the broker configuration with the default of a group configuration.
 pub fn broker_key(name: &str) -> Option<&'static str> {
-    DEFINITIONS.iter().find(|definition| definition.name == name)?.broker_key
+    definition(name)?.broker_key
 }
 
-/// The broker configuration that limits a group configuration, and its default.
-type Bound = (&'static str, i64);
+/// Returns the default of a configuration whose value is a list, or `None` for other types.
+pub(super) fn list_default(name: &str) -> Option<&'static str> {
+    definition(name).filter(|one| one.config_type == List).map(|one| one.default)
+}
 
-/// The minimum and maximum of each configuration, in Kafka's validation order.
-#[rustfmt::skip]
-static BOUNDS: [(&str, Option<Bound>, Bound); 8] = [
-    ("consumer.heartbeat.interval.ms", Some(("group.consumer.min.heartbeat.interval.ms", 5000)), ("group.consumer.max.heartbeat.interval.ms", 15000)),
-    ("consumer.session.timeout.ms", Some(("group.consumer.min.session.timeout.ms", 45000)), ("group.consumer.max.session.timeout.ms", 60000)),
-    ("share.heartbeat.interval.ms", Some(("group.share.min.heartbeat.interval.ms", 5000)), ("group.share.max.heartbeat.interval.ms", 15000)),
-    ("share.session.timeout.ms", Some(("group.share.min.session.timeout.ms", 45000)), ("group.share.max.session.timeout.ms", 60000)),
-    ("share.record.lock.duration.ms", Some(("group.share.min.record.lock.duration.ms", 15000)), ("group.share.max.record.lock.duration.ms", 60000)),
-    ("streams.heartbeat.interval.ms", Some(("group.streams.min.heartbeat.interval.ms", 5000)), ("group.streams.max.heartbeat.interval.ms", 15000)),
-    ("streams.session.timeout.ms", Some(("group.streams.min.session.timeout.ms", 45000)), ("group.streams.max.session.timeout.ms", 60000)),
-    ("streams.num.standby.replicas", None, ("group.streams.max.standby.replicas", 2)),
+/// The configurations `KIND.NAME` that the broker limits, in Kafka's validation order, with the
+/// defaults of its keys `group.KIND.min.NAME` and `group.KIND.max.NAME`. These keys omit `num.`.
+static BOUNDS: [(&str, Option<i64>, Option<i64>); 15] = [
+    ("consumer.heartbeat.interval.ms", Some(5000), Some(15000)),
+    ("consumer.session.timeout.ms", Some(45000), Some(60000)),
+    ("consumer.assignment.interval.ms", Some(0), Some(15000)),
+    ("share.heartbeat.interval.ms", Some(5000), Some(15000)),
+    ("share.session.timeout.ms", Some(45000), Some(60000)),
+    ("share.record.lock.duration.ms", Some(15000), Some(60000)),
+    ("share.delivery.count.limit", Some(2), Some(10)),
+    ("share.partition.max.record.locks", Some(100), Some(4000)),
+    ("share.assignment.interval.ms", Some(0), Some(15000)),
+    ("streams.heartbeat.interval.ms", Some(5000), Some(15000)),
+    ("streams.session.timeout.ms", Some(45000), Some(60000)),
+    ("streams.num.standby.replicas", None, Some(2)),
+    ("streams.assignment.interval.ms", Some(0), Some(15000)),
+    ("streams.task.offset.interval.ms", Some(15000), None),
+    ("streams.num.warmup.replicas", None, Some(20)),
 ];
 
 /// Whether a single configuration of a group is valid.
 pub(super) fn is_legal(name: &str, value: &str) -> bool {
-    let definition = DEFINITIONS.iter().find(|definition| definition.name == name);
-    definition.is_some_and(|definition| definition.parse(value).is_ok())
+    definition(name).is_some_and(|definition| definition.parse(value).is_ok())
 }
 
 /// Validates the configurations of a group together. Errors have Kafka's messages.
 pub fn validate(settings: &Settings, configs: &[(&str, &str)]) -> Result<(), ApiError> {
-    let invalid = |message: String| Err(ApiError::new(ErrorCode::InvalidConfig, message));
-    let is_known = |name: &str| DEFINITIONS.iter().any(|definition| definition.name == name);
-    if let Some((name, _)) = configs.iter().find(|(name, _)| !is_known(name)) {
-        return invalid(format!("Unknown group config name: {name}"));
+    check(settings, configs).map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))
+}
+
+fn check(settings: &Settings, configs: &[(&str, &str)]) -> Result<(), String> {
+    if let Some((name, _)) = configs.iter().find(|(name, _)| definition(name).is_none()) {
+        return Err(format!("Unknown group config name: {name}"));
     }
     let set = |name: &str| configs.iter().find(|(set, _)| *set == name).map(|(_, value)| *value);
+    if let Some(tags) = set(TAGS).map(str::trim).filter(|tags| !tags.is_empty())
+        && config_value::list(tags).len() != tags.split(',').count()
+    {
+        return Err(format!("{TAGS} must not contain duplicate tag keys."));
+    }
     for definition in &DEFINITIONS {
-        if let Some(value) = set(definition.name)
-            && let Err(message) = definition.parse(value)
-        {
-            return invalid(message);
+        if let Some(value) = set(definition.name) {
+            definition.parse(value)?;
         }
     }
-    let value = |definition: &Definition| {
-        let text = set(definition.name).unwrap_or_else(|| definition.default(settings));
-        text.trim().parse::<i64>().unwrap_or_default()
+    let default = |name: &str| definition(name).map_or("", |one| one.default(settings));
+    let number = |name: &str| {
+        set(name).unwrap_or_else(|| default(name)).trim().parse::<i64>().unwrap_or_default()
     };
-    let value =
-        |name: &str| DEFINITIONS.iter().find(|definition| definition.name == name).map_or(0, value);
-    let bound = |(key, default): Bound| {
-        settings.static_config.get(key).and_then(|text| text.trim().parse().ok()).unwrap_or(default)
-    };
-    for (name, min, max) in &BOUNDS {
-        if let Some(min) = min
-            && value(name) < bound(*min)
-        {
-            return invalid(format!("{name} must be greater than or equal to {}", min.0));
-        }
-        if value(name) > bound(*max) {
-            return invalid(format!("{name} must be less than or equal to {}", max.0));
-        }
+    for (name, min, max) in BOUNDS.iter().filter(|(name, ..)| set(name).is_some()) {
+        let min = min.map(|min| bound(settings, name, "min").unwrap_or(min));
+        let max = max.map(|max| bound(settings, name, "max").unwrap_or(max));
+        check_range(name, number(name), min, max)?;
+    }
+    let assignors = config_value::list(default(ASSIGNOR).trim());
+    if let Some(name) = set(ASSIGNOR).map(str::trim).filter(|name| !assignors.contains(name)) {
+        return Err(format!(
+            "{ASSIGNOR} '{name}' is not a registered task assignor. Registered assignors are: [{}].",
+            assignors.join(", ")
+        ));
     }
     for kind in ["consumer", "share", "streams"] {
         let (session, heartbeat) =
             (format!("{kind}.session.timeout.ms"), format!("{kind}.heartbeat.interval.ms"));
-        if value(&session) <= value(&heartbeat) {
-            return invalid(format!("{session} must be greater than {heartbeat}"));
+        if number(&session) <= number(&heartbeat) {
+            return Err(format!("{session} must be greater than {heartbeat}"));
         }
     }
+    if set(DEAD_LETTER_TOPIC).is_some_and(|topic| topic.trim().starts_with("__")) {
+        return Err(format!("{DEAD_LETTER_TOPIC}: DLQ topic name must not start with '__'"));
+    }
     Ok(())
+}
+
+/// Returns the bound that the broker sets for a configuration. `side` is `min` or `max`.
+fn bound(settings: &Settings, name: &str, side: &str) -> Option<i64> {
+    let (kind, rest) = name.split_once('.')?;
+    let key = format!("group.{kind}.{side}.{}", rest.trim_start_matches("num."));
+    settings.static_config.get(&key)?.trim().parse().ok()
+}
+
+fn check_range(name: &str, value: i64, min: Option<i64>, max: Option<i64>) -> Result<(), String> {
+    match (min, max) {
+        (Some(min), Some(max)) if !(min..=max).contains(&value) => {
+            Err(format!("{name} must be in the range {min} to {max} inclusive."))
+        }
+        (Some(min), _) if value < min => {
+            Err(format!("{name} must be greater than or equal to {min}"))
+        }
+        (_, Some(max)) if value > max => Err(format!("{name} must be less than or equal to {max}")),
+        _ => Ok(()),
+    }
 }
 
 /// Returns all configurations of a group for `DescribeConfigs`, even if it does not exist.
 pub fn describe(image: &Image, settings: &Settings, group: &str) -> Vec<ConfigEntry> {
     let resource = ConfigResource { resource_type: GROUP_RESOURCE, name: group.into() };
     let entry = |definition: &'static Definition| {
-        let (text, source) = match image.config(&resource, definition.name) {
-            Some(own) => (own, ConfigSource::Group),
-            None => (definition.default(settings), ConfigSource::Default),
-        };
-        let value = definition.parse(text).unwrap_or_else(|_| text.to_owned());
         let name = definition.name;
-        ConfigEntry {
-            name,
-            config_type: definition.config_type,
-            synonyms: vec![ConfigSynonym { name, value: value.clone(), source }],
-            value: Some(value),
-            source,
+        let canonical = |text: &str| definition.parse(text).unwrap_or_else(|_| text.to_owned());
+        let own = image.config(&resource, name);
+        if own.is_none() && definition.is_internal {
+            return None;
         }
+        let own = own.map(|own| ConfigSynonym {
+            name,
+            value: canonical(own),
+            source: ConfigSource::Group,
+        });
+        let synonyms: Vec<_> =
+            own.into_iter().chain(definition.defaults(image, settings)).collect();
+        let first = synonyms.first()?;
+        // The first of the broker's assignors is the default.
+        let text = if name == ASSIGNOR { first.value.split(',').next()? } else { &first.value };
+        let (value, source) = (Some(canonical(text)), first.source);
+        Some(ConfigEntry { name, config_type: definition.config_type, value, source, synonyms })
     };
-    DEFINITIONS.iter().map(entry).collect()
+    DEFINITIONS.iter().filter_map(entry).collect()
 }
 
 impl Definition {
@@ -145,8 +227,32 @@ impl Definition {
         config_value::parse(self.name, self.config_type, self.rule, text)
     }
 
+    /// Returns the default according to the broker's file.
     fn default<'a>(&self, settings: &'a Settings) -> &'a str {
-        let set = self.broker_key.and_then(|key| settings.static_config.get(key));
-        set.map_or(self.default, String::as_str)
+        self.in_file(settings).unwrap_or(self.default)
+    }
+
+    fn in_file<'a>(&self, settings: &'a Settings) -> Option<&'a str> {
+        settings.static_config.get(self.broker_key?).map(String::as_str)
+    }
+
+    /// Returns all settings that provide a default, in descending precedence.
+    fn defaults(&self, image: &Image, settings: &Settings) -> Vec<ConfigSynonym> {
+        let name = self.broker_key.unwrap_or(self.name);
+        let (this_node, all) =
+            (ConfigResource::broker(settings.node_id), ConfigResource::all_brokers());
+        // The controller also stores invalid values for brokers.
+        let applies = |value: &&str| self.is_dynamic && self.parse(value).is_ok();
+        [
+            (image.config(&this_node, name).filter(applies), ConfigSource::DynamicBroker),
+            (image.config(&all, name).filter(applies), ConfigSource::DynamicDefaultBroker),
+            (self.in_file(settings), ConfigSource::StaticBroker),
+            (Some(self.default), ConfigSource::Default),
+        ]
+        .into_iter()
+        .filter_map(|(value, source)| {
+            Some(ConfigSynonym { name, value: value?.to_owned(), source })
+        })
+        .collect()
     }
 }

@@ -1,4 +1,4 @@
-//! The topic configurations of Kafka 4.2: types, rules, defaults, and the sources of their values.
+//! The topic configurations of Kafka 4.4: types, rules, defaults, and the sources of their values.
 
 pub use super::config_value::ConfigType;
 use super::config_value::{self, Rule};
@@ -98,7 +98,7 @@ const SAME: i64 = 1;
 
 /// In Kafka's validation order, because an error names the first invalid configuration.
 #[rustfmt::skip]
-static DEFINITIONS: [Definition; 34] = [
+static DEFINITIONS: [Definition; 38] = [
     config!("segment.bytes", Int, "1073741824", Rule::AtLeast(1_048_576), "log.segment.bytes"),
     config!("segment.ms", Long, "604800000", Rule::AtLeast(1), ["log.roll.ms" * SAME = None, "log.roll.hours" * HOUR = Some("168")]),
     config!("segment.jitter.ms", Long, "0", Rule::AtLeast(0), ["log.roll.jitter.ms" * SAME = None, "log.roll.jitter.hours" * HOUR = Some("0")]),
@@ -108,6 +108,7 @@ static DEFINITIONS: [Definition; 34] = [
     config!("retention.bytes", Long, "-1", Rule::Any, "log.retention.bytes"),
     config!("retention.ms", Long, "604800000", Rule::AtLeast(-1), ["log.retention.ms" * SAME = None, "log.retention.minutes" * MINUTE = None, "log.retention.hours" * HOUR = Some("168")]),
     config!("max.message.bytes", Int, "1048588", Rule::AtLeast(0), "message.max.bytes"),
+    config!("max.decompressed.message.bytes", Int, "2147483639", Rule::Between(1, 2_147_483_639), "max.decompressed.message.bytes"),
     config!("index.interval.bytes", Int, "4096", Rule::AtLeast(0), "log.index.interval.bytes"),
     config!("delete.retention.ms", Long, "86400000", Rule::AtLeast(0), "log.cleaner.delete.retention.ms"),
     config!("min.compaction.lag.ms", Long, "0", Rule::AtLeast(0), "log.cleaner.min.compaction.lag.ms"),
@@ -131,7 +132,10 @@ static DEFINITIONS: [Definition; 34] = [
     config!("local.retention.ms", Long, "-2", Rule::AtLeast(-2), "log.local.retention.ms"),
     config!("local.retention.bytes", Long, "-2", Rule::AtLeast(-2), "log.local.retention.bytes"),
     config!("remote.log.copy.disable", Boolean, "false", Rule::Any),
+    config!("remote.copy.lag.ms", Long, "0", Rule::AtLeast(-1), "log.remote.copy.lag.ms"),
+    config!("remote.copy.lag.bytes", Long, "-1", Rule::AtLeast(-1), "log.remote.copy.lag.bytes"),
     config!("remote.log.delete.on.disable", Boolean, "false", Rule::Any),
+    config!("errors.deadletterqueue.group.enable", Boolean, "false", Rule::Any),
     // Internal configurations are listed only for topics that set them.
     Definition { name: "internal.segment.bytes", config_type: ConfigType::Int, default: None, rule: Rule::Any, broker_keys: &[] },
 ];

@@ -32,6 +32,8 @@ pub(super) struct Filter {
     pub(super) end: i64,
     /// `delete.retention.ms`.
     pub(super) delete_retention_ms: i64,
+    /// `max.decompressed.message.bytes`.
+    pub(super) max_record_bytes: usize,
     /// The start time of the compaction in ms.
     pub(super) now: i64,
     /// A buffer that is reused for each batch.
@@ -62,7 +64,9 @@ impl Filter {
     ) -> Result<bool, BatchError> {
         stored.header.verify_crc(&stored.bytes)?;
         let batch = stored.header.to_batch(&stored.bytes, DECOMPRESSED_LIMIT)?;
-        for record in &batch.records(DECOMPRESSED_LIMIT)? {
+        let records = batch.records(DECOMPRESSED_LIMIT)?;
+        records.check_record_sizes(self.max_record_bytes)?;
+        for record in &records {
             let record = record?;
             if let Some(key) = record.key.filter(|_| record.offset >= from) {
                 if !self.keys.put(key, record.offset) {
@@ -124,6 +128,7 @@ impl Filter {
         let horizon = header.delete_horizon();
         let keeps_tombstones = horizon.is_none_or(|horizon| self.now < horizon);
         let records = batch.records(DECOMPRESSED_LIMIT)?;
+        records.check_record_sizes(self.max_record_bytes)?;
         self.kept.clear();
         for record in &records {
             let record = record?;

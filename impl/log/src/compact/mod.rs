@@ -46,6 +46,18 @@ pub enum CompactionError {
     /// The compaction was stopped by its [`Pace`].
     #[error("the compaction was cancelled")]
     Ended,
+    /// A record exceeds the limit of [`Compaction::limit_records`].
+    #[error(
+        "the batch at offset {offset} has a record of {size} bytes, and max.decompressed.message.bytes is {limit}"
+    )]
+    RecordTooLarge {
+        /// The last offset of its batch.
+        offset: i64,
+        /// Its decompressed size in bytes.
+        size: usize,
+        /// The limit in bytes.
+        limit: usize,
+    },
 }
 
 impl From<DiskError> for CompactionError {

@@ -115,6 +115,7 @@ impl Log {
                 producers: last_batches.collect(),
                 end: dirty.end,
                 delete_retention_ms: config.delete_retention_ms,
+                max_record_bytes: usize::MAX,
                 now,
                 kept: Vec::new(),
             },
@@ -125,6 +126,12 @@ impl Log {
 }
 
 impl Compaction {
+    /// Makes the compaction fail at a record of a compressed batch that has more than `max_bytes`
+    /// (`max.decompressed.message.bytes`).
+    pub fn limit_records(&mut self, max_bytes: usize) {
+        self.filter.max_record_bytes = max_bytes;
+    }
+
     /// Returns the offset up to which the log is compacted once there are no more segments.
     pub fn end(&self) -> i64 {
         self.filter.up_to + 1
@@ -210,7 +217,7 @@ impl Compaction {
                 };
                 let noted = is_aborted || {
                     let noted = self.filter.note_keys(&batch, from);
-                    noted.map_err(|error| self.damaged(&source, &batch, &error))?
+                    noted.map_err(|error| self.unreadable(&source, &batch, &error))?
                 };
                 if !noted {
                     break 'segments;
@@ -225,12 +232,21 @@ impl Compaction {
         Ok(())
     }
 
-    fn damaged(&self, source: &Source, batch: &StoredBatch, error: &BatchError) -> LogError {
-        LogError::Damaged {
+    fn unreadable(
+        &self,
+        source: &Source,
+        batch: &StoredBatch,
+        error: &BatchError,
+    ) -> CompactionError {
+        if let BatchError::RecordTooLarge { size, limit, .. } = *error {
+            let offset = batch.header.last_offset();
+            return CompactionError::RecordTooLarge { offset, size, limit };
+        }
+        CompactionError::Log(LogError::Damaged {
             path: log_path(&self.directory, source.base),
             position: batch.position,
             problem: error.to_string(),
-        }
+        })
     }
 
     /// Removes and returns the next segments that together fit into one.
@@ -279,7 +295,7 @@ impl Compaction {
                 let is_last = index == last && ends == u64::from(source.size);
                 let passed = self.filter.pass(&batch, is_last);
                 let (outcome, transaction) =
-                    passed.map_err(|error| self.damaged(source, &batch, &error))?;
+                    passed.map_err(|error| self.unreadable(source, &batch, &error))?;
                 aborted.extend(transaction);
                 if new.is_none() && !matches!(outcome, Outcome::Same) {
                     new = Some(self.begin(source, batch.position, pace)?);

@@ -42,9 +42,8 @@ fn handle<'a, R: AlterRequest + Authorize + Clone>(
             Verdict::Continue(completion) => completion,
             Verdict::Respond(response) => return call.refuse::<R>(&response),
         };
-        let (controller, id) = (&call.broker.controller, call.broker.id());
         let result = match of_broker::check_security(call.broker, &request.altered()) {
-            Ok(()) => of_controller::handle(controller, id, &*request).await,
+            Ok(()) => alter(call, &*request).await,
             Err(error) => Err(error),
         };
         let (mut response, is_elsewhere) = match result {
@@ -54,6 +53,31 @@ fn handle<'a, R: AlterRequest + Authorize + Clone>(
         call.complete::<R>(completion, &mut response);
         Ok(ControllerResponse { frame: call.encode::<R>(&response)?, is_elsewhere })
     })
+}
+
+/// Passes the request to the controller of this node, without the changes that a broker must
+/// validate but has not.
+async fn alter<R: AlterRequest + Clone>(
+    call: &Call<'_>,
+    request: &R,
+) -> Result<R::Response, ControllerError> {
+    let (controller, id) = (&call.broker.controller, call.broker.id());
+    if !call.context.listener.is_controller || call.context.is_forwarded() {
+        return of_controller::handle(controller, id, request).await;
+    }
+    let image = call.broker.metadata.load_full();
+    let mut left = HashSet::default();
+    let mut refused: Vec<Outcome> = Vec::new();
+    for (place, altered) in request.altered().resources.into_iter().enumerate() {
+        match altered.check_unforwarded(&image) {
+            Ok(()) => drop(left.insert(place)),
+            Err(error) => refused.push((altered.resource, Some(error.into()))),
+        }
+    }
+    let request = request.clone().only(&left);
+    let mut outcomes = R::outcomes(of_controller::handle(controller, id, &request).await?);
+    outcomes.append(&mut refused);
+    Ok(R::respond(outcomes))
 }
 
 /// Processes the part of this broker, and forwards the rest to the active controller.

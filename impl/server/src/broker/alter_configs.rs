@@ -10,8 +10,7 @@ use kraftig_spec::controller::record::{
     TOPIC_RESOURCE,
 };
 use kraftig_spec::controller::{
-    AlterConfigs, AlteredResource, BROKER_LISTS, ConfigChanges, ConfigOperation, ConfigResource,
-    changed_config,
+    AlterConfigs, AlteredResource, ConfigChanges, ConfigOperation, ConfigResource, changed_config,
 };
 use kraftig_wire::ErrorCode;
 
@@ -130,6 +129,7 @@ fn check_broker(broker: &Broker, altered: &AlteredResource) -> Result<(), Contro
             // An earlier release may have set what is no longer legal. It has no effect, and must
             // not prevent other changes.
             let mut set = dynamic::legal(now, is_own, &mut |_| {});
+            broker.config.forget_removed_dirs(&mut set);
             for change in changes {
                 let of_list = match change.operation {
                     ConfigOperation::Append => Some("append"),
@@ -137,7 +137,7 @@ fn check_broker(broker: &Broker, altered: &AlteredResource) -> Result<(), Contro
                     _ => None,
                 };
                 if let Some(what) = of_list
-                    && !BROKER_LISTS.iter().any(|(list, _)| *list == change.name)
+                    && changed_config(resource, change, None).is_err()
                 {
                     let name = &change.name;
                     let message =

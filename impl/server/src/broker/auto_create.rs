@@ -65,7 +65,8 @@ fn creating(broker: &Broker) -> MutexGuard<'_, HashSet<String>> {
     broker.creating.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns a topic with the defaults of this broker, which may differ from those of the controller.
+/// Returns a topic with the defaults of this broker. The controller chooses the numbers of
+/// partitions and replicas of an ordinary topic, unless this broker sets them.
 fn topic(config: &Config, name: &str) -> CreatableTopic {
     let value = |key: &str| config.value(key).map(Str::from);
     let number = |key: &str| config.value(key).and_then(|value| value.parse().ok());
@@ -109,8 +110,16 @@ fn topic(config: &Config, name: &str) -> CreatableTopic {
             ],
         ),
         _ => CreatableTopic {
-            num_partitions: config.topics.num_partitions,
-            replication_factor: i16::try_from(config.topics.replication_factor).unwrap_or(i16::MAX),
+            num_partitions: if config.is_set("num.partitions") {
+                config.topics.num_partitions
+            } else {
+                -1
+            },
+            replication_factor: if config.is_set("default.replication.factor") {
+                i16::try_from(config.topics.replication_factor).unwrap_or(i16::MAX)
+            } else {
+                -1
+            },
             ..CreatableTopic::default()
         },
     };
@@ -210,4 +219,25 @@ async fn send_create_topics(
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::parse_properties;
+
+    #[test]
+    fn the_controller_chooses_the_numbers_that_the_broker_does_not_set() {
+        let numbers = |line: &str| {
+            let file = format!(
+                "process.roles=broker\nnode.id=1\ncontroller.listener.names=CONTROLLER\n\
+                 controller.quorum.voters=2@localhost:9093\n{line}"
+            );
+            let config = Config::from_properties(parse_properties(file.as_bytes()).unwrap());
+            let topic = topic(&config.unwrap(), "t");
+            (topic.num_partitions, topic.replication_factor)
+        };
+        assert_eq!(numbers("num.partitions=1"), (1, -1));
+        assert_eq!(numbers("default.replication.factor=3"), (-1, 3));
+    }
 }

@@ -173,7 +173,7 @@ fn results(
     entries.into_iter().map(result).collect()
 }
 
-/// Returns the configurations of the resource that Kafka 4.2 does not know, because they were set
+/// Returns the configurations of the resource that Kafka 4.4 does not know, because they were set
 /// in an earlier release: those that `known` lacks. Like Kafka, this returns their names without
 /// the values.
 fn removed(

@@ -56,8 +56,10 @@ impl DynamicConfig {
             let set = set.map(|(key, value)| (key.to_string(), value.to_string()));
             dynamic::legal(set.collect(), is_own, refused)
         };
-        let own = ConfigResource::broker(self.at_start.node_id);
-        [legal(ConfigResource::all_brokers(), false), legal(own, true)]
+        let of_all = legal(ConfigResource::all_brokers(), false);
+        let mut own = legal(ConfigResource::broker(self.at_start.node_id), true);
+        self.at_start.forget_removed_dirs(&mut own);
+        [of_all, own]
     }
 
     /// Returns the valid dynamic configurations of all brokers and of this one.

@@ -121,6 +121,8 @@ pub fn legal(
 
 #[cfg(test)]
 mod tests {
+    use kraftig_spec::controller::{ConfigChange, ConfigOperation, ConfigResource, changed_config};
+
     use super::definitions::Definition;
     use super::*;
 
@@ -244,12 +246,16 @@ mod tests {
 
     #[test]
     fn the_controller_knows_which_keys_are_lists() {
-        let is_list = |key: &&&Definition| {
+        let is_list = |key: &Definition| {
             key.kind == definitions::Kind::List && key.update != Update::ReadOnly
         };
-        let lists = definitions::broker().iter().filter(is_list);
-        let lists: Vec<_> =
-            lists.map(|key| (key.name, key.default_value().unwrap_or_default())).collect();
-        assert_eq!(lists, kraftig_spec::controller::BROKER_LISTS);
+        let all = ConfigResource::all_brokers();
+        for key in definitions::broker() {
+            let (name, operation) = (key.name.to_owned(), ConfigOperation::Append);
+            let appended =
+                changed_config(&all, &ConfigChange { name, operation, value: None }, None);
+            let default = is_list(key).then(|| key.default_value().unwrap_or_default());
+            assert_eq!(appended.ok().flatten().as_deref(), default, "{}", key.name);
+        }
     }
 }

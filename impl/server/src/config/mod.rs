@@ -1,4 +1,4 @@
-//! The configuration: `server.properties` of Kafka 4.2 and `--override key=value`, parsed and
+//! The configuration: `server.properties` of Kafka 4.4 and `--override key=value`, parsed and
 //! validated as a [`Config`].
 //!
 //! The table in [`definitions`] has a row for each key. Each value is checked on its own, then
@@ -8,10 +8,12 @@
 
 mod by_listener;
 mod controller_names;
+mod cordoned;
 pub mod definitions;
 pub mod dynamic;
 mod error;
 mod file;
+mod group_bounds;
 mod groups;
 mod listeners;
 mod providers;

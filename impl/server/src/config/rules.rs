@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use super::typos::nearest;
 use super::values::Values;
 use super::{
-    Config, ConfigError, Listener, Listeners, Roles, config_error, controller_names, groups,
+    Config, ConfigError, Listener, Listeners, Roles, config_error, controller_names, cordoned,
+    group_bounds, groups,
 };
 
 const NAMES: &str = "controller.listener.names";
@@ -25,11 +26,13 @@ pub(super) fn check(
     quorum(config, values, warnings)?;
     if config.roles.broker {
         broker_listeners(config, values)?;
+        cordoned::check(config)?;
     }
     advertised_hosts(config, values)?;
     early_start(config, values)?;
     sockets(config, values)?;
     groups::check(values)?;
+    group_bounds::check(values)?;
     groups::warn_of_unserved(values, warnings);
     let (heartbeat, session) =
         (values.long("broker.heartbeat.interval.ms"), values.long("broker.session.timeout.ms"));

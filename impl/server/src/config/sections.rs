@@ -21,6 +21,10 @@ pub struct QuorumConfig {
     pub retry_backoff_ms: i32,
     /// Whether a controller that is not a voter adds itself (KIP-1186).
     pub auto_join_enable: bool,
+    /// The maximum size of the records in a response to this node's fetch.
+    pub fetch_max_bytes: i32,
+    /// The maximum size of a part of a snapshot that this node fetches.
+    pub fetch_snapshot_max_bytes: i32,
 }
 
 impl QuorumConfig {
@@ -32,6 +36,8 @@ impl QuorumConfig {
             request_timeout_ms: values.int("controller.quorum.request.timeout.ms"),
             retry_backoff_ms: values.int("controller.quorum.retry.backoff.ms"),
             auto_join_enable: values.boolean("controller.quorum.auto.join.enable"),
+            fetch_max_bytes: values.int("controller.quorum.fetch.max.bytes"),
+            fetch_snapshot_max_bytes: values.int("controller.quorum.fetch.snapshot.max.bytes"),
         }
     }
 }
@@ -136,6 +142,8 @@ pub struct BrokerConfig {
     pub replica_lag_time_max_ms: i64,
     /// `replica.high.watermark.checkpoint.interval.ms`.
     pub high_watermark_checkpoint_interval_ms: i64,
+    /// `telemetry.max.bytes`: the maximum size of the metrics in a request of a client (KIP-714).
+    pub telemetry_max_bytes: i32,
 }
 
 impl BrokerConfig {
@@ -157,6 +165,7 @@ impl BrokerConfig {
             replica_lag_time_max_ms: values.long("replica.lag.time.max.ms"),
             high_watermark_checkpoint_interval_ms: values
                 .long("replica.high.watermark.checkpoint.interval.ms"),
+            telemetry_max_bytes: values.int("telemetry.max.bytes"),
         }
     }
 }

@@ -50,6 +50,9 @@ struct Claims {
 /// Time for which a log is skipped after its compaction has failed for lack of disk space. Other
 /// logs may need less, and free some.
 const DISK_SPACE_BACKOFF: Duration = Duration::from_mins(5);
+/// Time for which a log is skipped because of a record that is too large. The limit may be raised
+/// meanwhile.
+const RECORD_SIZE_BACKOFF: Duration = Duration::from_mins(5);
 
 impl Claims {
     /// Handles a failed compaction. An error of the files concerns only this log. A disk error
@@ -248,6 +251,16 @@ impl ReplicaManager {
         match result {
             Ok(()) => true,
             Err(CompactionError::Ended) => false,
+            Err(error @ CompactionError::RecordTooLarge { .. }) => {
+                let Partition { topic, topic_id, index, .. } = &*due.partition;
+                tracing::error!(
+                    "Cannot compact {topic}-{index}: {error}. Raise this limit of the topic; compaction is retried every 5 minutes."
+                );
+                claims
+                    .uncleanable
+                    .insert((*topic_id, *index), Some(Instant::now() + RECORD_SIZE_BACKOFF));
+                false
+            }
             // The partition was deleted meanwhile, and its directory renamed.
             Err(CompactionError::Log(_)) if due.partition.offsets().is_none() => false,
             Err(CompactionError::Log(error)) => {
@@ -309,7 +322,9 @@ impl ReplicaManager {
         let begun = due.partition.with_log(|log, high_watermark| {
             let dirty = log.dirty(due.from, high_watermark, &config.compaction, now)?;
             let resources = self.cleaner.resources();
-            Ok((log.size(), log.compaction(&dirty, &config.compaction, resources, now)?))
+            let mut compaction = log.compaction(&dirty, &config.compaction, resources, now)?;
+            compaction.limit_records(config.max_record_bytes);
+            Ok((log.size(), compaction))
         });
         begun.unwrap_or(Err(CompactionError::Ended))
     }

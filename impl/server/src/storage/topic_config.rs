@@ -17,6 +17,8 @@ pub(crate) struct TopicConfig {
     pub(crate) log: Arc<LogConfig>,
     /// `max.message.bytes`.
     pub(crate) max_message_bytes: usize,
+    /// `max.decompressed.message.bytes`: the maximum size of a record in a compressed batch.
+    pub(crate) max_record_bytes: usize,
     /// `message.timestamp.type` is `LogAppendTime`.
     pub(crate) log_append_time: bool,
     /// `message.timestamp.before.max.ms`.
@@ -74,6 +76,7 @@ impl TopicConfig {
                 retention_bytes: retention("retention.bytes"),
             }),
             max_message_bytes: usize::try_from(number("max.message.bytes")).unwrap_or_default(),
+            max_record_bytes: text("max.decompressed.message.bytes").parse().unwrap_or(usize::MAX),
             log_append_time: text("message.timestamp.type") == "LogAppendTime",
             timestamp_before_max_ms: number("message.timestamp.before.max.ms"),
             timestamp_after_max_ms: number("message.timestamp.after.max.ms"),

@@ -128,6 +128,10 @@ pub(crate) fn prepare(
         }
         e => invalid(e.to_string()),
     })?;
+    if seen.size > config.max_record_bytes && header.compression() != Ok(Compression::None) {
+        let records = batch.records(limit).map_err(|e| invalid(e.to_string()))?;
+        records.check_record_sizes(config.max_record_bytes).map_err(|e| invalid(e.to_string()))?;
+    }
     if is_suspect(&header, &seen, config, now) {
         let records = batch.records(limit).map_err(|e| invalid(e.to_string()))?;
         check_records(&records, &header, topic, partition, config, now)?;

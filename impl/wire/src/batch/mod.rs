@@ -99,6 +99,16 @@ pub enum BatchError {
     /// Bytes follow the last record.
     #[error("{0} bytes follow the last record")]
     Trailing(usize),
+    /// A record of a compressed batch exceeds the caller's limit. The message is that of Kafka.
+    #[error("Invalid record size: {size} exceeds the configured maximum record size of {limit}.")]
+    RecordTooLarge {
+        /// The index of the record in the batch.
+        index: usize,
+        /// Its decompressed size in bytes, without its length field.
+        size: usize,
+        /// The caller's limit, in bytes.
+        limit: usize,
+    },
 }
 
 /// The source of a record's timestamp: `message.timestamp.type`.

@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 
-use super::{BatchError, BatchHeader, TimestampType};
+use super::{BatchError, BatchHeader, Compression, TimestampType};
 
 /// The decompressed records of a batch.
 #[derive(Clone, Debug)]
@@ -76,6 +76,20 @@ impl Records {
     /// batch in memory.
     pub fn slice(&self, bytes: &[u8]) -> Bytes {
         self.data.slice_ref(bytes)
+    }
+
+    /// Checks that no record of a compressed batch has more than `limit` bytes
+    /// (`max.decompressed.message.bytes`). Malformed records are left to [`Self::iter`].
+    pub fn check_record_sizes(&self, limit: usize) -> Result<(), BatchError> {
+        if self.data.len() <= limit || self.header.compression() == Ok(Compression::None) {
+            return Ok(());
+        }
+        let mut rest = Cursor(&self.data);
+        let bodies = std::iter::from_fn(|| rest.varint().and_then(|size| rest.take(size)).ok());
+        match bodies.map(<[u8]>::len).enumerate().find(|(_, size)| *size > limit) {
+            Some((index, size)) => Err(BatchError::RecordTooLarge { index, size, limit }),
+            None => Ok(()),
+        }
     }
 
     pub(super) fn validate(&self) -> Result<Validated, BatchError> {

@@ -272,21 +272,21 @@ fn invalid_changes_have_kafkas_messages() {
             "g",
             set("consumer.session.timeout.ms", "44999"),
             InvalidConfig,
-            "consumer.session.timeout.ms must be greater than or equal to group.consumer.min.session.timeout.ms",
+            "consumer.session.timeout.ms must be in the range 45000 to 60000 inclusive.",
         ),
         (
             GROUP_RESOURCE,
             "g",
             set("consumer.heartbeat.interval.ms", "15001"),
             InvalidConfig,
-            "consumer.heartbeat.interval.ms must be less than or equal to group.consumer.max.heartbeat.interval.ms",
+            "consumer.heartbeat.interval.ms must be in the range 5000 to 15000 inclusive.",
         ),
         (
             GROUP_RESOURCE,
             "g",
             set("streams.num.standby.replicas", "3"),
             InvalidConfig,
-            "streams.num.standby.replicas must be less than or equal to group.streams.max.standby.replicas",
+            "streams.num.standby.replicas must be less than or equal to 2",
         ),
         (
             CLIENT_METRICS_RESOURCE,
@@ -405,8 +405,8 @@ fn groups_and_subscriptions_are_described() {
         let entry = entries.iter().find(|entry| entry.name == name).unwrap();
         (entry.value.as_deref().unwrap(), entry.source, entry.synonyms.len())
     };
-    assert_eq!(shown("consumer.session.timeout.ms"), ("50000", ConfigSource::Group, 1));
-    assert_eq!(shown("consumer.heartbeat.interval.ms"), ("6000", ConfigSource::Default, 1));
+    assert_eq!(shown("consumer.session.timeout.ms"), ("50000", ConfigSource::Group, 2));
+    assert_eq!(shown("consumer.heartbeat.interval.ms"), ("6000", ConfigSource::StaticBroker, 2));
     assert_eq!(shown("share.auto.offset.reset"), ("latest", ConfigSource::Default, 1));
 
     let subscription = resource(CLIENT_METRICS_RESOURCE, "m");
@@ -435,4 +435,68 @@ fn groups_and_subscriptions_are_described() {
     assert_eq!(listed(&[CLIENT_METRICS_RESOURCE]), Ok(vec![subscription]));
     assert_eq!(listed(&[3]), Err(ErrorCode::UnsupportedVersion));
     assert_eq!(list_config_resources(controller.image(), &[4], "OTHER"), Ok(Vec::new()));
+}
+
+#[test]
+fn rules_of_groups() {
+    let mut controller = serving();
+    let key = "group.streams.max.warmup.replicas".to_owned();
+    controller.settings.static_config.insert(key, "30".to_owned());
+    let group = resource(GROUP_RESOURCE, "g");
+    for (name, valid, invalid, rule) in [
+        ("consumer.assignment.interval.ms", "0", "15001", "range 0 to 15000"),
+        ("share.delivery.count.limit", "10", "11", "range 2 to 10"),
+        ("share.partition.max.record.locks", "4000", "4001", "range 100 to 4000"),
+        ("streams.task.offset.interval.ms", "15000", "14999", "or equal to 15000"),
+        ("streams.num.warmup.replicas", "30", "31", "or equal to 30"),
+        ("streams.rack.aware.assignment.tags", "a,b", "a, a", "duplicate tag keys"),
+        ("streams.assignor.name", "sticky", "range", "are: [sticky]."),
+        ("errors.deadletterqueue.topic.name", "dlq.a", "__a", "must not start with"),
+    ] {
+        assert_eq!(controller.refused(&group, &[(name, Set, Some(valid))]), None, "{name}");
+        let (_, message) = controller.refused(&group, &[(name, Set, Some(invalid))]).unwrap();
+        assert!(message.contains(rule), "{message}");
+    }
+}
+
+#[test]
+fn groups_inherit_dynamic_defaults() {
+    let mut controller = serving();
+    let key = "group.consumer.assignment.interval.ms";
+    assert_eq!(controller.refused(&ConfigResource::all_brokers(), &[(key, Set, Some("7"))]), None);
+    let entries = group_config::describe(controller.image(), &controller.settings, "g");
+    assert_eq!(entries.len(), 21, "without internal ones");
+    let entry = entries.iter().find(|entry| key.ends_with(entry.name)).unwrap();
+    let synonyms: Vec<_> = entry.synonyms.iter().map(|one| (one.name, &*one.value)).collect();
+    assert_eq!(synonyms, [(key, "7"), (key, "1000")]);
+    assert_eq!(entry.source, ConfigSource::DynamicDefaultBroker);
+}
+
+#[test]
+fn cordoning_needs_its_level_and_a_broker() {
+    let mut controller = serving();
+    let (key, broker) = ("cordoned.log.dirs", resource(BROKER_RESOURCE, "1"));
+    let set_level = |controller: &mut Controller, feature_level| {
+        let name = "metadata.version".to_owned();
+        let records = vec![Record::FeatureLevel { name, feature_level }];
+        controller.take(Decision { records, atomic: true, response: () });
+    };
+    set_level(&mut controller, 29);
+    let (_, message) = controller.refused(&broker, &[(key, Set, Some("/a"))]).unwrap();
+    assert!(message.contains(">= 4.3-IV0. Raise metadata.version to 30"), "{message}");
+    assert_eq!(controller.refused(&broker, &[(key, Delete, None)]), None);
+    set_level(&mut controller, 30);
+    assert_eq!(controller.refused(&broker, &[(key, Append, Some("/a,/b"))]), None);
+    for (operation, value, is_accepted) in [
+        (Set, Some(" /b"), true),
+        (Set, Some(""), true),
+        (Subtract, Some("/a"), true),
+        (Delete, None, true),
+        (Set, Some("*"), false),
+        (Append, Some("/c"), false),
+    ] {
+        let changes = each(&[(key, operation, value)]);
+        let altered = AlteredResource { resource: broker.clone(), changes };
+        assert_eq!(altered.check_unforwarded(controller.image()).is_ok(), is_accepted, "{value:?}");
+    }
 }

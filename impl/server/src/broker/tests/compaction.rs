@@ -233,3 +233,32 @@ fn the_number_of_threads_follows_the_configuration() {
     }
     node.replicas.close();
 }
+
+#[tokio::test]
+async fn decompressed_records_are_limited() {
+    const KEY: &str = "max.decompressed.message.bytes";
+    let large = || keyed("a", &"x".repeat(100));
+    let compressed = || {
+        let batch = batches(large().into()).next().unwrap().unwrap();
+        batch.recompressed(Compression::Gzip, None, 1000).unwrap().to_vec()
+    };
+    let compacted = |node: &mut Node, limit| {
+        let size = ("internal.segment.bytes", "300");
+        node.config("t", &[("cleanup.policy", "compact"), size, (KEY, limit)]);
+    };
+    // The record has 108 bytes after its length.
+    let mut node = node();
+    compacted(&mut node, "108");
+    assert_eq!(node.produce("t", compressed()).await.error_code, 0);
+    assert_eq!(node.list(7, 0, -1).0, 0);
+
+    compacted(&mut node, "107");
+    let invalid = ErrorCode::INVALID_RECORD.0;
+    assert_eq!(node.produce("t", compressed()).await.error_code, invalid);
+    assert_eq!(node.produce("t", large()).await.error_code, 0, "not compressed");
+    assert_eq!(node.list(7, 0, -1).0, invalid);
+    fill(&node, 0).await;
+    assert!(!node.replicas.compact_dirtiest().await);
+    assert_eq!(node.replicas.uncleanable(), 1);
+    assert_eq!(offsets(&node, 0).await.len(), 26);
+}

@@ -275,3 +275,46 @@ fn groups_go_by_the_keys_of_their_names() {
     assert_eq!(groups.compression, kraftig_wire::batch::Compression::Zstd);
     assert_eq!(groups.append_linger, Some(std::time::Duration::from_millis(5)));
 }
+
+#[test]
+fn cordoned_directories_are_log_directories() {
+    let cordoned = |value: &str| with(&format!("cordoned.log.dirs={value}"));
+    let paths = |value| cordoned(value).unwrap().cordoned_log_dirs();
+    assert_eq!(paths(""), Vec::<PathBuf>::new());
+    assert_eq!(paths("/data/b"), [Path::new("/data/b")]);
+    assert_eq!(paths("*"), [Path::new("/data/a"), Path::new("/data/b")]);
+    assert!(cordoned("*,/data/a").unwrap_err().rule.ends_with("must not contain other values"));
+    assert!(cordoned("/data/a,/c").unwrap_err().rule.ends_with("Missing entries : /c"));
+    let set = Properties::from([("cordoned.log.dirs".to_owned(), "*".to_owned())]);
+    assert!(dynamic::check(&set, true).is_ok() && dynamic::check(&set, false).is_err());
+}
+
+#[test]
+fn a_removed_directory_is_no_longer_cordoned() {
+    let config = with("").unwrap();
+    for (stored, left) in [("/gone, /data/b", 1), ("/gone", 0), ("/gone,*", 2)] {
+        let mut own = Properties::from([("cordoned.log.dirs".to_owned(), stored.to_owned())]);
+        assert!(config.with_changes(&Properties::new(), &own).is_err());
+        config.forget_removed_dirs(&mut own);
+        let changed = config.with_changes(&Properties::new(), &own).unwrap();
+        assert_eq!(changed.cordoned_log_dirs().len(), left, "{stored}");
+    }
+}
+
+#[test]
+fn defaults_of_groups_are_within_their_bounds() {
+    for line in [
+        "group.consumer.assignment.interval.ms=15001",
+        "group.consumer.min.assignment.interval.ms=1001",
+        "group.share.max.assignment.interval.ms=999",
+        "group.share.min.delivery.count.limit=3\ngroup.share.delivery.count.limit=2",
+        "group.share.partition.max.record.locks=3000\ngroup.share.max.partition.max.record.locks=2000",
+        "group.streams.assignment.interval.ms=15001",
+        "group.streams.task.offset.interval.ms=14999",
+        "group.streams.num.warmup.replicas=21",
+    ] {
+        assert!(with(line).expect_err(line).rule.contains("than or equal to group."), "{line}");
+    }
+    // Valid in Kafka 4.2.
+    with("group.share.partition.max.record.locks=10000\ngroup.share.enable=true").unwrap();
+}

@@ -60,6 +60,7 @@ use kraftig_spec::quorum::{
     Answer, BeginQuorumEpoch, EndQuorumEpoch, Error, Fetch, FetchAnswer, Request, Response, Vote,
 };
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, TopicId};
+use kraftig_wire::batch::batches;
 use kraftig_wire::messages::begin_quorum_epoch_request::BeginQuorumEpochRequest;
 use kraftig_wire::messages::begin_quorum_epoch_response::{self, BeginQuorumEpochResponse};
 use kraftig_wire::messages::end_quorum_epoch_request::EndQuorumEpochRequest;
@@ -185,8 +186,8 @@ impl Peers {
         respond!(end_quorum_epoch_response::EndQuorumEpochResponse, version, response, endpoint)
     }
 
-    /// Handles Fetch of the metadata log. As in Apache Kafka, the leader determines the size of the
-    /// response. `endpoint` returns the address of a node for the sender.
+    /// Handles Fetch of the metadata log. The size of the response is limited by the request and by
+    /// the leader. `endpoint` returns the address of a node for the sender.
     pub async fn fetch(
         &self,
         version: i16,
@@ -223,6 +224,8 @@ impl Peers {
             self.send_to_driver(fetch).await
         };
         let response = or_refuse!(FetchResponse, response);
+        let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default();
+        let response = response.map(|records| first_batches(records, max_bytes));
         let leader =
             (version >= ENDPOINTS_VERSION).then(|| leader_address(version, &response, endpoint));
         let leader = leader.flatten().map(|(node_id, host, port)| fetch_response::NodeEndpoint {
@@ -278,6 +281,19 @@ impl Peers {
         let _permit = self.request_permits.acquire().await.or(Err(STOPPED))?;
         self.quorum.request(request, Duration::ZERO).await.or(Err(STOPPED))
     }
+}
+
+/// Returns the first batches that fit into `max_bytes`, but at least one.
+fn first_batches(records: &Bytes, max_bytes: usize) -> Bytes {
+    let mut end = 0;
+    for batch in batches(records.clone()).flatten() {
+        let next = end + batch.bytes().len();
+        if end > 0 && next > max_bytes {
+            return records.slice(..end);
+        }
+        end = next;
+    }
+    records.clone()
 }
 
 fn fetched(response: Response<Bytes>, log_start: Offset) -> fetch_response::PartitionData {
@@ -380,5 +396,16 @@ mod tests {
         };
         assert_eq!(fetched(Error::None), (7, 9, -1));
         assert_eq!(fetched(Error::FencedLeaderEpoch), (0, -1, -1));
+    }
+
+    #[test]
+    fn a_fetch_returns_whole_batches_and_at_least_one() {
+        let mut builder = kraftig_wire::batch::BatchBuilder::new(0, 0, 0);
+        builder.push(None, Some(b"value"));
+        let one = builder.build();
+        let (size, three) = (one.len(), Bytes::from(one.repeat(3)));
+        for (max_bytes, count) in [(0, 1), (2 * size - 1, 1), (2 * size, 2), (usize::MAX, 3)] {
+            assert_eq!(first_batches(&three, max_bytes).len(), count * size);
+        }
     }
 }

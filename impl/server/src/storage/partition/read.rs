@@ -7,9 +7,13 @@ use kraftig_mutable::mutable;
 use kraftig_spec::partition::{Ends, EpochEnd, Isolation, Reader, Unreadable};
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
+use kraftig_wire::batch::BatchError;
 
 use super::lead::code;
 use super::{LazyLog, Partition, State};
+
+/// The result of a search by time. The inner error is a record that is too large.
+type Searched = Result<Result<Option<TimestampedOffset>, BatchError>, LogError>;
 
 /// The result of a read.
 #[derive(Debug)]
@@ -152,11 +156,11 @@ impl Partition {
         epoch: i32,
         reader: Reader,
     ) -> Result<Option<TimestampedOffset>, ErrorCode> {
-        let mut searched: Option<(TimeSearch, Result<Option<TimestampedOffset>, LogError>)> = None;
+        let mut searched: Option<(TimeSearch, Searched)> = None;
         loop {
             let mut guard = self.lock();
             let state = &mut *guard;
-            let current = state.epoch();
+            let (current, max_record_bytes) = (state.epoch(), state.config.max_record_bytes);
             let is_known = state.replica.knows_end(reader.isolation);
             let (log, ends) = self.log_to_read(state, reader, (epoch != -1).then_some(epoch))?;
             let end = reader.isolation.visible_end(ends).0;
@@ -179,13 +183,15 @@ impl Partition {
             if let Some((search, found)) = searched.take()
                 && !log.has_changed_since(&search)
             {
-                let found = found.map_err(|e| self.failed(e))?.filter(|found| found.offset < end);
+                let found = found.map_err(|e| self.failed(e))?;
+                let found = found.map_err(|_| ErrorCode::INVALID_RECORD)?;
+                let found = found.filter(|found| found.offset < end);
                 return if found.is_some() { Ok(found) } else { no_record };
             }
             let mut search = log.search_by_time(timestamp).map_err(|e| self.failed(e))?;
             drop(guard);
             // The search may read a lot from the disk, so it runs without the lock.
-            let found = search.run();
+            let found = search.run_with_limit(max_record_bytes);
             searched = Some((search, found));
         }
     }

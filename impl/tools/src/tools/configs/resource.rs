@@ -153,7 +153,6 @@ impl Resource<'_> {
                 return fail(format!("Invalid broker logger(s): {}", unknown.join(",")));
             }
         }
-        changes.check_deleted(is_set)?;
         let deleted = changes.delete.iter().map(|key| (key, DELETE, None));
         let set = changes.set.iter().map(|(key, value)| (key, SET, Some(Str::from(value))));
         let config = |(key, config_operation, value): (&String, i8, Option<Str>)| AlterableConfig {
