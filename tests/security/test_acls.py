@@ -60,14 +60,6 @@ def test_hosts_are_literal_addresses(node, host, matches):
     assert is_allowed(node, node.new_user(topic(Op.READ), host=host), Op.READ) == matches
 
 
-def test_address_ranges_are_refused_or_match_no_client_in_kafka(node):
-    user = node.new_user()
-    response = node.admin.send("CreateAcls", 3, Creations=[creation(user, topic(Op.READ), host=host) for host in ("127.0.0.0/8", "::/0")])
-    assert [result["ErrorCode"] for result in response["Results"]] == [0 if node.kind == "kafka" else INVALID_REQUEST] * 2
-    node.await_acls()
-    assert not is_allowed(node, user, Op.READ)
-
-
 def test_wildcard_principal(node):
     node.allow("*", topic(Op.READ, "for-all"))
     assert is_allowed(node, node.new_user(), Op.READ, "for-all")

@@ -2,6 +2,9 @@
 
 use std::net::IpAddr;
 
+use kraftig_mutable::mutable;
+
+use super::range::{Range, RangeError};
 use super::{ALLOW, WILDCARD};
 use crate::controller::record::Acl;
 
@@ -14,53 +17,52 @@ pub fn java_address(address: IpAddr) -> String {
     }
 }
 
-/// Returns an error if the host of an ACL matches no client in Kafka 4.2, which compares texts.
+/// Returns an error if the host of an ACL matches no client in Kafka 4.4, which compares single
+/// addresses as text.
 pub fn check_host(host: &str) -> Result<(), String> {
+    if is_range(host) {
+        let range = Range::parse(host);
+        return range.map(drop).map_err(|why| format!("Invalid CIDR notation '{host}': {why}"));
+    }
     let rule = match without_zone(host).parse().map(java_address) {
         _ if host == WILDCARD => return Ok(()),
         Ok(address) if address == without_zone(host) => return Ok(()),
         Ok(address) => format!("addresses are compared as text. Write {address}"),
-        Err(_) if host.contains('/') => {
-            "address ranges are not supported. Create an ACL for each address, or for *".to_owned()
-        }
-        Err(_) => "it is no IP address. Create an ACL for each address, or for *".to_owned(),
+        Err(_) => "it is no IP address. Write an address, a range such as 10.0.0.0/8, or *".into(),
     };
     Err(format!("Invalid host `{host}`: {rule}"))
 }
 
-/// Whether an ACL applies to a client with this address.
+/// Whether the host of an ACL is meant as an address range. The range may be invalid.
+pub fn is_range(host: &str) -> bool {
+    host.contains('/')
+}
+
+/// Whether an ACL applies to a client with this address. As in Kafka, a stored range applies at
+/// every `metadata.version`.
 ///
-/// Kafka stores ACLs that [`check_host`] rejects, and enforces ranges from 4.4 on. Such a DENY
-/// applies to all addresses that it names. Such an ALLOW applies to none, because it may have been
-/// stored without effect, and must not start to grant access.
+/// The metadata can contain ACLs that [`check_host`] rejects. Such a DENY applies to the addresses
+/// that it names in another notation. Such an ALLOW applies to none.
+#[mutable]
 pub(super) fn is_for_host(acl: &Acl, host: &str) -> bool {
+    let has_client = |range: Range| host.parse().is_ok_and(|address| range.contains(address));
+    if is_range(&acl.host) {
+        return match Range::parse(&acl.host) {
+            Ok(range) => has_client(range),
+            Err(RangeError::Mapped(range)) => acl.permission_type != ALLOW && has_client(range),
+            Err(_) => false,
+        };
+    }
+    let is_same_address = |named: IpAddr| host.parse() == Ok(named.to_canonical());
     acl.host == WILDCARD
         || without_zone(&acl.host) == host
-        || acl.permission_type != ALLOW && contains(&acl.host, host) == Some(true)
+        || acl.permission_type != ALLOW && acl.host.parse().is_ok_and(is_same_address)
 }
 
 /// Removes the interface that Java appends to a link-local IPv6 address.
-fn without_zone(host: &str) -> &str {
+pub(super) fn without_zone(host: &str) -> &str {
     let zoned = host.split_once('%').filter(|(address, _)| address.starts_with("fe80:"));
     zoned.map_or(host, |(address, _)| address)
-}
-
-/// Returns whether a range in CIDR notation, or a single address, contains a host. Returns `None`
-/// if a text is invalid.
-fn contains(range: &str, host: &str) -> Option<bool> {
-    let (network, prefix) = range.split_once('/').map_or((range, None), |(a, b)| (a, Some(b)));
-    let (network, host): (IpAddr, IpAddr) = (network.parse().ok()?, host.parse().ok()?);
-    let width: u32 = if network.is_ipv4() { 32 } else { 128 };
-    let host_bits = width.checked_sub(prefix.map_or(Ok(width), str::parse).ok()?)?;
-    let prefix_of = |address| {
-        let address = match address {
-            IpAddr::V4(address) => address.to_ipv6_mapped(),
-            IpAddr::V6(address) => address,
-        };
-        address.to_bits().checked_shr(host_bits)
-    };
-    let is_same_family = network.to_canonical().is_ipv4() == host.is_ipv4();
-    Some(is_same_family && prefix_of(network) == prefix_of(host))
 }
 
 #[cfg(test)]
@@ -86,9 +88,22 @@ mod tests {
         for host in ["*", "10.0.0.1", "0:0:0:0:0:0:0:1", "fe80:0:0:0:0:0:0:1%eth0"] {
             assert_eq!(check_host(host), Ok(()), "{host}");
         }
+        for host in ["10.0.0.0/8", "10.1.2.3/0", "010.0.0.0/08", "::/0", "[2001:DB8::1]/128"] {
+            assert_eq!(check_host(host), Ok(()), "{host}");
+        }
         for (host, expected) in [
-            ("10.0.0.0/8", "ranges are not supported"),
-            ("2001:db8::/32", "ranges are not supported"),
+            ("10.0.0.0/33", "from 0 to 32"),
+            ("10.0.0.0/+8", "from 0 to 32"),
+            ("10.0.0.0/008", "from 0 to 32"),
+            ("10.0.0.0/", "from 0 to 32"),
+            ("10.0.0.0/8/8", "from 0 to 32"),
+            ("::/129", "from 0 to 128"),
+            ("10.0.0/8", "an IP address"),
+            ("10.0.0.0.0/8", "an IP address"),
+            ("10.0.0.256/8", "an IP address"),
+            ("localhost/8", "an IP address"),
+            ("/", "an IP address"),
+            ("::ffff:10.0.0.0/104", "Write 10.0.0.0/8"),
             ("::1", "Write 0:0:0:0:0:0:0:1"),
             ("::ffff:10.0.0.1", "Write 10.0.0.1"),
             ("localhost", "no IP address"),
@@ -103,7 +118,7 @@ mod tests {
     }
 
     #[test]
-    fn stored_ranges_deny_but_do_not_allow() {
+    fn hosts_match_their_addresses() {
         let applies = |permission_type, named: &str, host: &str| {
             let acl = Acl {
                 resource_type: ResourceType::Topic as i8,
@@ -124,14 +139,17 @@ mod tests {
             ("10.0.0.1", "10.0.0.1", true, true),
             ("10.0.0.1", "10.0.0.2", false, false),
             ("fe80:0:0:0:0:0:0:1%2", "fe80:0:0:0:0:0:0:1", true, true),
-            ("10.0.0.0/9", "10.127.255.255", true, false),
+            ("10.0.0.0/9", "10.127.255.255", true, true),
+            ("10.1.2.3/9", "10.0.0.0", true, true),
+            ("010.0.0.0/8", "10.0.0.1", true, true),
+            ("fe80::%2/64", "fe80:0:0:0:0:0:0:1", true, true),
             ("10.0.0.0/9", "10.128.0.0", false, false),
-            ("10.0.0.1/32", "10.0.0.1", true, false),
-            ("0.0.0.0/0", "192.0.2.1", true, false),
+            ("10.0.0.1/32", "10.0.0.1", true, true),
+            ("0.0.0.0/0", "192.0.2.1", true, true),
             ("0.0.0.0/0", "0:0:0:0:0:0:0:1", false, false),
-            ("::/0", "0:0:0:0:0:0:0:1", true, false),
+            ("::/0", "0:0:0:0:0:0:0:1", true, true),
             ("::/0", "192.0.2.1", false, false),
-            ("2001:db8::/32", "2001:db8:0:0:0:a:0:1", true, false),
+            ("2001:db8::/32", "2001:db8:0:0:0:a:0:1", true, true),
             ("2001:db8::/32", "2001:db9:0:0:0:a:0:1", false, false),
             ("::ffff:10.0.0.0/104", "10.1.2.3", true, false),
             ("::1", "0:0:0:0:0:0:0:1", true, false),

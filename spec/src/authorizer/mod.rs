@@ -8,6 +8,7 @@ mod hosts;
 pub mod mutant;
 mod names;
 pub mod properties;
+mod range;
 mod sorted;
 #[cfg(test)]
 mod tests;
@@ -17,8 +18,7 @@ use std::collections::BTreeSet;
 pub use acls::Acls;
 pub(crate) use decision::is_for;
 pub use decision::{authorize, authorize_any};
-pub use hosts::check_host;
-pub use hosts::java_address;
+pub use hosts::{check_host, is_range, java_address};
 pub use names::{OPERATION_NAMES, RESOURCE_TYPE_NAMES, operation_name, resource_type_name};
 
 use crate::controller::record::Acl;

@@ -179,9 +179,41 @@ fn one_of<T: Clone + std::fmt::Debug + 'static>(values: &[T]) -> impl Strategy<V
     proptest::sample::select(values.to_vec())
 }
 
+/// Hosts of ACLs, including invalid ranges.
+const HOSTS: [&str; 16] = [
+    HOST,
+    "10.0.0.2",
+    "10.0.0.0/8",
+    "10.0.0.3/31",
+    "10.0.0.1/32",
+    "010.0.0.0/09",
+    "0.0.0.0/0",
+    "10.0.0.0/33",
+    "10.0.0.0/+8",
+    "10.0.0/8",
+    "::/0",
+    "::1/128",
+    "2001:DB8::5/33",
+    "[2001:db8::]/+32",
+    "2001:db8::/129",
+    "0:0:0:0:0:0:0:1",
+];
+
+/// Addresses of clients, at the ends of these ranges and beside them.
+const ADDRESSES: [&str; 7] = [
+    HOST,
+    "10.0.0.2",
+    "10.255.255.255",
+    "11.0.0.0",
+    "0:0:0:0:0:0:0:1",
+    "2001:db8:7fff:0:0:0:0:1",
+    "2001:db8:8000:0:0:0:0:0",
+];
+
 fn any_acl() -> impl Strategy<Value = Acl> {
     let pattern = (2..5_i8, one_of(&NAMES), LITERAL..=PREFIXED);
-    let subject = (one_of(&["User:alice", "User:bob", "User:*"]), one_of(&["*", HOST, "10.0.0.2"]));
+    let host = prop_oneof![1 => Just("*"), 2 => one_of(&HOSTS)];
+    let subject = (one_of(&["User:alice", "User:bob", "User:*"]), host);
     (pattern, subject, 2..=15_i8, DENY..=ALLOW).prop_map(
         |((resource_type, name, pattern_type), (principal, host), operation, permission_type)| {
             Acl {
@@ -324,12 +356,12 @@ impl Comparison {
         // Kafka does not apply ACLs for `*` to longer names that begin with `*`, not even a DENY.
         // We do.
         let names = one_of(&["a", "ab", "abc", "abcd", "b", "ä", "äa", "c", "*"]);
-        let question = (users, one_of(&OPERATIONS[1..]), types, names);
-        let (principal, operation, resource_type, name) =
+        let question = (users, one_of(&OPERATIONS[1..]), types, names, one_of(&ADDRESSES));
+        let (principal, operation, resource_type, name, host) =
             question.new_tree(runner).unwrap().current();
-        let client = Client { principal, host: HOST };
+        let client = Client { principal, host };
         let (operation_number, type_number) = (operation as i8, resource_type as i8);
-        let asked = format!("{principal}\t{HOST}\t{operation_number}\t{type_number}");
+        let asked = format!("{principal}\t{host}\t{operation_number}\t{type_number}");
         writeln!(self.commands, "one\t{asked}\t{name}").unwrap();
         let decision = authorize(index, rules, client, operation, resource_type, name);
         self.decisions.push(decision.is_allowed);

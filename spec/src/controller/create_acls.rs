@@ -8,9 +8,9 @@ use super::access::Acl;
 use super::error::{ApiError, ErrorCode};
 use super::image::Image;
 use super::record::Record;
-use super::{Decision, MAX_RECORDS_PER_BATCH};
+use super::{Decision, MAX_RECORDS_PER_BATCH, MetadataVersion};
 use crate::authorizer::{
-    ALLOW, CLUSTER, DENY, LITERAL, Operation, PREFIXED, ResourceType, check_host,
+    ALLOW, CLUSTER, DENY, LITERAL, Operation, PREFIXED, ResourceType, check_host, is_range,
 };
 use crate::types::Uuid;
 
@@ -29,11 +29,12 @@ pub fn create_acls(image: &Image, request: &CreateAcls) -> Decision<Vec<Option<A
     let mut records = Vec::new();
     let mut response = Vec::new();
     for (id, acl) in &request.acls {
-        let error = check(acl).err();
+        let error =
+            check(acl).map_err(invalid).and_then(|()| check_new_host(image, &acl.host)).err();
         if error.is_none() && !image.acl_index.contains(acl) && created.insert(acl) {
             records.push(Record::AccessControlEntry { id: *id, acl: acl.clone() });
         }
-        response.push(error.map(|message| ApiError::new(ErrorCode::InvalidRequest, message)));
+        response.push(error);
     }
     if records.len() > MAX_RECORDS_PER_BATCH {
         records.clear();
@@ -67,9 +68,32 @@ fn check(acl: &Acl) -> Result<(), String> {
             "Could not parse principal from `{principal}` (no colon is present separating the principal type from the principal name)"
         ));
     }
-    // Kafka 4.4 enforces a range, so its author expects an effect. Other hosts that match no client
-    // are valid in every release of Kafka, and cause a warning.
-    if acl.host.contains('/') { check_host(&acl.host) } else { Ok(()) }
+    Ok(())
+}
+
+/// Checks the host of a new entry. Kafka accepts other hosts that match no client, so they only
+/// cause a warning.
+fn check_new_host(image: &Image, host: &str) -> Result<(), ApiError> {
+    let needed = MetadataVersion::ADDRESS_RANGES;
+    if !is_range(host) {
+        // Kafka 4.2 accepts an empty host, and can still be part of a cluster at a lower level.
+        let is_refused = host.is_empty() && image.has_level(needed);
+        let message = "Host pattern cannot be null or empty";
+        return if is_refused { Err(invalid(message.to_owned())) } else { Ok(()) };
+    }
+    if !image.has_level(needed) {
+        let message = format!(
+            "CIDR-based ACL host patterns require metadata version {} or higher. {}",
+            needed.name().unwrap_or_default(),
+            needed.advice()
+        );
+        return Err(ApiError::new(ErrorCode::UnsupportedVersion, message));
+    }
+    check_host(host).map_err(invalid)
+}
+
+fn invalid(message: String) -> ApiError {
+    ApiError::new(ErrorCode::InvalidRequest, message)
 }
 
 /// Returns the name of a number that only filters use, or of an unknown one.

@@ -86,12 +86,34 @@ fn invalid_entries_fail_individually() {
     assert_eq!(messages[10..], [Some("Invalid operation ANY"), Some("Invalid permissionType ANY")]);
 }
 
+/// Returns the number of records, and the error of an entry for a host at a `metadata.version`.
+fn create_for_host(level: i16, host: &str) -> (usize, Option<ApiError>) {
+    let mut image = Image::default();
+    image.features.insert(METADATA_VERSION.into(), level);
+    let entry = Acl { host: host.to_owned(), ..acl(2, "t", 3) };
+    let request = CreateAcls { acls: vec![(crate::types::Uuid([1; 16]), entry)] };
+    let mut decision = crate::controller::create_acls(&image, &request);
+    (decision.records.len(), decision.response.remove(0))
+}
+
 #[test]
-fn an_entry_for_an_address_range_is_not_stored() {
-    let range = Acl { host: "127.0.0.0/8".to_owned(), ..acl(2, "t", 3) };
-    let (records, errors) = Controller::active().create_acls(vec![range]);
-    assert_eq!(records, 0);
-    assert_eq!(errors[0].as_ref().map(|error| error.code), Some(ErrorCode::InvalidRequest));
+fn an_address_range_needs_its_level() {
+    for host in ["127.0.0.0/8", "::/0"] {
+        let (records, error) = create_for_host(31, host);
+        let error = error.unwrap();
+        assert_eq!((records, error.code), (0, ErrorCode::UnsupportedVersion));
+        let message = error.message.unwrap();
+        assert!(message.contains("4.4-IV1 or higher") && message.contains("metadata.version=32"));
+        assert_eq!(create_for_host(32, host), (1, None));
+    }
+}
+
+#[test]
+fn an_invalid_range_is_not_stored() {
+    for host in ["127.0.0.0/33", "::ffff:127.0.0.0/104", "localhost/8", ""] {
+        let (records, error) = create_for_host(33, host);
+        assert_eq!((records, error.unwrap().code), (0, ErrorCode::InvalidRequest), "{host}");
+    }
 }
 
 #[test]

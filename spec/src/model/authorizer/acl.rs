@@ -10,6 +10,10 @@ use crate::controller::record::Acl;
 
 const ALICE: &str = "User:alice";
 const HOST: &str = "10.0.0.1";
+/// A range that is not written with its first address.
+pub(super) const RANGE: &str = "10.0.0.3/31";
+/// The only address of a client in [`RANGE`].
+pub(super) const HOST_IN_RANGE: &str = "10.0.0.2";
 
 const PATTERNS: [(ResourceType, i8, &str); 6] = [
     (ResourceType::Topic, LITERAL, "a"),
@@ -19,8 +23,8 @@ const PATTERNS: [(ResourceType, i8, &str); 6] = [
     (ResourceType::Group, LITERAL, "a"),
     (ResourceType::Group, LITERAL, WILDCARD),
 ];
-const SUBJECTS: [(&str, &str); 3] =
-    [(ALICE, WILDCARD), (ALICE, HOST), (WILDCARD_PRINCIPAL, WILDCARD)];
+const SUBJECTS: [(&str, &str); 4] =
+    [(ALICE, WILDCARD), (ALICE, HOST), (ALICE, RANGE), (WILDCARD_PRINCIPAL, WILDCARD)];
 const OPERATIONS: [Operation; 3] = [Operation::All, Operation::Read, Operation::Describe];
 const PERMISSIONS: [i8; 2] = [DENY, ALLOW];
 
@@ -70,7 +74,7 @@ pub(super) fn text(acl: &Acl) -> String {
 /// The clients in queries.
 pub(super) const CLIENTS: [Client<'static>; 3] = [
     Client { principal: ALICE, host: HOST },
-    Client { principal: ALICE, host: "10.0.0.2" },
+    Client { principal: ALICE, host: HOST_IN_RANGE },
     Client { principal: "User:bob", host: HOST },
 ];
 

@@ -2,7 +2,7 @@
 
 #[cfg(feature = "model")]
 use {
-    super::acl::{CLIENTS, QUERIED_OPERATIONS, Query, TOPICS},
+    super::acl::{CLIENTS, HOST_IN_RANGE, QUERIED_OPERATIONS, Query, RANGE, TOPICS},
     super::actions::{Action, Change},
     crate::authorizer::properties::{matches, scan},
     crate::authorizer::{
@@ -85,6 +85,24 @@ properties! {
                     any.is_allowed == TOPICS.into_iter().any(|name| may(name).is_allowed)
                 })
             })
+        },
+    }
+
+    /// An ACL for an address range decides as ACLs for each of its addresses do.
+    RangeMeansItsAddresses {
+        query: |change, Query { client, operation, resource_type, name }, _, _| {
+            if change.acls.iter().all(|acl| acl.host != RANGE) {
+                return true;
+            }
+            let mut single: Vec<Acl> = change.acls.iter().copied().cloned().collect();
+            for acl in single.iter_mut().filter(|acl| acl.host == RANGE) {
+                HOST_IN_RANGE.clone_into(&mut acl.host);
+            }
+            let rules = Rules::default();
+            let allows = |acls: &[&Acl]| {
+                scan(acls, &rules, client, operation, resource_type, name).is_allowed
+            };
+            allows(change.acls) == allows(&single.iter().collect::<Vec<_>>())
         },
     }
 }

@@ -1,8 +1,8 @@
 //! A model of the authorizer: all sets of a few ACLs, and all their changes.
 //!
-//! The ACLs have few names, principals and operations, so that they overlap. After each change, the
-//! model evaluates all queries that such ACLs can decide differently. The index and the decisions
-//! are the server's own functions.
+//! The ACLs have few names, principals, hosts and operations, so that they overlap. After each
+//! change, the model evaluates all queries that such ACLs can decide differently. The index and the
+//! decisions are the server's own functions.
 //!
 //! A state contains the ACLs, not their index: each step begins with a new index of them. That
 //! loses nothing, because
