@@ -1,10 +1,11 @@
-//! The bounds for the defaults of share and streams groups that Kafka 4.3 and 4.4 have added.
+//! The bounds for the defaults of groups that Kafka 4.3 and 4.4 have added.
 
 use super::values::Values;
 use super::{ConfigError, config_error};
 
 /// Each `group.KIND.NAME`, and whether it has `group.KIND.max.NAME` besides `group.KIND.min.NAME`.
-const BOUNDED: [(&str, &str, bool); 5] = [
+const BOUNDED: [(&str, &str, bool); 6] = [
+    ("consumer", "assignment.interval.ms", true),
     ("share", "assignment.interval.ms", true),
     ("share", "delivery.count.limit", true),
     ("share", "partition.max.record.locks", true),
