@@ -21,6 +21,7 @@ const METADATA: &str = "__cluster_metadata-0";
 async fn run(directory: &Path, trace: &Path, batches: usize) {
     let local = ReplicaKey { id: NodeId(1), directory: DirectoryId::ABSENT };
     let options = QuorumOptions {
+        fetch_limits: kraftig_server::quorum::FetchLimits::default(),
         config: Config {
             local,
             voters: [NodeId(1)].into(),

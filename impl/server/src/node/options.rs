@@ -15,7 +15,7 @@ use crate::config::{Config, HostPort};
 use crate::controller::{DecisionOptions, SnapshotOptions};
 use crate::net::Bound;
 use crate::net::client::SharedSecurity;
-use crate::quorum::{LostVotersError, Peer, QuorumOptions, Retention, lost_voters};
+use crate::quorum::{FetchLimits, LostVotersError, Peer, QuorumOptions, Retention, lost_voters};
 
 pub(super) fn settings(config: &Config, ensemble: &Ensemble) -> Settings {
     Settings {
@@ -50,6 +50,10 @@ pub(super) fn quorum_options(
     let ms = |ms: i32| u64::try_from(ms).unwrap_or_default();
     let metadata = config.metadata_log_dir.join(METADATA_DIR_NAME);
     Ok(QuorumOptions {
+        fetch_limits: FetchLimits {
+            log_bytes: config.quorum.fetch_max_bytes,
+            snapshot_bytes: config.quorum.fetch_snapshot_max_bytes,
+        },
         config: quorum::Config {
             local: ReplicaKey {
                 id: config.node_id,

@@ -227,6 +227,7 @@ mod tests {
         let ids = [1, 2, 3].map(NodeId);
         let peer = |id: NodeId| Peer { id, host: "h".to_owned(), port: 9090 + id.0 as u16 };
         QuorumOptions {
+            fetch_limits: crate::quorum::FetchLimits::default(),
             config: Config {
                 local: ReplicaKey { id: NodeId(1), directory: DirectoryId(Uuid([1; 16])) },
                 voters: ids.into(),

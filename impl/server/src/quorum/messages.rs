@@ -24,9 +24,21 @@ pub(crate) const TOPIC: &str = "__cluster_metadata";
 pub(crate) const PARTITION: i32 = 0;
 /// Maximum time that the leader waits for new records before it responds to a fetch.
 const FETCH_WAIT_MS: i32 = 500;
-/// Approximate maximum size of the records or the snapshot chunk in a response. Apache Kafka's
-/// leaders use their own limit.
-const FETCH_BYTES: i32 = 8 << 20;
+
+/// The maximum sizes that this node requests from the leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FetchLimits {
+    /// `controller.quorum.fetch.max.bytes`.
+    pub log_bytes: i32,
+    /// `controller.quorum.fetch.snapshot.max.bytes`.
+    pub snapshot_bytes: i32,
+}
+
+impl Default for FetchLimits {
+    fn default() -> Self {
+        Self { log_bytes: 1 << 20, snapshot_bytes: 1 << 20 }
+    }
+}
 
 /// Why a response cannot be passed to the protocol.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -45,6 +57,7 @@ pub(super) struct Sender {
     pub(super) cluster_id: Str,
     /// The endpoints of this node's controller.
     pub(super) endpoints: Vec<Endpoint>,
+    pub(super) limits: FetchLimits,
 }
 
 impl Sender {
@@ -130,7 +143,7 @@ impl Sender {
                 ..ReplicaState::default()
             },
             max_wait_ms: if fetch.may_park { FETCH_WAIT_MS } else { 0 },
-            max_bytes: FETCH_BYTES,
+            max_bytes: self.limits.log_bytes,
             topics: vec![FetchTopic {
                 topic_id: TopicId::METADATA.0,
                 partitions: vec![FetchPartition {
@@ -160,7 +173,7 @@ impl Sender {
         FetchSnapshotRequest {
             cluster_id: Some(self.cluster_id.clone()),
             replica_id: fetch.replica.id.0,
-            max_bytes: FETCH_BYTES,
+            max_bytes: self.limits.snapshot_bytes,
             topics: vec![TopicSnapshot {
                 name: Str::from_static(TOPIC),
                 partitions: vec![PartitionSnapshot {
@@ -326,6 +339,7 @@ mod tests {
     #[test]
     fn requests_are_those_of_kafka() {
         let sender = |port| Sender {
+            limits: FetchLimits { log_bytes: 8 << 20, snapshot_bytes: 8 << 20 },
             cluster_id: Str::from("4L6g3nShT-eMCtK--X86sw"),
             endpoints: vec![Endpoint {
                 name: "CONTROLLER".to_owned(),

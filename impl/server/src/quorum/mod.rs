@@ -44,6 +44,7 @@ pub(crate) use identity::REACHED_ITSELF;
 pub use links::Peer;
 use links::{Addresses, Outcomes};
 pub use lost_voters::LostVotersError;
+pub use messages::FetchLimits;
 pub use replicas::{QuorumDescription, ReplicaDescription};
 pub use snapshots::Retention;
 pub use thread::{Recovered, recover, start};
@@ -73,6 +74,8 @@ pub struct QuorumOptions {
     pub log: kraftig_log::LogConfig,
     /// The retention of the log and its snapshots.
     pub retention: Retention,
+    /// The maximum sizes of this node's fetches.
+    pub fetch_limits: FetchLimits,
     /// The timeout of a request (`controller.quorum.request.timeout.ms`).
     pub request_timeout: Duration,
     /// The delay before a failed request is repeated (`controller.quorum.retry.backoff.ms`).

@@ -52,7 +52,11 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         ..
     } = options;
     let local = config.local;
-    let sender = Sender { cluster_id: options.cluster_id.into(), endpoints: options.endpoints };
+    let sender = Sender {
+        cluster_id: options.cluster_id.into(),
+        endpoints: options.endpoints,
+        limits: options.fetch_limits,
+    };
     let trace = trace.as_deref().map(Tracer::open).transpose()?;
     let QuorumOptions { peers, listener, security, .. } = options;
     let options = DriverOptions {

@@ -187,7 +187,7 @@ proptest! {
         }
         while maybe_fence_stale_broker(image, &mut sessions, i64::MAX, &settings).is_some() {}
         let name = image.topic_ids.keys().next().map_or_else(String::new, ToString::to_string);
-        prop_assert_eq!(topic_config::describe(image, &settings, &name).len(), 33);
+        prop_assert_eq!(topic_config::describe(image, &settings, &name).len(), 37);
         let _ = activate(&metadata, &[], &settings);
     }
 }

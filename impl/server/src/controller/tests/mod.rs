@@ -32,6 +32,7 @@ const MAX_BATCH_BYTES: usize = 10_000;
 
 fn quorum_options(dir: &Path, voters: &[NodeId]) -> QuorumOptions {
     QuorumOptions {
+        fetch_limits: crate::quorum::FetchLimits::default(),
         config: Config {
             local: ReplicaKey { id: BROKER, directory: DirectoryId(Uuid([4; 16])) },
             voters: voters.iter().copied().collect(),

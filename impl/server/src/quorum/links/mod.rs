@@ -299,7 +299,11 @@ mod tests {
         let options = LinksOptions {
             local: LOCAL,
             listener: LISTENER.to_owned(),
-            sender: Sender { cluster_id: "cluster".into(), endpoints: Vec::new() },
+            sender: Sender {
+                cluster_id: "cluster".into(),
+                endpoints: Vec::new(),
+                limits: crate::quorum::FetchLimits::default(),
+            },
             timeout: Duration::from_secs(2),
             security: SharedSecurity::default(),
             commands: Arc::downgrade(commands),

@@ -24,6 +24,7 @@ use crate::net::client::SharedSecurity;
 fn options(directory: &Path) -> QuorumOptions {
     let local = ReplicaKey { id: NodeId(1), directory: DirectoryId::ABSENT };
     QuorumOptions {
+        fetch_limits: crate::quorum::FetchLimits::default(),
         config: Config {
             local,
             voters: [NodeId(1)].into(),

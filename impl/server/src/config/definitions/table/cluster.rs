@@ -101,9 +101,10 @@ pub(super) static QUORUM: Section = Section {
         key("controller.quorum.retry.backoff.ms", Int, Value("20"), AtLeast(0), ReadOnly,
             TakesEffect("Delay before a failed request to another controller is retried.")),
         key("controller.quorum.fetch.max.bytes", Int, Value("1048576"), AtLeast(1), ReadOnly,
-            NoEffect("A fetch of the metadata log returns at most 1 MiB.")),
+            TakesEffect("Maximum size of the records that this node fetches from the metadata log at a time. A larger batch is \
+                returned alone. A leader of kraftig returns at most 1 MiB.")),
         key("controller.quorum.fetch.snapshot.max.bytes", Int, Value("1048576"), AtLeast(1), ReadOnly,
-            NoEffect("A fetch of a snapshot returns at most 1 MiB.")),
+            TakesEffect("The same for the parts of a snapshot.")),
         key("controller.quorum.append.linger.ms", Int, Value("25"), AtLeast(0), ReadOnly,
             NoEffect("The leader of the quorum appends records without a delay.")),
         internal("controller.performance.always.log.threshold.ms", Long, Value("2000"), AtLeast(0), ReadOnly,
