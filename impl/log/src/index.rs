@@ -55,6 +55,11 @@ impl Indexes {
         offsets.min(times)
     }
 
+    /// Records that the files have none of the entries.
+    pub(crate) fn forget_files(&mut self) {
+        self.stored = (0, 0);
+    }
+
     /// Writes the new entries to both files and truncates the files to their entries. Does not
     /// flush them. Returns whether there were new entries.
     pub(crate) fn write(&self, paths: &Paths) -> Result<bool, DiskError> {

@@ -28,6 +28,7 @@ mod transactions;
 
 pub mod bootstrap;
 pub mod checkpoint;
+pub mod copy;
 pub mod disk;
 pub mod lock;
 pub mod meta_properties;

@@ -61,6 +61,12 @@ pub fn replica_name(topic: &str, partition: i32) -> String {
     format!("{topic}-{partition}")
 }
 
+/// Returns whether the name of a replica's `-future` directory is short enough to contain the whole
+/// topic. Other replicas cannot be moved.
+pub fn has_future_name(topic: &str, partition: i32) -> bool {
+    replica_name(topic, partition).len() + ".".len() + 32 + "-future".len() <= MAX_LENGTH
+}
+
 /// Returns the topic id of a replica's directory, if it has one.
 pub fn topic_id(directory: &Path) -> Option<TopicId> {
     checkpoint::read_partition_metadata(&directory.join(PARTITION_METADATA)).ok().flatten()
@@ -80,10 +86,10 @@ pub(crate) fn rename(directory: &Path, suffix: &str) -> Result<PathBuf, DiskErro
     Ok(marked)
 }
 
-/// Returns the name for the directory of a deleted or stray replica:
+/// Returns the name for the directory of a deleted, stray or future replica:
 /// `<replica>.<32 hex digits><suffix>`, with the topic truncated to the maximum length of a file
 /// name.
-fn marked_name(replica: &str, suffix: &str) -> Result<String, DiskError> {
+pub(crate) fn marked_name(replica: &str, suffix: &str) -> Result<String, DiskError> {
     let mut tail = String::new();
     let (topic, partition) = replica.rsplit_once('-').unwrap_or((replica, "0"));
     // Writing to a String cannot fail.

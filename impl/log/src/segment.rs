@@ -26,6 +26,8 @@ pub(crate) struct Segment {
     pub(crate) largest: Option<(i64, i64)>,
     /// Whether its index files may not be durable.
     pub(crate) indexes_unflushed: bool,
+    /// Whether a [copy](crate::copy) of it was begun, and it has only grown since.
+    pub(crate) is_copied: bool,
     /// The indexes, if they are in memory. This is always so for the active segment.
     pub(crate) indexes: Option<Indexes>,
     /// The number of bytes since the last index entry.
@@ -63,6 +65,7 @@ impl Segment {
             size: 0,
             largest: None,
             indexes_unflushed: false,
+            is_copied: false,
             indexes: None,
             since_entry: 0,
             first_timestamp: None,
@@ -322,6 +325,15 @@ impl Segment {
         self.file = None;
     }
 
+    /// Switches to a flushed copy, which has no files for indexes that are in memory.
+    pub(crate) fn relocate(&mut self) {
+        self.file = None;
+        self.indexes_unflushed = false;
+        if let Some(indexes) = &mut self.indexes {
+            indexes.forget_files();
+        }
+    }
+
     /// Returns the paths of its index files.
     pub(crate) fn index_paths(&self, directory: &Path) -> [PathBuf; 2] {
         let paths = Paths::new(directory, self.base);
@@ -463,6 +475,7 @@ impl Segment {
     /// next start would accept empty ones.
     pub(crate) fn restart_indexes(&mut self, directory: &Path) -> Result<(), DiskError> {
         self.size = 0;
+        self.is_copied = false;
         self.largest = None;
         self.since_entry = 0;
         self.first_timestamp = None;

@@ -161,6 +161,14 @@ impl Transactions {
         }
     }
 
+    /// Returns the content of a segment's index file, if the index is only in memory.
+    pub(crate) fn held_bytes(&self, base: i64) -> Option<Vec<u8>> {
+        match self.aborted.get(&base) {
+            Some(Aborted::Held(held)) => Some(to_bytes(held)),
+            _ => None,
+        }
+    }
+
     /// Returns the first of these segments whose index is only in memory.
     pub(crate) fn first_unstored(&self, bases: std::ops::Range<i64>) -> Option<i64> {
         let mut indexes = self.aborted.range(bases);

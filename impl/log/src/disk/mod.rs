@@ -274,7 +274,7 @@ fn temporary(path: &Path) -> PathBuf {
     PathBuf::from(temporary)
 }
 
-fn sync_parent(path: &Path) -> Result<()> {
+pub(crate) fn sync_parent(path: &Path) -> Result<()> {
     match path.parent() {
         Some(parent) => sync_dir(parent),
         None => Ok(()),

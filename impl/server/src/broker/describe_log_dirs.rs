@@ -16,7 +16,7 @@ use kraftig_wire::{ErrorCode, Str};
 
 use crate::storage::ReplicaManager;
 
-/// The offset lag of a replica that is not being moved.
+/// The offset lag of a copy whose source is offline.
 const UNKNOWN_LAG: i64 = -1;
 
 /// Returns all log directories with the requested replicas. Blocks.
@@ -33,6 +33,17 @@ pub fn handle(
     let is_requested =
         |topic: &str, index| requested.as_ref().is_none_or(|it| it.contains(&(topic, index)));
     let mut by_directory: BTreeMap<&Path, Topics> = BTreeMap::new();
+    // The moves are read first, so that one that ends meanwhile does not look cancelled.
+    let moves = replicas.moves();
+    for one in moves.iter().filter(|one| is_requested(&one.partition.topic, one.partition.index)) {
+        let topics = by_directory.entry(&one.target.path).or_default();
+        topics.entry(one.partition.topic.clone()).or_default().push(DescribeLogDirsPartition {
+            partition_index: one.partition.index,
+            partition_size: one.size.cast_signed(),
+            offset_lag: one.lag,
+            is_future_key: true,
+        });
+    }
     let partitions = replicas.partitions();
     for partition in partitions.iter().filter(|one| is_requested(&one.topic, one.index)) {
         if let Some((size, offset_lag)) = partition.size_and_lag() {
@@ -56,14 +67,15 @@ pub fn handle(
     });
     let results = replicas.directories().iter().map(|directory| {
         let path = &*directory.path;
-        let log_dir = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
-        let log_dir = Str::from(log_dir.to_string_lossy().as_ref());
+        let log_dir = Str::from(directory.absolute_path().to_string_lossy().as_ref());
         let topics = by_directory.remove(path).unwrap_or_default();
         let described =
             if directory.is_offline() { None } else { describe(path, topics, is_requested) };
+        let is_cordoned =
+            described.is_some() && directory.is_cordoned() && replicas.supports_cordons();
         let error_code = ErrorCode::KAFKA_STORAGE_ERROR.0;
         let offline = DescribeLogDirsResult { error_code, ..DescribeLogDirsResult::default() };
-        DescribeLogDirsResult { log_dir, ..described.unwrap_or(offline) }
+        DescribeLogDirsResult { log_dir, is_cordoned, ..described.unwrap_or(offline) }
     });
     DescribeLogDirsResponse { results: results.collect(), ..DescribeLogDirsResponse::default() }
 }
@@ -84,7 +96,11 @@ fn describe(
     let futures = futures(path).inspect_err(|error| warn(error)).ok()?;
     for (topic, future) in futures {
         if is_requested(&topic, future.partition_index) {
-            topics.entry(topic.into()).or_default().push(future);
+            let known = topics.entry(topic.into()).or_default();
+            let index = future.partition_index;
+            if !known.iter().any(|one| one.is_future_key && one.partition_index == index) {
+                known.push(future);
+            }
         }
     }
     let signed = |bytes: u64| i64::try_from(bytes).unwrap_or(i64::MAX);
@@ -100,8 +116,8 @@ fn describe(
     })
 }
 
-/// Returns the replicas that were being moved to this directory. They are not served, so their
-/// sizes are read from the files.
+/// Returns the `-future` directories with the sizes of their files. Those whose source is offline
+/// belong to no active move.
 fn futures(path: &Path) -> Result<Vec<(String, DescribeLogDirsPartition)>, DiskError> {
     let mut found = Vec::new();
     for name in disk::list(path)? {
@@ -112,7 +128,7 @@ fn futures(path: &Path) -> Result<Vec<(String, DescribeLogDirsPartition)>, DiskE
         let replica = name.rsplit_once('.').and_then(|(replica, _)| PartitionDir::parse(replica));
         let Some(PartitionDir::Replica { topic, partition }) = replica else { continue };
         let size = match size_of_segments(&path.join(&name)) {
-            // The topic was deleted meanwhile.
+            // The move has ended meanwhile.
             Err(error) if error.is_not_found() => continue,
             size => size?,
         };

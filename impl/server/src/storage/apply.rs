@@ -17,6 +17,7 @@ use kraftig_spec::controller::{self, Assignment, Image, Topic};
 use kraftig_spec::types::TopicId;
 
 use super::directory::LogDirectory;
+use super::location::Location;
 use super::partition::{self, LazyLog, Partition};
 use super::recovery::Unusable;
 use super::roles::RoleChanges;
@@ -96,10 +97,13 @@ impl ReplicaManager {
         let defaults = Arc::new(TopicConfig::of(new, &self.settings, self.node_id, ""));
         let Plan { mut to_make, to_update, new_unused } =
             self.plan(&changes, new, &defaults, found.as_deref_mut(), &mut roles);
-        self.set_aside_unknown(found.unwrap_or_default(), new, &mut gone);
+        let mut found = found.unwrap_or_default();
+        let leftovers = self.take_leftovers(&mut found);
+        self.set_aside_unknown(found, new, &mut gone);
         let may_create = self.stale_entries.forget(&self.directories, gone);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
+        self.assignments.supported.store(new.has_directory_assignment(), Ordering::Relaxed);
         let assignments = if new.has_directory_assignment() {
             self.assignments_of(new, &made)
         } else {
@@ -133,6 +137,7 @@ impl ReplicaManager {
             here.update_metadata(partition::known(partition, here.config().min_insync_replicas));
         }
         self.trace_metadata(old, new);
+        self.resume_moves(leftovers, new);
         self.cluster.notify_leaderships();
         roles.log();
     }
@@ -275,14 +280,10 @@ impl ReplicaManager {
         let mut all = self.directories.iter().zip(&mut *found);
         let taken = all
             .find_map(|(directory, found)| Some((directory, recovery::take(found, topic, index)?)));
-        let (directory, mut replica) = taken.or_else(|| {
-            // A move from another log directory ends with a notification of the controller, and
-            // then the replica is renamed.
-            let named = partition.directory(self.node_id);
-            let mut all = self.directories.iter().zip(found);
-            let (directory, found) = all.find(|(directory, _)| directory.id == named)?;
-            Some((directory, recovery::finish_move(directory, found, topic, index)?))
-        })?;
+        let taken = taken.map(|(directory, replica)| (directory, Some(replica)));
+        let (directory, replica) =
+            taken.or_else(|| self.take_copy(found, topic, index, partition))?;
+        let Some(mut replica) = replica else { return Some((directory.clone(), None)) };
         // In a comparison, a log with a gap would pass for a complete one.
         if (partition.will_follow(self.node_id) || controller::is_compared(image, partition))
             && let Err(error) = replica.truncate_at_gap()
@@ -362,7 +363,7 @@ impl ReplicaManager {
             let partition = Partition::new(
                 new.topic,
                 new.index,
-                directory,
+                Location::new(&self.candidates, directory),
                 log,
                 new.config.clone(),
                 new.high_watermark,

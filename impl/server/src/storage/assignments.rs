@@ -2,21 +2,34 @@
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use kraftig_spec::controller::Assignment;
 use kraftig_spec::types::{DirectoryId, TopicId};
 use tokio::sync::Notify;
 
-use super::{ReplicaManager, lock};
+use super::{Partition, ReplicaManager, lock};
 
 /// The pending assignments.
 #[derive(Debug, Default)]
 pub(super) struct Assignments {
     waiting: Mutex<BTreeMap<(TopicId, i32), DirectoryId>>,
     more: Notify,
+    /// Whether the `metadata.version` has directory assignments.
+    pub(super) supported: AtomicBool,
 }
 
 impl Assignments {
+    pub(super) fn are_supported(&self) -> bool {
+        self.supported.load(Ordering::Relaxed)
+    }
+
+    /// Adds the assignment of one replica.
+    pub(super) fn report(&self, partition: &Partition, directory: DirectoryId) {
+        let (topic_id, partition) = partition.key();
+        self.extend([Assignment { topic_id, partition, directory }]);
+    }
+
     /// Adds assignments. They replace earlier ones of the same replicas.
     pub(super) fn extend(&self, assignments: impl IntoIterator<Item = Assignment>) {
         let mut waiting = lock(&self.waiting);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use kraftig_host::hash::HashMap;
 use kraftig_log::checkpoint::{
@@ -157,6 +157,58 @@ impl LogDirectory {
     /// next start.
     pub(super) fn preserve_checkpoints(&self, topic: Arc<str>, index: i32) {
         lock(&self.checkpoints).kept.insert((topic, index));
+    }
+}
+
+/// The entries of a partition that moves to another log directory. No other thread writes the files
+/// of either directory while this exists.
+pub(super) struct Transfer<'a> {
+    name: (Arc<str>, i32),
+    source: (&'a LogDirectory, MutexGuard<'a, Files>),
+    target: (&'a LogDirectory, MutexGuard<'a, Files>),
+}
+
+impl<'a> Transfer<'a> {
+    /// Locks the files. Only one move at a time does this, so the order of the locks is free.
+    pub(super) fn begin(
+        partition: &Partition,
+        source: &'a LogDirectory,
+        target: &'a LogDirectory,
+    ) -> Self {
+        Self {
+            name: (partition.topic.clone(), partition.index),
+            source: (source, lock(&source.checkpoints)),
+            target: (target, lock(&target.checkpoints)),
+        }
+    }
+
+    /// Writes the entries of the target, before the move. Returns `false` on failure.
+    pub(super) fn write_target(&mut self, offsets: &Offsets) -> bool {
+        let (source, files) = &self.source;
+        let compacted = files.entries(&source.path.join(CLEANER)).unwrap_or_default();
+        let is_own =
+            |entry: &&(Arc<str>, i32, i64)| entry.0 == self.name.0 && entry.1 == self.name.1;
+        let compacted = compacted.iter().find(is_own).map(|entry| entry.2);
+        let entries = [
+            (RECOVERY_POINT, Some(offsets.flushed)),
+            (LOG_START, Some(offsets.start).filter(|start| *start > 0)),
+            (REPLICATION, Some(offsets.high_watermark)),
+            (CLEANER, compacted),
+        ];
+        let (target, files) = &mut self.target;
+        entries.into_iter().all(|(file, offset)| match offset {
+            Some(offset) => files.set(file, target, [(self.name.clone(), offset)]),
+            None => files.forget(file, target, &Names::from([self.name.clone()])),
+        })
+    }
+
+    /// Removes the entries of the source, after the move. Entries that remain do no harm.
+    pub(super) fn forget_source(self) {
+        let (source, mut files) = self.source;
+        let gone = Names::from([self.name]);
+        for file in [RECOVERY_POINT, LOG_START, REPLICATION, CLEANER] {
+            files.forget(file, source, &gone);
+        }
     }
 }
 

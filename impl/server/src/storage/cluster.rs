@@ -30,7 +30,7 @@ const UNKNOWN_EPOCH: i64 = -1;
 pub(super) struct Cluster {
     /// The id of this node.
     pub(super) node_id: NodeId,
-    metadata: Arc<ArcSwap<Image>>,
+    pub(super) metadata: Arc<ArcSwap<Image>>,
     /// `replica.lag.time.max.ms`.
     pub(super) max_lag_ms: i64,
     /// Whether consumers are redirected to a replica in their rack.

@@ -1,7 +1,7 @@
 //! A log directory: its state, and the limits of threads that wait for its disk.
 
 use std::error::Error;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -26,6 +26,8 @@ pub(crate) struct LogDirectory {
     /// Whether a write or flush has failed. The state of the disk is unknown then, so nothing in
     /// the directory is used any more.
     offline: AtomicBool,
+    /// Whether `cordoned.log.dirs` contains it.
+    pub(super) cordoned: AtomicBool,
     /// Whether an operation has failed since the last call of `take_failed`.
     failed: AtomicBool,
     /// The time of the last warning about a lack of resources.
@@ -54,6 +56,7 @@ impl LogDirectory {
             path: path.into(),
             id,
             offline: AtomicBool::new(false),
+            cordoned: AtomicBool::new(false),
             failed: AtomicBool::new(false),
             warned: Mutex::default(),
             gone,
@@ -68,6 +71,16 @@ impl LogDirectory {
     /// unusable replica.
     pub(crate) fn unreadable(path: &Path, gone: Arc<Notify>) -> Self {
         Self { offline: AtomicBool::new(true), ..Self::new(path, DirectoryId::LOST, gone, 1) }
+    }
+
+    /// Returns the path by which clients know the directory.
+    pub(crate) fn absolute_path(&self) -> PathBuf {
+        std::path::absolute(&self.path).unwrap_or_else(|_| self.path.to_path_buf())
+    }
+
+    /// Whether the directory gets no new replicas (KIP-1066).
+    pub(crate) fn is_cordoned(&self) -> bool {
+        self.cordoned.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_offline(&self) -> bool {
@@ -104,6 +117,11 @@ impl LogDirectory {
             }
             return;
         }
+        self.take_offline(error);
+    }
+
+    /// Takes the directory offline, whatever the error is.
+    pub(super) fn take_offline(&self, error: &dyn Error) {
         tracing::error!("Log directory {} is offline: {error}", self.path.display());
         self.offline.store(true, Ordering::Release);
         self.gone.notify_waiters();

@@ -9,7 +9,7 @@ use kraftig_host::task::{spawn, spawn_blocking};
 
 use super::checkpoints::Kind;
 use super::partition::Partition;
-use super::{ReplicaManager, lock, now_ms};
+use super::{ReplicaManager, lock, moves, now_ms, placement};
 use crate::config::{Config, Properties};
 
 /// The intervals of the jobs, by Kafka's configuration keys.
@@ -70,8 +70,8 @@ struct Due {
 }
 
 impl ReplicaManager {
-    /// Starts the housekeeping on the current runtime, and the threads of compaction. Both end with
-    /// the manager.
+    /// Starts the housekeeping and the moves of replicas on the current runtime, and the threads of
+    /// compaction. All end with the manager.
     pub fn start_housekeeping(self: &Arc<Self>) {
         self.cleaner.start(self);
         let intervals = &self.intervals;
@@ -92,12 +92,14 @@ impl ReplicaManager {
             due(Job::Make, CREATION_RETRY, CREATION_RETRY),
         ];
         spawn(run_housekeeping(Arc::downgrade(self), jobs));
+        spawn(moves::keep_moving(Arc::downgrade(self)));
     }
 
     /// Applies those changes of the configuration that are possible at runtime.
     pub fn change(self: &Arc<Self>, config: &Config) {
         let expiration = config.broker.producer_id_expiration_ms.into();
         self.intervals.producer_expiration_ms.store(expiration, Ordering::Relaxed);
+        placement::cordon(&self.directories, config);
         self.cleaner.change(self, &config.cleaner);
     }
 

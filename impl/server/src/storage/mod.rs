@@ -9,6 +9,8 @@ mod cluster;
 mod directory;
 mod flush;
 mod housekeeping;
+mod location;
+mod moves;
 mod on_first_use;
 mod partition;
 mod placement;
@@ -50,6 +52,8 @@ use cleaner::Cleaner;
 use cluster::Cluster;
 use directory::LogDirectory;
 use housekeeping::Intervals;
+use location::Candidates;
+use moves::Moves;
 use recovery::{Contents, Found, Opening, Replicas};
 use topic_config::TopicConfig;
 
@@ -88,6 +92,8 @@ pub struct ReplicaManager {
     /// `fetch.max.bytes`.
     fetch_max_bytes: usize,
     pub(crate) directories: Vec<Arc<LogDirectory>>,
+    /// The same directories, shared with the partitions.
+    candidates: Arc<Candidates>,
     /// Notified when a directory goes offline.
     directory_gone: Arc<Notify>,
     topics: RwLock<Topics>,
@@ -118,6 +124,7 @@ pub struct ReplicaManager {
     stale_entries: StaleEntries,
     /// Replicas whose log directory differs from the metadata.
     assignments: Assignments,
+    moves: Moves,
     intervals: Intervals,
     pub(crate) cleaner: Cleaner,
     cluster: Arc<Cluster>,
@@ -185,11 +192,14 @@ impl ReplicaManager {
                 None => LogDirectory::unreadable(&dir.path, gone),
             })
         });
+        let taken: Vec<_> = taken.collect();
+        placement::cordon(&taken, config);
         Arc::new(Self {
             node_id: config.node_id,
             settings,
             fetch_max_bytes: usize::try_from(config.broker.fetch_max_bytes).unwrap_or_default(),
-            directories: taken.collect(),
+            candidates: Arc::new(Candidates(taken.clone())),
+            directories: taken,
             directory_gone,
             topics: RwLock::default(),
             clean: directories.iter().map(|dir| dir.clean).collect(),
@@ -206,6 +216,7 @@ impl ReplicaManager {
             serving: Mutex::new(false),
             stale_entries: StaleEntries::default(),
             assignments: Assignments::default(),
+            moves: Moves::default(),
             intervals: Intervals::new(config),
             cleaner: Cleaner::new(&config.cleaner),
             cluster: Arc::new(Cluster::new(config, metadata)),
@@ -368,6 +379,7 @@ impl ReplicaManager {
         self.cleaner.stop();
         let _making = lock(&self.making);
         self.trace_shutdown_files(Moment::Closing);
+        self.close_moves();
         // Wakes the housekeeping, so that it ends.
         self.more_deleted.notify_one();
         let mut serving = lock(&self.serving);
@@ -417,13 +429,20 @@ impl ReplicaManager {
     /// Writes the log start offsets of these partitions to the checkpoint, so that deleted records
     /// do not reappear after a crash. Returns `false` on failure.
     pub(crate) async fn persist_starts(&self, partitions: &[Arc<Partition>]) -> bool {
-        let mut is_written = !partitions.iter().any(|one| one.directory.is_offline());
-        for directory in &self.directories {
-            let here = partitions.iter().filter(|one| Arc::ptr_eq(&one.directory, directory));
-            let here: Vec<_> = here.collect();
-            is_written &= here.is_empty() || directory.write_start_offsets(&here).await;
+        let places = || partitions.iter().map(|one| one.directory.id).collect::<Vec<_>>();
+        loop {
+            let before = places();
+            let mut is_written = !partitions.iter().any(|one| one.directory.is_offline());
+            for directory in &self.directories {
+                let here = partitions.iter().filter(|one| Arc::ptr_eq(&one.directory, directory));
+                let here: Vec<_> = here.collect();
+                is_written &= here.is_empty() || directory.write_start_offsets(&here).await;
+            }
+            // A partition that has moved meanwhile needs the entry in its new directory.
+            if places() == before {
+                return is_written;
+            }
         }
-        is_written
     }
 
     /// Returns the number of ISR shrinks, expansions and failed changes of partitions that this

@@ -1,22 +1,45 @@
 //! Selects the log directory of a new partition.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use kraftig_log::checkpoint::RECOVERY_POINT;
+use kraftig_spec::controller::MetadataVersion;
 use kraftig_spec::types::DirectoryId;
 
 use super::apply::New;
 use super::checkpoints::ALL_UNUSED;
 use super::directory::LogDirectory;
 use super::{ReplicaManager, recovery};
+use crate::config::Config;
+
+/// Applies `cordoned.log.dirs`.
+pub(super) fn cordon(directories: &[Arc<LogDirectory>], config: &Config) {
+    let cordoned = config.cordoned_log_dirs();
+    let cordoned: Vec<_> = cordoned.iter().filter_map(|it| std::path::absolute(it).ok()).collect();
+    for directory in directories {
+        directory.cordoned.store(cordoned.contains(&directory.absolute_path()), Ordering::Relaxed);
+    }
+}
 
 impl ReplicaManager {
-    /// Assigns a log directory to each partition that was not found on the disk: the one in the
-    /// metadata, otherwise the one with the fewest partitions. `is_first`: the partitions existed
-    /// before this start. If a log directory is offline then, it may contain each partition that
-    /// the metadata does not assign to another one. Such a partition is offline and must not be
-    /// recreated. `unused`: the number of additional partitions by directory that are created on
-    /// first use.
+    /// Whether the `metadata.version` has cordoned directories.
+    pub(crate) fn supports_cordons(&self) -> bool {
+        self.cluster.metadata.load().has_level(MetadataVersion::CORDONED_DIRECTORIES)
+    }
+
+    /// Returns the ids of the readable log directories in `cordoned.log.dirs`.
+    pub fn cordoned_directories(&self) -> Vec<DirectoryId> {
+        let cordoned = self.directories.iter().filter(|one| one.is_cordoned());
+        cordoned.map(|directory| directory.id).filter(|id| *id != DirectoryId::LOST).collect()
+    }
+
+    /// Assigns a log directory to each partition that was not found on the disk: the one that was
+    /// requested for it, the one in the metadata, or otherwise the one with the fewest partitions
+    /// that is not cordoned. `is_first`: the partitions existed before this start. If a log
+    /// directory is offline then, it may contain each partition that the metadata does not assign
+    /// to another one. Such a partition is offline and must not be recreated. `unused`: the number
+    /// of additional partitions by directory that are created on first use.
     pub(super) fn place(&self, to_make: &mut [New<'_>], is_first: bool, unused: &[usize]) {
         let offline = self.directories.iter().position(|directory| directory.is_offline());
         // After a replica was moved, the metadata may still have its previous directory. The
@@ -45,9 +68,12 @@ impl ReplicaManager {
                 _ => true,
             };
             let named = self.directories.iter().position(has_id).filter(may_hold);
+            let named = self.take_preferred(&key).filter(|_| !is_first).or(named);
             let chosen = named.or(offline.filter(|_| !is_new)).unwrap_or_else(|| {
                 let online = (0..counts.len()).filter(|one| !self.directories[*one].is_offline());
-                online.min_by_key(|one| counts[*one]).unwrap_or_default()
+                let open = online.clone().filter(|one| !self.directories[*one].is_cordoned());
+                // The controller may not know yet that all are cordoned.
+                open.min_by_key(|one| counts[*one]).or(online.min()).unwrap_or_default()
             });
             counts[chosen] += 1;
             if self.directories[chosen].is_offline() {
@@ -75,7 +101,7 @@ impl ReplicaManager {
         if counts.len() > 1 {
             let topics = self.topics();
             let hosted = topics.by_id.values().flat_map(|topic| topic.partitions.values());
-            let hosted = hosted.map(|partition| &partition.directory);
+            let hosted = hosted.map(|partition| &*partition.directory);
             let found = found.iter().filter_map(|new| new.directory.as_ref());
             for directory in hosted.chain(found) {
                 let index = self.directories.iter().position(|one| Arc::ptr_eq(one, directory));

@@ -415,8 +415,8 @@ pub(super) fn take(found: &mut FoundIn, topic: &Topic, index: i32) -> Option<Fou
     if id.is_none_or(|id| id == topic.id) { replicas.remove(&index) } else { None }
 }
 
-/// Completes the move of a replica to this log directory by removing `-future` from its name. The
-/// controller already has the new assignment. `None` if there is no such replica.
+/// Completes the move of a replica to this log directory by removing `-future` from its name.
+/// `None` if there is no such replica.
 pub(super) fn finish_move(
     directory: &LogDirectory,
     found: &mut FoundIn,

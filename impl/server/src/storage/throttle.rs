@@ -1,5 +1,5 @@
 //! Replication throttles (KIP-73): they limit the rate at which this node sends and receives the
-//! records of listed partitions.
+//! records of listed partitions, and at which it copies replicas between its log directories.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -55,6 +55,8 @@ pub(super) struct Throttles {
     pub(super) leader: Throttle,
     /// `follower.replication.throttled.rate`.
     pub(super) follower: Throttle,
+    /// `replica.alter.log.dirs.io.max.bytes.per.second`.
+    pub(super) directories: Throttle,
 }
 
 impl Throttles {
@@ -66,6 +68,7 @@ impl Throttles {
         };
         self.leader.set_rate(rate("leader.replication.throttled.rate"));
         self.follower.set_rate(rate("follower.replication.throttled.rate"));
+        self.directories.set_rate(rate("replica.alter.log.dirs.io.max.bytes.per.second"));
     }
 }
 
@@ -88,6 +91,10 @@ impl Default for Throttle {
 impl Throttle {
     pub(super) fn is_on(&self) -> bool {
         self.rate.load(Ordering::Relaxed) != UNLIMITED
+    }
+
+    pub(super) fn rate(&self) -> u64 {
+        self.rate.load(Ordering::Relaxed)
     }
 
     fn set_rate(&self, rate: u64) {

@@ -10,6 +10,7 @@ mod grouped_appends;
 mod lifecycle;
 mod log_dirs;
 mod metrics;
+mod moves;
 mod reading;
 mod replicas;
 mod sessions;

@@ -26,16 +26,16 @@ impl Partition {
 
     /// The first step of a flush: waits for the disk without the lock. `None` if there is no log.
     pub(in crate::storage) fn sync(&self) -> Result<Option<FlushHandle>, ErrorCode> {
-        let flush = {
+        let (truncations, flush) = {
             let mut state = self.lock();
             let Some(log) = &mut state.log else {
                 return Ok(None);
             };
-            self.build(log).flush_handle().map_err(|e| self.failed(e))?
+            (log.truncations(), self.build(log).flush_handle().map_err(|e| self.failed(e))?)
         };
         match flush.sync() {
-            // The partition was deleted meanwhile, and its directory renamed.
-            Err(e) if e.is_not_found() && self.lock().log.is_none() => Ok(None),
+            // The partition was deleted or moved meanwhile, and its directory renamed.
+            Err(e) if e.is_not_found() && self.truncations() != Some(truncations) => self.sync(),
             Err(e) => Err(self.disk_failed(&e)),
             Ok(()) => Ok(Some(flush)),
         }

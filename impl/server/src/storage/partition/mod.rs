@@ -9,6 +9,7 @@ mod follower;
 mod lazy_log;
 mod lead;
 mod read;
+mod relocate;
 mod start;
 mod throttled;
 mod view;
@@ -29,7 +30,7 @@ use kraftig_spec::types::{Epoch, NodeId, Offset, TopicId};
 use kraftig_wire::ErrorCode;
 
 use super::cluster::{Cluster, Key};
-use super::directory::LogDirectory;
+use super::location::Location;
 use super::topic_config::TopicConfig;
 use super::tracer::Traced;
 use super::traffic::{LastExtent, Traffic};
@@ -45,6 +46,7 @@ use follower::Follower;
 pub(super) use lazy_log::LazyLog;
 pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Wanted};
+pub(super) use relocate::Switch;
 pub(super) use view::View;
 pub(crate) use waiters::Waiter;
 use waiters::Waiters;
@@ -60,7 +62,7 @@ pub(crate) struct Partition {
     pub(crate) topic: Arc<str>,
     pub(crate) topic_id: TopicId,
     pub(crate) index: i32,
-    pub(crate) directory: Arc<LogDirectory>,
+    pub(crate) directory: Location,
     pub(crate) traffic: Traffic,
     pub(super) last_extent: LastExtent,
     cluster: Arc<Cluster>,
@@ -128,7 +130,7 @@ impl Partition {
     pub(super) fn new(
         topic: &Topic,
         index: i32,
-        directory: Arc<LogDirectory>,
+        directory: Location,
         mut log: Option<LazyLog>,
         config: Arc<TopicConfig>,
         high_watermark: i64,

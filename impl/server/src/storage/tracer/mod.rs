@@ -192,6 +192,11 @@ impl Traced {
         self.tracer.write([TraceRecord::ProducersExpired { replica: self.replica, before }]);
     }
 
+    /// Records that a move has raised the number of truncations without a change of the batches.
+    pub(super) fn moved(&mut self, truncations: u64) {
+        self.batches = self.batches.map(|(_, end)| (truncations, end));
+    }
+
     /// Traces that the log was flushed and closed.
     pub(super) fn closed(&self) {
         self.tracer.write([TraceRecord::Closed { replica: self.replica }]);

@@ -1,0 +1,255 @@
+//! Moves of replicas between the log directories of this node (KIP-113, KIP-858).
+//!
+//! 1. The log is [copied](kraftig_log::copy) to a `-future` directory while the replica serves.
+//! 2. When the copy has caught up, the target is reported to the controller.
+//! 3. When the metadata has the target, the partition switches to the copy.
+//!
+//! A move that ends between 2 and 3 reports the source again. After a crash there, the next start
+//! [uses the source](resume), which may have more records than the copy.
+
+mod request;
+mod resume;
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use kraftig_host::clock::Instant;
+use kraftig_host::task::spawn_blocking;
+use kraftig_log::LogError;
+use kraftig_log::copy::{LogCopy, MoveError};
+use kraftig_log::disk::DiskError;
+use kraftig_log::partition_dir::replica_name;
+use tokio::sync::{Notify, Semaphore};
+
+use super::directory::LogDirectory;
+use super::partition::Switch;
+use super::{Key, Partition, ReplicaManager, lock, recovery};
+
+/// Interval at which a move that waits for the controller checks the metadata.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The moves of a node.
+#[derive(Debug)]
+pub(super) struct Moves {
+    /// Held during a step. Acquired before the locks of checkpoints and partitions.
+    active: Mutex<Active>,
+    /// The requested directories of replicas that this node does not have yet.
+    preferred: Mutex<BTreeMap<(String, i32), Arc<LogDirectory>>>,
+    /// Notified when a move starts, and when the manager closes.
+    more: Arc<Notify>,
+    /// Limits the threads that wait for `active` on behalf of requests.
+    requests: Semaphore,
+}
+
+impl Default for Moves {
+    fn default() -> Self {
+        Self {
+            active: Mutex::default(),
+            preferred: Mutex::default(),
+            more: Arc::default(),
+            requests: Semaphore::new(1),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Active {
+    moves: BTreeMap<Key, Move>,
+    /// The move of the last step. Moves take steps in the order of their keys.
+    last: Option<Key>,
+}
+
+#[derive(Debug)]
+struct Move {
+    partition: Arc<Partition>,
+    target: Arc<LogDirectory>,
+    /// `None` while the metadata still has the target from an earlier move. Kafka would replace the
+    /// replica by any copy there at its start.
+    copy: Option<LogCopy>,
+    /// Whether the target was reported to the controller.
+    is_reported: bool,
+}
+
+/// The result of a step.
+enum Step {
+    Copied,
+    Waits,
+    Moved,
+    Failed,
+}
+
+/// A move in `DescribeLogDirs`.
+#[derive(Debug)]
+pub(crate) struct Progress {
+    pub(crate) partition: Arc<Partition>,
+    pub(crate) target: Arc<LogDirectory>,
+    /// The size of the copy in bytes.
+    pub(crate) size: u64,
+    /// The number of offsets that the copy lacks.
+    pub(crate) lag: i64,
+}
+
+impl ReplicaManager {
+    /// Returns the active moves. Blocks.
+    pub(crate) fn moves(&self) -> Vec<Progress> {
+        let progress = |one: &Move| {
+            let (size, copied) =
+                one.copy.as_ref().map_or((0, 0), |it| (it.size(), it.end_offset()));
+            let lag = one
+                .partition
+                .with_log(|log, _| (log.end_offset() - copied.max(log.start_offset())).max(0));
+            let (partition, target) = (one.partition.clone(), one.target.clone());
+            Progress { partition, target, size, lag: lag.unwrap_or_default() }
+        };
+        lock(&self.moves.active).moves.values().map(progress).collect()
+    }
+
+    /// Takes a step of the next move. Returns the delay before the next call, or `None` if nothing
+    /// moves. Blocks.
+    pub(crate) fn step_moves(&self) -> Option<Duration> {
+        let mut active = lock(&self.moves.active);
+        let after = (active.last.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
+        let key = *active.moves.range(after).chain(&active.moves).next()?.0;
+        let delay = self.cluster.throttles.directories.wait();
+        if !delay.is_zero() {
+            return Some(delay);
+        }
+        active.last = Some(key);
+        let count = u32::try_from(active.moves.len()).unwrap_or(u32::MAX);
+        let mut one = active.moves.remove(&key)?;
+        let step = self.step(&mut one).unwrap_or_else(|error| {
+            self.fail_move(&one, error);
+            Step::Failed
+        });
+        let delay = if matches!(step, Step::Waits) { POLL_INTERVAL / count } else { delay };
+        match step {
+            Step::Copied | Step::Waits => drop(active.moves.insert(key, one)),
+            Step::Moved => tracing::info!("Moved {}", one.description()),
+            Step::Failed => self.cancel(one),
+        }
+        Some(delay)
+    }
+
+    fn step(&self, one: &mut Move) -> Result<Step, DiskError> {
+        let is_offline = one.target.is_offline() || one.partition.directory.is_offline();
+        if is_offline || one.partition.offsets().is_none() {
+            return Ok(Step::Failed);
+        }
+        self.create_copy(one)?;
+        let Move { partition, target, copy: Some(copy), is_reported } = one else {
+            return Ok(Step::Waits);
+        };
+        let throttle = &self.cluster.throttles.directories;
+        let max_bytes = u32::try_from(throttle.rate()).unwrap_or(u32::MAX);
+        let (bytes, has_caught_up) = partition.copy_more(copy, max_bytes)?;
+        throttle.copied(bytes);
+        if !has_caught_up {
+            return Ok(Step::Copied);
+        }
+        if self.assignments.are_supported() {
+            if !std::mem::replace(is_reported, true) {
+                self.assignments.report(partition, target.id);
+            }
+            if !self.is_assigned(partition, target) {
+                return Ok(Step::Waits);
+            }
+        }
+        match partition.switch_to(copy, target) {
+            Ok(Switch::Done(old)) => {
+                let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
+                old.into_iter().for_each(|path| self.remove_later(path, delay));
+                Ok(Step::Moved)
+            }
+            Ok(Switch::NotYet) => Ok(Step::Copied),
+            Ok(Switch::NoCheckpoints) | Err(MoveError::Interrupted(_)) => Ok(Step::Failed),
+            Err(MoveError::NotMoved(error)) => Err(error),
+        }
+    }
+
+    fn create_copy(&self, one: &mut Move) -> Result<(), DiskError> {
+        if one.copy.is_none() && !self.is_assigned(&one.partition, &one.target) {
+            let name = replica_name(&one.partition.topic, one.partition.index);
+            one.copy = Some(LogCopy::create(&one.target.path.join(name), one.partition.topic_id)?);
+        }
+        Ok(())
+    }
+
+    /// Whether the metadata assigns a replica to this directory.
+    fn is_assigned(&self, partition: &Partition, directory: &LogDirectory) -> bool {
+        let topics = self.topics();
+        let hosted = topics.by_id.get(&partition.topic_id);
+        let known = hosted.and_then(|hosted| hosted.topic.partitions.get(&partition.index));
+        known.is_some_and(|known| known.directory(self.node_id) == directory.id)
+    }
+
+    /// Handles an error of the source or the target.
+    fn fail_move(&self, one: &Move, error: DiskError) {
+        tracing::error!("Cannot move {}: {error}. Request the move again", one.description());
+        let is_of_target = error.path.starts_with(&one.target.path);
+        let error = LogError::Disk(error);
+        if !recovery::concerns_only_files(&error) {
+            if is_of_target { &one.target } else { &*one.partition.directory }.fail(&error);
+        }
+    }
+
+    /// Ends a move. The replica remains in its directory.
+    fn cancel(&self, one: Move) {
+        tracing::info!("Cancelled the move of {}", one.description());
+        let Move { partition, target, copy, is_reported } = one;
+        if is_reported {
+            self.assignments.report(&partition, partition.directory.id);
+        }
+        // If the source has failed, the copy may be all that is left. The next start decides.
+        let is_useless = !target.is_offline() && !partition.directory.is_offline();
+        match copy.filter(|_| is_useless).map(LogCopy::discard) {
+            Some(Ok(path)) => self.remove_later(path, Duration::ZERO),
+            Some(Err(error)) if !error.is_not_found() => target.fail(&error),
+            Some(Err(_)) | None => {}
+        }
+    }
+
+    fn remove_later(&self, path: PathBuf, delay: Duration) {
+        lock(&self.deleted).push((Instant::now() + delay, path));
+        self.more_deleted.notify_one();
+    }
+
+    /// Stops all moves at shutdown. Their `-future` directories remain for the next start, except
+    /// those that Kafka would take for complete because the metadata may have their directory.
+    pub(super) fn close_moves(&self) {
+        for one in std::mem::take(&mut lock(&self.moves.active).moves).into_values() {
+            if one.is_reported || one.partition.offsets().is_none() {
+                self.cancel(one);
+            }
+        }
+        self.moves.more.notify_one();
+    }
+}
+
+impl Move {
+    fn description(&self) -> String {
+        let Partition { topic, index, .. } = &*self.partition;
+        format!("{topic}-{index} to {}", self.target.path.display())
+    }
+}
+
+/// Carries out the moves until the manager is closed.
+pub(super) async fn keep_moving(manager: Weak<ReplicaManager>) {
+    let Some(more) = manager.upgrade().map(|manager| manager.moves.more.clone()) else { return };
+    loop {
+        more.notified().await;
+        loop {
+            let running = manager.upgrade().filter(|it| !it.closed.load(Ordering::Acquire));
+            let Some(running) = running else { return };
+            // An error is a panic in the step, which has been logged and has ended its move.
+            match spawn_blocking(move || running.step_moves()).await {
+                Ok(None) => break,
+                Ok(Some(delay)) if !delay.is_zero() => tokio::time::sleep(delay).await,
+                Ok(Some(_)) | Err(_) => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! The `-future` directories that kraftig or Kafka left at a shutdown or crash.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use kraftig_log::partition_dir::{self, replica_name};
+use kraftig_log::{Log, copy};
+use kraftig_spec::controller::{self, Image, Topic};
+
+use crate::storage::directory::LogDirectory;
+use crate::storage::recovery::{self, Found};
+use crate::storage::{FoundIn, ReplicaManager, TopicRef};
+
+/// A `-future` directory, with its log directory, topic and partition.
+pub(in crate::storage) type Leftover = (Arc<LogDirectory>, (String, i32), PathBuf);
+
+impl ReplicaManager {
+    /// Looks for the copy of a replica that was not found. Returns its log directory, and the
+    /// replica unless that directory is offline.
+    pub(in crate::storage) fn take_copy(
+        &self,
+        found: &mut [FoundIn],
+        topic: &Topic,
+        index: i32,
+        partition: &controller::Partition,
+    ) -> Option<(&Arc<LogDirectory>, Option<Found>)> {
+        let named = partition.directory(self.node_id);
+        let offline = self.directories.iter().find(|directory| directory.is_offline());
+        let has_source = offline.is_none() && self.named_directory(partition).is_some();
+        let key = (topic.name.to_string(), index);
+        for (directory, found) in self.directories.iter().zip(found) {
+            let Some(future) = found.futures.get(&key) else { continue };
+            if copy::is_incomplete(future) {
+                if directory.id == named && offline.is_some() {
+                    // The source may be there, with more records.
+                    return offline.map(|offline| (offline, None));
+                }
+            } else if (directory.id == named || has_source)
+                && let Some(replica) = recovery::finish_move(directory, found, topic, index)
+            {
+                return Some((directory, Some(replica)));
+            }
+        }
+        None
+    }
+
+    /// Removes and returns the copies that have not become replicas.
+    pub(in crate::storage) fn take_leftovers(&self, found: &mut [FoundIn]) -> Vec<Leftover> {
+        let mut leftovers = Vec::new();
+        for (directory, found) in self.directories.iter().zip(found) {
+            let futures = found.futures.drain();
+            leftovers.extend(futures.map(|(replica, path)| (directory.clone(), replica, path)));
+        }
+        leftovers.sort_by(|one, other| one.2.cmp(&other.2));
+        leftovers
+    }
+
+    /// Starts interrupted moves from the beginning, because the source may have changed in any way
+    /// since its copy was written.
+    pub(in crate::storage) fn resume_moves(&self, leftovers: Vec<Leftover>, image: &Image) {
+        for (directory, (topic, index), path) in leftovers {
+            let name = replica_name(&topic, index);
+            let id = partition_dir::topic_id(&path);
+            let known = id.and_then(|id| image.topics.get(&id)?.partitions.get(&index));
+            let is_ours = known.is_some_and(|known| known.replicas.contains(&self.node_id));
+            let Some(id) = id.filter(|_| is_ours) else {
+                if image.unreplayed.is_none() {
+                    self.remove_leftover(&directory, &path, &name, false);
+                }
+                continue;
+            };
+            let Ok(partition) = self.find(TopicRef::Id(id.0), index) else { continue };
+            if partition.directory.is_offline() {
+                if self.is_assigned(&partition, &directory) {
+                    // The controller would take the replica for online.
+                    self.assignments.report(&partition, partition.directory.id);
+                }
+                continue;
+            }
+            let has_source = partition.with_log(|_, _| ()).is_some();
+            self.remove_leftover(&directory, &path, &name, has_source);
+            if let Err(error) = self.start_move(partition, &directory) {
+                let path = directory.path.display();
+                tracing::warn!("Cannot resume the move of {name} to {path}: {error:?}");
+            }
+        }
+    }
+
+    /// Deletes a copy. One with records and without a source is renamed to `-stray`.
+    fn remove_leftover(&self, directory: &LogDirectory, path: &Path, name: &str, has_source: bool) {
+        if directory.is_offline() {
+            return;
+        }
+        let removed = if has_source || Log::check_no_records(path).is_ok() {
+            copy::discard(path, name).map(|path| self.remove_later(path, Duration::ZERO))
+        } else {
+            copy::set_aside(path, name).map(|aside| {
+                tracing::warn!(
+                    "The source of the unfinished copy {} is gone. Renamed the copy to {}",
+                    path.display(),
+                    aside.display()
+                );
+            })
+        };
+        if let Err(error) = removed {
+            directory.fail(&error);
+        }
+    }
+}

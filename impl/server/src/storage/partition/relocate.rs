@@ -1,0 +1,94 @@
+//! The partition's part of a [move](crate::storage::moves) to another log directory.
+
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use kraftig_log::copy::{LogCopy, MAX_STEP_BYTES, MoveError};
+use kraftig_log::disk::DiskError;
+use kraftig_spec::partition::Event;
+
+use super::{LazyLog, Offsets, Partition};
+use crate::storage::checkpoints::Transfer;
+use crate::storage::directory::LogDirectory;
+
+/// The result of an attempt to switch to a copy.
+#[derive(Debug)]
+pub(in crate::storage) enum Switch {
+    /// The partition uses the copy. The directory with the old files remains to be removed.
+    Done(Option<PathBuf>),
+    /// The log has changed too much since the last step, or is gone.
+    NotYet,
+    /// The checkpoints of the target cannot be written.
+    NoCheckpoints,
+}
+
+impl Partition {
+    /// Copies up to `max_bytes` without the lock. Returns their number, and whether they were the
+    /// last ones. Blocks.
+    pub(in crate::storage) fn copy_more(
+        &self,
+        copy: &mut LogCopy,
+        max_bytes: u32,
+    ) -> Result<(usize, bool), DiskError> {
+        let (truncations, step) = {
+            let mut state = self.lock();
+            let Ok(log) = self.log(&mut state.log) else { return Ok((0, false)) };
+            (log.truncations(), log.copy_step(copy, max_bytes)?)
+        };
+        let progress = (step.size(), step.is_last());
+        match copy.run(step) {
+            Err(error)
+                if error.source.kind() == ErrorKind::UnexpectedEof
+                    && self.truncations() != Some(truncations) =>
+            {
+                Ok((0, false))
+            }
+            result => result.map(|()| progress),
+        }
+    }
+
+    pub(super) fn truncations(&self) -> Option<u64> {
+        self.lock().log.as_ref().map(LazyLog::truncations)
+    }
+
+    /// Switches to `copy`, which is in `target`. Requests for the partition wait while the last
+    /// records are copied and the directories are renamed. Blocks.
+    pub(in crate::storage) fn switch_to(
+        &self,
+        copy: &mut LogCopy,
+        target: &Arc<LogDirectory>,
+    ) -> Result<Switch, MoveError> {
+        let source = Arc::clone(&self.directory);
+        let mut checkpoints = Transfer::begin(self, &source, target);
+        let before = self.with_log(|log, high_watermark| {
+            let (start, flushed) = (log.start_offset(), log.end_offset());
+            (log.truncations(), Offsets { start, high_watermark, flushed })
+        });
+        let Some((truncations, offsets)) = before else { return Ok(Switch::NotYet) };
+        if !checkpoints.write_target(&offsets) {
+            return Ok(Switch::NoCheckpoints);
+        }
+        let mut guard = self.lock();
+        let state = &mut *guard;
+        state.trace_log();
+        let Ok(log) = self.log(&mut state.log) else { return Ok(Switch::NotYet) };
+        if log.truncations() != truncations || log.bytes_to_copy(copy) > MAX_STEP_BYTES.into() {
+            return Ok(Switch::NotYet);
+        }
+        let moved = log.move_to(copy);
+        if let Some(traced) = &mut state.traced {
+            traced.moved(log.truncations());
+        }
+        if let Err(MoveError::Interrupted(error)) = &moved {
+            // Under the lock, so that no record is appended that the copy lacks.
+            source.take_offline(error);
+        }
+        let old = moved?;
+        self.directory.set(target);
+        state.take(self, Event::Grown);
+        drop(guard);
+        checkpoints.forget_source();
+        Ok(Switch::Done(old))
+    }
+}
