@@ -171,10 +171,4 @@ impl LogDirs {
         let directory = self.0.get(&replica.broker)?.iter().find(has_replica)?;
         Some(directory.log_dir.to_string())
     }
-
-    /// Returns whether a broker has no other log directory.
-    pub(super) fn is_only_one(&self, broker: i32, directory: &str) -> bool {
-        let directories = self.0.get(&broker);
-        directories.is_some_and(|all| matches!(&all[..], [only] if &*only.log_dir == directory))
-    }
 }

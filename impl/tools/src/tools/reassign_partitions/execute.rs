@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use kraftig_client::Partition;
 
-use super::cluster::{Cluster, LogDirs};
+use super::cluster::Cluster;
 use super::plan::{Plan, Replica, to_json};
-use super::{ReassignPartitions, refused, throttle};
+use super::{ReassignPartitions, directories, refused, throttle};
 use crate::output::{Failure, Output, fail};
 use crate::tools::partition_file::names;
 
@@ -42,8 +42,7 @@ pub(super) async fn execute(
     }
     let replicas = current.iter().flat_map(|(partition, brokers)| Replica::all(partition, brokers));
     let replicas = replicas.filter(|replica| running.contains(&replica.broker));
-    let log_dirs = cluster.log_dirs(replicas.chain(plan.directories.keys().cloned())).await?;
-    check_directories(plan, &log_dirs)?;
+    let log_dirs = cluster.log_dirs(replicas).await?;
     out.line(format!(
         "Current partition replica assignment\n\n{}\n\nSave this to use as the --reassignment-json-file option during rollback",
         to_json(&current, |replica| log_dirs.find(replica, false))
@@ -73,18 +72,6 @@ pub(super) async fn execute(
     let plural = if proposed.len() == 1 { "" } else { "s" };
     let started = names(proposed.keys()).join(",");
     out.line(format!("Successfully started partition reassignment{plural} for {started}"));
+    directories::start(cluster, plan.directories.clone(), flags.timeout(), out).await?;
     Ok(ExitCode::SUCCESS)
-}
-
-/// Returns an error if a replica would have to be moved to another log directory of its broker.
-fn check_directories(plan: &Plan, log_dirs: &LogDirs) -> Result<(), Failure> {
-    for (replica, directory) in &plan.directories {
-        let is_there = log_dirs.find(replica, false).as_ref() == Some(directory);
-        if !is_there && !log_dirs.is_only_one(replica.broker, directory) {
-            return fail(format!(
-                "{directory} for replica {replica}: this tool does not move replicas between the log directories of a broker. Write \"any\" in \"log_dirs\", or use Kafka's own tool."
-            ));
-        }
-    }
-    Ok(())
 }

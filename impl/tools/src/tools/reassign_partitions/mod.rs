@@ -1,6 +1,7 @@
 //! `kraftig reassign-partitions`: the flags and the output of `kafka-reassign-partitions.sh`.
 
 mod cluster;
+mod directories;
 mod execute;
 mod generate;
 mod plan;
@@ -9,6 +10,7 @@ mod verify;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use serde_json::{Value, json};
@@ -32,7 +34,7 @@ topics.json:
 plan.json, which --generate proposes:
   {\"version\": 1, \"partitions\": [{\"topic\": \"orders\", \"partition\": 0, \"replicas\": [1, 2]}]}";
 
-/// Move partitions to other brokers (kafka-reassign-partitions.sh)
+/// Move partitions to other brokers or log directories (kafka-reassign-partitions.sh)
 ///
 /// The output is that of Kafka's tool, errors included. After --execute with a throttle, run
 /// --verify until the reassignment is completed: it removes the throttle.
@@ -85,8 +87,8 @@ pub(crate) struct ReassignPartitions {
     /// Maximum rate of copying between the log directories of a broker, in bytes per second
     #[arg(long, value_name = "RATE", conflicts_with_all = ["generate", "verify", "cancel", "list"])]
     replica_alter_log_dirs_throttle: Option<i64>,
-    /// Has no effect: this tool does not move replicas between log directories
-    #[arg(long, value_name = "MS", hide = true, conflicts_with_all = ["generate", "verify", "list"])]
+    /// Maximum time until the moves between log directories have started [default: 10000]
+    #[arg(long, value_name = "MS", conflicts_with_all = ["generate", "verify", "list"])]
     timeout: Option<i64>,
     /// Start the reassignment although others are active. To change a throttle, repeat the active
     /// reassignment with this flag
@@ -115,6 +117,10 @@ impl ReassignPartitions {
         }
     }
 
+    fn timeout(&self) -> Duration {
+        Duration::from_millis(u64::try_from(self.timeout.unwrap_or(10_000)).unwrap_or_default())
+    }
+
     async fn perform(&self, out: &mut Output) -> Result<ExitCode, Failure> {
         let nodes = self.bootstrap.nodes();
         let knows_brokers = matches!(nodes, kraftig_client::Bootstrap::Brokers(_));
@@ -133,7 +139,7 @@ impl ReassignPartitions {
         } else if self.verify {
             verify::verify(&cluster, &plan, self.preserve_throttles, out).await
         } else {
-            cancel(&cluster, &plan, self.preserve_throttles, out).await
+            cancel(self, &cluster, &plan, out).await
         }
     }
 }
@@ -175,9 +181,9 @@ async fn list(cluster: &Cluster, is_json: bool, out: &mut Output) -> Result<Exit
 }
 
 async fn cancel(
+    flags: &ReassignPartitions,
     cluster: &Cluster,
     plan: &Plan,
-    preserve_throttles: bool,
     out: &mut Output,
 ) -> Result<ExitCode, Failure> {
     let mut active = cluster.reassignments().await?;
@@ -196,7 +202,12 @@ async fn cancel(
         let cancelled = names(active.keys()).join(",");
         out.line(format!("Successfully cancelled partition reassignment{plural} for: {cancelled}"));
     }
-    if !preserve_throttles {
+    if cluster.knows_brokers {
+        directories::cancel(cluster, plan, flags.timeout(), out).await?;
+    } else if !plan.directories.is_empty() {
+        out.warn("Moves between log directories continue. Cancel them with --bootstrap-server.");
+    }
+    if !flags.preserve_throttles {
         throttle::clear(cluster, plan, out).await?;
     }
     Ok(ExitCode::SUCCESS)
