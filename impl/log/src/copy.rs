@@ -162,8 +162,8 @@ impl LogCopy {
     /// Carries out a step. If the log was truncated since the step was planned, this may fail with
     /// [`UnexpectedEof`](io::ErrorKind::UnexpectedEof), and the next step continues. After any
     /// other error the copy must be discarded.
-    pub fn run(&mut self, step: CopyStep) -> Result<(), DiskError> {
-        let CopyStep { source, valid, epochs, segment, .. } = &step;
+    pub fn run(&mut self, step: &CopyStep) -> Result<(), DiskError> {
+        let CopyStep { source, valid, epochs, segment, .. } = step;
         // One by one from both ends, so that a power loss leaves no gap.
         let later = self.segments.split_off(valid.end);
         let earlier: Vec<_> = self.segments.drain(..valid.start).collect();
@@ -190,7 +190,7 @@ impl LogCopy {
             file.sync()?;
         }
         if segment.is_complete {
-            self.copy_indexes(&step)?;
+            self.copy_indexes(step)?;
         }
         self.segments.push(step.segment);
         self.end = step.end;
@@ -283,7 +283,7 @@ impl Log {
         while !is_last {
             let step = self.copy_step(copy, MAX_STEP_BYTES)?;
             is_last = step.is_last;
-            copy.run(step)?;
+            copy.run(&step)?;
         }
         if let Some(offset) = self.snapshot {
             copy.copy_file(&self.directory.join(snapshot_name(offset)))?;

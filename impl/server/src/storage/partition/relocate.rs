@@ -37,7 +37,7 @@ impl Partition {
             (log.truncations(), log.copy_step(copy, max_bytes)?)
         };
         let progress = (step.size(), step.is_last());
-        match copy.run(step) {
+        match copy.run(&step) {
             Err(error)
                 if error.source.kind() == ErrorKind::UnexpectedEof
                     && self.truncations() != Some(truncations) =>
