@@ -90,6 +90,14 @@ def test_a_directory_of_release_4_4_has_its_levels_in_the_first_snapshot(tmp_pat
     assert (levels["metadata.version"], levels["share.version"], levels["group.version"]) == (33, 2, 1)
 
 
+def test_an_interrupted_format_leaves_no_level(tmp_path):
+    cluster = Cluster(tmp_path, combined="k")
+    cluster[1].format(cluster.id, "--release-version", "4.4")
+    (cluster[1].dirs[0] / "meta.properties").unlink()
+    cluster.start()
+    assert "FinalizedVersionLevel: 4.2-IV1" in tool(cluster[1], "features", "describe").stdout
+
+
 def append_level(node, level):
     """Appends the record with which a later release raises the level to the log of a stopped node."""
     log = node.metadata_log.read_bytes()

@@ -250,7 +250,13 @@ impl Cluster<'_> {
         }
         let mut others = self.image.controllers.values().filter(|other| other.id != self.local);
         let why = others.find_map(|other| {
-            outside(level, served(&other.features, name), || format!("Controller {}", other.id))
+            let id = other.id;
+            let why = outside(level, served(&other.features, name), || format!("Controller {id}"))?;
+            // Only a level that it lacks could remove its registration.
+            Some(format!(
+                "{}. If it is retired, start a newer controller with node.id={id} once; it need not be a voter.",
+                why.trim_end_matches('.')
+            ))
         });
         why.or_else(|| {
             let controllers = &self.image.controllers;

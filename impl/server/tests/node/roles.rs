@@ -27,7 +27,9 @@ async fn a_controller_alone_is_no_broker() {
         assert_eq!(created.topics[0].error_code, ErrorCode::INVALID_REPLICATION_FACTOR.0);
         assert_eq!(
             created.topics[0].error_message.as_deref(),
-            Some("Unable to replicate the partition 1 time(s): All brokers are currently fenced.")
+            Some(
+                "Unable to replicate the partition 1 time(s): All brokers are currently fenced, or have all their log directories cordoned."
+            )
         );
         node.stop().await;
         assert!(!dir.path().join(CLEAN_SHUTDOWN).exists(), "the mark of a broker");

@@ -12,7 +12,7 @@ use kraftig_log::{bootstrap, disk};
 use kraftig_server::check_zookeeper;
 use kraftig_server::config::Config;
 use kraftig_spec::controller::{KRAFT_VERSION, METADATA_VERSION, MetadataVersion};
-use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset};
+use kraftig_spec::types::{DirectoryId, NodeId};
 use kraftig_wire::messages::MetadataRecord;
 use kraftig_wire::messages::voters_record::VotersRecord;
 
@@ -240,15 +240,12 @@ fn write_first_snapshot(
 ) -> Result<(), Failure> {
     let directory = directory.join(METADATA_DIR_NAME);
     disk::create_dir_durably(&directory)?;
-    let id = SnapshotId { end: Offset(0), epoch: Epoch(0) };
-    // A snapshot of an interrupted format contains a directory id that was never used.
-    disk::remove(&snapshot::path(&directory, id))?;
     let header = SnapshotHeader {
         last_contained_log_timestamp: now,
         kraft_version: i16::from(quorum.is_some()),
         voters: quorum.map(|quorum| quorum.voters.clone()),
     };
-    if let Some(mut writer) = SnapshotWriter::create(&directory, id, &header, now)? {
+    if let Some(mut writer) = SnapshotWriter::create(&directory, SnapshotId::NONE, &header, now)? {
         for record in records {
             writer.append(&record.encode(0)?, now)?;
         }
@@ -370,6 +367,11 @@ impl NewNode {
         disk::create_dir_durably(directory)?;
         let mut records = bootstrap::feature_records(self.records());
         records.extend_from_slice(&self.credentials);
+        // An interrupted format may have left other levels, or a directory id that was never used.
+        let log = directory.join(METADATA_DIR_NAME);
+        if disk::exists(&log)? {
+            disk::remove(&snapshot::path(&log, SnapshotId::NONE))?;
+        }
         if self.version < BOOTSTRAP_SNAPSHOT_FROM {
             bootstrap::write(directory, &records, now)?;
             if quorum.is_some() {

@@ -116,9 +116,9 @@ fn each_level_up_and_down() {
         (29, (METADATA_VERSION, 23, DOWN), Ok(())),
         (29, (METADATA_VERSION, 28, UNSAFE), Ok(())),
         (22, (METADATA_VERSION, 17, DOWN), Ok(())),
-        (29, (METADATA_VERSION, 30, UP), Err("Local controller 1 only supports versions 7-29")),
-        (29, (METADATA_VERSION, 6, DOWN), Err("Local controller 1 only supports versions 7-29")),
-        (29, (METADATA_VERSION, 0, UNSAFE), Err("Local controller 1 only supports versions 7-29")),
+        (29, (METADATA_VERSION, 34, UP), Err("Local controller 1 only supports versions 7-33")),
+        (29, (METADATA_VERSION, 6, DOWN), Err("Local controller 1 only supports versions 7-33")),
+        (29, (METADATA_VERSION, 0, UNSAFE), Err("Local controller 1 only supports versions 7-33")),
         (
             29,
             (METADATA_VERSION, 28, UP),
@@ -267,7 +267,8 @@ fn every_node_must_support_the_level() {
         let decision = register_controller(controller.image(), registration(id)).unwrap();
         controller.take(decision);
     }
-    assert_eq!(refused(&mut controller, newest), "Controller 2 only supports versions 7");
+    let why = refused(&mut controller, newest);
+    assert!(why.starts_with("Controller 2 only supports versions 7. If it is retired"), "{why}");
     assert_eq!(refused(&mut controller, shares), "Controller 2 does not support this feature.");
 
     let others = ChangeFeatures { static_voters: ids(&[1, 2, 3]), ..request(&[shares]) };

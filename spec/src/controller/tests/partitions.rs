@@ -178,7 +178,13 @@ fn partitions_are_not_added() {
     assert_eq!(answer, refused(InvalidReplicaAssignment, message));
     controller.stop(3);
     let answer = controller.more(3, None).remove(0).1;
-    assert_eq!(answer, refused(InvalidReplicationFactor, "All brokers are currently fenced."));
+    assert_eq!(
+        answer,
+        refused(
+            InvalidReplicationFactor,
+            "All brokers are currently fenced, or have all their log directories cordoned."
+        )
+    );
 }
 
 #[test]

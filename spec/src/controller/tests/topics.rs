@@ -67,7 +67,7 @@ fn topics_are_refused() {
         (
             topic("p", 1, 2),
             InvalidReplicationFactor,
-            "Unable to replicate the partition 2 time(s): The target replication factor of 2 cannot be reached because only 1 broker(s) are registered.",
+            "Unable to replicate the partition 2 time(s): The target replication factor of 2 cannot be reached because only 1 broker(s) are registered or some brokers have all their log directories cordoned.",
         ),
         (
             topic("p", i32::MAX, 1),
@@ -162,7 +162,7 @@ fn topics_are_refused() {
     assert!(!controller.shut_down(1).is_fenced);
     assert!(controller.shut_down(1).is_fenced);
     let topics = vec![controller.topic("late", 1, 1)];
-    let message = "Unable to replicate the partition 1 time(s): All brokers are currently fenced.";
+    let message = "Unable to replicate the partition 1 time(s): All brokers are currently fenced, or have all their log directories cordoned.";
     assert_eq!(
         controller.create(topics)[0].error,
         Some(ApiError::new(InvalidReplicationFactor, message))

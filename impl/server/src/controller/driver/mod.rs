@@ -17,7 +17,7 @@ use kraftig_log::bootstrap;
 use kraftig_log::snapshot::SnapshotError;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::trace::TraceRecord;
-use kraftig_spec::controller::{ActivationError, Metadata, Sessions, obstacles};
+use kraftig_spec::controller::{ActivationError, Metadata, Sessions, activate};
 use kraftig_spec::coordinator::{self, Access};
 use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::DecodeError;
@@ -309,8 +309,9 @@ impl Controller {
         let is_current = status.high_watermark.is_some_and(|end| self.loader.end >= end);
         let is_alone = matches!(&self.quorum.voters().voters[..], [voter] if voter.replica.id == self.options.settings.node_id);
         if is_current && !is_alone {
-            let first = obstacles(self.loader.committed.image()).into_iter().next();
-            self.quorum.set_obstacle(first.map(|obstacle| obstacle.to_string()));
+            let DecisionOptions { bootstrap, settings, .. } = &self.options;
+            let obstacle = activate(&self.loader.committed, bootstrap, settings).err();
+            self.quorum.set_obstacle(obstacle.map(|obstacle| obstacle.to_string()));
         }
     }
 }

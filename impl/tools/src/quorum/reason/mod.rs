@@ -280,6 +280,16 @@ fn of_voters(voters: &[&Controller], voter_source: VoterSource, cluster_id: &str
         let troubles: Vec<String> = troubles.into_iter().chain(unfit).collect();
         return none(format!("No leader: no voter can lead ({}).", troubles.join(", ")));
     }
+    let fit = present.iter().filter(|(_, it)| it.obstacle.is_none());
+    let longest = fit.map(|(_, it)| it.log_end.unwrap_or(i64::MAX)).max();
+    let is_ahead = |it: &Answer| it.log_end > longest;
+    if present.iter().filter(|(_, it)| !is_ahead(it)).count() < majority {
+        let troubles: Vec<String> = troubles.into_iter().chain(unfit).collect();
+        return none(format!(
+            "No leader: the voters that can lead lack records of those that cannot, and get no vote from them ({}). Start the missing voters, or replace the release of those that cannot lead.",
+            troubles.join(", ")
+        ));
+    }
     let sentence = without_leader(voters, &present, cluster_id, epoch);
     if unfit.is_empty() {
         return none(sentence);

@@ -301,6 +301,27 @@ fn majorities_without_a_leader() {
 }
 
 #[test]
+fn controllers_at_an_unknown_level_cannot_lead() {
+    let with = |id, log_end, obstacle: Option<&str>| {
+        let (log_end, obstacle) = (Some(log_end), obstacle.map(str::to_owned));
+        says(id, Answer { log_end, obstacle, ..answer("Unattached", 4, None) })
+    };
+    let (down, why) = (|| voter(1, Outcome::Refused), Some("X is 9"));
+    without_leader(
+        &[down(), with(2, 20, why), with(3, 20, why)],
+        "No leader: no voter can lead (1 refuses connections, 2 and 3 cannot lead, as X is 9).",
+    );
+    without_leader(
+        &[down(), with(2, 20, why), with(3, 20, None)],
+        "No leader: 2, 3 are a majority without a leader in epoch 4, so an election is due. In addition, 2 cannot lead, as X is 9.",
+    );
+    without_leader(
+        &[down(), with(2, 21, why), with(3, 20, None)],
+        "No leader: the voters that can lead lack records of those that cannot, and get no vote from them (1 refuses connections, 2 cannot lead, as X is 9). Start the missing voters, or replace the release of those that cannot lead.",
+    );
+}
+
+#[test]
 fn controllers_with_full_disks_cannot_lead() {
     let full = |id, role| says(id, Answer { disk_full: true, ..answer(role, 4, None) });
     without_leader(
