@@ -75,6 +75,9 @@ gate_models() {
     step 'mutants of producers' mutants sender
     step 'model connection' model connection
     step 'mutants of connections' mutants connection
+    step 'model levels' model levels
+    step 'model levels, two controllers' model levels --directories 1 --controllers 2
+    step 'mutants of levels' mutants levels
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }

@@ -13,6 +13,7 @@ pub(crate) mod names {
     pub(crate) use crate::connection::mutant::Mutant::*;
     pub(crate) use crate::coordinator::mutant::Mutant::*;
     pub(crate) use crate::group::mutant::Mutant::*;
+    pub(crate) use crate::mutant::controller::Mutant::*;
     pub(crate) use crate::partition::mutant::Mutant::*;
     pub(crate) use crate::producer::mutant::Mutant::*;
     pub(crate) use crate::quorum::mutant::Mutant::*;
@@ -126,3 +127,7 @@ macro_rules! impl_known_bug {
         }
     };
 }
+
+#[cfg(feature = "mutants")]
+#[path = "controller/mutant.rs"]
+pub mod controller;

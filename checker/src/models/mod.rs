@@ -13,6 +13,7 @@ mod connection;
 mod coordinator;
 mod group;
 mod kraft_tla;
+mod levels;
 mod lifecycle;
 mod partition;
 mod quorum;
@@ -46,6 +47,7 @@ pub(crate) static ALL: &[Model] = &[
     quota::MODEL,
     sender::MODEL,
     connection::MODEL,
+    levels::MODEL,
     kraft_tla::MODEL,
 ];
 

@@ -29,6 +29,7 @@ pub mod connection;
 pub mod coordinator;
 pub mod group;
 pub mod kraft_tla;
+pub mod levels;
 pub mod lifecycle;
 pub mod partition;
 pub mod quorum;

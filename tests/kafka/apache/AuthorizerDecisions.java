@@ -14,7 +14,6 @@ import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
 import org.apache.kafka.common.security.auth.KafkaPrincipal;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
-import org.apache.kafka.common.utils.SecurityUtils;
 import org.apache.kafka.metadata.authorizer.StandardAcl;
 import org.apache.kafka.metadata.authorizer.StandardAuthorizer;
 import org.apache.kafka.server.authorizer.Action;
@@ -65,7 +64,8 @@ public class AuthorizerDecisions {
     }
 
     private static AuthorizationResult decide(StandardAuthorizer authorizer, String[] words) throws Exception {
-        Client client = new Client(SecurityUtils.parseKafkaPrincipal(words[1]), InetAddress.getByName(words[2]));
+        String[] principal = words[1].split(":", 2);
+        Client client = new Client(new KafkaPrincipal(principal[0], principal[1]), InetAddress.getByName(words[2]));
         if (words[0].equals("any")) {
             return authorizer.authorizeByResourceType(client, operation(words[3]), type(words[4]));
         }

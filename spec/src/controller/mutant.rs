@@ -1,0 +1,3 @@
+//! The known bugs of cordons and levels, from `known_bugs.txt`.
+
+kraftig_mutable::known_bugs!();
