@@ -11,7 +11,7 @@ use crate::logging;
 use crate::output::{Failure, Output};
 use crate::{
     completions, console, container, dev, dump_log, features, install_tools, metadata_quorum,
-    names, playground, quickstart, quorum, server, status, storage, successors, tools,
+    migration, names, playground, quickstart, quorum, server, status, storage, successors, tools,
 };
 
 /// An Apache Kafka 4.2 node: broker, controller, or both.
@@ -90,6 +90,9 @@ Example:
     /// Explain why the metadata quorum has no leader, and recover it after the loss of a majority
     #[command(subcommand)]
     Quorum(quorum::Quorum),
+    /// Move a running cluster from Apache Kafka to kraftig and back: check it, and wait for nodes
+    #[command(subcommand)]
+    Migration(migration::Migration),
     /// Format a new directory and run a node in it, for a first look
     ///
     /// The node is broker and controller of its own cluster. A directory that quickstart has
@@ -211,6 +214,7 @@ impl Cli {
             Command::InstallTools(command) => command.run(out),
             Command::Completions(command) => command.run(out),
             Command::Quorum(command) => command.run(out),
+            Command::Migration(command) => command.run(out),
             Command::Quickstart(command) => command.run(out),
             Command::Console(command) => command.run(out),
             Command::Playground(command) => command.run(out),

@@ -17,6 +17,7 @@ mod internal_records;
 mod json_bytes;
 mod logging;
 mod metadata_quorum;
+mod migration;
 mod names;
 mod output;
 mod playground;

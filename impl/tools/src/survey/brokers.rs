@@ -14,23 +14,23 @@ use super::{Broker, BrokerState, Disk, Topic};
 
 /// The cluster according to the first broker that has responded.
 #[derive(Clone)]
-pub(super) struct Cluster {
-    pub(super) id: String,
+pub(crate) struct Cluster {
+    pub(crate) id: String,
     /// The address of that broker.
-    pub(super) contact: HostPort,
-    pub(super) brokers: BTreeMap<i32, Registration>,
+    pub(crate) contact: HostPort,
+    pub(crate) brokers: BTreeMap<i32, Registration>,
 }
 
 #[derive(Clone)]
-pub(super) struct Registration {
-    pub(super) address: HostPort,
+pub(crate) struct Registration {
+    pub(crate) address: HostPort,
     rack: Option<String>,
-    pub(super) is_fenced: bool,
+    pub(crate) is_fenced: bool,
 }
 
 /// Queries the bootstrap addresses and the brokers of the previous survey at once. The error is
 /// that of each bootstrap address.
-pub(super) async fn discover(
+pub(crate) async fn discover(
     stage: Stage<'_>,
     bootstrap: &[HostPort],
     previous: Option<&Cluster>,

@@ -25,15 +25,15 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kraftig_client::{Bootstrap, Client, ConnectionError, HostPort, Options};
-use kraftig_server::net::client::ClientOptions;
 use tokio::time::{Instant, timeout_at};
 
-use brokers::Cluster;
+pub(crate) use brokers::{Cluster, discover};
 use findings::Commands;
 use gaps::{Gaps, Subject};
 use groups::Candidate;
-use nodes::{NoResult, Pool, Stage};
+pub(crate) use nodes::{NoResult, Pool, Stage};
 use progress::Stalls;
+pub(crate) use quorum::query as query_quorum;
 use rates::Rates;
 pub(crate) use report::*;
 
@@ -92,14 +92,7 @@ impl Surveyor {
         command_config: Option<&Path>,
         limits: Limits,
     ) -> Self {
-        let pool = Pool::new(ClientOptions {
-            client_id: options.client_id.clone(),
-            // The deadline of a stage comes first.
-            connect_timeout: limits.timeout * 2,
-            max_response_bytes: options.max_response_bytes,
-            resets: false,
-            security: options.security.clone(),
-        });
+        let pool = Pool::new(&options, limits.timeout);
         let command_config = command_config.map(Path::to_owned);
         Self { bootstrap, options, command_config, limits, pool, history: History::default() }
     }
@@ -113,7 +106,7 @@ impl Surveyor {
         let [first, second, third] =
             STAGE_ENDS.map(|end| Stage { pool, deadline: start + limits.timeout * end / 100 });
         let previous = self.history.cluster.as_ref();
-        let cluster = match brokers::discover(first, &self.bootstrap, previous).await {
+        let cluster = match discover(first, &self.bootstrap, previous).await {
             Ok(cluster) => cluster,
             Err(errors) => {
                 survey.problems.push(self.no_broker(errors, third.deadline).await);

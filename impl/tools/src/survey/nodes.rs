@@ -9,15 +9,16 @@ use std::io::ErrorKind;
 use std::pin::Pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
+use std::time::Duration;
 
-use kraftig_client::{Connection, ConnectionError, HostPort};
+use kraftig_client::{Connection, ConnectionError, HostPort, Options};
 use kraftig_server::net::client::ClientOptions;
 use kraftig_wire::{ErrorCode, Request};
 use tokio::time::{Instant, timeout_at};
 
 /// Why a request has no result.
 #[derive(Clone, Debug)]
-pub(super) enum NoResult {
+pub(crate) enum NoResult {
     Timeout,
     Connection(ConnectionError),
     /// The response is an error.
@@ -26,12 +27,12 @@ pub(super) enum NoResult {
 
 impl NoResult {
     /// Returns the error in a response, or in a part of it.
-    pub(super) fn check(code: i16) -> Result<(), Self> {
+    pub(crate) fn check(code: i16) -> Result<(), Self> {
         if code == 0 { Ok(()) } else { Err(Self::Response(ErrorCode(code))) }
     }
 
     /// Returns whether the user lacks an ACL.
-    pub(super) fn is_denied(&self) -> bool {
+    pub(crate) fn is_denied(&self) -> bool {
         matches!(
             self,
             Self::Response(
@@ -44,7 +45,7 @@ impl NoResult {
     }
 
     /// Returns whether no process listens at the address.
-    pub(super) fn is_refused(&self) -> bool {
+    pub(crate) fn is_refused(&self) -> bool {
         matches!(self, Self::Connection(ConnectionError::Connect { source, .. })
             if source.kind() == ErrorKind::ConnectionRefused)
     }
@@ -63,13 +64,22 @@ impl fmt::Display for NoResult {
 }
 
 /// Connections to nodes. Each has at most one pending request.
-pub(super) struct Pool {
+pub(crate) struct Pool {
     options: ClientOptions,
     idle: Mutex<Vec<(HostPort, Connection)>>,
 }
 
 impl Pool {
-    pub(super) fn new(options: ClientOptions) -> Self {
+    /// `timeout` is the maximum duration of a stage.
+    pub(crate) fn new(options: &Options, timeout: Duration) -> Self {
+        let options = ClientOptions {
+            client_id: options.client_id.clone(),
+            // The deadline of a stage comes first.
+            connect_timeout: timeout * 2,
+            max_response_bytes: options.max_response_bytes,
+            resets: false,
+            security: options.security.clone(),
+        };
         Self { options, idle: Mutex::default() }
     }
 
@@ -109,13 +119,13 @@ impl Pool {
 
 /// A part of a survey, whose requests have a common deadline.
 #[derive(Clone, Copy)]
-pub(super) struct Stage<'a> {
-    pub(super) pool: &'a Pool,
-    pub(super) deadline: Instant,
+pub(crate) struct Stage<'a> {
+    pub(crate) pool: &'a Pool,
+    pub(crate) deadline: Instant,
 }
 
 impl Stage<'_> {
-    pub(super) async fn send<R: Request>(
+    pub(crate) async fn send<R: Request>(
         self,
         address: &HostPort,
         request: &R,

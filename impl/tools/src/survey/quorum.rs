@@ -35,7 +35,7 @@ const BROKER_RESOURCE: i8 = 4;
 
 /// Returns the quorum. The leader is queried until it is certain which voters still fetch. If there
 /// is no leader, the voters are those that were seen last, or none.
-pub(super) async fn query(stage: Stage<'_>, broker: &HostPort) -> Result<Quorum, NoResult> {
+pub(crate) async fn query(stage: Stage<'_>, broker: &HostPort) -> Result<Quorum, NoResult> {
     let mut observation = match describe(stage, broker).await {
         Ok((log, nodes)) => Observation::new(log, nodes),
         Err(why) if means_no_leader(&why) => return Ok(Quorum::default()),

@@ -28,7 +28,7 @@ mod groups;
 pub(crate) mod java;
 mod leader_election;
 mod log_dirs;
-mod metadata_shell;
+pub(crate) mod metadata_shell;
 mod pace;
 mod partition_file;
 pub(crate) mod partition_offsets;

@@ -14,7 +14,7 @@ use crate::output::{Failure, Output, fail};
 
 /// The metadata at the end of the files that were read.
 #[derive(Default)]
-pub(super) struct Loaded {
+pub(crate) struct Loaded {
     metadata: Metadata,
     /// The offset and the epoch of the last record, and the time of its batch in milliseconds
     /// since 1970.
@@ -25,7 +25,7 @@ pub(super) struct Loaded {
 
 impl Loaded {
     /// Reads a snapshot, a segment, or a directory.
-    pub(super) fn read(path: &Path, out: &Output) -> Result<Self, Failure> {
+    pub(crate) fn read(path: &Path, out: &Output) -> Result<Self, Failure> {
         let mut loaded = Self { offset: -1, epoch: -1, timestamp_ms: -1, ..Self::default() };
         if path.is_dir() {
             loaded.read_directory(path, out)?;
@@ -40,7 +40,7 @@ impl Loaded {
         Ok(loaded)
     }
 
-    pub(super) fn image(&self) -> &Image {
+    pub(crate) fn image(&self) -> &Image {
         self.metadata.image()
     }
 

@@ -15,7 +15,7 @@ use clap::Args;
 use crate::output::{Failure, Output, fail};
 
 use commands::Shell;
-use load::Loaded;
+pub(crate) use load::Loaded;
 
 const EXAMPLES: &str = "\
 Examples:

@@ -1,0 +1,51 @@
+//! `kraftig migration check`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use clap::Args;
+use kraftig_client::HostPort;
+use tokio::runtime::Builder;
+
+use super::nodes::Nodes;
+use super::report::Report;
+use super::{cluster, files};
+use crate::client::address;
+use crate::output::{Failure, Output};
+
+#[derive(Args)]
+pub(crate) struct Check {
+    /// Brokers to contact: HOST:PORT,...
+    #[arg(short = 'b', long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address, required_unless_present = "config")]
+    bootstrap_server: Vec<HostPort>,
+    /// A client's properties file, for example with security.protocol
+    #[arg(long, value_name = "FILE")]
+    command_config: Option<PathBuf>,
+    /// The server.properties of nodes on this machine
+    #[arg(short, long, value_name = "FILE", num_args = 1..)]
+    config: Vec<PathBuf>,
+    /// Print JSON
+    #[arg(long)]
+    json: bool,
+}
+
+impl Check {
+    pub(super) fn run(self, out: &mut Output) -> Result<ExitCode, Failure> {
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        let mut report = Report::default();
+        let local: Vec<_> =
+            self.config.iter().filter_map(|file| files::check(&mut report, file, out)).collect();
+        if !self.bootstrap_server.is_empty() {
+            let nodes = Nodes::new(self.bootstrap_server, self.command_config.as_deref())?;
+            runtime.block_on(Box::pin(cluster::check(&mut report, &nodes, &local)));
+        }
+        // Do not wait for pending DNS lookups.
+        runtime.shutdown_background();
+        if self.json {
+            out.line(report.to_json());
+        } else {
+            report.lines().into_iter().for_each(|line| out.line(line));
+        }
+        Ok(report.status())
+    }
+}
