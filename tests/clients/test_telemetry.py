@@ -67,14 +67,19 @@ def test_apis_need_the_metrics_page(node, broker):
 
 
 def test_librdkafka(broker):
-    subscribe(broker, "org.apache.kafka.producer.connection.", 100, "client_software_name=confluent-kafka-.*,client_id=selected.*")
+    subscribe(broker, "org.apache.kafka.producer.connection.,org.apache.kafka.producer.node.", 100, "client_software_name=confluent-kafka-.*,client_id=selected.*")
     producers = [Producer({"bootstrap.servers": broker.bootstrap, "client.id": name}) for name in ("other", 'selected "1"')]
-    for producer in producers:
-        producer.produce("orders", b"x")
-        assert producer.flush(LIMIT_S) == 0
-    until("a connection is counted", lambda: sum(scrape(broker, "kafka_client_producer_connection_creation_total").values()) >= 1)
+
+    def has_latency():
+        for producer in producers:
+            producer.produce("orders", b"x")
+            assert producer.flush(LIMIT_S) == 0
+        return any(value > 0 for value in scrape(broker, "kafka_client_producer_node_request_latency_").values())
+
+    until("a latency is shown", has_latency)
+    assert scrape(broker, "kafka_client_producer_connection_creation_total")
     for series in scrape(broker, "kafka_client_"):
-        assert re.match(r'kafka_client_producer_connection_\w+\{client_id="selected \\"1\\"",client_instance_id="[\w-]{22}"', series)
+        assert re.match(r'kafka_client_producer_(connection|node)_\w+\{client_id="selected \\"1\\"",client_instance_id="[\w-]{22}"', series)
     run(KRAFTIG, "client-metrics", "--bootstrap-server", broker.bootstrap, "--name", "test", "--delete")
     until("the series are removed", lambda: not scrape(broker, "kafka_client_"))
     assert list(scrape(broker, "kafka_server_client_metrics_memory_bytes").values()) == [0]
