@@ -50,7 +50,8 @@ properties! {
     /// that controller was unregistered.
     LevelIsSupported {
         step: |Step { before, after, .. }| {
-            before.announced != Some(Release::Old) || before.stored.levels() == after.stored.levels()
+            before.announced != Some(Release::Old)
+                || before.stored.levels() == after.stored.levels()
         },
     }
 

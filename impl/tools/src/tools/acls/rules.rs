@@ -51,10 +51,10 @@ pub(super) struct Selection {
     /// permissions
     #[arg(long, value_name = "TYPE:NAME", value_parser = principal, conflicts_with_all = ["list", "producer", "consumer"])]
     deny_principal: Vec<String>,
-    /// An IP address, or a range such as 10.0.0.0/8, from which --allow-principal applies [default: *]
+    /// An address or a range (10.0.0.0/8) from which --allow-principal applies [default: *]
     #[arg(long, value_name = "ADDRESS", conflicts_with = "list")]
     allow_host: Vec<String>,
-    /// An IP address or a range from which --deny-principal applies [default: *]
+    /// An address or a range from which --deny-principal applies [default: *]
     #[arg(long, value_name = "ADDRESS", conflicts_with_all = ["list", "producer", "consumer"])]
     deny_host: Vec<String>,
     /// The operations of a producer on the topic and the transactional id
