@@ -61,7 +61,7 @@ const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
 static DEFINITIONS: [Definition; 27] = [
     inherited!("consumer.session.timeout.ms", Int, Rule::AtLeast(1), "45000"),
     inherited!("consumer.heartbeat.interval.ms", Int, Rule::AtLeast(1), "5000"),
-    inherited!("consumer.assignment.interval.ms", Int, Rule::AtLeast(0), "1000", is_dynamic),
+    inherited!("consumer.assignment.interval.ms", Int, Rule::AtLeast(0), "0", is_dynamic),
     inherited!("consumer.assignor.offload.enable", Boolean, Rule::Any, "true", is_dynamic, is_internal),
     inherited!("share.session.timeout.ms", Int, Rule::AtLeast(1), "45000"),
     inherited!("share.heartbeat.interval.ms", Int, Rule::AtLeast(1), "5000"),

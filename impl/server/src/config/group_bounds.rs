@@ -14,12 +14,16 @@ const BOUNDED: [(&str, &str, bool); 6] = [
 ];
 /// Kafka 4.2 allows more locks than the default of this key, so only a set value applies.
 const MAX_LOCKS: &str = "group.share.max.partition.max.record.locks";
+/// Its default is lower than in Kafka, and rises to the minimum.
+const ASSIGNMENT_INTERVAL: &str = "group.consumer.assignment.interval.ms";
 
 pub(super) fn check(values: &Values) -> Result<(), ConfigError> {
     for (kind, name, has_max) in BOUNDED {
         let [key, min, max] =
             ["", "min.", "max."].map(|bound| format!("group.{kind}.{bound}{name}"));
-        check_order(values, &min, &key)?;
+        if key != ASSIGNMENT_INTERVAL || values.is_set(&key) {
+            check_order(values, &min, &key)?;
+        }
         if has_max && (max != MAX_LOCKS || values.is_set(MAX_LOCKS)) {
             check_order(values, &key, &max)?;
         }

@@ -64,7 +64,9 @@ impl GroupsConfig {
                 offset_metadata_max_bytes: usize::try_from(values.int("offset.metadata.max.bytes"))
                     .unwrap_or_default(),
             },
-            assignment_interval_ms: values.int("group.consumer.assignment.interval.ms"),
+            assignment_interval_ms: values
+                .int("group.consumer.assignment.interval.ms")
+                .max(values.int("group.consumer.min.assignment.interval.ms")),
             serves_consumer_protocol: values
                 .list("group.coordinator.rebalance.protocols")
                 .iter()

@@ -468,7 +468,7 @@ fn groups_inherit_dynamic_defaults() {
     assert_eq!(entries.len(), 21, "without internal ones");
     let entry = entries.iter().find(|entry| key.ends_with(entry.name)).unwrap();
     let synonyms: Vec<_> = entry.synonyms.iter().map(|one| (one.name, &*one.value)).collect();
-    assert_eq!(synonyms, [(key, "7"), (key, "1000")]);
+    assert_eq!(synonyms, [(key, "7"), (key, "0")]);
     assert_eq!(entry.source, ConfigSource::DynamicDefaultBroker);
 }
 
