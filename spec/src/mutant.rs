@@ -11,9 +11,9 @@ pub(crate) mod names {
     pub(crate) use crate::authorizer::mutant::Mutant::*;
     pub(crate) use crate::broker::mutant::Mutant::*;
     pub(crate) use crate::connection::mutant::Mutant::*;
+    pub(crate) use crate::controller::mutant::Mutant::*;
     pub(crate) use crate::coordinator::mutant::Mutant::*;
     pub(crate) use crate::group::mutant::Mutant::*;
-    pub(crate) use crate::mutant::controller::Mutant::*;
     pub(crate) use crate::partition::mutant::Mutant::*;
     pub(crate) use crate::producer::mutant::Mutant::*;
     pub(crate) use crate::quorum::mutant::Mutant::*;
@@ -127,7 +127,3 @@ macro_rules! impl_known_bug {
         }
     };
 }
-
-#[cfg(feature = "mutants")]
-#[path = "controller/mutant.rs"]
-pub mod controller;

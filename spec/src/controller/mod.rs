@@ -40,6 +40,8 @@ mod heartbeat;
 mod image;
 mod list_config_resources;
 mod metadata;
+#[cfg(feature = "mutants")]
+pub mod mutant;
 mod outcomes;
 mod partition_cache;
 mod placement;

@@ -35,7 +35,7 @@ pub use model::Levels;
 pub use state::{Release, State};
 pub use witnesses::Witness;
 
-pub use crate::mutant::controller as mutant;
+pub use crate::controller::mutant;
 
 #[cfg(test)]
 mod tests;
