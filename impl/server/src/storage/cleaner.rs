@@ -263,6 +263,12 @@ impl ReplicaManager {
             }
             // The partition was deleted meanwhile, and its directory renamed.
             Err(CompactionError::Log(_)) if due.partition.offsets().is_none() => false,
+            // The replica has moved meanwhile.
+            Err(CompactionError::Log(_))
+                if !due.directory.starts_with(&due.partition.directory.path) =>
+            {
+                false
+            }
             Err(CompactionError::Log(error)) => {
                 claims.give_up(&due.partition, &error);
                 false
@@ -277,6 +283,11 @@ impl ReplicaManager {
     }
 
     pub(crate) fn take_dirtiest(&self) -> Option<Due> {
+        // A compaction would restart the copy of a replica that moves.
+        let moves = self.moves();
+        let is_moving = |partition: &Arc<Partition>| {
+            moves.iter().any(|one| Arc::ptr_eq(&one.partition, partition))
+        };
         let mut claims = lock(&self.cleaner.claims);
         let now = now_ms();
         let mut dirtiest: Option<Due> = None;
@@ -284,7 +295,7 @@ impl ReplicaManager {
         for partition in self.partitions() {
             let config = partition.config();
             let id = (partition.topic_id, partition.index);
-            if !config.compacted || claims.is_uncleanable(id) {
+            if !config.compacted || claims.is_uncleanable(id) || is_moving(&partition) {
                 continue;
             }
             // After a crash, complete segments may be unflushed, and nothing else flushes them.
