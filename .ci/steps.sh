@@ -16,6 +16,13 @@ system_steps() {
     done
 }
 
+# with_earlier_kafka FOLDER: the tests of a folder that run Apache Kafka, with its version 4.2.0 and the feature levels of that version.
+with_earlier_kafka() {
+    local -x KAFKA_VERSION=4.2.0
+    step_with_kafka "Apache Kafka $KAFKA_VERSION" tests/kafka/apache/kafka install
+    step_with_kafka "tests/$1, with Kafka $KAFKA_VERSION" system_tests "tests/$1" -m kafka
+}
+
 # ---------- the gate
 part_gate() {
     step 'system packages' packages
@@ -206,11 +213,13 @@ part_faults() {
 part_directories() {
     needs
     system_steps slow kafka/directories
+    with_earlier_kafka kafka/directories
 }
 
 part_kafka() {
     needs
     system_steps slow kafka/compare kafka/mixed
+    with_earlier_kafka kafka/mixed
 }
 
 part_load() {
