@@ -144,7 +144,8 @@ ALLOWED = (
         r"Invalid value org.apache.kafka.common.config.ConfigException: (.*) for configuration Invalid dynamic configuration",
         r"\1",
     ),
-    Difference("the type of a newly created set is printed", r"(HashSet|Set)\(", "Set("),
+    Difference("Kafka 4.4 prints a set as Java does, and kraftig like Kafka 4.2", r"\b(?:Hash)?Set\((.*?)\)", r"[\1]"),
+    Difference("Kafka's text is that of a failed assertion", "requirement failed: "),
 )
 
 PLANTED = {"topics": f"configs --alter {TOPIC} --add-config flush.ms=1"}

@@ -9,6 +9,7 @@ from confluent_kafka import Producer
 
 from tests.harness.cluster import Cluster
 from tests.harness.waiting import LIMIT_S, until
+from tests.kafka.compare import configs
 from tests.kafka.compare.comparison import Comparison, for_each
 from tests.kafka.compare.sides import Side, running
 from tests.kafka.compare.table import Case, Difference, Table
@@ -93,6 +94,7 @@ TABLES = (
         ],
         allowed=[
             Difference("the first entry follows a space, and Kafka prints entries in the order of a hash table", r"^ (?= ?\(principal=)"),
+            Difference("Kafka's reasons are those of its libraries", r"(Invalid CIDR notation '.*': ).*", r"\1"),
         ],
     ),
     Table(
@@ -129,6 +131,7 @@ TABLES = (
 )
 
 ALLOWED = (
+    *configs.ALLOWED,
     Difference("random ids", r"TopicId: \S+", "TopicId: ID"),
     Difference("the widths of columns depend on ports and directories", r"[ \t]+", " "),
 )

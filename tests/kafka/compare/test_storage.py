@@ -3,7 +3,7 @@
 The comparison ignores the times in the files, generated directory ids (they must be the same in all files of a directory), the order of the lines about
 directories, which Kafka takes from a hash table, and the class of an exception.
 
-With the levels of Kafka 4.2 or lower, which are its default, kraftig writes the files of Kafka 4.2. These cases are compared with that version.
+With levels below those of Kafka 4.4, as by default, kraftig writes the files of Kafka 4.2. These cases are compared with that version.
 """
 
 import base64
@@ -171,7 +171,6 @@ TABLES = (
         "directories are formatted with the levels of Kafka 4.4",
         [
             formats("static", *LATEST, size=ANY, **STATIC),
-            formats("static, 4.3", "-r", "4.3", size=ANY, **STATIC),
             formats("static, features", *LATEST, "-f", "share.version=1", "-f", "group.version=0", size=ANY, **STATIC),
             formats("broker", *LATEST, roles="broker"),
             formats("no initial controllers", *LATEST, "-N", size=ANY),

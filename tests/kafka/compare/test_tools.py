@@ -29,6 +29,7 @@ ALLOWED = (
     Difference("Kafka's tool writes the causes of delays to its log", r"^Warning: .*(Trying again( for up to \d+ s)?|Still waiting|Skipping it|advertised\.listeners)\.$"),
     Difference("kraftig warns of what it ignores", r"^Warning: (Ignoring |--\S+ takes no value|--\S+ is given more than once|No ACL of ).*"),
     Difference("replicas are placed from a random broker on", r"(Topic: (?:my.sized|__consumer_offsets)\s+)(TopicId: \S+|Partition: \d+\s.*)", r"\1"),
+    Difference("Kafka's tool advertises the other group protocol", r"^The consumer rebalance protocol \(KIP-848\) is production-ready!.*"),
     UNPUBLISHED,
     FEATURE_COLUMNS,
 )
