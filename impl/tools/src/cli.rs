@@ -14,7 +14,7 @@ use crate::{
     migration, names, playground, quickstart, quorum, server, status, storage, successors, tools,
 };
 
-/// An Apache Kafka 4.2 node: broker, controller, or both.
+/// An Apache Kafka 4.4 node: broker, controller, or both.
 #[derive(Parser)]
 #[command(name = "kraftig", version, after_help = EXAMPLES)]
 pub(crate) struct Cli {

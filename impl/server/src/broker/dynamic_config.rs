@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
-use kraftig_spec::controller::{ConfigResource, Image};
+use kraftig_spec::controller::{ConfigResource, Image, MetadataVersion};
 use kraftig_spec::quota::ClientQuotas;
 use kraftig_spec::types::Offset;
 
@@ -69,6 +69,20 @@ impl DynamicConfig {
 
     /// Applies the changes between two images. Blocks.
     pub fn apply(&self, old: &Image, new: &Image) {
+        let before = self.current();
+        self.apply_changes(old, new);
+        let cordoned = self.current().cordoned_log_dirs();
+        let is_new = old.end == Offset::ZERO || cordoned != before.cordoned_log_dirs();
+        let needed = MetadataVersion::CORDONED_DIRECTORIES;
+        if is_new && !cordoned.is_empty() && !new.has_level(needed) {
+            tracing::warn!(
+                "The controller ignores cordoned.log.dirs at this level, and still places replicas on this broker. {}",
+                needed.advice()
+            );
+        }
+    }
+
+    fn apply_changes(&self, old: &Image, new: &Image) {
         if !old.client_quotas.ptr_eq(&new.client_quotas) {
             let limits = self.limits.lock().unwrap_or_else(PoisonError::into_inner);
             self.client_quotas.store(Arc::new(new.client_quotas.clone()));

@@ -73,7 +73,7 @@ fn warning<'a>(key: &str, own: &'a str, protocol: SecurityProtocol) -> Option<St
                 let listener = key.strip_suffix(name).unwrap_or_default();
                 format!("Ignoring the unknown key {key}: did you mean {listener}{near}?")
             }
-            None => format!("Ignoring {key}, which Kafka 4.2 does not have"),
+            None => format!("Ignoring {key}, which Kafka 4.4 does not have"),
         });
     };
     let name = definition.name;

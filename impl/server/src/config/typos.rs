@@ -94,7 +94,7 @@ impl Unknown {
         let mut warnings = self.typos.clone();
         if !self.others.is_empty() {
             let keys = self.others.join(", ");
-            warnings.push(format!("Ignoring keys that Kafka 4.2 does not have: {keys}"));
+            warnings.push(format!("Ignoring keys that Kafka 4.4 does not have: {keys}"));
         }
         warnings
     }

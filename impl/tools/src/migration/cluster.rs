@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use kraftig_client::HostPort;
 use kraftig_server::config::{Properties, definitions};
 use kraftig_spec::controller::topic_config::ConfigSource;
+use kraftig_spec::controller::{METADATA_VERSION, MetadataVersion};
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
+use kraftig_wire::messages::describe_acls_request::DescribeAclsRequest;
 use kraftig_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,
 };
@@ -26,6 +28,8 @@ const BROKER_RESOURCE: i8 = 4;
 const GROUP_RESOURCE: i8 = 32;
 /// Maximum number of topics or groups in one request.
 const MAX_RESOURCES: usize = 200;
+/// The value of an ACL filter that matches everything.
+const ANY: i8 = 1;
 const CLUSTER: &str = "the cluster";
 const DESCRIBE_CLUSTER: &str = "Describe on the cluster";
 
@@ -86,8 +90,32 @@ impl Check<'_> {
                 let levels = features.map(|it| (it.name.as_str(), it.max_version_level)).collect();
                 rules::levels(self.report, CLUSTER, &levels);
                 self.report.checked(format!("the feature levels of cluster {}", self.cluster.id));
+                self.acls(levels.get(METADATA_VERSION).copied().map(MetadataVersion)).await;
             }
             Err(why) => self.report.no_result(CLUSTER, "its levels", &why, DESCRIBE_CLUSTER),
+        }
+    }
+
+    async fn acls(&mut self, version: Option<MetadataVersion>) {
+        let request = DescribeAclsRequest {
+            resource_type_filter: ANY,
+            resource_name_filter: None,
+            pattern_type_filter: ANY,
+            principal_filter: None,
+            host_filter: None,
+            operation: ANY,
+            permission_type: ANY,
+        };
+        let response = self.nodes.stage().send(&self.cluster.contact, &request).await;
+        match response.and_then(|it| NoResult::check(it.error_code).map(|()| it)) {
+            Ok(response) => {
+                let acls = response.resources.iter().flat_map(|resource| &resource.acls);
+                let hosts = acls.map(|acl| (acl.host.as_str(), acl.permission_type));
+                rules::acl_hosts(self.report, CLUSTER, version, hosts);
+                self.report.checked("the hosts of the ACLs".to_owned());
+            }
+            Err(NoResult::Response(ErrorCode::SECURITY_DISABLED)) => {}
+            Err(why) => self.report.no_result(CLUSTER, "its ACLs", &why, DESCRIBE_CLUSTER),
         }
     }
 
@@ -114,7 +142,9 @@ impl Check<'_> {
         let mut properties = node_properties(&entries, ConfigSource::StaticBroker);
         if let Some(file) = rules::node_keys(self.report, subject, properties.clone()) {
             properties.extend(node_properties(&entries, ConfigSource::DynamicDefaultBroker));
-            properties.extend(node_properties(&entries, ConfigSource::DynamicBroker));
+            let mut own = node_properties(&entries, ConfigSource::DynamicBroker);
+            file.forget_removed_dirs(&mut own);
+            properties.extend(own);
             if let Some(all) = rules::node_keys(self.report, subject, properties) {
                 rules::dynamic_listeners(self.report, subject, &file, &all);
                 rules::warnings(self.report, subject, &all.warnings);
@@ -155,7 +185,9 @@ impl Check<'_> {
             if let Some(why) = result.err().filter(|_| !self.local.contains(&id)) {
                 let text = format!("No response with its keys: the node {why}.");
                 let advice = "Check on its machine, and add: --config FILE";
-                self.report.add(Kind::Unchecked, subject, text, advice);
+                // A run on one node's machine is one of several, which check the others.
+                let kind = if self.local.is_empty() { Kind::Unchecked } else { Kind::Note };
+                self.report.add(kind, subject, text, advice);
             }
             self.note_files(subject, id);
         }

@@ -129,6 +129,8 @@ impl Files<'_> {
         }
         let levels = image.features.iter().map(|(name, level)| (&**name, *level)).collect();
         rules::levels(self.report, self.subject, &levels);
+        let hosts = image.acls.values().map(|acl| (acl.host.as_str(), acl.permission_type));
+        rules::acl_hosts(self.report, self.subject, image.metadata_version(), hosts);
         // Unlike a running node, the log also has the values of dynamic secrets.
         let keys = |resource, is_own| {
             let set = image.configs.get(&resource).into_iter().flatten();
@@ -136,7 +138,8 @@ impl Files<'_> {
             dynamic::legal(set, is_own, &mut |_| {})
         };
         let of_all = keys(ConfigResource::all_brokers(), false);
-        let own = keys(ConfigResource::broker(config.node_id), true);
+        let mut own = keys(ConfigResource::broker(config.node_id), true);
+        config.forget_removed_dirs(&mut own);
         let checked = config.with_changes(&of_all, &own).and_then(|all| {
             rules::dynamic_listeners(self.report, self.subject, config, &all);
             all.check_served()?;

@@ -4,8 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kraftig_server::config::{Config, ConfigError, Properties};
+use kraftig_spec::authorizer::{check_host, is_range};
 use kraftig_spec::controller::{
-    FEATURES, Image, METADATA_VERSION, Settings, group_config, topic_config,
+    FEATURES, Image, METADATA_VERSION, MetadataVersion, Settings, group_config, topic_config,
 };
 use kraftig_spec::types::NodeId;
 
@@ -16,6 +17,9 @@ const GROUP_APIS: [(&str, i16); 4] =
     [("classic", 11), ("consumer", 68), ("share", 76), ("streams", 88)];
 /// A part of the warning about a SASL mechanism that a node ignores beside supported ones.
 const IGNORED_MECHANISM: &str = "this node does not support";
+
+/// The permission type of an ACL that denies.
+const DENY: i8 = 2;
 
 /// The keys that are set for a topic or a group. A value is `None` if the broker hides it.
 pub(super) type SetKeys = BTreeMap<String, Option<String>>;
@@ -41,6 +45,32 @@ pub(super) fn levels(report: &mut Report, subject: &str, levels: &BTreeMap<&str,
         };
         let text = format!("{name} has the level {level}. kraftig supports {min} to {max}.");
         report.add(Kind::Obstacle, subject, text, &advice);
+    }
+}
+
+/// Checks the host and the permission type of each ACL. Kafka may store hosts that it ignores.
+pub(super) fn acl_hosts<'a>(
+    report: &mut Report,
+    subject: &str,
+    version: Option<MetadataVersion>,
+    acls: impl Iterator<Item = (&'a str, i8)>,
+) {
+    let has_ranges = version >= Some(MetadataVersion::ADDRESS_RANGES);
+    for (host, permission) in acls.collect::<BTreeSet<_>>() {
+        match check_host(host) {
+            Ok(()) if is_range(host) && !has_ranges => {
+                let text = format!(
+                    "An ACL has the range {host}. Kafka before 4.4 ignores it; kraftig enforces it."
+                );
+                let advice = "Remove the ACL. Add it again at metadata.version 32 if it is meant.";
+                report.add(Kind::Obstacle, subject, text, advice);
+            }
+            Err(why) if permission == DENY => {
+                let text = format!("{why}. Kafka ignores this DENY; kraftig may enforce it.");
+                report.add(Kind::Note, subject, text, "Remove the ACL, or correct its host.");
+            }
+            _ => {}
+        }
     }
 }
 

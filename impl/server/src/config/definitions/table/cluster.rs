@@ -176,9 +176,10 @@ pub(super) static BROKERS: Section = Section {
             TakesEffect("Create a topic when a client first requests it.")),
         key("delete.topic.enable", Boolean, Value("true"), Any, ReadOnly, TakesEffect("Allow clients to delete topics.")),
         key("num.partitions", Int, Value("1"), AtLeast(1), ReadOnly,
-            TakesEffect("Default number of partitions of a new topic.")),
+            TakesEffect("Default number of partitions of a new topic. If a broker does not set it, the controller's value also applies \
+                to topics that are created on first use.")),
         key("default.replication.factor", Int, Value("1"), Any, ReadOnly,
-            TakesEffect("Default number of replicas of a new topic.")),
+            TakesEffect("Default number of replicas of a new topic. Brokers that do not set it use the controller's value.")),
         key("socket.connection.setup.timeout.ms", Long, Value("10000"), Any, ReadOnly, CONNECTION_SETUP),
         key("socket.connection.setup.timeout.max.ms", Long, Value("30000"), Any, ReadOnly, CONNECTION_SETUP),
     ],
