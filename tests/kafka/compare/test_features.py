@@ -194,7 +194,7 @@ def with_own_tool(sides: list[Side], server: str) -> Comparison:
 @pytest.fixture(scope="module")
 def old_directory(tmp_path_factory):
     """A directory that Kafka 3.9 has formatted and run on."""
-    old = Cluster(tmp_path_factory.mktemp("old"), combined="a", min_insync_replicas=1)
+    old = Cluster(tmp_path_factory.mktemp("old"), combined="a", release="3.9", min_insync_replicas=1)
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("KAFKA_VERSION", OLD)
         old.start()

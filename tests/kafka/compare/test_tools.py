@@ -43,7 +43,8 @@ ALLOWED_BETWEEN_CLUSTERS = (
         r"^(\s*(?:\w*Share\w*|Streams\w+)\(\d+\): )[^,\n]*",
         r"\1?",
     ),
-    Difference("only kraftig has DescribeElections", r",\n\tUNKNOWN\(20001\): 0$"),
+    Difference("only kraftig has ReportLogs and DescribeElections", r",\n\tUNKNOWN\(2000[01]\): 0(?=,?$)"),
+    Difference("a controller of Kafka lists this API, but has no handler for it", r"(?s)(DescribeDelegationToken\(41\): )[^,]*(?=[^>]*Vote\(52\): 0)", r"\1?"),
     Difference("the coordinator of a group depends on the placement of replicas", r"(\$BROKER|127.0.0.1:\$PORT2)[ \t]+\(\d\)", "COORDINATOR"),
     Difference("the widths of columns depend on ports and directories", r"[ \t]+", " "),
 )
