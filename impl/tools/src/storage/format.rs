@@ -231,29 +231,6 @@ pub(crate) struct Founding {
 /// `bootstrap.checkpoint` (KIP-1170). Kafka 4.3 would not read them there.
 const BOOTSTRAP_SNAPSHOT_FROM: MetadataVersion = MetadataVersion(31);
 
-/// Writes the snapshot of an empty log, with the initial voters of a dynamic quorum and `records`.
-fn write_first_snapshot(
-    directory: &Path,
-    quorum: Option<&Founding>,
-    records: &[MetadataRecord],
-    now: i64,
-) -> Result<(), Failure> {
-    let directory = directory.join(METADATA_DIR_NAME);
-    disk::create_dir_durably(&directory)?;
-    let header = SnapshotHeader {
-        last_contained_log_timestamp: now,
-        kraft_version: i16::from(quorum.is_some()),
-        voters: quorum.map(|quorum| quorum.voters.clone()),
-    };
-    if let Some(mut writer) = SnapshotWriter::create(&directory, SnapshotId::NONE, &header, now)? {
-        for record in records {
-            writer.append(&record.encode(0)?, now)?;
-        }
-        writer.freeze(now)?;
-    }
-    Ok(())
-}
-
 impl NewNode {
     /// Returns the metadata for a node of a new cluster with static voters, at the default release.
     pub(crate) fn latest(cluster_id: String, node_id: NodeId) -> Result<Self, Failure> {
@@ -375,10 +352,10 @@ impl NewNode {
         if self.version < BOOTSTRAP_SNAPSHOT_FROM {
             bootstrap::write(directory, &records, now)?;
             if quorum.is_some() {
-                write_first_snapshot(directory, quorum, &[], now)?;
+                self.write_first_snapshot(directory, &[], now)?;
             }
         } else if has_metadata_log && self.is_controller {
-            write_first_snapshot(directory, quorum, &records, now)?;
+            self.write_first_snapshot(directory, &records, now)?;
         }
         let directory_id = match quorum.and_then(|quorum| quorum.directory_id) {
             Some(voter) => voter,
@@ -391,6 +368,31 @@ impl NewNode {
             directory_id: Some(directory_id),
         };
         Ok(properties.write(directory)?)
+    }
+
+    /// Writes the snapshot of an empty log, with the initial voters of a dynamic quorum and `records`.
+    fn write_first_snapshot(
+        &self,
+        directory: &Path,
+        records: &[MetadataRecord],
+        now: i64,
+    ) -> Result<(), Failure> {
+        let directory = directory.join(METADATA_DIR_NAME);
+        disk::create_dir_durably(&directory)?;
+        let header = SnapshotHeader {
+            last_contained_log_timestamp: now,
+            kraft_version: self.levels.get(KRAFT_VERSION).copied().unwrap_or_default(),
+            voters: self.quorum.as_ref().map(|quorum| quorum.voters.clone()),
+        };
+        if let Some(mut writer) =
+            SnapshotWriter::create(&directory, SnapshotId::NONE, &header, now)?
+        {
+            for record in records {
+                writer.append(&record.encode(0)?, now)?;
+            }
+            writer.freeze(now)?;
+        }
+        Ok(())
     }
 
     /// Returns the features that have a record. `kraft.version` is stored by the quorum instead.
