@@ -7,7 +7,7 @@
 //! | after a crash | the replica is |
 //! |---|---|
 //! | the source exists | the source |
-//! | only a copy [without the mark](is_incomplete) exists | the copy |
+//! | only a [complete](is_complete) copy exists | the copy |
 
 use std::io;
 use std::ops::Range;
@@ -25,6 +25,8 @@ use crate::segment::{files, log_path};
 
 /// The file that marks a copy that may lack records of its source. Kafka ignores it.
 const INCOMPLETE: &str = "kraftig-incomplete";
+/// The name of that file once the copy has all records.
+const COMPLETE: &str = "kraftig-complete";
 
 /// Maximum number of bytes of a step.
 pub const MAX_STEP_BYTES: u32 = 4 << 20;
@@ -97,6 +99,18 @@ pub enum MoveError {
 /// begun have no such mark.
 pub fn is_incomplete(future: &Path) -> bool {
     disk::exists(&future.join(INCOMPLETE)).unwrap_or(true)
+}
+
+/// Returns whether a `-future` directory had all records of its source when it was last written.
+pub fn is_complete(future: &Path) -> bool {
+    disk::exists(&future.join(COMPLETE)).unwrap_or(false)
+}
+
+/// Removes the mark of a copy that has durably become the replica. One that remains does no harm.
+pub fn unmark(replica: &Path) {
+    for mark in [INCOMPLETE, COMPLETE] {
+        let _ = disk::remove(&replica.join(mark));
+    }
 }
 
 /// Renames the `-future` directory of `replica` to a name that ends in `-delete`, durably, and
@@ -289,11 +303,12 @@ impl Log {
             copy.copy_file(&self.directory.join(snapshot_name(offset)))?;
         }
         disk::sync_dir(&copy.path)?;
-        disk::remove(&copy.path.join(INCOMPLETE))?;
+        disk::rename(&copy.path.join(INCOMPLETE), &copy.path.join(COMPLETE))?;
         disk::sync_dir(&copy.path)?;
         self.truncations += 1;
         self.changes += 1;
         let old = self.exchange_names(copy)?;
+        unmark(&copy.place);
         self.directory.clone_from(&copy.place);
         for segment in &mut self.segments {
             segment.relocate();
@@ -306,19 +321,20 @@ impl Log {
 
     /// The source loses its name first, so that a crash never leaves two replicas.
     fn exchange_names(&self, copy: &LogCopy) -> Result<Option<PathBuf>, MoveError> {
-        let promote =
-            || disk::rename(&copy.path, &copy.place).and_then(|()| disk::sync_parent(&copy.place));
+        // Once the copy has the name, the source must not get it back.
+        let flush = || disk::sync_parent(&copy.place).map_err(MoveError::Interrupted);
         if !disk::exists(&self.directory)? {
-            return promote().map(|()| None).map_err(MoveError::NotMoved);
+            disk::rename(&copy.path, &copy.place)?;
+            return flush().map(|()| None);
         }
         let old = self.directory.with_file_name(marked_name(&name(&self.directory), "-delete")?);
         disk::rename(&self.directory, &old)?;
         disk::sync_parent(&old).map_err(MoveError::Interrupted)?;
-        if let Err(error) = promote() {
+        if let Err(error) = disk::rename(&copy.path, &copy.place) {
             let undone = disk::rename(&old, &self.directory);
             undone.and_then(|()| disk::sync_parent(&old)).map_err(MoveError::Interrupted)?;
             return Err(error.into());
         }
-        Ok(Some(old))
+        flush().map(|()| Some(old))
     }
 }

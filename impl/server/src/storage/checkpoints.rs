@@ -153,6 +153,14 @@ impl LogDirectory {
         })
     }
 
+    /// Removes the recovery points that cover a partition of another log directory. Even if the
+    /// metadata has it here, a start without its directory then does not create it. Returns `false`
+    /// on failure.
+    pub(super) fn disclaim(&self, partition: &Partition) -> bool {
+        let names = [(partition.topic.clone(), partition.index), (ALL_UNUSED.into(), 0)];
+        !self.is_offline() && lock(&self.checkpoints).forget(RECOVERY_POINT, self, &names.into())
+    }
+
     /// Preserves the entries of a partition that cannot be opened. It may be repaired before the
     /// next start.
     pub(super) fn preserve_checkpoints(&self, topic: Arc<str>, index: i32) {

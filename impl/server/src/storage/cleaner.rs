@@ -14,6 +14,7 @@ use kraftig_host::thread::{self, JoinHandle, Latch};
 use kraftig_log::{Compaction, CompactionError, LogError, Resources};
 use kraftig_spec::types::TopicId;
 
+use super::directory::LogDirectory;
 use super::partition::Partition;
 use super::{ReplicaManager, lock, now_ms, recovery};
 use crate::config::CleanerConfig;
@@ -225,6 +226,10 @@ async fn keep_compacting(manager: Weak<ReplicaManager>, brake: Arc<Brake>) {
 pub(crate) struct Due {
     partition: Arc<Partition>,
     directory: PathBuf,
+    /// The log directory that contains `directory`.
+    place: Arc<LogDirectory>,
+    /// The number of truncations and moves of the log so far.
+    truncations: u64,
     /// The offset up to which it was compacted before.
     from: Option<i64>,
     ratio: f64,
@@ -246,6 +251,8 @@ impl ReplicaManager {
 
     /// Releases the log. Returns `false` if it was not compacted.
     pub(crate) fn put_back(&self, due: &Due, result: Result<(), CompactionError>) -> bool {
+        // Waits for a switch that is renaming the files.
+        let truncations = due.partition.with_log(|log, _| log.truncations());
         let mut claims = lock(&self.cleaner.claims);
         claims.busy.remove(&due.directory);
         match result {
@@ -263,10 +270,11 @@ impl ReplicaManager {
             }
             // The partition was deleted meanwhile, and its directory renamed.
             Err(CompactionError::Log(_)) if due.partition.offsets().is_none() => false,
-            // The replica has moved meanwhile.
-            Err(CompactionError::Log(_))
-                if !due.directory.starts_with(&due.partition.directory.path) =>
-            {
+            // The log was moved or truncated meanwhile, so its files may be gone.
+            Err(CompactionError::Log(error)) if truncations != Some(due.truncations) => {
+                if !recovery::concerns_only_files(&error) {
+                    due.place.fail(&error);
+                }
                 false
             }
             Err(CompactionError::Log(error)) => {
@@ -309,15 +317,17 @@ impl ReplicaManager {
             let from = compacted.get(&(partition.topic.clone(), partition.index)).copied();
             let dirty = partition.with_log(|log, high_watermark| {
                 let dirty = log.dirty(from, high_watermark, &config.compaction, now);
-                dirty.map(|dirty| (dirty, log.directory().to_owned()))
+                let place = Arc::clone(&partition.directory);
+                dirty.map(|dirty| (dirty, log.directory().to_owned(), place, log.truncations()))
             });
             match dirty {
-                Some(Ok((dirty, directory)))
+                Some(Ok((dirty, directory, place, truncations)))
                     if dirty.is_due(&config.compaction)
                         && !claims.busy.contains(&directory)
                         && dirtiest.as_ref().is_none_or(|other| other.ratio < dirty.ratio()) =>
                 {
-                    dirtiest = Some(Due { partition, directory, from, ratio: dirty.ratio() });
+                    let ratio = dirty.ratio();
+                    dirtiest = Some(Due { partition, directory, place, truncations, from, ratio });
                 }
                 Some(Err(error)) => claims.give_up(&partition, &error),
                 Some(Ok(_)) | None => {}
@@ -331,6 +341,10 @@ impl ReplicaManager {
     pub(crate) fn begin(&self, due: &Due) -> Result<(u64, Compaction), CompactionError> {
         let (config, now) = (due.partition.config(), now_ms());
         let begun = due.partition.with_log(|log, high_watermark| {
+            // After a move, another thread may have claimed the log.
+            if log.directory() != due.directory {
+                return Err(CompactionError::Ended);
+            }
             let dirty = log.dirty(due.from, high_watermark, &config.compaction, now)?;
             let resources = self.cleaner.resources();
             let mut compaction = log.compaction(&dirty, &config.compaction, resources, now)?;

@@ -2,7 +2,7 @@
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -28,6 +28,9 @@ pub(crate) struct LogDirectory {
     offline: AtomicBool,
     /// Whether `cordoned.log.dirs` contains it.
     pub(super) cordoned: AtomicBool,
+    /// The number of moves that have reported this directory and have not switched to it. Cancelled
+    /// ones count too, because their report may still reach the metadata.
+    pub(super) awaited: AtomicUsize,
     /// Whether an operation has failed since the last call of `take_failed`.
     failed: AtomicBool,
     /// The time of the last warning about a lack of resources.
@@ -57,6 +60,7 @@ impl LogDirectory {
             id,
             offline: AtomicBool::new(false),
             cordoned: AtomicBool::new(false),
+            awaited: AtomicUsize::new(0),
             failed: AtomicBool::new(false),
             warned: Mutex::default(),
             gone,

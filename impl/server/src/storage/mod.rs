@@ -390,6 +390,12 @@ impl ReplicaManager {
         let now = now_ms();
         if let Some(found) = lock(&self.found).take() {
             for (directory, found) in self.directories.iter().zip(found) {
+                // A copy that lacks records may become the replica at the next start.
+                if found.futures.values().any(|path| kraftig_log::copy::is_incomplete(path))
+                    && !self.clean.iter().all(|clean| *clean)
+                {
+                    lock(&self.unrecovered).insert(directory.path.to_path_buf());
+                }
                 let logs = found.replicas.into_values().flat_map(BTreeMap::into_values);
                 for Found { log, gap, .. } in logs {
                     // A start after a clean shutdown would not find the gap.

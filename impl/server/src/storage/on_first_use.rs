@@ -126,9 +126,11 @@ impl ReplicaManager {
     }
 
     /// Returns for each log directory whether it has all partitions that the metadata assigns to
-    /// it. The controller may not have received the new assignment of a moved partition yet.
+    /// it. The controller may not have received the new assignment of a moved partition yet, or
+    /// may have received that of a partition that has not moved yet.
     fn match_metadata(&self) -> Vec<bool> {
-        let mut is_right = vec![true; self.directories.len()];
+        let awaited = self.directories.iter().map(|one| one.awaited.load(Ordering::Acquire));
+        let mut is_right: Vec<_> = awaited.map(|moves| moves == 0).collect();
         if is_right.len() == 1 {
             return is_right;
         }

@@ -15,7 +15,7 @@ use kraftig_log::checkpoint::{
 };
 use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::{self, PartitionDir};
-use kraftig_log::{Known, Log, LogConfig, LogError};
+use kraftig_log::{Known, Log, LogConfig, LogError, copy};
 use kraftig_spec::controller::{Topic, check_topic_name};
 use kraftig_spec::types::TopicId;
 
@@ -436,11 +436,25 @@ pub(super) fn finish_move(
         let offsets = offsets(directory, name);
         offsets.get(&(topic.name.to_string(), index)).copied().unwrap_or_default()
     };
-    let (recovery_point, start_offset) = (offset(RECOVERY_POINT), offset(LOG_START));
-    let known = Known { recovery_point, start_offset, ..Known::default() };
-    let opened = disk::rename(&future, &path).map_err(LogError::from);
+    // The checkpoints are written before the last records are copied.
+    let is_incomplete = copy::is_incomplete(&future);
+    let recovery_point = if is_incomplete { 0 } else { offset(RECOVERY_POINT) };
+    let known = Known { recovery_point, start_offset: offset(LOG_START), ..Known::default() };
+    let renamed = disk::rename(&future, &path).and_then(|()| disk::sync_dir(&directory.path));
+    let opened = renamed.map_err(LogError::from);
     let opened = opened.and_then(|()| Log::open(&path, known, config, now_ms()));
+    if let Ok((log, _)) = &opened {
+        let ends: Ends<'_> = [((&*topic.name, index), log.end_offset())].into_iter().collect();
+        for name in [RECOVERY_POINT, LOG_START, CLEANER] {
+            correct(directory, name, &ends);
+        }
+        copy::unmark(&path);
+    }
     match &opened {
+        Ok(_) if is_incomplete => tracing::warn!(
+            "The source of the unfinished copy {} is gone. The copy is now the replica, and may lack the last records",
+            future.display()
+        ),
         Ok(_) => tracing::info!(
             "{} was moved here from another log directory, as {}",
             path.display(),

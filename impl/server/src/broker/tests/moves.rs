@@ -1,6 +1,9 @@
 //! Moves of replicas between log directories.
 
-use kraftig_log::disk::simulated::{Disk, Fault};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use kraftig_log::CompactionError;
+use kraftig_log::disk::simulated::{Access, Disk, Fault};
 use kraftig_log::disk::{self, DiskError};
 
 use super::*;
@@ -13,7 +16,9 @@ fn start(node: &mut Node, root: &Path, readable: [bool; 2]) {
     let id = |one: usize| readable[one].then_some(IDS[one]);
     let dirs =
         [0, 1].map(|one| LogDir { path: root.join(one.to_string()), id: id(one), clean: false });
-    dirs.iter().for_each(|one| disk::create_dir_durably(&one.path).unwrap());
+    for one in &dirs {
+        disk::create_dir_durably(&one.path).unwrap();
+    }
     node.replicas = open_all(node.metadata.clone(), &dirs);
     node.replicas.apply(&Image::default(), &node.image);
 }
@@ -76,9 +81,15 @@ fn content(node: &Node) -> Option<String> {
     })
 }
 
+/// Returns the entries of the target whose names end in `suffix`.
+fn in_target(disk: &Disk, suffix: &str) -> Vec<std::path::PathBuf> {
+    let target = disk.path().join("1");
+    let names = disk::list(&target).unwrap();
+    names.iter().filter(|name| name.ends_with(suffix)).map(|name| target.join(name)).collect()
+}
+
 fn futures(disk: &Disk) -> usize {
-    let names = disk::list(&disk.path().join("1")).unwrap();
-    names.iter().filter(|name| name.ends_with("-future")).count()
+    in_target(disk, "-future").len()
 }
 
 #[tokio::test]
@@ -124,11 +135,14 @@ async fn refusals_and_the_directory_of_a_later_replica() {
         node.replicas.find(TopicRef::Name(name), 0).unwrap().directory.id
     };
     assert_eq!(create(&mut node, "u", 2), IDS[0], "although the second one is empty");
+    node.replicas.move_replica("w", 0, second.to_str().unwrap()).unwrap_err();
     properties.insert("cordoned.log.dirs".to_owned(), second.display().to_string());
     node.replicas.change(&Config::from_properties(properties).unwrap());
     assert_eq!(node.replicas.cordoned_directories(), [IDS[1]]);
     assert_eq!(move_to(&node, &disk, 1), Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT));
-    assert_eq!(create(&mut node, "v", 3), IDS[0]);
+    assert_eq!((futures(&disk), node.replicas.moves().len()), (0, 0));
+    assert_eq!(create(&mut node, "v", 3), IDS[0], "although the second one is empty");
+    assert_eq!(create(&mut node, "w", 4), IDS[0], "although the second one was requested");
 }
 
 #[tokio::test]
@@ -164,6 +178,118 @@ async fn an_incomplete_copy_does_not_replace_an_offline_source() {
     start(&mut node, disk.path(), [true; 2]);
     assert_eq!(content(&node), before);
     assert_eq!((reported(&node).await, node.replicas.moves().len()), (IDS[0], 1));
+}
+
+#[tokio::test]
+async fn a_reported_copy_replaces_a_source_that_is_gone() {
+    let (mut node, disk) = filled("move-lost").await;
+    move_to(&node, &disk, 1).unwrap();
+    copy_all(&node);
+    assign(&mut node, IDS[1]);
+    node.produce("t", batch(1)).await;
+    for _ in 0..2 {
+        start(&mut node, disk.path(), [false, true]);
+        assert!(node.replicas.close().is_empty(), "the shutdown must not count as clean");
+    }
+    let target = LogDir { path: disk.path().join("1"), id: Some(IDS[1]), clean: false };
+    node.replicas = open_all(node.metadata.clone(), &[target]);
+    node.replicas.apply(&Image::default(), &node.image);
+    assert_eq!(partition(&node).with_log(|log, _| log.end_offset()), Some(12));
+    assert_eq!((futures(&disk), in_target(&disk, "-stray").len()), (0, 0));
+}
+
+#[tokio::test]
+async fn a_copy_that_was_not_reported_replaces_its_source_only_if_it_is_complete() {
+    // Kafka's copies have no mark.
+    for (mark, end) in [("kraftig-complete", 12), ("kraftig-incomplete", 0), ("none", 0)] {
+        let (mut node, disk) = filled("move-marks").await;
+        move_to(&node, &disk, 1).unwrap();
+        copy_all(&node);
+        let future = in_target(&disk, "-future").remove(0);
+        disk::rename(&future.join("kraftig-incomplete"), &future.join(mark)).unwrap();
+        disk::rename(&disk.path().join("0/t-0"), &disk.path().join("0/away")).unwrap();
+        start(&mut node, disk.path(), [true; 2]);
+        assert_eq!(partition(&node).with_log(|log, _| log.end_offset()), Some(end), "{mark}");
+    }
+}
+
+#[tokio::test]
+async fn a_cancelled_move_does_not_let_the_replica_start_empty() {
+    for stops in [false, true] {
+        let (mut node, disk) = filled("move-disclaimed").await;
+        // This writes the recovery points of the target.
+        node.replicas.close();
+        start(&mut node, disk.path(), [true; 2]);
+        let before = content(&node);
+        move_to(&node, &disk, 1).unwrap();
+        copy_all(&node);
+        move_to(&node, &disk, 0).unwrap();
+        if stops {
+            node.replicas.close();
+        }
+        // The controller has received only the first report.
+        assign(&mut node, IDS[1]);
+        start(&mut node, disk.path(), [false, true]);
+        assert_eq!(content(&node), None, "stops: {stops}");
+        start(&mut node, disk.path(), [true; 2]);
+        assert_eq!(content(&node), before);
+    }
+}
+
+#[tokio::test]
+async fn a_failed_flush_of_the_new_name_leaves_one_replica() {
+    let (mut node, disk) = filled("move-flush").await;
+    let before = content(&node);
+    move_to(&node, &disk, 1).unwrap();
+    copy_all(&node);
+    let is_renamed = AtomicBool::new(false);
+    disk.observe(move |access, path| {
+        if access == Access::Rename && path.to_string_lossy().ends_with("-future") {
+            is_renamed.store(true, Ordering::Relaxed);
+        }
+        let fails = access == Access::Flush && is_renamed.swap(false, Ordering::Relaxed);
+        if fails { Err(std::io::Error::other("broken")) } else { Ok(()) }
+    });
+    assign(&mut node, IDS[1]);
+    copy_all(&node);
+    assert!(node.replicas.directories[1].is_offline() && partition(&node).directory.is_offline());
+    start(&mut node, disk.path(), [true; 2]);
+    assert_eq!((content(&node), partition(&node).directory.id), (before, IDS[1]));
+}
+
+#[tokio::test]
+async fn a_move_delays_compactions_and_does_not_end_them() {
+    for is_broken in [false, true] {
+        let disk = Disk::mount(Path::new("/simulated/move-compacted"));
+        let mut node = Node::new();
+        node.image.features.insert(controller::METADATA_VERSION.into(), 29);
+        node.config("t", &[("cleanup.policy", "compact"), ("internal.segment.bytes", "200")]);
+        start(&mut node, disk.path(), [true; 2]);
+        for _ in 0..9 {
+            let mut builder = BatchBuilder::new(0, -1, now_ms());
+            builder.push(Some(&b"key"[..]), Some(&b"value"[..]));
+            node.produce("t", builder.build().to_vec()).await;
+        }
+        partition(&node).flush(now_ms()).unwrap();
+        move_to(&node, &disk, 1).unwrap();
+        assert!(node.replicas.take_dirtiest().is_none());
+        move_to(&node, &disk, 0).unwrap();
+
+        let due = node.replicas.take_dirtiest().unwrap();
+        let begun = node.replicas.begin(&due).unwrap();
+        move_to(&node, &disk, 1).unwrap();
+        assign(&mut node, IDS[1]);
+        copy_all(&node);
+        assert!(matches!(node.replicas.begin(&due), Err(CompactionError::Ended)));
+        let mut result = node.replicas.compact(&due, begun).await;
+        if is_broken {
+            let (path, source) = (disk.path().join("0"), std::io::Error::other("broken"));
+            result = Err(DiskError { action: "read", path, source }.into());
+        }
+        assert!(!node.replicas.put_back(&due, result));
+        assert_eq!(node.replicas.directories[0].is_offline(), is_broken);
+        assert!(node.replicas.compact_dirtiest().await);
+    }
 }
 
 /// Cuts the power at every change of a move. Returns their number, or the first loss.

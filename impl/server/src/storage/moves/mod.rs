@@ -5,7 +5,9 @@
 //! 3. When the metadata has the target, the partition switches to the copy.
 //!
 //! A move that ends between 2 and 3 reports the source again. After a crash there, the next start
-//! [uses the source](resume), which may have more records than the copy.
+//! [uses the source](resume), which may have more records than the copy. If the source is offline at
+//! that start, so is the replica: the recovery points of the target
+//! [do not list it](LogDirectory::disclaim).
 
 mod request;
 mod resume;
@@ -122,7 +124,7 @@ impl ReplicaManager {
         let count = u32::try_from(active.moves.len()).unwrap_or(u32::MAX);
         let mut one = active.moves.remove(&key)?;
         let step = self.step(&mut one).unwrap_or_else(|error| {
-            self.fail_move(&one, error);
+            Self::fail_move(&one, error);
             Step::Failed
         });
         let delay = if matches!(step, Step::Waits) { POLL_INTERVAL / count } else { delay };
@@ -151,7 +153,12 @@ impl ReplicaManager {
             return Ok(Step::Copied);
         }
         if self.assignments.are_supported() {
-            if !std::mem::replace(is_reported, true) {
+            if !*is_reported {
+                target.awaited.fetch_add(1, Ordering::AcqRel);
+                if !target.disclaim(partition) {
+                    return Ok(Step::Failed);
+                }
+                *is_reported = true;
                 self.assignments.report(partition, target.id);
             }
             if !self.is_assigned(partition, target) {
@@ -160,13 +167,16 @@ impl ReplicaManager {
         }
         match partition.switch_to(copy, target) {
             Ok(Switch::Done(old)) => {
+                target.awaited.fetch_sub(usize::from(*is_reported), Ordering::AcqRel);
                 let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
-                old.into_iter().for_each(|path| self.remove_later(path, delay));
+                if let Some(path) = old {
+                    self.remove_later(path, delay);
+                }
                 Ok(Step::Moved)
             }
             Ok(Switch::NotYet) => Ok(Step::Copied),
-            Ok(Switch::NoCheckpoints) | Err(MoveError::Interrupted(_)) => Ok(Step::Failed),
-            Err(MoveError::NotMoved(error)) => Err(error),
+            Ok(Switch::NoCheckpoints) => Ok(Step::Failed),
+            Err(MoveError::NotMoved(error) | MoveError::Interrupted(error)) => Err(error),
         }
     }
 
@@ -187,12 +197,13 @@ impl ReplicaManager {
     }
 
     /// Handles an error of the source or the target.
-    fn fail_move(&self, one: &Move, error: DiskError) {
+    fn fail_move(one: &Move, error: DiskError) {
         tracing::error!("Cannot move {}: {error}. Request the move again", one.description());
         let is_of_target = error.path.starts_with(&one.target.path);
         let error = LogError::Disk(error);
         if !recovery::concerns_only_files(&error) {
-            if is_of_target { &one.target } else { &*one.partition.directory }.fail(&error);
+            let directory = if is_of_target { &one.target } else { &*one.partition.directory };
+            directory.fail(&error);
         }
     }
 
@@ -205,11 +216,23 @@ impl ReplicaManager {
         }
         // If the source has failed, the copy may be all that is left. The next start decides.
         let is_useless = !target.is_offline() && !partition.directory.is_offline();
+        if is_reported && is_useless {
+            // An attempt to switch may have written an entry.
+            target.disclaim(&partition);
+        } else if is_reported {
+            self.deny_clean_shutdown(&target);
+        }
         match copy.filter(|_| is_useless).map(LogCopy::discard) {
             Some(Ok(path)) => self.remove_later(path, Duration::ZERO),
             Some(Err(error)) if !error.is_not_found() => target.fail(&error),
             Some(Err(_)) | None => {}
         }
+    }
+
+    /// For a directory whose copy may become the replica at the next start, although it lacks
+    /// records. After an unclean shutdown, the controller does not rely on the replica.
+    fn deny_clean_shutdown(&self, directory: &LogDirectory) {
+        lock(&self.unrecovered).insert(directory.path.to_path_buf());
     }
 
     fn remove_later(&self, path: PathBuf, delay: Duration) {

@@ -81,7 +81,7 @@ impl ReplicaManager {
         }
         let mut one = Move { partition, target: target.clone(), copy: None, is_reported: false };
         if let Err(error) = self.create_copy(&mut one) {
-            self.fail_move(&one, error);
+            Self::fail_move(&one, error);
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);
         }
         tracing::info!("Moving {}", one.description());

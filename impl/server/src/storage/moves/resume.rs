@@ -27,16 +27,17 @@ impl ReplicaManager {
     ) -> Option<(&Arc<LogDirectory>, Option<Found>)> {
         let named = partition.directory(self.node_id);
         let offline = self.directories.iter().find(|directory| directory.is_offline());
-        let has_source = offline.is_none() && self.named_directory(partition).is_some();
         let key = (topic.name.to_string(), index);
         for (directory, found) in self.directories.iter().zip(found) {
             let Some(future) = found.futures.get(&key) else { continue };
-            if copy::is_incomplete(future) {
-                if directory.id == named && offline.is_some() {
-                    // The source may be there, with more records.
-                    return offline.map(|offline| (offline, None));
-                }
-            } else if (directory.id == named || has_source)
+            let is_named = directory.id == named;
+            if is_named && offline.is_some() && copy::is_incomplete(future) {
+                // The source may be there, with more records.
+                return offline.map(|offline| (offline, None));
+            }
+            // A copy had caught up before its directory was reported. Any other one may be a short
+            // prefix.
+            if (is_named || offline.is_none() && copy::is_complete(future))
                 && let Some(replica) = recovery::finish_move(directory, found, topic, index)
             {
                 return Some((directory, Some(replica)));
@@ -75,8 +76,12 @@ impl ReplicaManager {
                 if self.is_assigned(&partition, &directory) {
                     // The controller would take the replica for online.
                     self.assignments.report(&partition, partition.directory.id);
+                    self.deny_clean_shutdown(&directory);
                 }
                 continue;
+            }
+            if !Arc::ptr_eq(&partition.directory, &directory) {
+                directory.disclaim(&partition);
             }
             let has_source = partition.with_log(|_, _| ()).is_some();
             self.remove_leftover(&directory, &path, &name, has_source);
