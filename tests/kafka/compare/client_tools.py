@@ -157,7 +157,7 @@ REASSIGN_PARTITIONS = Table(
         wrong("reassign-partitions --list --nope", "nope"),
         down("reassign-partitions --list"),
     ],
-    allowed=[Difference("kraftig moves no replicas between directories, and Kafka does not end this line", "None of the specified partition moves are active.")],
+    allowed=[Difference("Kafka does not end this line", r"(?<=None of the specified partition moves are active\.)\n")],
 )
 
 TRANSACTIONS = Table(

@@ -61,7 +61,11 @@ pub(super) async fn cancel(
     let log_dirs = cluster.log_dirs(plan.directories.keys().cloned()).await?;
     let moving = plan.directories.keys().filter(|replica| log_dirs.find(replica, true).is_some());
     let back = moving.filter_map(|replica| Some((replica.clone(), log_dirs.find(replica, false)?)));
-    start(cluster, back.collect(), timeout, out).await
+    let back: Targets = back.collect();
+    if back.is_empty() {
+        out.line("None of the specified partition moves are active.");
+    }
+    start(cluster, back, timeout, out).await
 }
 
 /// Sends one request to each broker. Returns the replicas whose moves have started.
