@@ -90,6 +90,13 @@ def test_a_directory_of_release_4_4_has_its_levels_in_the_first_snapshot(tmp_pat
     assert (levels["metadata.version"], levels["share.version"], levels["group.version"]) == (33, 2, 1)
 
 
+@pytest.mark.parametrize(("release", "has_file"), [("4.3-IV0", True), ("4.4-IV0", False)])
+def test_only_levels_of_kafka_4_3_have_a_bootstrap_file(tmp_path, release, has_file):
+    cluster = Cluster(tmp_path, combined="k")
+    cluster[1].format(cluster.id, "--release-version", release)
+    assert (cluster[1].dirs[0] / "bootstrap.checkpoint").exists() == has_file
+
+
 def test_an_interrupted_format_leaves_no_level(tmp_path):
     cluster = Cluster(tmp_path, combined="k")
     cluster[1].format(cluster.id, "--release-version", "4.4")

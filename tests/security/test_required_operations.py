@@ -157,6 +157,12 @@ def test_produce_by_topic_id_requires_write(node):
     check_requirements(node, "Produce", 13, {"Acks": 1, "TopicData": topics}, [on_topic(Op.WRITE)])
 
 
+def test_txn_offset_commit_by_topic_id_requires_read(node):
+    topics = [{"TopicId": node.known_id, "Partitions": OFFSETS[0]["Partitions"]}]
+    requirements = [WRITE_TRANSACTION, on_group(Op.READ), on_topic(Op.READ)]
+    check_requirements(node, "TxnOffsetCommit", 6, {**PRODUCER, "GroupId": "gr", "Topics": topics}, requirements)
+
+
 def test_fetch_by_topic_id_requires_read(node):
     topics = [{"TopicId": node.known_id, "Partitions": [{"Partition": 0, "PartitionMaxBytes": 1000}]}]
     check_requirements(node, "Fetch", 17, {"Topics": topics}, [on_topic(Op.READ)])

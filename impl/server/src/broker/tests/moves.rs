@@ -292,6 +292,64 @@ async fn a_move_delays_compactions_and_does_not_end_them() {
     }
 }
 
+#[tokio::test]
+async fn records_that_arrive_during_a_move_are_durable_after_it() {
+    let (mut node, disk) = filled("move-appended").await;
+    // A new segment with room for the second batch.
+    node.produce("t", batch(1)).await;
+    move_to(&node, &disk, 1).unwrap();
+    copy_all(&node);
+    node.produce("t", batch(1)).await;
+    assign(&mut node, IDS[1]);
+    copy_all(&node);
+    assert_eq!(partition(&node).directory.id, IDS[1]);
+    let expected = content(&node);
+    for seed in 0..16 {
+        let left = disk.after_power_loss(Path::new("/simulated/move-appended-left"), seed);
+        start(&mut node, left.path(), [true; 2]);
+        assert_eq!(content(&node), expected, "seed {seed}");
+    }
+}
+
+#[tokio::test]
+async fn the_target_has_the_epochs_and_the_high_watermark() {
+    let (mut node, disk) = filled("move-checkpoints").await;
+    let read = |file: &str| String::from_utf8(disk::read(&disk.path().join(file)).unwrap());
+    let epochs = read("0/t-0/leader-epoch-checkpoint");
+    move_to(&node, &disk, 1).unwrap();
+    assign(&mut node, IDS[1]);
+    copy_all(&node);
+    assert_eq!(read("1/t-0/leader-epoch-checkpoint"), epochs);
+    let high_watermarks = read("1/replication-offset-checkpoint").unwrap();
+    assert!(high_watermarks.lines().any(|line| line == "t 0 12"), "{high_watermarks}");
+}
+
+/// Flushes, searches and compactions that have begun in the source notice the move by this.
+#[tokio::test]
+async fn a_switch_counts_as_a_truncation() {
+    let (mut node, disk) = filled("move-counted").await;
+    let truncations = |node: &Node| partition(node).with_log(|log, _| log.truncations()).unwrap();
+    move_to(&node, &disk, 1).unwrap();
+    assign(&mut node, IDS[1]);
+    let before = truncations(&node);
+    copy_all(&node);
+    assert_ne!(truncations(&node), before);
+}
+
+/// Kafka would replace the replica by a copy in the directory that the metadata has.
+#[tokio::test]
+async fn a_shutdown_leaves_only_a_copy_that_was_not_reported() {
+    for is_reported in [false, true] {
+        let (node, disk) = filled("move-closed").await;
+        move_to(&node, &disk, 1).unwrap();
+        if is_reported {
+            copy_all(&node);
+        }
+        node.replicas.close();
+        assert_eq!(futures(&disk), usize::from(!is_reported));
+    }
+}
+
 /// Cuts the power at every change of a move. Returns their number, or the first loss.
 async fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
     let mut changes = 0;
@@ -302,13 +360,18 @@ async fn everywhere(name: &str, fault: Option<Fault>) -> Result<u64, String> {
         disk.power_off_after(changes);
         let _ = move_to(&node, &disk, 1);
         copy_all(&node);
+        // The switch has few changes, and their order matters most.
+        let seeds = if disk.is_on() { 12 } else { 3 };
         if disk.is_on() {
             assign(&mut node, IDS[1]);
             copy_all(&node);
         }
         let path = Path::new("/simulated").join(format!("{name}-left"));
-        for seed in 0..3 {
+        for seed in 0..seeds {
             let left = disk.after_power_loss(&path, seed);
+            if ["0/t-0", "1/t-0"].iter().all(|it| disk::exists(&left.path().join(it)).unwrap()) {
+                return Err(format!("change {changes}: both directories have the replica"));
+            }
             start(&mut node, left.path(), [true; 2]);
             let found = content(&node);
             if found != expected {
