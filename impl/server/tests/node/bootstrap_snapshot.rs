@@ -45,8 +45,8 @@ async fn the_cluster_begins_with_the_records_of_the_snapshot() {
 async fn a_voter_refuses_newer_levels_with_advice_that_works() {
     let voters = [("controller.quorum.voters", "1@127.0.0.1:1,2@127.0.0.1:2,3@127.0.0.1:3")];
     for (levels, cause) in [
-        ([("metadata.version", 33), ("share.version", 2)], "metadata.version is 33"),
-        ([("metadata.version", 29), ("share.version", 2)], "share.version is 2"),
+        ([("metadata.version", 99), ("share.version", 9)], "metadata.version is 99"),
+        ([("metadata.version", 29), ("share.version", 9)], "share.version is 9"),
     ] {
         let dir = tempfile::tempdir().unwrap();
         format_as_4_4(dir.path(), levels);

@@ -25,7 +25,7 @@ fn software() -> ApiVersionsRequest {
 async fn api_versions() {
     let (_dir, node) = fresh(&[]).await;
     let mut client = connect(&node, BROKER).await;
-    for version in 0..=4 {
+    for version in 0..=5 {
         let request = if version < 3 { ApiVersionsRequest::default() } else { software() };
         let response = client.call(version, &request).await;
         assert_eq!(response.error_code, 0, "version {version}");
@@ -45,12 +45,25 @@ async fn api_versions() {
     }
     let nameless = client.call(4, &ApiVersionsRequest::default()).await;
     assert_eq!(nameless.error_code, ErrorCode::INVALID_REQUEST.0);
+    // A client may name the broker that it expects (KIP-1242).
+    let metadata = client.call(12, &MetadataRequest::default()).await;
+    let (own, id) = (metadata.cluster_id, metadata.brokers[0].node_id);
+    for (cluster_id, node_id, error) in [
+        (own.clone(), id, ErrorCode::NONE),
+        (own.clone(), id + 1, ErrorCode::REBOOTSTRAP_REQUIRED),
+        (Some("other".into()), id, ErrorCode::REBOOTSTRAP_REQUIRED),
+        (own, -1, ErrorCode::INVALID_REQUEST),
+        (None, id, ErrorCode::INVALID_REQUEST),
+    ] {
+        let request = ApiVersionsRequest { cluster_id, node_id, ..software() };
+        assert_eq!(client.call(5, &request).await.error_code, error.0, "{request:?}");
+    }
 
     // A request with an unsupported version gets a response of version 0: correlation id, error 35,
-    // ApiVersions 0 to 4.
+    // ApiVersions 0 to 5.
     client.send(&[0, 0, 0, 11, 0, 18, 0, 99, 0, 0, 0, 77, 0, 0, 0]).await;
     let answer = client.receive().await.unwrap();
-    assert_eq!(answer[..], [0, 0, 0, 77, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4]);
+    assert_eq!(answer[..], [0, 0, 0, 77, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5]);
     node.stop().await;
 }
 

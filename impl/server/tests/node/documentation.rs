@@ -100,8 +100,14 @@ impl Sources {
 
     fn add(&mut self, path: &Path) {
         // These files only define keys and check their values.
-        let ignored =
-            ["config/definitions", "config/removed.rs", "config/rules.rs", "tests", "tests.rs"];
+        let ignored = [
+            "config/definitions",
+            "config/group_bounds.rs",
+            "config/removed.rs",
+            "config/rules.rs",
+            "tests",
+            "tests.rs",
+        ];
         let of_clients = "impl/security/src/client.rs";
         if ignored.iter().any(|end| path.ends_with(end)) || path.ends_with(of_clients) {
             return;
@@ -132,7 +138,9 @@ impl Sources {
             return self.names(line.split('"').nth(1).unwrap_or_default());
         }
         // Share groups and streams groups are not supported, so their limits have no effect.
-        if key.starts_with("group.consumer.") && self.groups.contains(&quoted) {
+        let limited = ["min", "max"].map(|end| key.strip_prefix(&format!("group.consumer.{end}.")));
+        let is_limit = |name: &&str| self.groups.contains(&format!("(\"consumer.{name}\", Some("));
+        if limited.iter().flatten().any(is_limit) {
             return true;
         }
         // Some names are composed, here and below.

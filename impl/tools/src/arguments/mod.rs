@@ -168,7 +168,11 @@ impl<'a> Translator<'a> {
         }
         let is_word = !arg.as_bytes().starts_with(b"-") || arg == "-";
         let subcommands = self.command.get_subcommands().map(|it| (it.get_name(), it));
-        if let Some(subcommand) = by_prefix(subcommands, &arg.to_string_lossy()) {
+        let name = arg.to_string_lossy();
+        // The prefixes of `unregister` mean it, as before Kafka 4.4 added `unregister-controller`.
+        let subcommands =
+            subcommands.filter(|(it, _)| !it.starts_with("unregister-") || name.contains('-'));
+        if let Some(subcommand) = by_prefix(subcommands, &name) {
             self.flush();
             self.output.args.push(subcommand.get_name().into());
             self.command = subcommand;

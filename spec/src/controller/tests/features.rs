@@ -269,7 +269,8 @@ fn every_node_must_support_the_level() {
     }
     let why = refused(&mut controller, newest);
     assert!(why.starts_with("Controller 2 only supports versions 7. If it is retired"), "{why}");
-    assert_eq!(refused(&mut controller, shares), "Controller 2 does not support this feature.");
+    let why = refused(&mut controller, shares);
+    assert!(why.starts_with("Controller 2 does not support this feature. If it is"), "{why}");
 
     let others = ChangeFeatures { static_voters: ids(&[1, 2, 3]), ..request(&[shares]) };
     let mut controller = at(21);

@@ -178,6 +178,15 @@ impl Controller {
 fn named(records: &[Record]) -> String {
     let mut text: String =
         records.iter().map(|record| dump(record, MetadataVersion::DEFAULT) + "\n").collect();
+    // Kafka 4.2.0 supports fewer levels.
+    for (feature, min, now, then) in [("metadata", 7, 33, 29), ("share", 0, 2, 1)] {
+        let range = |max: i16| {
+            format!(
+                "{feature}.version\",\"minSupportedVersion\":{min},\"maxSupportedVersion\":{max}"
+            )
+        };
+        text = text.replace(&range(now), &range(then));
+    }
     number_values(&mut text, "\"incarnationId\":\"", "I");
     number_values(&mut text, "\"topicId\":\"", "T");
     number_values(&mut text, "\"brokerEpoch\":", "E");

@@ -328,7 +328,10 @@ fn topic_configs_are_described() {
         )
     };
     let described = topic_config::describe(controller.image(), &controller.settings, "many");
-    let lines: Vec<String> = described.into_iter().map(line).collect();
+    let later = ["errors.deadletterqueue.", "max.decompressed.", "remote.copy.lag."];
+    let of_4_2 =
+        described.into_iter().filter(|it| !later.iter().any(|key| it.name.starts_with(key)));
+    let lines: Vec<String> = of_4_2.map(line).collect();
     let expected: Vec<&str> = include_str!("kafka-4.2.0-configs.txt").lines().collect();
     assert_eq!(lines, expected);
 

@@ -209,7 +209,10 @@ async fn a_copy_that_was_not_reported_replaces_its_source_only_if_it_is_complete
         disk::rename(&future.join("kraftig-incomplete"), &future.join(mark)).unwrap();
         disk::rename(&disk.path().join("0/t-0"), &disk.path().join("0/away")).unwrap();
         start(&mut node, disk.path(), [true; 2]);
-        assert_eq!(partition(&node).with_log(|log, _| log.end_offset()), Some(end), "{mark}");
+        assert!(partition(&node).offsets().is_some(), "{mark}: the replica is offline");
+        // The log of an empty replica is not built.
+        let found = partition(&node).with_log(|log, _| log.end_offset());
+        assert_eq!(found.unwrap_or_default(), end, "{mark}");
     }
 }
 
