@@ -256,7 +256,7 @@ fn invalid_arguments_write_nothing() {
             &["-f", "foo.bar=1"],
             "Unsupported feature: foo.bar. Supported features are: eligible.leader.replicas.version, group.version, kraft.version, share.version, streams.version, transaction.version",
         ),
-        (&["-f", "share.version=2"], "No feature:share.version with feature level 2"),
+        (&["-f", "share.version=3"], "No feature:share.version with feature level 3"),
         (
             &["-f", "kraft.version=1"],
             "Cannot set kraft.version to 1 unless controller.quorum.voters is empty",

@@ -25,7 +25,7 @@ fn a_broker_is_described() {
     let start = format!("{address} (id: 1 rack: null isFenced: false) -> (\n\tProduce(0): ");
     assert!(versions.starts_with(&start) && versions.ends_with("\n)\n"), "{versions}");
     assert!(versions.contains(",\n\tMetadata(3): 0 to 13 [usable: 13],\n"), "{versions}");
-    assert!(versions.contains("\tAlterReplicaLogDirs(34): UNSUPPORTED,\n"), "{versions}");
+    assert!(versions.contains("\tPushTelemetry(72): UNSUPPORTED,\n"), "{versions}");
     assert_eq!(status, 0);
     let (versions, _) = node.run("broker-api-versions --json");
     let versions: Value = serde_json::from_str(&versions).unwrap();

@@ -44,10 +44,7 @@ fn topics_are_configured() {
     assert_eq!(topic["configs"][0]["value"], "6000");
 
     // A configuration that is not set, a wrong value, and a topic that does not exist.
-    assert_eq!(
-        node.run("configs --alter --topic orders --delete-config segment.ms"),
-        (String::new(), 1)
-    );
+    assert_eq!(node.run("configs --alter --topic orders --delete-config segment.ms"), done);
     assert_eq!(
         node.run("configs --alter --topic orders --add-config segment.ms=x"),
         (String::new(), 1)

@@ -100,7 +100,7 @@ fn partitions_move_to_another_broker_and_back() {
     let moved = |plan: &str| {
         let (output, status) =
             reassign("--execute --throttle 100000000 --reassignment-json-file", plan);
-        assert!(output.ends_with(started), "{output}");
+        assert!(output.contains(started), "{output}");
         assert!(output.contains("throttle limit was set to 100000000 B/s\n"), "{output}");
         assert_eq!(status, 0);
         loop {
@@ -122,8 +122,9 @@ fn partitions_move_to_another_broker_and_back() {
 
     let elsewhere = plan("1", "/no/such/directory");
     let (refused, status) = reassign("--execute --reassignment-json-file", &elsewhere);
-    assert!(refused.starts_with("Error: /no/such/directory for replica orders-0-1: "), "{refused}");
-    assert_eq!((refused.lines().count(), status), (1, 1));
+    let error = refused.lines().last().unwrap();
+    assert!(error.contains("orders-0-1") && error.contains("broker's log.dirs"), "{refused}");
+    assert_eq!(status, 1);
 
     broker.suspend();
     let plan = r#"{"partitions":[{"topic":"orders","partition":0,"replicas":[1,2]}]}"#;
