@@ -111,7 +111,7 @@ def test_refused_requests(broker):
             ids = {name: subscription[name] for name in ("ClientInstanceId", "SubscriptionId")}
             return connection.send("PushTelemetry", 0, **(ids | fields))["ErrorCode"]
 
-        for fields, error in [
+        cases: list[tuple[dict, int]] = [
             ({"ClientInstanceId": bytes(16)}, INVALID_REQUEST),
             ({"CompressionType": 5}, UNSUPPORTED_COMPRESSION_TYPE),
             ({"Metrics": bytes(MAX_BYTES + 1)}, TOO_LARGE),
@@ -119,7 +119,8 @@ def test_refused_requests(broker):
             # Unknown fields, which are valid.
             ({"CompressionType": 1, "Metrics": gzip.compress(b"\x78\x00" * (MAX_BYTES // 2))}, 0),
             ({"CompressionType": 1, "Metrics": gzip.compress(b"\x78\x00" * MAX_BYTES)}, INVALID_RECORD),
-        ]:
+        ]
+        for fields, error in cases:
             assert push(get_subscription(connection), **fields) == error
         subscription = get_subscription(connection)
         instance = subscription["ClientInstanceId"]

@@ -171,7 +171,7 @@ class Cluster:
 
     def __init__(self, base: Path, combined: str = "", controllers: str = "", brokers: str = "", *, ids: Iterable[int] | None = None,
                  voters: Collection[int] | None = None, dynamic: bool | None = None, traced: bool = False, links: type | None = None,
-                 release: str | None = None, **properties: object):
+                 release: str | None = None, **properties: Any):
         kinds = combined + controllers + brokers
         roles = ["broker,controller"] * len(combined) + ["controller"] * len(controllers) + ["broker"] * len(brokers)
         self.base, self.id, self.dynamic = base, new_id(), voters is not None if dynamic is None else dynamic

@@ -26,7 +26,7 @@ class Node:
 
     program = KRAFTIG  # the binary, if the kind is "kraftig"
     traced = False  # whether it writes traces, also outside of `traces.replayed`
-    release = None  # the `--release-version` to format with; the defaults of kraftig and Kafka differ
+    release: str | None = None  # the `--release-version` to format with; the defaults of kraftig and Kafka differ
     disks = 1  # number of disks so far
 
     def __init__(self, kind, base, node_id=1, dirs=("data",), ports=None, roles="broker,controller", host="127.0.0.1", **properties):

@@ -140,7 +140,7 @@ ALLOWED = (
 @pytest.fixture(scope="class")
 def clusters(base, server):
     """A combined node with two log directories, and a controller that is not a voter."""
-    acls = {"authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow_everyone_if_no_acl_found": "true"}
+    acls: dict = {"authorizer_class_name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow_everyone_if_no_acl_found": "true"}
     kinds = {"kafka": "a", "ours": "a" if server == "kafka" else "k"}
     both = [Cluster(base / name, combined=kind, controllers=kind, voters=[1], release="4.4", **acls) for name, kind in kinds.items()]
     for node in (cluster[1] for cluster in both):

@@ -130,7 +130,7 @@ def with_kafkas_tools(tools: Runner, side: Side) -> Comparison:
 def cluster(request, base):
     """Kafka's tools with three nodes of the kind that the class names."""
     kind = request.cls.nodes
-    properties = {"offsets_topic_replication_factor": 3, "auto_create_topics_enable": "false"}
+    properties: dict = {"offsets_topic_replication_factor": 3, "auto_create_topics_enable": "false"}
     nodes = Cluster(base / "kafka-tool", combined=kind, brokers=kind * 2, release=kafka_release(), **properties)
     with running(nodes) as [side], filled(side):
         yield side

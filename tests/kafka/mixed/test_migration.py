@@ -15,7 +15,7 @@ from tests.kafka.mixed.workload import PARTITIONS, TOPICS, History, Workload
 from tests.security.certificates import Certificates
 
 PAGE = (ROOT / "docs" / "migration.md").read_text()
-KEYS = {
+KEYS: dict = {
     "listener.security.protocol.map": "CONTROLLER:SSL,CLIENTS:SSL",
     "inter.broker.listener.name": "CLIENTS",
     "ssl.client.auth": "required",

@@ -37,7 +37,7 @@ class History:
         self.transactions = {}  # number: outcome
         self.read = defaultdict(set)  # group: {(partition, offset)}
         self.committed = Counter()  # (group, partition): the highest offset that is known to be committed
-        self.pauses_s = Counter()  # topic: the longest time until an acknowledgement
+        self.pauses_s = defaultdict(float)  # topic: the longest time until an acknowledgement
         self.counts = Counter()  # (event, topic or group): the number of events
         self.errors, self.done, self.anomalies = [], [], []
 
@@ -202,7 +202,7 @@ class Workload:
     def pauses_s(self):
         """Returns the longest time until an acknowledgement of each producer, since the last call."""
         with self.history.lock:
-            pauses, self.history.pauses_s = self.history.pauses_s, Counter()
+            pauses, self.history.pauses_s = self.history.pauses_s, defaultdict(float)
         return pauses
 
     def finish(self):

@@ -137,8 +137,8 @@ impl ControllerHandle {
         self.decide(Event::UnregisterBroker(id)).await.map(drop)
     }
 
-    /// Stores the cordoned log directories in a heartbeat, if they have changed. The decision on the
-    /// heartbeat itself rejects an outdated broker epoch.
+    /// Stores the cordoned log directories in a heartbeat, if they have changed. The decision on
+    /// the heartbeat itself rejects an outdated broker epoch.
     pub async fn cordon(&self, report: Cordon) -> Result<(), ControllerError> {
         if !controller::changes_cordon(&self.published.load(), &report) {
             return Ok(());

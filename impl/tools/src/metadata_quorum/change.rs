@@ -43,8 +43,8 @@ pub(super) struct RemoveController {
     /// The id of its metadata directory, as printed by describe --replication
     #[arg(short = 'd', long, value_name = "ID")]
     controller_directory_id: String,
-    /// Also remove its registration. Needs metadata.version 33, and lasts only if the controller has
-    /// stopped
+    /// Also remove its registration. Needs metadata.version 33, and lasts only if the controller
+    /// has stopped
     #[arg(long)]
     unregister: bool,
     /// Print what would be done, and change nothing

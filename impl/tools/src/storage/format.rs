@@ -33,8 +33,8 @@ pub(crate) struct Format {
     /// Format only the directories that are not formatted yet, instead of failing if one is
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
-    /// The release whose features the cluster starts with, from 3.3-IV3 to 4.4-IV2. Kafka 4.2 cannot
-    /// use a cluster of a later one [default: 4.2-IV1]
+    /// The release whose features the cluster starts with, from 3.3-IV3 to 4.4-IV2. Kafka 4.2
+    /// cannot use a cluster of a later one [default: 4.2-IV1]
     #[arg(short, long, value_name = "VERSION")]
     release_version: Option<String>,
     /// The initial level of one feature. Can be repeated
@@ -370,7 +370,7 @@ impl NewNode {
         Ok(properties.write(directory)?)
     }
 
-    /// Writes the snapshot of an empty log, with the initial voters of a dynamic quorum and `records`.
+    /// Writes the snapshot of an empty log, with `records` and the first dynamic voters.
     fn write_first_snapshot(
         &self,
         directory: &Path,

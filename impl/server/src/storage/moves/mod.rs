@@ -5,8 +5,8 @@
 //! 3. When the metadata has the target, the partition switches to the copy.
 //!
 //! A move that ends between 2 and 3 reports the source again. After a crash there, the next start
-//! [uses the source](resume), which may have more records than the copy. If the source is offline at
-//! that start, so is the replica: the recovery points of the target
+//! [uses the source](resume), which may have more records than the copy. If the source is offline
+//! at that start, so is the replica: the recovery points of the target
 //! [do not list it](LogDirectory::disclaim).
 
 mod request;
