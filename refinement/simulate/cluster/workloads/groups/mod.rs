@@ -42,8 +42,8 @@ anomalies! {
     OneOwner,
     /// A member never joins with a lower generation or epoch than the group has given out.
     EpochsIncrease,
-    /// A member can neither commit nor continue with an old epoch, or after it has lost a
-    /// partition.
+    /// A member can neither commit nor continue after it has lost a partition. With an old epoch
+    /// it can only commit, and only in the consumer protocol.
     FencedMemberFails,
     /// A member is not removed before its session ends.
     LiveMemberStays,

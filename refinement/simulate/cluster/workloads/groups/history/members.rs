@@ -155,11 +155,14 @@ impl Members {
         epoch: i32,
     ) -> Result<(), Anomaly> {
         let Some(Member { membership, .. }) = self.by_id.get(&identity.id) else { return Ok(()) };
+        // The consumer protocol accepts an older epoch for the partitions that a member has kept
+        // (KIP-1251). Replay checks which ones these are.
+        let may_be_older = what == "commit" && self.protocols.contains(&GroupProtocol::Consumer);
         let what = || {
             let (id, group) = (&identity.id, &self.group);
             format!("the {what} of {view} for {id} in {group} succeeds with the epoch {epoch}")
         };
-        if let Some((highest, evidence)) = &membership.epoch {
+        if let Some((highest, evidence)) = membership.epoch.as_ref().filter(|_| !may_be_older) {
             Rule::FencedMemberFails
                 .require(epoch >= *highest || !view.includes(evidence), || {
                     format!("{}, although {evidence} has returned the epoch {highest}", what())
