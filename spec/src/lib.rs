@@ -34,6 +34,7 @@ pub mod quorum;
 pub mod quota;
 pub mod sasl;
 pub mod sender;
+pub mod share;
 pub mod telemetry;
 pub mod trace;
 pub mod transaction;
@@ -58,6 +59,7 @@ mod model {
         quota,
         sasl,
         sender,
+        share,
         transaction
     );
 }

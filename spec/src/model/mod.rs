@@ -36,6 +36,7 @@ pub mod quorum;
 pub mod quota;
 pub mod sasl;
 pub mod sender;
+pub mod share;
 pub mod transaction;
 
 pub use checked::Checked;

@@ -1,0 +1,46 @@
+//! A model of one share partition. The leader is [`crate::share::partition::step`], the coordinator
+//! [`crate::share::state::step`], and the broker's sessions [`crate::share::session::step`].
+//!
+//! * **The log** has the batches 0-1, 2 and 3, as far as the bounds allow.
+//! * **Members** fetch in both modes, and acknowledge any offsets, also those of others.
+//! * **Leaders** follow each other. The request in flight of a former leader may still arrive.
+//! * **The network** delivers a request together with its response. Or the request times out, and
+//!   arrives at any later time or never.
+//! * **The coordinator** commits at once. A state has its content, but not its log: each step
+//!   starts with a replay, and checks that its own records replay to its result.
+//! * **The group coordinator** initializes the state. Copies of its requests arrive at any time.
+//!
+//! | file | content |
+//! |---|---|
+//! | `model.rs` | the [`System`](super::System) and its initial state |
+//! | `state.rs` | [`State`], and the log |
+//! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `leader.rs` | the leader's driver |
+//! | `coordinator.rs` | the share coordinator's driver, and the group coordinator |
+//! | `ghost.rs` | what members and administrators were told, for the properties |
+//! | `invariants.rs` | the safety properties, each with its check |
+
+mod actions;
+mod bounds;
+mod bytes;
+mod coordinator;
+mod display;
+mod drawing;
+mod ghost;
+pub(crate) mod invariants;
+mod leader;
+mod model;
+mod state;
+mod witnesses;
+
+pub use actions::{Action, Verdict};
+pub use bounds::{Bounds, BoundsError, Switch, Switches};
+pub use invariants::{Property, Violations};
+pub use model::Shares;
+pub use state::State;
+pub use witnesses::Witness;
+
+pub use crate::share::mutant;
+
+#[cfg(test)]
+mod tests;

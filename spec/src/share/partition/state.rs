@@ -1,0 +1,164 @@
+//! The state of a share partition, and what follows every event.
+
+use kraftig_mutable::mutable;
+
+use super::event::{Caller, Config, Effect, Event};
+use super::runs::Runs;
+use crate::share::StateBatch;
+use crate::types::Offset;
+
+/// How far a share partition is loaded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) enum Phase {
+    #[default]
+    Unloaded,
+    Reading,
+    /// The coordinator has no start offset, and the driver looks for one.
+    Resolving,
+    /// That offset is being written.
+    Storing,
+    Loaded,
+}
+
+/// The changes that wait for the next write.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Unwritten {
+    /// Whether there are any. The start offset may have passed all their batches.
+    pub(crate) is_due: bool,
+    pub(crate) batches: Vec<StateBatch>,
+    /// The requests that the result of the write answers.
+    pub(crate) callers: Vec<Caller>,
+}
+
+impl Unwritten {
+    pub(super) fn push(&mut self, batch: StateBatch) {
+        self.is_due = true;
+        self.batches.push(batch);
+    }
+}
+
+/// A share partition in one leader epoch.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[allow(clippy::struct_field_names, reason = "the state epoch is Kafka's term")]
+pub struct State {
+    pub(crate) leader_epoch: i32,
+    pub(crate) state_epoch: i32,
+    pub(crate) phase: Phase,
+    pub(crate) is_closing: bool,
+    /// All records before this offset are finished.
+    pub(crate) start: Offset,
+    /// The records from `start` to the end of the last batch that was fetched.
+    pub(crate) runs: Runs,
+    /// The requests that wait for the load.
+    pub(crate) opening: Vec<Caller>,
+    /// The requests that wait for the write in flight, if there is one.
+    pub(crate) in_flight: Option<Vec<Caller>>,
+    pub(crate) unwritten: Unwritten,
+    /// The time for which the timer is set. No lock ends before it.
+    pub(crate) timer_ms: Option<i64>,
+}
+
+/// The settings, the time and the effects of one step.
+pub(super) struct Context<'a> {
+    pub(super) config: &'a Config,
+    pub(super) now_ms: i64,
+    pub(super) effects: Vec<Effect>,
+}
+
+/// Applies an event. `now_ms` is the time of a monotonic clock.
+pub fn step(state: &mut State, config: &Config, now_ms: i64, event: Event) -> Vec<Effect> {
+    let context = &mut Context { config, now_ms, effects: Vec::new() };
+    let (was_loaded, next_read) = (state.is_loaded(), state.next_read(config));
+    match event {
+        Event::Open(caller) => state.open(caller, context),
+        Event::Loaded(result) => state.on_loaded(result, context),
+        Event::Resolved(result) => state.on_resolved(result, context),
+        Event::Fetch(fetch) => state.fetch(&fetch, context),
+        Event::Acknowledge(caller, request) => state.acknowledge(caller, &request, context),
+        Event::SessionEnded(member) => state.end_session(&member, context),
+        Event::Written(result) => state.on_written(result, context),
+        Event::TimerFired => state.expire(context),
+        Event::LogStart(offset) => state.follow_log_start(offset),
+        Event::Reported { first, last } => state.on_reported(first..last.plus(1)),
+        Event::Close => state.is_closing = true,
+    }
+    if state.is_loaded() {
+        state.advance();
+        state.write_if_due(context);
+        state.set_timer(context);
+    }
+    state.close_if_idle(context);
+    if was_loaded && state.has_more_than(next_read, config) {
+        context.effects.push(Effect::Wake);
+    }
+    std::mem::take(&mut context.effects)
+}
+
+#[mutable]
+impl State {
+    /// Creates a share partition that is not loaded.
+    pub fn new(leader_epoch: i32) -> Self {
+        Self { leader_epoch, ..Self::default() }
+    }
+
+    /// Whether members can acquire records.
+    pub fn is_loaded(&self) -> bool {
+        self.phase == Phase::Loaded
+    }
+
+    /// Returns the offset before which all records are finished.
+    pub fn start_offset(&self) -> Offset {
+        self.start
+    }
+
+    /// Returns the offset after the last batch that was fetched.
+    pub fn end_offset(&self) -> Offset {
+        self.runs.0.last().map_or(self.start, |run| run.end)
+    }
+
+    /// Returns the lowest offset that can be acquired. The log may not have it yet.
+    pub fn next_read(&self, config: &Config) -> Option<Offset> {
+        if !self.is_loaded() {
+            return None;
+        }
+        let available = self.runs.0.iter().find(|run| run.record.is_available());
+        let new = || (!self.is_window_full(config)).then(|| self.end_offset());
+        available.map(|run| run.first).or_else(new)
+    }
+
+    pub(super) fn is_window_full(&self, config: &Config) -> bool {
+        self.end_offset() >= self.start.plus(config.window)
+    }
+
+    /// Whether a fetch that has found nothing at `earlier` may find records now.
+    fn has_more_than(&self, earlier: Option<Offset>, config: &Config) -> bool {
+        self.next_read(config).is_some_and(|next| earlier.is_none_or(|earlier| next < earlier))
+    }
+
+    /// Moves the start offset over finished records.
+    pub(super) fn advance(&mut self) {
+        let finished = self.runs.0.iter().take_while(|run| run.record.status.is_finished());
+        if let Some(end) = finished.last().map(|run| run.end) {
+            self.start = end;
+            self.runs.remove_before(end);
+        }
+    }
+
+    fn follow_log_start(&mut self, offset: Offset) {
+        if self.is_loaded() && offset > self.start {
+            self.start = offset;
+            self.runs.remove_before(offset);
+            self.unwritten.is_due = true;
+        }
+    }
+
+    /// Sets the timer if a lock ends before it. A timer that is too early finds nothing to do.
+    fn set_timer(&mut self, context: &mut Context) {
+        let locks = self.runs.0.iter().filter_map(|run| run.record.open_lock());
+        let earliest = locks.map(|lock| lock.deadline_ms).min();
+        if let Some(at_ms) = earliest.filter(|at_ms| self.timer_ms.is_none_or(|set| *at_ms < set)) {
+            self.timer_ms = Some(at_ms);
+            context.effects.push(Effect::SetTimer(at_ms));
+        }
+    }
+}

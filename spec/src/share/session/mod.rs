@@ -1,0 +1,21 @@
+//! The share sessions of a broker: the partitions that each member fetches, the order of its
+//! requests, and the connection whose loss releases its records.
+//!
+//! The driver sends [`Event::Fetch`] or [`Event::Acknowledge`] before it serves a request, and
+//! [`Event::Respond`] before it answers a fetch. It carries out the effects in their order: the
+//! acknowledgements of a last request reach their share partitions before the release.
+
+mod event;
+mod state;
+
+#[cfg(test)]
+mod tests;
+
+pub use event::{Config, Connection, Effect, Event, Fetch, Key, Outcome, Partition};
+pub use state::{State, step};
+
+/// The epoch of a request that opens or replaces a session.
+pub const INITIAL_EPOCH: i32 = 0;
+
+/// The epoch of a request that closes a session.
+pub const FINAL_EPOCH: i32 = -1;

@@ -1,0 +1,202 @@
+//! The sessions of a broker, and their steps.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kraftig_mutable::mutable;
+
+use super::event::{Config, Connection, Effect, Event, Fetch, Key, Outcome, Partition};
+use super::{FINAL_EPOCH, INITIAL_EPOCH};
+use crate::share::{Error, MemberId};
+
+const MAX_MEMBER_ID_LENGTH: usize = 36;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Session {
+    /// The epoch of the next request.
+    epoch: i32,
+    /// The connection that opened it.
+    connection: Connection,
+    /// A partition that had records moves to the end.
+    partitions: Vec<Partition>,
+    /// The partitions that the next response contains in any case: new ones, and failed ones.
+    unreported: BTreeSet<Partition>,
+}
+
+/// The share sessions of a broker.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct State {
+    sessions: BTreeMap<Key, Session>,
+}
+
+/// Applies an event.
+pub fn step(state: &mut State, config: &Config, event: Event) -> Vec<Effect> {
+    let result = match event {
+        Event::Fetch(fetch) => state.fetch(config, fetch),
+        Event::Acknowledge(key, epoch) => state.acknowledge(&key, epoch),
+        Event::Respond(key, epoch, outcomes) => state.respond(&key, epoch, &outcomes),
+        Event::Disconnected(connection) => Ok(state.disconnect(connection)),
+    };
+    result.unwrap_or_else(|error| match error {
+        Error::SessionLimitReached => vec![Effect::RefuseAfterWait(error)],
+        _ => vec![Effect::Refuse(error)],
+    })
+}
+
+#[mutable]
+impl State {
+    /// Returns the number of sessions.
+    pub fn session_count(&self) -> usize {
+        self.sessions.len()
+    }
+
+    /// Returns the number of partitions in all sessions.
+    pub fn partition_count(&self) -> usize {
+        self.sessions.values().map(|session| session.partitions.len()).sum()
+    }
+
+    /// Returns the connection whose loss ends a session.
+    pub fn connection(&self, key: &Key) -> Option<Connection> {
+        self.sessions.get(key).map(|session| session.connection)
+    }
+
+    fn fetch(&mut self, config: &Config, fetch: Fetch) -> Result<Vec<Effect>, Error> {
+        check_member(&fetch.key.member)?;
+        match fetch.epoch {
+            INITIAL_EPOCH => return self.open(config, fetch),
+            FINAL_EPOCH => return self.close(&fetch.key),
+            _ => {}
+        }
+        let session = self.expecting(&fetch.key, fetch.epoch)?;
+        if !fetch.added.is_empty() || !fetch.forgotten.is_empty() {
+            session.change(config, &fetch.added, &fetch.forgotten)?;
+        }
+        session.epoch = next_epoch(fetch.epoch);
+        // Each partition is the first one in some requests, and can then use all of `MaxRecords`.
+        let mut partitions = session.partitions.clone();
+        let first = (fetch.epoch as usize).checked_rem(partitions.len()).unwrap_or(0);
+        partitions.rotate_left(first);
+        Ok(vec![Effect::Serve(partitions)])
+    }
+
+    /// Opens a session. The member keeps the records of a session that this one replaces.
+    fn open(&mut self, config: &Config, fetch: Fetch) -> Result<Vec<Effect>, Error> {
+        if fetch.has_acknowledgements {
+            return Err(Error::AcknowledgementWithoutSession);
+        }
+        if self.sessions.len() >= config.max_sessions && !self.sessions.contains_key(&fetch.key) {
+            return Err(Error::SessionLimitReached);
+        }
+        let mut session = Session {
+            epoch: next_epoch(INITIAL_EPOCH),
+            connection: fetch.connection,
+            partitions: Vec::new(),
+            unreported: BTreeSet::new(),
+        };
+        session.change(config, &fetch.added, &[])?;
+        // The first response contains all partitions anyway.
+        session.unreported.clear();
+        let effect = Effect::Serve(session.partitions.clone());
+        self.sessions.insert(fetch.key, session);
+        Ok(vec![effect])
+    }
+
+    fn acknowledge(&mut self, key: &Key, epoch: i32) -> Result<Vec<Effect>, Error> {
+        check_member(&key.member)?;
+        match epoch {
+            INITIAL_EPOCH => Err(Error::InvalidSessionEpoch),
+            FINAL_EPOCH => self.close(key),
+            _ => {
+                self.expecting(key, epoch)?.epoch = next_epoch(epoch);
+                Ok(vec![Effect::Serve(Vec::new())])
+            }
+        }
+    }
+
+    fn expecting(&mut self, key: &Key, epoch: i32) -> Result<&mut Session, Error> {
+        let session = self.sessions.get_mut(key).ok_or(Error::SessionNotFound)?;
+        if session.epoch == epoch { Ok(session) } else { Err(Error::InvalidSessionEpoch) }
+    }
+
+    fn respond(
+        &mut self,
+        key: &Key,
+        epoch: i32,
+        outcomes: &[(Partition, Outcome)],
+    ) -> Result<Vec<Effect>, Error> {
+        if matches!(epoch, INITIAL_EPOCH | FINAL_EPOCH) || !self.sessions.contains_key(key) {
+            return Ok(vec![Effect::Include(outcomes.iter().map(|it| it.0).collect())]);
+        }
+        let session = self.expecting(key, next_epoch(epoch))?;
+        let (mut included, mut served) = (Vec::new(), BTreeSet::new());
+        for &(partition, outcome) in outcomes {
+            if session.unreported.remove(&partition) || outcome != Outcome::Empty {
+                included.push(partition);
+            }
+            match outcome {
+                Outcome::Empty => false,
+                Outcome::Records => served.insert(partition),
+                Outcome::Failed => session.unreported.insert(partition),
+            };
+        }
+        session.partitions.sort_by_key(|partition| served.contains(partition));
+        Ok(vec![Effect::Include(included)])
+    }
+
+    fn close(&mut self, key: &Key) -> Result<Vec<Effect>, Error> {
+        if !self.sessions.contains_key(key) {
+            return Err(Error::SessionNotFound);
+        }
+        let mut effects = vec![Effect::Serve(Vec::new())];
+        self.end(key, &mut effects);
+        Ok(effects)
+    }
+
+    fn disconnect(&mut self, connection: Connection) -> Vec<Effect> {
+        let owned = self.sessions.iter().filter(|(_, session)| session.connection == connection);
+        let mut effects = Vec::new();
+        for key in owned.map(|(key, _)| key.clone()).collect::<Vec<_>>() {
+            self.end(&key, &mut effects);
+        }
+        effects
+    }
+
+    fn end(&mut self, key: &Key, effects: &mut Vec<Effect>) {
+        let Some(session) = self.sessions.remove(key) else { return };
+        effects.push(Effect::Release(key.clone(), session.partitions));
+        let mut from_group = self.sessions.range(Key::new(key.group.clone(), "".into())..);
+        if from_group.next().is_none_or(|(other, _)| other.group != key.group) {
+            effects.push(Effect::GroupIdle(key.group.clone()));
+        }
+    }
+}
+
+impl Session {
+    /// Adds and removes partitions. After an error, nothing has changed.
+    fn change(
+        &mut self,
+        config: &Config,
+        added: &[Partition],
+        forgotten: &[Partition],
+    ) -> Result<(), Error> {
+        let forgotten: BTreeSet<&Partition> = forgotten.iter().collect();
+        let mut known: BTreeSet<Partition> = self.partitions.iter().copied().collect();
+        let new: Vec<Partition> = added.iter().copied().filter(|it| known.insert(*it)).collect();
+        if known.iter().filter(|it| !forgotten.contains(it)).count() > config.max_partitions {
+            return Err(Error::TooManyPartitions);
+        }
+        self.partitions.extend(&new);
+        self.unreported.extend(new);
+        self.partitions.retain(|it| !forgotten.contains(it));
+        self.unreported.retain(|it| !forgotten.contains(it));
+        Ok(())
+    }
+}
+
+fn check_member(member: &MemberId) -> Result<(), Error> {
+    let is_valid = (1..=MAX_MEMBER_ID_LENGTH).contains(&member.encode_utf16().count());
+    if is_valid { Ok(()) } else { Err(Error::InvalidMemberId) }
+}
+
+fn next_epoch(epoch: i32) -> i32 {
+    epoch.checked_add(1).unwrap_or(1)
+}

@@ -1,0 +1,156 @@
+//! The records of `__share_group_state`, and the state that they replay to.
+
+use std::collections::BTreeMap;
+
+use kraftig_mutable::mutable;
+use serde::{Deserialize, Serialize};
+
+use crate::share::batches::merge;
+use crate::share::{GroupId, StateBatch};
+use crate::types::{Offset, TopicId};
+
+/// A share partition: Kafka's `ShareSnapshotKey` and `ShareUpdateKey`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Key {
+    /// The group.
+    pub group: GroupId,
+    /// The topic.
+    pub topic: TopicId,
+    /// The index of the partition.
+    pub partition: i32,
+}
+
+impl Key {
+    /// Creates a key.
+    pub fn new(group: GroupId, topic: TopicId, partition: i32) -> Self {
+        Self { group, topic, partition }
+    }
+}
+
+/// A record of `__share_group_state`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub enum Record {
+    /// Key type 0. It replaces the state, and a tombstone deletes it.
+    Snapshot(Key, Option<Snapshot>),
+    /// Key type 1. It is merged into the state.
+    Update(Key, Update),
+}
+
+/// The whole state of a share partition: Kafka's `ShareSnapshotValue`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Snapshot {
+    /// The number of earlier snapshots.
+    pub snapshot_epoch: i32,
+    /// The epoch of the last initialization.
+    pub state_epoch: i32,
+    /// The highest epoch of a leader that has read the state.
+    pub leader_epoch: i32,
+    /// The start offset, or -1.
+    pub start: Offset,
+    /// The number of finished records from the start offset on, or -1.
+    pub complete_count: i32,
+    /// When the content was first written as a snapshot.
+    pub create_timestamp_ms: i64,
+    /// When this record was written.
+    pub write_timestamp_ms: i64,
+    /// The records from the start offset on that have a stored state.
+    pub batches: Vec<StateBatch>,
+}
+
+/// A change of a share partition: Kafka's `ShareUpdateValue`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct Update {
+    /// The epoch of the preceding snapshot.
+    pub snapshot_epoch: i32,
+    /// The leader epoch.
+    pub leader_epoch: i32,
+    /// The new start offset, or -1 for no change.
+    pub start: Offset,
+    /// The new number of finished records from the start offset on, or -1.
+    pub complete_count: i32,
+    /// The changed records.
+    pub batches: Vec<StateBatch>,
+}
+
+impl Snapshot {
+    pub(super) fn apply(&mut self, update: &Update) {
+        self.leader_epoch = self.leader_epoch.max(update.leader_epoch);
+        if update.start != Offset(-1) {
+            self.start = update.start;
+        }
+        self.complete_count = update.complete_count;
+        self.batches.extend(&update.batches);
+        self.batches = merge(std::mem::take(&mut self.batches), self.start);
+    }
+}
+
+/// A share partition in memory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Entry {
+    /// The last snapshot, with the later updates.
+    pub(super) value: Snapshot,
+    /// The number of those updates.
+    pub(super) updates: u32,
+}
+
+/// The share partitions in one partition of `__share_group_state`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct State {
+    pub(super) entries: BTreeMap<Key, Entry>,
+    /// The offset of each entry's last snapshot.
+    snapshot_offsets: BTreeMap<Key, Offset>,
+    /// The offset of the next record. If the log assigns a higher one, less is pruned.
+    pub(super) end: Offset,
+}
+
+#[mutable]
+impl State {
+    /// Applies the record at `offset` of the log.
+    pub fn replay(&mut self, offset: Offset, record: &Record) {
+        self.end = offset.plus(1);
+        match record {
+            Record::Snapshot(key, Some(snapshot)) => {
+                let mut value = snapshot.clone();
+                value.batches = merge(value.batches, value.start);
+                // Kafka's snapshot of a reset has leader epoch 0, but earlier leaders stay fenced.
+                let fence = self.get(key).map_or(0, |former| former.leader_epoch);
+                value.leader_epoch = value.leader_epoch.max(fence);
+                self.entries.insert(key.clone(), Entry { value, updates: 0 });
+                self.snapshot_offsets.insert(key.clone(), offset);
+            }
+            Record::Snapshot(key, None) => {
+                self.entries.remove(key);
+                self.snapshot_offsets.remove(key);
+            }
+            // If its snapshot is pruned, another snapshot or a tombstone follows.
+            Record::Update(key, update) => {
+                if let Some(entry) = self.entries.get_mut(key) {
+                    entry.value.apply(update);
+                    entry.updates = entry.updates.saturating_add(1);
+                }
+            }
+        }
+    }
+
+    /// Returns the state of a share partition.
+    pub fn get(&self, key: &Key) -> Option<&Snapshot> {
+        self.entries.get(key).map(|entry| &entry.value)
+    }
+
+    /// Returns all share partitions that have a state.
+    pub fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.entries.keys()
+    }
+
+    /// Returns the offset of the first record that a replay needs.
+    pub(super) fn first_needed(&self) -> Offset {
+        self.snapshot_offsets.values().copied().min().unwrap_or(self.end)
+    }
+}
