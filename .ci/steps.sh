@@ -85,6 +85,11 @@ gate_models() {
     step 'model levels' model levels
     step 'model levels, two controllers' model levels --directories 1 --controllers 2
     step 'mutants of levels' mutants levels
+    step 'model share' model share
+    step 'model share, a fault' model share --offsets 2 --members 1 --faults 1
+    step 'model share, resets' model share --offsets 1 --faults 2 --with resets
+    step 'model share, sessions' model share --offsets 1 --faults 1 --with sessions,renewals,dead-letters
+    step 'mutants of share groups' mutants share
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }

@@ -29,6 +29,7 @@ MODELS = {
     "sender": "--mutant never-splits --faults 1",
     "connection": "--mutant ready-response-overtakes",
     "levels": "--mutant former-report-is-stored --directories 1",
+    "share": "--mutant any-member-acknowledges --offsets 1 --faults 0",
     "kraft-tla": "--servers 2 --restarts 1 --check-illegal-state",
 }
 EACH_MODEL = [pytest.param(model, marks=() if model == "quorum" else pytest.mark.slow) for model in MODELS]

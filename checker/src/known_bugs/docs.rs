@@ -7,8 +7,14 @@ use std::{env, fs};
 use super::Sentence;
 use crate::models::{self, Model};
 
-const PAGES: [&str; 5] =
-    ["models.md", "broker-lifecycle.md", "quorum.md", "group-protocol.md", "transactions.md"];
+const PAGES: [&str; 6] = [
+    "models.md",
+    "broker-lifecycle.md",
+    "quorum.md",
+    "group-protocol.md",
+    "share-protocol.md",
+    "transactions.md",
+];
 
 /// The lines around the tables of a model. The first one continues with the name of the model and
 /// ` -->`.

@@ -20,6 +20,7 @@ mod quorum;
 mod quota;
 mod sasl;
 mod sender;
+mod share;
 mod transaction;
 
 use clap::{ArgMatches, Args, Command};
@@ -48,6 +49,7 @@ pub(crate) static ALL: &[Model] = &[
     sender::MODEL,
     connection::MODEL,
     levels::MODEL,
+    share::MODEL,
     kraft_tla::MODEL,
 ];
 

@@ -1,0 +1,80 @@
+//! The model of a share partition.
+
+use kraftig_spec::model::share::{Bounds, Shares, Switch, Switches};
+use serde_json::json;
+
+use super::{Changes, Flags, Guide, Instance, Model, names};
+use crate::arguments::variant;
+
+pub(super) const MODEL: Model = Model {
+    name: "share",
+    about: "The delivery of records to a share group: locks, acknowledgements, stored state (KIP-932)",
+    title: "share (KIP-932, KIP-1191, KIP-1206, KIP-1222)",
+    guide: GUIDE,
+    switches: || names(&Switch::ALL),
+    ..Model::of::<Shares, ShareFlags>()
+};
+
+#[derive(clap::Args)]
+struct ShareFlags {
+    /// Number of offsets in the log, in the batches 0-1, 2 and 3.
+    #[arg(long, value_name = "N", default_value_t = Bounds::default().offsets)]
+    offsets: u8,
+    /// Number of members.
+    #[arg(long, value_name = "N", default_value_t = Bounds::default().members)]
+    members: u8,
+    /// Maximum number of deliveries of a record.
+    #[arg(long, value_name = "N", default_value_t = Bounds::default().limit)]
+    limit: u8,
+    /// The distance from the start offset at which no new batch is begun.
+    #[arg(long, value_name = "N", default_value_t = Bounds::default().window)]
+    window: u8,
+    /// Number of faults: timeouts, elections, removals of batches, resets and deletions.
+    #[arg(long, value_name = "N", default_value_t = Bounds::default().faults)]
+    faults: u8,
+    /// Additional events and variations; `kraftig-check list` shows all.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
+    with: Vec<Switch>,
+}
+
+impl Flags for ShareFlags {
+    fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
+        let Self { offsets, members, limit, window, faults, .. } = *self;
+        let with = Switches::of(&self.with);
+        let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
+        let subject = MODEL.subject(
+            "a request arrives with its response, or times out and arrives later or never",
+            format!("{offsets} offsets, {members} members, limit {limit}, window {window}, {faults} faults{more}"),
+            json!({
+                "offsets": offsets, "members": members, "limit": limit, "window": window, "faults": faults,
+                "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
+            }),
+        );
+        let mut bounds = Bounds::default();
+        (bounds.offsets, bounds.members, bounds.limit) = (offsets, members, limit);
+        (bounds.window, bounds.faults, bounds.with) = (window, faults, with);
+        changes.instance::<Shares>(bounds, subject)
+    }
+
+    fn to_line(&self) -> String {
+        let Self { offsets, members, limit, window, faults, .. } = *self;
+        let with = Switches::of(&self.with);
+        let more = if with == Switches::NONE { String::new() } else { format!(" --with {with}") };
+        format!(
+            "--offsets {offsets} --members {members} --limit {limit} --window {window} --faults {faults}{more}"
+        )
+    }
+}
+
+const GUIDE: Guide = Guide {
+    about: "Members of a share group fetch and acknowledge the records of one partition. Its leader \
+            writes their state to the share coordinator. Both run the functions of spec::share. \
+            The lane of the leader shows whichever broker leads.",
+    notation: &[
+        ("0-1 available x2", "offsets, their state, and the number of their deliveries"),
+        ("held by A for 1", "a lock, and the ticks until it expires"),
+        ("-> acknowledged", "the state that a record gets once it is written"),
+        ("e1 s2", "the leader epoch and the state epoch of a request"),
+        ("late", "the requests that have timed out and may still arrive"),
+    ],
+};
