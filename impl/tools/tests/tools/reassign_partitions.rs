@@ -138,7 +138,7 @@ fn partitions_move_to_another_broker_and_back() {
     );
     assert_eq!(
         reassign("--cancel --preserve-throttles --reassignment-json-file", plan).0,
-        "Successfully cancelled partition reassignment for: orders-0\n"
+        "Successfully cancelled partition reassignment for: orders-0\nNone of the specified partition moves are active.\n"
     );
     assert_eq!(node.run("reassign-partitions --list").0, "No partition reassignments found.\n");
 }
