@@ -12,6 +12,10 @@ pub(super) const MODEL: Model = Model {
     title: "share (KIP-932, KIP-1191, KIP-1206, KIP-1222)",
     guide: GUIDE,
     switches: || names(&Switch::ALL),
+    // Without `Counts`, the deliveries of its bug have no bound, so no search is complete.
+    early_properties: || {
+        vec!["OneHolder", "OnlyHolder", "Forward", "Fenced", "Bookkeeping", "Counts"]
+    },
     ..Model::of::<Shares, ShareFlags>()
 };
 

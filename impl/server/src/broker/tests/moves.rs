@@ -298,7 +298,8 @@ async fn a_move_delays_compactions_and_does_not_end_them() {
 #[tokio::test]
 async fn records_that_arrive_during_a_move_are_durable_after_it() {
     let (mut node, disk) = filled("move-appended").await;
-    // A new segment with room for the second batch.
+    // The second batch extends a segment that has been copied.
+    node.config("t", &[("internal.segment.bytes", "100000")]);
     node.produce("t", batch(1)).await;
     move_to(&node, &disk, 1).unwrap();
     copy_all(&node);
