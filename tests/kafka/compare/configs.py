@@ -1,7 +1,7 @@
 """Kafka's kafka-configs, with a cluster of Kafka and one of kraftig: configurations of topics, brokers, groups, client metrics subscriptions, users, clients
 and hosts are described, set, deleted and rejected."""
 
-from tests.kafka.compare.table import Difference, Row, Table
+from tests.kafka.compare.table import ASSIGNMENT_INTERVAL, Difference, Row, Table
 
 TOPIC = "--entity-type topics --entity-name orders"
 BROKER = "--entity-type brokers --entity-name 1"
@@ -139,6 +139,7 @@ COMMANDS: dict[str, list[Row]] = {
 
 
 ALLOWED = (
+    ASSIGNMENT_INTERVAL,
     Difference(
         "Kafka's tool wraps one error in another one, as if the first one were a value",
         r"Invalid value org.apache.kafka.common.config.ConfigException: (.*) for configuration Invalid dynamic configuration",

@@ -19,7 +19,7 @@ from tests.kafka.compare.admin_tools import TOOLS
 from tests.kafka.compare.client_tools import ON_FILLED_CLUSTER, ON_SECURED_NODE
 from tests.kafka.compare.comparison import Comparison, for_each
 from tests.kafka.compare.sides import Runner, Side, faulty_tools, kafka_tools, running, two_clusters
-from tests.kafka.compare.table import FEATURE_COLUMNS, UNPUBLISHED, Difference, Table, case
+from tests.kafka.compare.table import ASSIGNMENT_INTERVAL, FEATURE_COLUMNS, UNPUBLISHED, Difference, Table, case
 
 pytestmark = pytest.mark.kafka
 ALLOWED = (
@@ -209,6 +209,7 @@ class TestFaultyTools:
 
 @pytest.mark.slow
 class TestTwoClusters:
-    @for_each(Table(tool, [row for row in rows if not case(row).own_message]) for tool, rows in TOOLS.items() if tool != "features")
+    @for_each(Table(tool, [row for row in rows if not case(row).own_message], [ASSIGNMENT_INTERVAL])
+              for tool, rows in TOOLS.items() if tool != "features")
     def test_same_results(self, clusters, table):
         clusters.check(table)
