@@ -176,8 +176,10 @@ impl Heartbeat {
     /// Whether the sender joins, or may have missed a response. After a failed request, a member
     /// reports its tasks again.
     fn is_behind(&self, current: &Assignment) -> bool {
-        self.epoch != current.epoch
-            || self.owned.as_ref().is_some_and(|owned| *owned != current.assigned)
+        // The response with a new epoch has the tasks, so only a later change can be missing.
+        let has_changed_in_epoch = current.previous_epoch == current.epoch;
+        let has_other_tasks = self.owned.as_ref().is_some_and(|owned| *owned != current.assigned);
+        self.epoch != current.epoch || has_changed_in_epoch && has_other_tasks
     }
 
     fn missing_tags(&self, about: &MemberRecord) -> Option<Status> {

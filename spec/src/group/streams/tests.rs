@@ -35,6 +35,7 @@ fn the_first_member_brings_the_topology_and_gets_all_tasks() {
             timer Session a, answer 2 A01
         a 2 => timer Session a, answer 2
         a 2 owns=A01 => timer Session a, answer 2
+        a 2 owns=- => timer Session a, answer 2
         state -> Stable"]);
 }
 

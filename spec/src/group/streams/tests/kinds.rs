@@ -116,7 +116,6 @@ fn without_replicas_only_a_response_that_grants_nothing_is_sent_at_once() {
         store.step_read_only(&"g".into(), context, &test.event(words)).map(|it| it.kind)
     };
     assert_eq!(kind(&["a", "2"]), Some(coordinator::Kind::KeepAlive));
-    assert_eq!(kind(&["a", "2", "owns=-"]), Some(coordinator::Kind::Response));
     assert_eq!(kind(&["a", "1", "owns=-"]), Some(coordinator::Kind::Response));
     assert_eq!(kind(&["b", "0"]), None);
 }

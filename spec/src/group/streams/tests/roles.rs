@@ -84,7 +84,7 @@ fn a_member_that_has_missed_a_promotion_still_has_to_revoke_its_copy() {
     retarget(&mut test, &[("b", "-"), ("b2", "A0")]);
     test.check(
         "b 3 owns=S0 -> 5 -
-        b 5 owns=S0 -> 5 -
+        b 5 owns=S0 -> 5
         b2 4 -> 6 -
         b 5 owns=- -> 6 -
         b2 6 -> 6 A0",
