@@ -49,6 +49,11 @@ def random_topology(rng, group):
     return parts
 
 
+def line(parts, topics):
+    request = encode("StreamsGroupHeartbeatRequest", 0, {"Topology": {"Subtopologies": parts}})
+    return " ".join([request.hex(), *(f"{name}={partitions}" for name, partitions in topics.items())]) + "\n"
+
+
 class Case:
     """A group with its topology, and the internal topics that exist before it."""
 
@@ -57,10 +62,11 @@ class Case:
         self.internal = [topic["Name"] for part in self.parts for topic in part["RepartitionSourceTopics"] + part["StateChangelogTopics"]]
         self.existing = {rng.choice(self.internal): rng.randint(1, 4)} if self.internal and rng.random() < 0.2 else {}
 
-    def line(self):
-        """Returns the input for Topologies.java."""
-        request = encode("StreamsGroupHeartbeatRequest", 0, {"Topology": {"Subtopologies": self.parts}})
-        return " ".join([request.hex(), *(f"{name}={partitions}" for name, partitions in (SOURCES | self.existing).items())])
+    def lines(self):
+        """Returns the input for Topologies.java: this case, and its topology without joins in a cluster that has all its source topics."""
+        unjoined = [part | {"CopartitionGroups": []} for part in self.parts]
+        sources = {name: 1 for part in self.parts for name in part["SourceTopics"]}
+        return line(self.parts, SOURCES | self.existing) + line(unjoined, sources)
 
     def decisions(self, node):
         """Returns what the node decides, in the form of Topologies.java."""
@@ -121,9 +127,11 @@ def without_hash_order(decision):
 def test_partitions_tasks_statuses_and_errors_are_kafkas(server, tmp_path, seed):
     rng = random.Random(seed)
     cases = [Case(rng, f"group-{i}") for i in range(CASES)]
-    lines = "".join(f"{case.line()}\n" for case in cases)
+    lines = "".join(case.lines() for case in cases)
     printed = kafka_tool("run", KAFKA.with_name("Topologies.java"), stdin=lines, env={"KAFKA_VERSION": LATEST_KAFKA}).stdout
-    expected = [json.loads(line) for line in printed.splitlines()]
+    results = [json.loads(result) for result in printed.splitlines()]
+    # A node refuses at once what Kafka refuses when the source topics fit.
+    expected = [later if "error" in later[0] else first for first, later in zip(results[::2], results[1::2], strict=True)]
     texts = [decision.get("text", "ready") for decisions in expected for decision in decisions]
     counts = {reason: sum(text.startswith(reason) for text in texts) for reason in (*REASONS, "ready")}
     print(counts)

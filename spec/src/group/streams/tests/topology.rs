@@ -95,6 +95,15 @@ fn numbers_that_cannot_be_derived_are_an_error() {
 }
 
 #[test]
+fn such_a_topology_is_refused_before_its_source_topics_exist() {
+    for text in ["t;<r,>s;<s,>r", "t,<r", "t;*c"] {
+        assert_eq!(layout(text, ""), "missing t");
+        assert_eq!(checked(topology(text)), layout(text, "t3"), "{text}");
+        assert!(checked(topology(text)).starts_with("invalid: "), "{text}");
+    }
+}
+
+#[test]
 fn an_invalid_topology_is_refused() {
     let bad_index = |index| {
         let group = CopartitionGroup { sources: vec![index], ..CopartitionGroup::default() };

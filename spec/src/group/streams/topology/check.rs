@@ -68,7 +68,7 @@ impl Topology {
         Ok(())
     }
 
-    /// Validates the epoch, the ids, the given numbers of partitions and the copartition groups.
+    /// Validates the epoch, the ids, the numbers of partitions and the copartition groups.
     pub(in crate::group::streams) fn check(&self) -> Result<(), Error> {
         if self.epoch < 0 {
             return invalid("Topology epoch must be non-negative.".into());
@@ -80,7 +80,7 @@ impl Topology {
             }
             subtopology.check()?;
         }
-        Ok(())
+        self.check_inputs()
     }
 }
 

@@ -43,8 +43,12 @@ fn incorrectly_partitioned(message: String) -> Stop {
     Stop::NotReady(NotReady::IncorrectlyPartitioned(message.into()))
 }
 
-fn invalid(message: impl Into<String>) -> Stop {
-    Stop::Invalid(Error::InvalidTopology(message.into()))
+fn invalid(message: impl Into<String>) -> Error {
+    Error::InvalidTopology(message.into())
+}
+
+fn without_inputs(Subtopology { id, .. }: &Subtopology) -> Error {
+    invalid(format!("No source topics found for subtopology {id}"))
 }
 
 impl Topology {
@@ -62,6 +66,20 @@ impl Topology {
             Err(Stop::Invalid(error)) => Err(error),
         }
     }
+
+    /// Checks that all numbers can be derived once the source topics exist, whatever their
+    /// numbers. Kafka checks that only then, when the group has the topology already.
+    pub(super) fn check_inputs(&self) -> Result<(), Error> {
+        let sources = self.subtopologies.iter().flat_map(|it| &it.sources);
+        let mut counts = Counts {
+            subtopologies: self.in_kafkas_order(),
+            existing: sources.map(|name| (name, 1)).collect(),
+            derived: BTreeMap::new(),
+        };
+        counts.derive_repartitions()?;
+        let unfed = counts.subtopologies.into_iter().find(|it| it.inputs().next().is_none());
+        unfed.map_or(Ok(()), |subtopology| Err(without_inputs(subtopology)))
+    }
 }
 
 /// Numbers of partitions by topic.
@@ -78,7 +96,7 @@ struct Counts<'a> {
 impl<'a> Counts<'a> {
     fn layout(mut self) -> Result<Layout, Stop> {
         self.require_sources()?;
-        self.derive_repartitions()?;
+        self.derive_repartitions().map_err(Stop::Invalid)?;
         let all = self.repartition_topics().map(|topic| &topic.name).collect();
         let given = self.repartition_topics().filter(|topic| topic.partitions != 0);
         let given = given.map(|topic| (&topic.name, self.of(&topic.name))).collect();
@@ -87,7 +105,7 @@ impl<'a> Counts<'a> {
                 self.copartition(&group, &all, &given)?;
             }
         }
-        let tasks = self.derive_tasks()?;
+        let tasks = self.derive_tasks().map_err(Stop::Invalid)?;
         self.require_internal_topics()?;
         let partitions = self.existing.into_iter().map(|(name, count)| (name.clone(), count));
         Ok(Layout { tasks, partitions: partitions.collect(), not_ready: None })
@@ -113,7 +131,7 @@ impl<'a> Counts<'a> {
 
     /// A repartition topic has its given number, or the largest one that is known among the inputs
     /// of a subtopology that writes it.
-    fn derive_repartitions(&mut self) -> Result<(), Stop> {
+    fn derive_repartitions(&mut self) -> Result<(), Error> {
         let given = self.repartition_topics().filter(|topic| topic.partitions != 0);
         self.derived = given.map(|topic| (&topic.name, topic.partitions)).collect();
         let mut writers = self.subtopologies.clone();
@@ -191,20 +209,18 @@ impl<'a> Counts<'a> {
 
     /// A subtopology has as many tasks, and each of its changelogs as many partitions, as its
     /// largest input.
-    fn derive_tasks(&mut self) -> Result<BTreeMap<Text, i32>, Stop> {
+    fn derive_tasks(&mut self) -> Result<BTreeMap<Text, i32>, Error> {
         let mut tasks = BTreeMap::new();
         let mut changelogs = ByTopic::new();
         for subtopology in &self.subtopologies {
-            let Subtopology { id, .. } = subtopology;
             let largest = subtopology.inputs().map(|name| self.of(name)).max();
-            let count = largest
-                .ok_or_else(|| invalid(format!("No source topics found for subtopology {id}")))?;
-            tasks.insert(id.clone(), count);
+            let count = largest.ok_or_else(|| without_inputs(subtopology))?;
+            tasks.insert(subtopology.id.clone(), count);
             changelogs.extend(subtopology.changelogs.iter().map(|topic| (&topic.name, count)));
         }
         self.derived.extend(changelogs);
         let total = tasks.values().map(|count| count.unsigned_abs() as usize).sum();
-        Topology::check_limit("tasks", total, Topology::MAX_TASKS).map_err(Stop::Invalid)?;
+        Topology::check_limit("tasks", total, Topology::MAX_TASKS)?;
         Ok(tasks)
     }
 
