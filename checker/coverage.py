@@ -27,6 +27,8 @@ CORES = {
 }
 # Code without decisions: bugs to inject, trace output, and unit tests.
 LEFT_OUT = re.compile(r"(^|/)(mutant|trace|tests)(\.rs|/)")
+# These have models of their own, whose coverage is not measured.
+OF_OTHER_MODELS = ("group/share/", "group/streams/")
 # Comments and brackets need no reason, although a profile counts them.
 NO_CODE = re.compile(r"(//.*|[\])}{(;,?]*)")
 
@@ -140,7 +142,7 @@ def main(model, profile, only_list):
     found = {
         file: lines
         for file, lines in sorted(counts(profile).items())
-        if any(file == part or file.startswith(f"{part}/") for part in core) and not LEFT_OUT.search(file)
+        if any(file == part or file.startswith(f"{part}/") for part in core) and not LEFT_OUT.search(file) and not file.startswith(OF_OTHER_MODELS)
     }
     if not found:
         sys.exit(f"{profile} says nothing of {', '.join(core)}")

@@ -108,6 +108,7 @@ share_liveness() {
     "$KRAFTIG_CHECK" live share --mutants
     "$KRAFTIG_CHECK" live share
     "$KRAFTIG_CHECK" live share --offsets 1 --members 1 --faults 1 --with waiting,resignations,renewals,dead-letters
+    "$KRAFTIG_CHECK" live share --offsets 1 --members 1 --with pruning
     "$KRAFTIG_CHECK" live share-group --mutants
     "$KRAFTIG_CHECK" live share-group
     "$KRAFTIG_CHECK" live share-group --with topics
