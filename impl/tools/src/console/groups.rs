@@ -65,7 +65,7 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
     let membership = match group.kind.as_str() {
         "share" => Membership::load_share(client, id).await.map(Result::ok),
         "streams" => Membership::load_streams(client, id).await,
-        _ => Membership::load(client, id).await,
+        _ => Membership::load(client, id).await.map(Result::ok),
     };
     let (mut members, members_error) = match membership {
         Ok(membership) => (membership.map(|it| it.members).unwrap_or_default(), None),

@@ -158,6 +158,16 @@ fn offsets_of_input_topics_are_reset_and_deleted() {
 }
 
 #[test]
+fn the_tool_of_consumer_groups_names_the_other_kind_and_resets_its_offsets() {
+    let node = stopped();
+    let (text, status) = node.run("consumer-groups --describe --group app");
+    assert!(text.ends_with("Group app is not a consumer group.\n") && status == 1, "{text}");
+    let reset = format!("consumer-groups {RESET} --all-topics --to-latest --execute");
+    assert_eq!(node.run(&reset).1, 0);
+    assert_eq!(offsets(&node)[1], json!(["in", 5]));
+}
+
+#[test]
 fn only_internal_topics_are_deleted_and_only_after_a_reset() {
     let node = stopped();
     let reset = |flags: &str| groups(&node, &format!("{RESET} --to-earliest {flags}"));

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kraftig_client::{Client, Partition};
 use serde_json::{Value, json};
 
-use crate::output::{Failure, Output, fail};
+use crate::output::{Failure, Output};
 use crate::tools::columns::{pad, width};
 use crate::tools::group_admin::committed::{self, Committed};
 use crate::tools::group_admin::group::{Group, Member};
@@ -23,14 +23,7 @@ pub(super) async fn print(
 ) -> Result<(), Failure> {
     let mut groups = Vec::new();
     for id in ids {
-        match Group::load(client, id).await? {
-            Some(group) => groups.push((id, group)),
-            None => {
-                return fail(format!(
-                    "org.apache.kafka.common.errors.GroupIdNotFoundException: Group {id} not found."
-                ));
-            }
-        }
+        groups.push((id, Group::load(client, id).await?.map_err(Failure)?));
     }
     let topics = if what == What::Offsets { Some(Topics::load(client).await?) } else { None };
     let mut objects = Vec::new();

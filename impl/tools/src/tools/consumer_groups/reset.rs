@@ -33,8 +33,12 @@ pub(super) async fn run(
     let mut plan = Plan::new();
     for id in groups {
         plan.insert(id.clone(), BTreeMap::new());
-        let group = Group::load(client, id).await?;
-        if group.is_none() && reset.all_topics {
+        let group = Group::load(client, id).await?.ok();
+        // A streams group is no consumer group, but has offsets.
+        if group.is_none()
+            && reset.all_topics
+            && committed::load(client, id, &topics).await?.is_empty()
+        {
             out.warn(format!("Group {id} does not exist, so it has no offsets to reset."));
             out.set_failed();
         }

@@ -20,6 +20,7 @@ use serde_json::{Value, json};
 use super::{existing, streams};
 use crate::client::refuse;
 use crate::output::{Failure, fail};
+use crate::tools::exceptions::exception;
 
 /// A group. The classic protocol has no epochs.
 pub(crate) struct Group {
@@ -45,28 +46,31 @@ pub(crate) struct Member {
 }
 
 impl Group {
-    /// Returns a consumer group, or `None` if it does not exist.
-    pub(crate) async fn load(client: &Client, id: &str) -> Result<Option<Self>, Failure> {
+    /// Returns a consumer group, or the message of its coordinator that there is none with this id.
+    pub(crate) async fn load(client: &Client, id: &str) -> Result<Result<Self, String>, Failure> {
         let request =
             ConsumerGroupDescribeRequest { group_ids: vec![id.into()], ..Default::default() };
         let response = client.send(To::Group(id), &request, |response| {
             response.groups.first().map_or(0, |group| group.error_code)
         });
-        match response.await {
-            Ok(response) => {
-                let group = response.groups.into_iter().next();
-                let is_classic = |group: &ConsumerGroup| {
-                    let code = ErrorCode(group.error_code);
-                    [ErrorCode::GROUP_ID_NOT_FOUND, ErrorCode::UNSUPPORTED_VERSION].contains(&code)
-                };
-                if let Some(group) = group.filter(|group| !is_classic(group)) {
-                    refuse(group.error_code, group.error_message.as_ref())?;
-                    return Ok(Some(group.into()));
-                }
-            }
-            Err(error) if error.is_unsupported() => {}
+        let group = match response.await {
+            Ok(response) => response.groups.into_iter().next(),
+            Err(error) if error.is_unsupported() => None,
             Err(error) => return Err(error.into()),
-        }
+        };
+        let is_supported =
+            |group: &ConsumerGroup| ErrorCode(group.error_code) != ErrorCode::UNSUPPORTED_VERSION;
+        // This message distinguishes a missing group from a share group or a streams group.
+        let why = match group.filter(is_supported) {
+            Some(group) if ErrorCode(group.error_code) == ErrorCode::GROUP_ID_NOT_FOUND => {
+                group.error_message
+            }
+            Some(group) => {
+                refuse(group.error_code, group.error_message.as_ref())?;
+                return Ok(Ok(group.into()));
+            }
+            None => None,
+        };
         let request = DescribeGroupsRequest { groups: vec![id.into()], ..Default::default() };
         let response = client.send(To::Group(id), &request, |response| {
             response.groups.first().map_or(0, |group| group.error_code)
@@ -74,7 +78,10 @@ impl Group {
         let group = response.await?.groups.into_iter().next();
         let exists =
             |group: &ClassicGroup| ErrorCode(group.error_code) != ErrorCode::GROUP_ID_NOT_FOUND;
-        let Some(group) = group.filter(exists) else { return Ok(None) };
+        let Some(group) = group.filter(exists) else {
+            let why = why.unwrap_or_else(|| format!("Group {id} not found.").into());
+            return Ok(Err(format!("{}: {why}", exception(ErrorCode::GROUP_ID_NOT_FOUND))));
+        };
         refuse(group.error_code, group.error_message.as_ref())?;
         if !matches!(&*group.protocol_type, "consumer" | "") {
             return fail(format!(
@@ -82,7 +89,7 @@ impl Group {
                 group.protocol_type
             ));
         }
-        Ok(Some(Self {
+        Ok(Ok(Self {
             state: group.group_state,
             assignor: group.protocol_data,
             epoch: None,
