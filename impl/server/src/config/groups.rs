@@ -5,8 +5,8 @@ use std::time::Duration;
 use kraftig_spec::group::{Config, MigrationPolicy, Text};
 use kraftig_wire::batch::Compression;
 
-use super::values::Values;
-use super::{ConfigError, config_error};
+use super::values::{Values, entries};
+use super::{ConfigError, Properties, config_error};
 
 /// `group.*` and `offsets.*` for consumer groups.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -144,6 +144,20 @@ pub(super) fn check(values: &Values) -> Result<(), ConfigError> {
         }
     }
     Ok(())
+}
+
+/// Refuses duplicate tags, as Kafka does. In other lists, duplicates only cause a warning.
+pub(super) fn check_tags(originals: &Properties, values: &Values) -> Result<(), ConfigError> {
+    let key = "group.streams.rack.aware.assignment.tags";
+    let distinct = values.list(key);
+    match originals.get(key) {
+        Some(text) if entries(text).len() > distinct.len() => {
+            let rule = format!("{key} must not contain duplicate tag keys.");
+            let way_out = format!("Set {key} to {}.", distinct.join(","));
+            Err(config_error(key, Some(text), rule, way_out))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Adds a warning if the list of group protocols contains `share`, which has no effect.

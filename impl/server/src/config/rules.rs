@@ -32,6 +32,7 @@ pub(super) fn check(
     early_start(config, values)?;
     sockets(config, values)?;
     groups::check(values)?;
+    groups::check_tags(&config.originals, values)?;
     group_bounds::check(values)?;
     groups::warn_of_share_protocol(values, warnings);
     let (heartbeat, session) =

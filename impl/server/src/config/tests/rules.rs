@@ -18,7 +18,7 @@ pub(super) fn edited(lines: &str, advice: &str) -> Result<Config, ConfigError> {
 
 /// An invalid line, the key in the error, Kafka's message, and the edits that the advice suggests.
 #[rustfmt::skip]
-const CASES: [(&str, &str, &str, &str); 48] = [
+const CASES: [(&str, &str, &str, &str); 49] = [
     (
         "process.roles=foo",
         "process.roles",
@@ -288,6 +288,12 @@ const CASES: [(&str, &str, &str, &str); 48] = [
         "group.share.heartbeat.interval.ms",
         "group.share.heartbeat.interval.ms must be greater than or equal to group.share.min.heartbeat.interval.ms",
         "group.share.heartbeat.interval.ms=5000",
+    ),
+    (
+        "group.streams.rack.aware.assignment.tags=zone,rack, zone",
+        "group.streams.rack.aware.assignment.tags",
+        "group.streams.rack.aware.assignment.tags must not contain duplicate tag keys.",
+        "group.streams.rack.aware.assignment.tags=zone,rack",
     ),
     (
         "offsets.topic.replication.factor=40000",
