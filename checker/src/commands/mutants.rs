@@ -1,4 +1,4 @@
-//! `mutants`: shows that the checker detects known bugs, and that each property is necessary.
+//! `mutants`: shows that the checker detects known bugs, and which properties that needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

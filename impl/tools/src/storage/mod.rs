@@ -28,9 +28,9 @@ Example:
     RandomUuid,
     /// Format the log directories of a node, once before its first start
     ///
-    /// Writes meta.properties and bootstrap.checkpoint into each log directory that has none.
-    /// Everything is checked before anything is written, and formatted directories are never
-    /// changed. Configurations that `server start` rejects are rejected here, too.
+    /// Writes meta.properties into each log directory that has none, and the first metadata
+    /// records. Everything is checked before anything is written, and formatted directories are
+    /// never changed. Configurations that `server start` rejects are rejected here, too.
     #[command(after_help = "\
 Examples:
   kraftig storage format --cluster-id 5L6g3nShT-eMCtK--X86sw --config server.properties

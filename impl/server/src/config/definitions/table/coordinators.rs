@@ -21,7 +21,7 @@ pub(super) static CONSUMER_GROUPS: Section = Section {
         key("offsets.topic.num.partitions", Int, Value("50"), AtLeast(1), ReadOnly,
             TakesEffect("Number of partitions of `__consumer_offsets` when it is created.")),
         key("offsets.topic.replication.factor", Short, Value("3"), AtLeast(1), ReadOnly,
-            TakesEffect("Number of replicas of `__consumer_offsets` when it is created, at most the number of brokers.")),
+            TakesEffect("Number of replicas of `__consumer_offsets` when it is created. With fewer brokers, it cannot be created.")),
         key("offsets.topic.segment.bytes", Int, Value("104857600"), AtLeast(1), ReadOnly,
             TakesEffect("Maximum segment size of `__consumer_offsets`.")),
         key("offsets.topic.compression.codec", Int, Value("0"), Any, ReadOnly,
@@ -117,7 +117,7 @@ pub(super) static TRANSACTIONS: Section = Section {
 #[rustfmt::skip]
 pub(super) static SHARE_GROUPS: Section = Section {
     title: "Share groups",
-    introduction: "[Share groups](share-groups.md) describes the topic `__share_group_state` and the keys of a group.",
+    introduction: "[Share groups](share-groups.md) describes the topic `__share_group_state` and the keys of a group. A group can also set its own session timeout, heartbeat interval and assignment interval, by the name without `group.`.",
     keys: &[
         key("group.share.record.lock.duration.ms", Int, Value("30000"), Between(1000, 3_600_000), ReadOnly,
             TakesEffect("Time for which a member holds an acquired record.")),
