@@ -170,6 +170,11 @@ fn a_member_may_report_the_tasks_of_a_topic_that_has_lost_partitions() {
 }
 
 #[test]
+fn reported_tasks_are_not_checked_while_topics_are_missing() {
+    check(&[STABLE, "topic t 0\n a 2 owns=A012 -> 2 - missing t"]);
+}
+
+#[test]
 fn the_first_topology_remains() {
     check(&["topic t 1
         topology epoch 1
@@ -263,6 +268,15 @@ fn all_members_get_the_table_of_endpoints_once_after_each_change() {
         a 3 -> 4 A0 [1=t0+u0/ 2=t1+u1/]
         b -1
         a 0 -> 6 A01 []"]);
+}
+
+#[test]
+fn each_host_has_its_endpoint_which_includes_repartition_topics() {
+    check(&["topology t,>r;<r
+        topic t 1
+        topic r 1
+        a 0 port=1
+        b 0 port=1 -> 3 - [1=r0+t0/ 1=/]"]);
 }
 
 #[test]

@@ -48,6 +48,24 @@ fn a_task_goes_to_its_standby_and_its_former_owner_keeps_a_copy() {
 }
 
 #[test]
+fn standbys_move_to_new_members() {
+    assert_eq!(after("a=A0+S1 b=A1+S0 c=- d=-", 2, 1), "a=A0 b=A1 c=S0 d=S1");
+}
+
+#[test]
+fn a_standby_has_precedence_over_reported_offsets() {
+    check(&["topology t,*c
+        topic t 1
+        topic c 1
+        config standbys 1
+        a 0
+        c 0 -> 3 S0
+        b 0 offsets=A0 -> 4 -
+        a -1
+        c 3 -> 5 A0"]);
+}
+
+#[test]
 fn equal_loads_alternate_between_processes() {
     assert_eq!(after("a=- a2=- b=- b2=-", 2, 0), "a=A0 a2=- b=A1 b2=-");
 }

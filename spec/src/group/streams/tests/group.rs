@@ -29,6 +29,8 @@ pub(super) struct TestGroup {
     capacity: usize,
     /// The epoch of the table of endpoints that each member has received.
     endpoints_epochs: BTreeMap<MemberId, i32>,
+    /// The delays of the timers that the last step has set.
+    timeouts: Vec<i64>,
 }
 
 impl TestGroup {
@@ -44,6 +46,7 @@ impl TestGroup {
             log: Vec::new(),
             capacity: usize::MAX,
             endpoints_epochs: BTreeMap::new(),
+            timeouts: Vec::new(),
         };
         test.check(&scripts.join("\n"));
         test
@@ -73,8 +76,10 @@ impl TestGroup {
             Some(event) => checked_step_with(&mut self.group, context, options, event),
             None => start_with_options(&mut self.group, context, options),
         };
+        self.timeouts.clear();
         for effect in &effects {
             match effect {
+                Effect::SetTimer { ms, .. } => self.timeouts.push(*ms),
                 Effect::Append(record) => self.log.push(record.clone()),
                 Effect::Answer(_, Answer::StreamsHeartbeat(Ok(answer))) => {
                     self.endpoints_epochs.insert(sender.clone(), answer.endpoints_epoch);
@@ -96,6 +101,7 @@ impl TestGroup {
             ["after", ms] => self.now += ms.parse::<i64>().unwrap(),
             ["config", key, value] => self.configure(key, value),
             ["state"] => return answer(self.group.streams().unwrap().state()),
+            ["timeouts"] => return answer(&join(&self.timeouts, " ")),
             ["fetch", member, epoch] => {
                 let member = Some(member).filter(|it| *it != "-");
                 let result = self.group.may_fetch(member, epoch.parse().unwrap());
@@ -121,6 +127,7 @@ impl TestGroup {
     fn configure(&mut self, key: &str, value: &str) {
         match key {
             "max" => self.settings.max_size = value.parse().unwrap(),
+            "session" => self.settings.session_timeout_ms = value.parse().unwrap(),
             "delay" => self.settings.initial_rebalance_delay_ms = value.parse().unwrap(),
             "interval" => self.settings.assignment_interval_ms = value.parse().unwrap(),
             "standbys" => self.settings.num_standby_replicas = value.parse().unwrap(),
@@ -185,8 +192,8 @@ impl TestGroup {
                 heartbeat.tags = Some(keys.split(',').map(|key| (key.into(), "".into())).collect());
             }
             ("port", port) => {
-                heartbeat.endpoint =
-                    Some(Endpoint { host: "h".into(), port: port.parse().unwrap() });
+                let host = heartbeat.member[..1].into();
+                heartbeat.endpoint = Some(Endpoint { host, port: port.parse().unwrap() });
             }
             ("shutdown", _) => heartbeat.asks_for_shutdown = true,
             ("topology", _) => heartbeat.topology = Some(Arc::new(self.topology.clone())),
@@ -213,9 +220,10 @@ fn partition(word: &str) -> TopicPartition {
     TopicPartition { topic: topic.into(), partition: index.parse().unwrap() }
 }
 
-/// The member `-` is none. The word `old` stands for a version without member epochs.
+/// The member `-` is none. The word `old` stands for a version without member epochs, and `static`
+/// for an instance id.
 fn commit(member: &str, epoch: &str, words: &[&str]) -> Commit {
-    let offsets = words.iter().filter(|word| **word != "old").map(|word| Committing {
+    let offsets = words.iter().filter(|word| word.contains(':')).map(|word| Committing {
         partition: partition(word),
         topic_id: id_of(word),
         offset: 0,
@@ -224,7 +232,7 @@ fn commit(member: &str, epoch: &str, words: &[&str]) -> Commit {
     });
     Commit {
         member: member.trim_matches('-').into(),
-        instance: None,
+        instance: words.contains(&"static").then(|| "i".into()),
         epoch: epoch.parse().unwrap(),
         knows_epochs: !words.contains(&"old"),
         retention_ms: None,

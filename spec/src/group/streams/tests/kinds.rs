@@ -104,6 +104,16 @@ fn the_later_of_two_groups_has_the_id() {
 }
 
 #[test]
+fn new_epochs_retain_what_a_plugin_of_kafka_has_recorded() {
+    let mut test = TestGroup::after(&["topic t 1"]);
+    let latest = EpochRecord { description_epochs: (2, 3), ..EpochRecord::INITIAL };
+    test.replay(group::Record::Streams(Record::Epoch(Some(Box::new(latest)))));
+    test.check("a 0 -> 2 A0\n a -1");
+    let latest = &test.group.streams().unwrap().latest;
+    assert_eq!((latest.epoch, latest.description_epochs), (3, (2, 3)));
+}
+
+#[test]
 fn without_replicas_only_a_response_that_grants_nothing_is_sent_at_once() {
     let test = TestGroup::after(&["topic t 2"]);
     let config = Config::default();
@@ -118,4 +128,10 @@ fn without_replicas_only_a_response_that_grants_nothing_is_sent_at_once() {
     assert_eq!(kind(&["a", "2"]), Some(coordinator::Kind::KeepAlive));
     assert_eq!(kind(&["a", "1", "owns=-"]), Some(coordinator::Kind::Response));
     assert_eq!(kind(&["b", "0"]), None);
+
+    // The member gets its tasks again, within its epoch.
+    store.step(&"g".into(), context, test.event(&["b", "0"]));
+    store.step(&"g".into(), context, test.event(&["a", "2"]));
+    let repeated = store.step_read_only(&"g".into(), context, &test.event(&["a", "2", "owns=A01"]));
+    assert_eq!(repeated.map(|it| it.kind), Some(coordinator::Kind::Response));
 }

@@ -38,6 +38,23 @@ fn a_member_that_does_not_revoke_in_time_is_removed_also_after_a_load() {
 }
 
 #[test]
+fn each_timer_has_its_own_timeout_also_after_a_load() {
+    check(&[
+        "config session 7000",
+        STABLE,
+        REVOKING,
+        "timeouts -> 1000 7000
+        restart => timer Session a, timer Revocation a, timer Session b
+        timeouts -> 7000 1000 7000",
+    ]);
+    check(&["config delay 3000
+        a 0
+        timeouts -> 3000 45000
+        resume
+        timeouts -> 45000 3000"]);
+}
+
+#[test]
 fn a_full_group_accepts_only_its_members_and_their_successors() {
     check(&[
         STATIC,
@@ -60,10 +77,12 @@ fn a_static_member_returns_to_its_tasks_without_a_rebalance() {
         a2 0 instance=i client=c => no current a, no target a, no member a, no timer Session a, \
             no timer Revocation a, member a2, target a2 A01, current a2 0<0 A01, \
             current a2 2<0 A01, timer Session a2, answer 2 A01
+        commit a2 1 t:0 -> ok
         a 2 instance=i => answer FencedInstance
         a -1 instance=i => answer FencedInstance
         a2 2 instance=j => answer UnknownInstance
-        a2 2 instance=i client=c rack=r -> 3 A01",
+        a2 2 instance=i client=c rack=r -> 3 A01
+        a2 3 instance=i client=c tags=x -> 4 A01",
     ]);
 }
 

@@ -61,6 +61,7 @@ fn a_commit_without_a_member_needs_an_empty_group_or_a_transaction() {
         STABLE,
         "commit - -1 t:0 => answer UnknownMemberId
         transaction - -1 t:0 -> ok
+        transaction - -1 t:0 static -> UnknownMemberId
         transaction b -1 t:0 -> UnknownMemberId
         a -1
         commit - -1 t:0 old => offset t:0, answer ok
@@ -75,6 +76,8 @@ fn a_member_fetches_offsets_with_its_current_epoch() {
         "fetch - -1 -> ok
         fetch a 2 -> ok
         fetch a 1 -> StaleMemberEpoch
+        fetch a 3 -> StaleMemberEpoch
+        fetch a -1 -> StaleMemberEpoch
         fetch b 2 -> UnknownMemberId
         fetch - 2 -> UnknownMemberId",
     ]);

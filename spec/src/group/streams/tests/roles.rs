@@ -63,6 +63,13 @@ fn a_warmup_task_changes_its_role_at_once() {
 }
 
 #[test]
+fn a_warmup_task_counts_as_a_standby_of_its_endpoint() {
+    let mut test = TestGroup::after(&[STANDBY, "b 3 port=1 -> 4 S0 [1=/t0]"]);
+    retarget(&mut test, &[("b", "W0")]);
+    test.check("b 4 -> 5 W0");
+}
+
+#[test]
 fn a_task_waits_for_the_copy_of_another_member_of_its_process() {
     for role in ["A0", "S0"] {
         let mut test = TestGroup::after(&[STANDBY, "b2 0 -> 4 -"]);

@@ -1,7 +1,7 @@
 //! The validation of topologies, and their numbers of partitions.
 
 use super::text::{error_as_text, internal_topic, join, not_ready_as_text, topology};
-use crate::group::streams::{CopartitionGroup, Heartbeat, Subtopology, Tasks, Topology};
+use crate::group::streams::{CopartitionGroup, Heartbeat, Subtopology, Task, Tasks, Topology};
 use crate::group::test_scripts::assigned::Cluster;
 
 /// Returns the numbers of tasks, or why there are none. `t4 u2` are topics with their partitions.
@@ -85,6 +85,17 @@ fn numbers_depend_on_the_order_and_on_other_subtopologies_as_in_kafka() {
     assert_eq!(layout("t,>q,>r,>s;<r,<s,=;<q7", "t2"), "create q7,r7,s7");
     // A Java `HashMap` has the id 11 before the id 1.
     assert_eq!(layout(&format!("<r;t,>r;{}u,>r", "<r;".repeat(9)), "t2 u5"), "create r5");
+    // It grows with its 13th entry, and then has the last id before the id 0.
+    for (between, expected) in [(10, "create r2"), (11, "create r5")] {
+        assert_eq!(layout(&format!("t,>r;{}u,>r", "<r;".repeat(between)), "t2 u5"), expected);
+    }
+}
+
+#[test]
+fn a_subtopology_has_a_task_for_each_partition() {
+    let layout = topology("t").layout(&|_| Some(2)).unwrap();
+    let exists = |partition| layout.has(&Task { subtopology: "0".into(), partition });
+    assert_eq!([-1, 0, 1, 2].map(exists), [false, true, true, false]);
 }
 
 #[test]
@@ -113,9 +124,9 @@ fn an_invalid_topology_is_refused() {
     for (topology, expected) in [
         (topology("t/,..;t/"), "Topic names t/,.. are not valid topic names."),
         (
-            topology("t/,>__consumer_offsets"),
-            "Use of Kafka internal topics __consumer_offsets in a Kafka Streams topology is \
-             prohibited.",
+            topology("t/,>__consumer_offsets;__transaction_state,__share_group_state"),
+            "Use of Kafka internal topics __consumer_offsets,__transaction_state,\
+             __share_group_state in a Kafka Streams topology is prohibited.",
         ),
         (
             topology("t,*c2"),
@@ -157,11 +168,16 @@ fn the_size_of_a_topology_is_limited() {
     assert_eq!(checked(repeated(max + 1, ";")), refused("subtopologies", max));
 
     let max = Topology::MAX_TOPICS;
-    let groups = vec![CopartitionGroup::default(); max];
+    let joining = |groups| changed("t", |it| it.copartition_groups = groups);
+    let empty_groups = joining(vec![CopartitionGroup::default(); max]);
+    let large_group =
+        joining(vec![CopartitionGroup { sources: vec![0; max], ..CopartitionGroup::default() }]);
     assert_eq!(checked(repeated(max, ",")), "ok");
-    for topology in [repeated(max + 1, ","), changed("t", |it| it.copartition_groups = groups)] {
+    for topology in [repeated(max + 1, ","), empty_groups, large_group] {
         assert_eq!(checked(topology), refused("references to topics", max));
     }
+
+    assert_eq!(checked(changed("t", |it| it.id = "0".repeat(Topology::MAX_ID_BYTES).into())), "ok");
 
     let max = Topology::MAX_TASKS;
     assert_eq!(layout(&format!("t;<r{}", max - 1), "t1"), format!("create r{}", max - 1));

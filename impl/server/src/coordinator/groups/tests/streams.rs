@@ -7,6 +7,7 @@ use kraftig_wire::messages::streams_group_heartbeat_request::{
 };
 use kraftig_wire::messages::streams_group_heartbeat_response::StreamsGroupHeartbeatResponse;
 
+use super::super::streams::config::OwnStreamsConfig;
 use super::super::streams::streams_group_describe::described;
 use super::super::streams::streams_group_heartbeat as handler;
 use super::*;
@@ -112,12 +113,60 @@ async fn keys_of_a_group_apply_within_the_limits_of_the_broker() {
 }
 
 #[test]
-fn more_tasks_than_any_topology_has_are_refused() {
-    let owning = |count| {
-        let ids = request::TaskIds { subtopology_id: "0".into(), partitions: vec![0; count] };
-        let request = Request { standby_tasks: Some(vec![ids]), ..staying(1) };
-        handler::heartbeat(Client::default(), &request)
+fn each_key_of_a_group_reaches_its_setting() {
+    let keys = BTreeMap::from([
+        ("streams.session.timeout.ms", "50000"),
+        ("streams.heartbeat.interval.ms", "6000"),
+        ("streams.assignment.interval.ms", "700"),
+        ("streams.initial.rebalance.delay.ms", "80"),
+        ("streams.num.standby.replicas", "2"),
+    ]);
+    let mut broker = config().streams;
+    broker.max_size = 9;
+    let it = OwnStreamsConfig::new(|key| keys.get(key).copied()).settings(&broker);
+    assert_eq!((it.session_timeout_ms, it.heartbeat_interval_ms), (50_000, 6_000));
+    assert_eq!((it.assignment_interval_ms, it.initial_rebalance_delay_ms), (700, 80));
+    assert_eq!((it.num_standby_replicas, it.max_size), (2, 9));
+}
+
+#[tokio::test]
+async fn a_load_restores_members_that_revoke_and_wait() {
+    let mut node = node(&[("streams.initial.rebalance.delay.ms", "0")]).await;
+    create(&mut node, "input", 3);
+    create(&mut node, "changelog", 4);
+    let mut joining = joining();
+    let subtopologies = &mut joining.topology.as_mut().unwrap().subtopologies;
+    let second = request::Subtopology { subtopology_id: "1".into(), ..subtopologies[0].clone() };
+    subtopologies.push(second);
+    for request in [joining.clone(), Request { member_id: "b".into(), ..joining }, staying(2)] {
+        send(&mut node, &request).await;
+    }
+    let members = |group: Option<&Group>| group.unwrap().streams().unwrap().members.clone();
+    let loaded = node.cluster.load().unwrap().store.read("g", members);
+    assert_eq!(
+        ["a", "b"].map(|id| loaded[id].current.state),
+        [group::MemberState::UnrevokedPartitions, group::MemberState::UnreleasedPartitions]
+    );
+    assert_eq!(loaded, node.read(members));
+}
+
+#[test]
+fn the_reported_tasks_of_each_role_are_limited_like_those_of_a_topology() {
+    let (bytes, tasks) =
+        (group::streams::Topology::MAX_ID_BYTES, group::streams::Topology::MAX_TASKS);
+    let accepts = |role: usize, bytes, count| {
+        let ids = request::TaskIds {
+            subtopology_id: "0".repeat(bytes).into(),
+            partitions: vec![0; count],
+        };
+        let mut lists = [None, None, None];
+        lists[role] = Some(vec![ids]);
+        let [active_tasks, standby_tasks, warmup_tasks] = lists;
+        let request = Request { active_tasks, standby_tasks, warmup_tasks, ..staying(1) };
+        handler::heartbeat(Client::default(), &request).is_ok()
     };
-    assert!(owning(group::streams::Topology::MAX_TASKS).is_ok());
-    assert!(owning(group::streams::Topology::MAX_TASKS + 1).is_err());
+    assert!(accepts(0, bytes, tasks));
+    for role in 0..3 {
+        assert!(!accepts(role, bytes + 1, 1) && !accepts(role, 1, tasks + 1), "{role}");
+    }
 }
