@@ -16,7 +16,7 @@ from tests.harness.shares import JOIN, NOT_READY
 from tests.harness.waiting import LIMIT_S, until
 
 INVALID_REQUEST, GROUP_ID_NOT_FOUND, INVALID_TOPOLOGY = 42, 69, 130
-MISSING_SOURCES, INCORRECTLY_PARTITIONED, MISSING_INTERNAL, SHUTDOWN, ASSIGNMENT_DELAYED = range(1, 6)  # statuses
+MISSING_SOURCES, INCORRECTLY_PARTITIONED, MISSING_INTERNAL, SHUTDOWN, ASSIGNMENT_DELAYED, MISSING_TAGS = range(1, 7)  # statuses
 ROLES = ("ActiveTasks", "StandbyTasks", "WarmupTasks")
 NO_DELAYS: dict[str, Any] = {"group.streams.initial.rebalance.delay.ms": 0, "group.streams.assignment.interval.ms": 0}
 
@@ -59,13 +59,13 @@ class Member:
         self.joining = {"RebalanceTimeoutMs": LIMIT_S * 1000, "ProcessId": new_id(), "Topology": {"Subtopologies": subtopologies}, "ClientTags": []} | joining
         self.owned: dict[str, list[Message]] = {role: [] for role in ROLES}
 
-    def heartbeat(self, **fields: Any) -> Message:
+    def heartbeat(self, version: int = 0, **fields: Any) -> Message:
         """Returns the first response of a coordinator that is ready. `fields` replace any of the request."""
         request = {"GroupId": self.group, "MemberId": self.id, "MemberEpoch": self.epoch, **self.owned, **(self.joining if self.epoch == JOIN else {})}
 
         def send() -> Message | None:
             with self.node.connect() as client:
-                response = client.send("StreamsGroupHeartbeat", 0, **request | fields)
+                response = client.send("StreamsGroupHeartbeat", version, **request | fields)
                 if response["ErrorCode"] not in NOT_READY:
                     return response
                 client.send("FindCoordinator", 4, KeyType=0, CoordinatorKeys=[self.group])  # creates the coordinator's topic
