@@ -18,6 +18,7 @@ use tokio::time::sleep;
 use super::super::topics::{Topic, metadata};
 use super::client::{Client, fetch_request};
 use super::{PARTITIONS, POLL_INTERVAL, Rule, Shared, history, offsets_partitions, pause};
+use crate::cluster::anomaly::Anomaly;
 use crate::cluster::context::Context;
 use description::describe;
 use member::Thread;
@@ -80,9 +81,13 @@ async fn check_internal_topic(client: &mut Client, name: Str) {
             None => sleep(POLL_INTERVAL).await,
         }
     };
-    let why = || format!("{name} has {partitions} partitions instead of {STATEFUL_TASKS}");
-    context
-        .check(Rule::InternalTopicsAreCreated.require(partitions == STATEFUL_TASKS as usize, why));
+    context.check(check_partitions(&name, partitions));
+}
+
+fn check_partitions(topic: &str, partitions: usize) -> Result<(), Anomaly> {
+    Rule::InternalTopicsAreCreated.require(partitions == STATEFUL_TASKS as usize, || {
+        format!("{topic} has {partitions} partitions instead of {STATEFUL_TASKS}")
+    })
 }
 
 /// Returns the topology of a count by another key.
@@ -105,4 +110,17 @@ fn topology() -> Topology {
         ..Subtopology::default()
     };
     Topology { epoch: 0, subtopologies: vec![selects, counts] }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_internal_topic_has_a_partition_for_each_task() {
+        let broken_rule =
+            |count| check_partitions("topic", count).err().map(|it| it.rule).unwrap_or_default();
+        let rule = "InternalTopicsAreCreated";
+        assert_eq!([1, 2, 3].map(broken_rule), [rule, "", rule]);
+    }
 }
