@@ -25,8 +25,8 @@ CORES = {
     "cluster": ["partition", "controller/election.rs", "controller/heartbeat.rs", "controller/registration.rs"],
     "transaction": ["transaction", "producer"],
 }
-# Code without decisions: bugs to inject, trace output, and unit tests.
-LEFT_OUT = re.compile(r"(^|/)(mutant|trace|tests)(\.rs|/)")
+# Code without decisions: bugs to inject, the lines and digests of traces, and unit tests.
+LEFT_OUT = re.compile(r"(^|/)(mutant|trace|client_trace|digest|tests)(\.rs|/)")
 # These have models of their own, whose coverage is not measured.
 OF_OTHER_MODELS = ("group/share/", "group/streams/")
 # Comments and brackets need no reason, although a profile counts them.
