@@ -146,7 +146,7 @@ def skip_if_absent(node, api):
 
 
 def check_requirements(node, api, version, fields, requirements):
-    """Sends a request as a user without ACLs, and again after each ACL."""
+    """Sends a request as a user without ACLs, and again after each ACL. The weaker operation Describe must not replace one."""
     user = node.new_user()
     with node.login(user) as client:
         def send():
@@ -154,7 +154,11 @@ def check_requirements(node, api, version, fields, requirements):
 
         expected = [{error} - {None} for _, error in requirements] + [set()]
         assert send() == expected[0]
-        for (acl, _), remaining in zip(requirements, expected[1:]):
+        for (acl, _), before, remaining in zip(requirements, expected, expected[1:]):
+            resource_type, name, operation = acl
+            if operation != Op.DESCRIBE:
+                node.allow(user, (resource_type, name, Op.DESCRIBE))
+                assert send() == before
             node.allow(user, acl)
             becomes(send, remaining)  # the controller, which authorizes forwarded requests, may apply an ACL later than the broker
 
