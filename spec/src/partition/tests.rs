@@ -260,6 +260,71 @@ fn a_follower_serves_only_readers_that_may_follow_in_its_epoch() {
     assert_eq!(serves(false, 6), Err(FetchError::UnknownLeaderEpoch));
 }
 
+/// The broker epoch of the leader's process.
+const OWN_EPOCH: i64 = 21;
+
+/// Returns the request of [`leader`] for an ISR of replicas with these broker epochs.
+fn request_for(isr: &[(i32, i64)]) -> IsrRequest {
+    let member = |&(id, broker_epoch): &(i32, i64)| IsrMember { id: NodeId(id), broker_epoch };
+    IsrRequest { isr: isr.iter().map(member).collect(), ..isr_request(1) }
+}
+
+#[test]
+fn isr_request_has_the_broker_epochs_of_the_leader_and_of_the_fetches() {
+    let log = Records::default();
+    let cases = [
+        // Replica 2 has not fetched.
+        (&[2, 1][..], Event::Add(NodeId(3)), &[(2, -1), (1, OWN_EPOCH), (3, 13)][..]),
+        (&[3, 2, 1], Event::Drop(vec![NodeId(2)]), &[(3, 13), (1, OWN_EPOCH)]),
+    ];
+    for (isr, change, expected) in cases {
+        let mut replica = leader(isr, &log);
+        step(&mut replica, &log, &no_replica, fetch(3, 5, 0, None));
+        assert_eq!(replica.isr_request(OWN_EPOCH), None);
+        step(&mut replica, &log, &no_replica, change);
+        assert_eq!(replica.isr_request(OWN_EPOCH), Some(request_for(expected)));
+        step(&mut replica, &log, &no_replica, known(2, 6, 2, isr));
+        assert_eq!(replica.isr_request(OWN_EPOCH), None, "a follower requests nothing");
+    }
+}
+
+#[test]
+fn isr_request_keeps_the_broker_epoch_of_the_process_that_caught_up() {
+    let log = Records(vec![4, 4]);
+    let mut replica = leader(&[1], &log);
+    let restarted = |offset, last_epoch| {
+        let Event::Fetch(fetch) = fetch(3, 5, offset, last_epoch) else { unreachable!() };
+        Event::Fetch(Fetch { broker_epoch: 30, ..fetch })
+    };
+    let mut after = |event| {
+        step(&mut replica, &log, &no_replica, event);
+        step(&mut replica, &log, &no_replica, Event::Add(NodeId(3)));
+        replica.isr_request(OWN_EPOCH)
+    };
+    let with_epoch = |epoch| Some(request_for(&[(1, OWN_EPOCH), (3, epoch)]));
+    assert_eq!(after(fetch(3, 5, 2, Some(4))), with_epoch(13));
+    // The broker returns with an empty log. With its new epoch, the controller would add it.
+    assert_eq!(after(restarted(0, None)), with_epoch(13));
+    assert_eq!(after(Event::Altered(Err(AlterFailure::Ineligible))), None);
+    assert_eq!(after(restarted(2, Some(4))), with_epoch(30));
+}
+
+#[test]
+fn outdated_request_stays_pending_until_metadata_changes() {
+    let log = Records(vec![5]);
+    let mut replica = leader(&[1, 2], &Records::default());
+    step(&mut replica, &log, &no_replica, fetch(3, 5, 0, None));
+    step(&mut replica, &log, &no_replica, Event::Add(NodeId(3)));
+    step(&mut replica, &log, &no_replica, Event::Altered(Err(AlterFailure::Outdated)));
+    step(&mut replica, &log, &no_replica, fetch(2, 5, 1, Some(5)));
+    let unchanged = request_for(&[(1, OWN_EPOCH), (2, -1), (3, 13)]);
+    assert_eq!(replica.isr_request(OWN_EPOCH), Some(unchanged));
+    assert_eq!(replica.high_watermark(), Offset::ZERO);
+    let effects = step(&mut replica, &log, &no_replica, known(1, 5, 2, &[1, 2]));
+    assert_eq!(effects, [Effect::HighWatermark(Offset(1))]);
+    assert_eq!(replica.isr_request(OWN_EPOCH), None);
+}
+
 fn isr_request(partition_epoch: i32) -> IsrRequest {
     IsrRequest { leader_epoch: Epoch(5), partition_epoch, isr: Vec::new() }
 }
@@ -273,6 +338,20 @@ fn refused_requests_are_repeated_with_backoff_and_others_at_once() {
     assert!(retries.is_delayed(&isr_request(1), 999));
     assert!(!retries.is_delayed(&isr_request(1), 1000));
     assert!(!retries.is_delayed(&isr_request(2), 0));
+}
+
+#[test]
+fn outdated_requests_are_repeated_after_a_second_without_backoff() {
+    let mut retries = Retries::new(0);
+    for now in [100, 1100] {
+        let retry = retries.handle_result(isr_request(1), 1, &Err(AlterFailure::Outdated), now);
+        assert_eq!(retry, Retry { is_in_doubt: false, after_ms: 1000 });
+        assert!(retries.is_delayed(&isr_request(1), now + 999));
+        assert!(!retries.is_delayed(&isr_request(1), now + 1000));
+        assert!(!retries.is_delayed(&isr_request(2), now), "it is based on newer metadata");
+    }
+    let refused = Err(AlterFailure::Ineligible);
+    assert_eq!(retries.handle_result(isr_request(2), 1, &refused, 1200).after_ms, 50);
 }
 
 #[test]

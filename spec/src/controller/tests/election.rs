@@ -157,6 +157,20 @@ fn leader_election() {
 }
 
 #[test]
+fn last_known_leader_replaces_former_candidates() {
+    // The list is from a time when logs could be compared.
+    let listed = Partition { last_known_elr: ids(&[3]), ..partition(Some(2), &[2], &[]) };
+    let leaderless =
+        PartitionChange { last_known_elr: Some(ids(&[2])), ..led_by(NO_LEADER.0, &[]) };
+    let eligible =
+        PartitionChange { eligible_leader_replicas: Some(ids(&[2])), ..leaderless.clone() };
+    for (has_lost, online, expected) in [(false, &[1, 3][..], eligible), (true, &[1], leaderless)] {
+        let wanted = unchanged_partition(&listed).without(NodeId(2), has_lost);
+        assert_eq!(changed(&listed, wanted, online, RULES), Some(expected), "{online:?}");
+    }
+}
+
+#[test]
 fn removed_replicas_are_not_eligible() {
     let partition = partition(Some(1), &[1], &[2, 3]);
     let wanted = Wanted { replicas: ids(&[1, 3]), ..unchanged_partition(&partition) };
