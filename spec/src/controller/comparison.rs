@@ -57,8 +57,7 @@ pub(super) fn lists_for_controller(image: &Image, features: &[SupportedFeature])
     }
     let shortened = |(topic, partition_id, partition): (&Arc<Topic>, i32, &Arc<Partition>)| {
         let kept = usize::from(partition.leader.is_none());
-        let is_longer = partition.last_known_elr.len() > kept;
-        (is_longer && can_compare(image, &partition.replicas)).then(|| {
+        (partition.last_known_elr.len() > kept).then(|| {
             Record::PartitionChange(PartitionChange {
                 partition_id,
                 topic_id: topic.id,

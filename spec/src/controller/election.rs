@@ -395,7 +395,9 @@ fn elect(
         Fallback::Wait => return (None, false),
         Fallback::Compared(winner) | Fallback::Unclean(winner) => return (Some(winner), true),
     }
-    if isr.is_empty()
+    // With a leader, the list can only have former candidates, which may lack its records.
+    if now.leader.is_none()
+        && isr.is_empty()
         && elr.is_empty()
         && (rules.elr || now.isr.is_empty())
         && let [last, ..] = now.last_known_elr[..]

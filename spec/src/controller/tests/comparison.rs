@@ -245,6 +245,25 @@ fn a_controller_of_kafka_finds_only_the_last_known_leader() {
 }
 
 #[test]
+fn after_a_broker_of_kafka_has_registered_no_former_candidate_is_taken_for_the_last_leader() {
+    let with_kafka = || {
+        let mut controller = after_outage("2");
+        controller.returns(3, &[(0, 300)]);
+        assert_eq!(controller.returns(2, &[(0, 600)]), Some(2));
+        controller.register(1, None);
+        assert_eq!(controller.partition("t", 0).last_known_elr, ids(&[3]));
+        controller
+    };
+    let mut controller = with_kafka();
+    controller.start(2);
+    assert_eq!(controller.leader(), Some(2));
+
+    let mut controller = with_kafka();
+    controller.register_controller();
+    assert_eq!(controller.partition("t", 0).last_known_elr, []);
+}
+
+#[test]
 fn a_replica_on_a_new_disk_is_no_former_candidate() {
     let mut controller = waiting_for_the_other_than(3);
     let mut request = controller.registration(2, None);

@@ -164,9 +164,9 @@ fn last_known_leader_replaces_former_candidates() {
         PartitionChange { last_known_elr: Some(ids(&[2])), ..led_by(NO_LEADER.0, &[]) };
     let eligible =
         PartitionChange { eligible_leader_replicas: Some(ids(&[2])), ..leaderless.clone() };
-    for (has_lost, online, expected) in [(false, &[1, 3][..], eligible), (true, &[1], leaderless)] {
+    for (has_lost, expected) in [(false, eligible), (true, leaderless)] {
         let wanted = unchanged_partition(&listed).without(NodeId(2), has_lost);
-        assert_eq!(changed(&listed, wanted, online, RULES), Some(expected), "{online:?}");
+        assert_eq!(changed(&listed, wanted, &[1, 3], RULES), Some(expected), "{has_lost}");
     }
 }
 
