@@ -12,12 +12,14 @@ The `.txt` files have the results of Kafka's assignors and group coordinator for
 import json
 import re
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from tests.harness.programs import kafka_tool, run
+from tests.harness.programs import LATEST_KAFKA, kafka_tool, run
 
 HERE = Path(__file__).resolve().parent
+GROUPS_KAFKA = "4.2.0"  # the programs for groups call internal classes, which change between releases
 PRINTED_BY = {"assignments.txt": "Assignments", "classic_groups.txt": "ClassicGroups", "consumer_groups.txt": "ConsumerGroups", "mixed_groups.txt": "MixedGroups"}
 
 
@@ -45,13 +47,22 @@ def captured_messages():
     return [found for path in sorted(HERE.glob("*.golden")) for found in re.findall(r"^(\w+) (\d+) caught\n.*\n(.*)$", path.read_text(), re.M)]
 
 
+@contextmanager
+def compiled(kafka_version, sources):
+    """Compiles programs with the jars of a version of Kafka. Yields their class path."""
+    jars = kafka_tool("install", env={"KAFKA_VERSION": kafka_version}).stdout.strip()
+    with TemporaryDirectory() as classes:
+        path = f"{classes}:{jars}/*"
+        run("javac", "-proc:none", "-cp", path, "-d", classes, *sources)
+        yield path
+
+
 def generate(captured):
     """Returns the text of each file, by its name."""
     messages = [*written_messages(), *((name, version, "caught", digits) for name, version, digits in captured)]
-    with TemporaryDirectory() as classes:
-        path = f"{classes}:{kafka_tool('install').stdout.strip()}/*"
-        run("javac", "-proc:none", "-cp", path, "-d", classes, *HERE.glob("*.java"))
+    with compiled(LATEST_KAFKA, [HERE / "Golden.java"]) as path:
         lines = run("java", "-cp", path, "Golden", stdin="".join(f"{name} {version} {value}\n" for name, version, _, value in messages)).stdout.splitlines()
+    with compiled(GROUPS_KAFKA, [source for source in HERE.glob("*.java") if source.stem != "Golden"]) as path:
         files = {name: run("java", "-cp", path, program).stdout for name, program in PRINTED_BY.items()}
     for (name, version, origin, value), fields, digits in zip(messages, lines[::2], lines[1::2], strict=True):
         assert origin == "written" or digits == value, f"{name} {version}: Kafka does not write the captured bytes {value}"
