@@ -30,7 +30,7 @@ MODELS = {
     "connection": "--mutant ready-response-overtakes",
     "levels": "--mutant former-report-is-stored --directories 1",
     "share": "--mutant any-member-acknowledges --offsets 1 --faults 0",
-    "share-group": "--mutant assigns-uninitialized",
+    "share-group": "--mutant resets-with-members --changes 2 --faults 0",
     "streams-group": "--mutant silence-revokes --members 2 --changes 2 --faults 0",
     "kraft-tla": "--servers 2 --restarts 1 --check-illegal-state",
 }
