@@ -44,8 +44,8 @@ pub enum LogError {
         .0.display()
     )]
     UnfinishedSwap(PathBuf),
-    /// The directory of a new log contains records.
-    #[error("{} has records of another partition. Move its directory out of the log directory.", .0.display())]
+    /// The directory of a new log contains a segment of another log.
+    #[error("{} belongs to another partition. Move its directory out of the log directory.", .0.display())]
     HasRecords(PathBuf),
     /// An offset is outside of the log.
     #[error("offset {offset} is outside the log, which has offsets {start} to {end}")]

@@ -118,11 +118,18 @@ impl FlushHandle {
     }
 }
 
+/// Returns the `.log` files of a directory, which need not exist.
+fn segment_files(directory: &Path) -> Result<Vec<PathBuf>, DiskError> {
+    let names = if disk::exists(directory)? { disk::list(directory)? } else { Vec::new() };
+    let segments = names.iter().filter(|name| name.strip_suffix(".log").is_some());
+    Ok(segments.map(|name| directory.join(name)).collect())
+}
+
 #[mutable]
 impl Log {
     /// Creates an empty log for a new replica. `epoch` is the leader epoch if this replica is the
     /// first leader. The directory is created with the first record or the first
-    /// [`flush`](Self::flush). Replaces the files of a previous failed attempt, but never records.
+    /// [`flush`](Self::flush). Replaces the files of a previous failed attempt, but not another log.
     pub fn create(
         directory: &Path,
         topic_id: TopicId,
@@ -130,18 +137,28 @@ impl Log {
         config: Arc<LogConfig>,
         now: i64,
     ) -> Result<Self, LogError> {
-        Self::check_no_records(directory)?;
+        Self::check_vacant(directory)?;
         Ok(Self::empty(directory.to_path_buf(), topic_id, epoch, config, now))
     }
 
-    /// The first step of [`create`](Self::create): fails if the directory contains records.
+    /// The first step of [`create`](Self::create): fails if the directory contains another log,
+    /// which remains if its directory could not be renamed. This includes a log whose records were
+    /// all deleted: the next start would open its empty segment as a part of the new log.
+    pub fn check_vacant(directory: &Path) -> Result<(), LogError> {
+        let first = log_path(directory, 0);
+        for path in segment_files(directory)? {
+            if path != first || disk::len(&path)? > 0 {
+                return Err(LogError::HasRecords(path));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if the directory contains records.
     pub fn check_no_records(directory: &Path) -> Result<(), LogError> {
-        if disk::exists(directory)? {
-            for name in disk::list(directory)? {
-                let path = directory.join(&name);
-                if name.strip_suffix(".log").is_some() && disk::len(&path)? > 0 {
-                    return Err(LogError::HasRecords(path));
-                }
+        for path in segment_files(directory)? {
+            if disk::len(&path)? > 0 {
+                return Err(LogError::HasRecords(path));
             }
         }
         Ok(())

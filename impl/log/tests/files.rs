@@ -564,6 +564,17 @@ fn a_log_is_not_made_where_there_are_records() {
 }
 
 #[test]
+fn a_log_is_not_made_where_all_records_were_deleted() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    log.restart_at(5, 0).unwrap();
+    log.close(0).unwrap();
+    let again = Log::create(&replica.path(), TOPIC, Some(0), replica.config.clone(), 0);
+    assert!(matches!(again, Err(LogError::HasRecords(_))), "{again:?}");
+    assert!(Log::check_no_records(&replica.path()).is_ok());
+}
+
+#[test]
 fn damage_that_was_found_is_found_again() {
     let replica = Replica::new(small());
     let mut log = replica.create();

@@ -495,7 +495,8 @@ pub(super) fn finish_move(
 
 /// Renames the replicas that the metadata does not need to `-stray`, and adds them to `gone`.
 /// Returns those that keep their names: needed duplicates, and replicas that can neither be opened
-/// nor assigned to a topic.
+/// nor assigned to a topic. If a rename fails on a full disk, the replica counts as gone, and
+/// [`Log::check_vacant`] keeps a new one out of its directory.
 pub(super) fn set_aside(
     directory: &LogDirectory,
     mut replicas: Replicas,

@@ -38,7 +38,7 @@ impl LazyLog {
         config: Arc<LogConfig>,
         now: i64,
     ) -> Result<Self, LogError> {
-        Log::check_no_records(directory)?;
+        Log::check_vacant(directory)?;
         Ok(Self::Empty { epoch, config, created_at: now })
     }
 
