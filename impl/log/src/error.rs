@@ -45,7 +45,7 @@ pub enum LogError {
     )]
     UnfinishedSwap(PathBuf),
     /// The directory of a new log contains a segment of another log.
-    #[error("{} belongs to another partition. Move its directory out of the log directory.", .0.display())]
+    #[error("{} belongs to an earlier replica. Move its directory out of the log directory.", .0.display())]
     HasRecords(PathBuf),
     /// An offset is outside of the log.
     #[error("offset {offset} is outside the log, which has offsets {start} to {end}")]

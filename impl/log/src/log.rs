@@ -615,7 +615,7 @@ impl Log {
             disk::remove_dir(&self.directory)?;
             return Ok(None);
         }
-        Ok(Some(partition_dir::rename(&self.directory, "-delete")?))
+        Ok(Some(partition_dir::mark_deleted(&self.directory)?))
     }
 
     /// Marks the log as stray because the cluster does not know the replica: renames its directory

@@ -78,8 +78,13 @@ pub fn set_aside(directory: &Path) -> Result<PathBuf, DiskError> {
     rename(directory, "-stray")
 }
 
+/// Renames a replica's directory to a name that ends in `-delete`, and returns the new path.
+pub fn mark_deleted(directory: &Path) -> Result<PathBuf, DiskError> {
+    rename(directory, "-delete")
+}
+
 /// Renames a replica's directory to a name with `suffix`, which marks it as deleted or stray.
-pub(crate) fn rename(directory: &Path, suffix: &str) -> Result<PathBuf, DiskError> {
+fn rename(directory: &Path, suffix: &str) -> Result<PathBuf, DiskError> {
     let name = directory.file_name().unwrap_or_default().to_string_lossy();
     let marked = directory.with_file_name(marked_name(&name, suffix)?);
     disk::rename(directory, &marked)?;

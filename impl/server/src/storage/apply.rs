@@ -19,7 +19,8 @@ use kraftig_spec::types::TopicId;
 use super::directory::LogDirectory;
 use super::location::Location;
 use super::partition::{self, LazyLog, Partition};
-use super::recovery::Unusable;
+use super::recovery::{SetAside, Unusable};
+use super::renames::{Mark, Unrenamed};
 use super::roles::RoleChanges;
 use super::topic_config::TopicConfig;
 use super::{FoundIn, HostedTopic, ReplicaManager, cores, in_parallel, lock, now_ms, recovery};
@@ -102,7 +103,7 @@ impl ReplicaManager {
             self.plan(&changes, new, &defaults, found.as_deref_mut(), &mut roles);
         let mut found = found.unwrap_or_default();
         let leftovers = self.take_leftovers(&mut found);
-        self.set_aside_unknown(found, new, &mut gone);
+        self.set_aside_unknown(found, new);
         let may_create = self.stale_entries.forget(&self.directories, gone);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
@@ -239,11 +240,16 @@ impl ReplicaManager {
     }
 
     /// Renames the partitions on the disk that the first image does not contain.
-    fn set_aside_unknown(&self, found: Vec<FoundIn>, new: &Image, gone: &mut Vec<(Arc<str>, i32)>) {
+    fn set_aside_unknown(&self, found: Vec<FoundIn>, new: &Image) {
         for (directory, found) in self.directories.iter().zip(found) {
             let left = if new.unreplayed.is_none() {
                 self.trace_strays(directory.id, &found.replicas);
-                recovery::set_aside(directory, found.replicas, gone)
+                let SetAside { gone, unrenamed, left } =
+                    recovery::set_aside(directory, found.replicas);
+                // Another log directory may have the current partition with the same name.
+                self.stale_entries.add(directory, gone);
+                lock(&self.unrenamed).extend(unrenamed);
+                left
             } else {
                 if !found.replicas.is_empty() {
                     tracing::warn!(
@@ -349,6 +355,7 @@ impl ReplicaManager {
                 let leads = new.partition.leader == Some(self.node_id);
                 let epoch = leads.then_some(new.partition.leader_epoch);
                 let create = || LazyLog::create(&path, epoch, new.config.log.clone(), now);
+                let may_create = may_create && !self.awaits_rename(&new.topic.name, new.index);
                 match may_create.then(create) {
                     Some(Ok(created)) => log = Some(created),
                     Some(Err(error)) if recovery::concerns_only_files(&error) => {
@@ -381,11 +388,15 @@ impl ReplicaManager {
         made.into_iter().map(|(partition, _)| partition).collect()
     }
 
-    /// Retries the creation of partitions that failed before.
+    /// Retries the creation of partitions that failed before, and the renames that it may wait for.
     pub(crate) fn retry_creation(&self) {
         let _making = lock(&self.making);
+        if self.closed.load(Ordering::Acquire) {
+            return;
+        }
+        self.retry_renames();
         let uncreated = std::mem::take(&mut *lock(&self.uncreated));
-        if uncreated.is_empty() || self.closed.load(Ordering::Acquire) {
+        if uncreated.is_empty() {
             return;
         }
         let may_create = self.stale_entries.forget(&self.directories, []);
@@ -394,6 +405,7 @@ impl ReplicaManager {
             let wanted = self
                 .hosted(partition.topic_id, partition.index)
                 .is_some_and(|hosted| Arc::ptr_eq(&hosted, &partition));
+            let may_create = may_create && !self.awaits_rename(&partition.topic, partition.index);
             if wanted
                 && !partition.directory.is_offline()
                 && !(may_create && create(&partition, now))
@@ -543,7 +555,11 @@ impl ReplicaManager {
             let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
             match partition.take_log().map(Log::delete) {
                 Some(Ok(Some(path))) => lock(&self.deleted).push((Instant::now() + delay, path)),
-                Some(Err(e)) => partition.directory.fail(&e),
+                Some(Err(e)) => {
+                    partition.directory.fail(&e);
+                    let (directory, path) = (Arc::clone(&partition.directory), partition.path());
+                    lock(&self.unrenamed).push(Unrenamed { directory, path, mark: Mark::Delete });
+                }
                 // It never had a directory.
                 Some(Ok(None)) | None => {}
             }

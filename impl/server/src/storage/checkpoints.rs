@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, MutexGuard};
 
 use kraftig_host::hash::HashMap;
 use kraftig_log::checkpoint::{
@@ -27,11 +27,10 @@ pub(super) enum Kind {
     HighWatermark,
 }
 
-/// The entries that have to be removed from the checkpoint files of all log directories.
+/// Removes the entries of deleted partitions from the checkpoint files of all log directories. Its
+/// users hold the lock `making`.
 #[derive(Debug, Default)]
 pub(super) struct StaleEntries {
-    /// Deleted partitions that may still have entries in a file.
-    gone: Mutex<Names>,
     /// Whether a file may still have entries of deleted partitions.
     must_forget: AtomicBool,
 }
@@ -44,6 +43,8 @@ pub(super) struct Files {
     written: Vec<(PathBuf, Entries)>,
     /// Partitions that cannot be opened. Their entries are preserved.
     kept: Names,
+    /// Deleted partitions that may still have entries in a file.
+    gone: Names,
 }
 
 /// Partitions by topic and index.
@@ -56,6 +57,12 @@ pub(super) type Entries = Vec<(Arc<str>, i32, i64)>;
 pub(super) const ALL_UNUSED: &str = "*";
 
 impl StaleEntries {
+    /// Makes the next [`forget`](Self::forget) remove entries from the files of one log directory.
+    pub(super) fn add(&self, directory: &LogDirectory, gone: Vec<(Arc<str>, i32)>) {
+        self.must_forget.fetch_or(!gone.is_empty(), Ordering::AcqRel);
+        lock(&directory.checkpoints).gone.extend(gone);
+    }
+
     /// Removes the entries of deleted partitions. Entries have no topic ids, so a new partition
     /// with the same name would otherwise use them. Returns `false` on failure; the next call
     /// retries.
@@ -64,23 +71,24 @@ impl StaleEntries {
         directories: &[Arc<LogDirectory>],
         deleted: impl IntoIterator<Item = (Arc<str>, i32)>,
     ) -> bool {
-        let mut deleted = deleted.into_iter().peekable();
-        if deleted.peek().is_none() && !self.must_forget.load(Ordering::Acquire) {
+        let deleted: Names = deleted.into_iter().collect();
+        if deleted.is_empty() && !self.must_forget.load(Ordering::Acquire) {
             // Returns without a lock, which may be held during a write to a slow disk.
             return true;
         }
-        let mut gone = lock(&self.gone);
-        gone.extend(deleted);
         let mut done = true;
         for directory in directories.iter().filter(|directory| !directory.is_offline()) {
             let mut files = lock(&directory.checkpoints);
+            let gone = &std::mem::take(&mut files.gone) | &deleted;
             files.kept.retain(|partition| !gone.contains(partition));
+            let mut is_forgotten = true;
             for name in Kind::ALL.map(Kind::file_name).into_iter().chain([CLEANER]) {
-                done &= files.forget(name, directory, &gone);
+                is_forgotten &= files.forget(name, directory, &gone);
             }
-        }
-        if done {
-            gone.clear();
+            if !is_forgotten {
+                files.gone = gone;
+                done = false;
+            }
         }
         self.must_forget.store(!done, Ordering::Release);
         done

@@ -15,6 +15,7 @@ mod on_first_use;
 mod partition;
 mod placement;
 mod recovery;
+mod renames;
 mod roles;
 mod shared_replicas;
 mod shutdown_files;
@@ -29,6 +30,7 @@ use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use kraftig_host::clock::{self, Instant};
@@ -55,6 +57,7 @@ use housekeeping::Intervals;
 use location::Candidates;
 use moves::Moves;
 use recovery::{Contents, Found, Opening, Replicas};
+use renames::Unrenamed;
 use topic_config::TopicConfig;
 
 pub(crate) use cluster::Key;
@@ -108,6 +111,8 @@ pub struct ReplicaManager {
     unrecovered: Mutex<HashSet<PathBuf>>,
     /// Partitions whose log could not be created, for retries.
     uncreated: Mutex<Vec<Arc<Partition>>>,
+    /// Directories of removed replicas that could not be renamed, for retries.
+    unrenamed: Mutex<Vec<Unrenamed>>,
     /// Held while partitions are created and deleted. Acquired before the other locks.
     pub(crate) making: Mutex<()>,
     /// Whether the manager is closed or about to close. No partition is opened, created or deleted
@@ -209,6 +214,7 @@ impl ReplicaManager {
                 directories.iter().filter(|dir| !dir.clean).map(|dir| dir.path.clone()).collect(),
             ),
             uncreated: Mutex::default(),
+            unrenamed: Mutex::default(),
             making: Mutex::default(),
             closed: AtomicBool::new(false),
             deleted: Mutex::default(),
@@ -387,6 +393,9 @@ impl ReplicaManager {
         for directory in &self.directories {
             directory.take_failed();
         }
+        // If a rename fails again, the shutdown is not clean: that log was not flushed, and the
+        // next start may use it.
+        self.retry_renames();
         let now = now_ms();
         if let Some(found) = lock(&self.found).take() {
             for (directory, found) in self.directories.iter().zip(found) {
@@ -508,6 +517,12 @@ impl ReplicaManager {
     /// Returns all partitions, except those that will be [created on first use](on_first_use).
     pub(crate) fn partitions(&self) -> Vec<Arc<Partition>> {
         self.topics().by_id.values().flat_map(|topic| topic.partitions.values().cloned()).collect()
+    }
+
+    /// Schedules the removal of a directory whose name ends in `-delete`.
+    fn remove_later(&self, path: PathBuf, delay: Duration) {
+        lock(&self.deleted).push((Instant::now() + delay, path));
+        self.more_deleted.notify_one();
     }
 
     /// Removes the files of deleted partitions that are due. Returns the time of the next removal.

@@ -20,6 +20,7 @@ use kraftig_spec::controller::{Image, Topic, check_topic_name};
 use kraftig_spec::types::{NodeId, TopicId};
 
 use super::directory::{LogDirectory, is_out_of_descriptors};
+use super::renames::{Mark, Unrenamed};
 use super::{FoundIn, in_parallel, now_ms};
 
 /// The directory of the metadata log, which belongs to the quorum.
@@ -493,15 +494,20 @@ pub(super) fn finish_move(
     Some(Found { log, path, high_watermark: offset(REPLICATION), gap: None })
 }
 
-/// Renames the replicas that the metadata does not need to `-stray`, and adds them to `gone`.
-/// Returns those that keep their names: needed duplicates, and replicas that can neither be opened
-/// nor assigned to a topic. If a rename fails on a full disk, the replica counts as gone, and
-/// [`Log::check_vacant`] keeps a new one out of its directory.
-pub(super) fn set_aside(
-    directory: &LogDirectory,
-    mut replicas: Replicas,
-    gone: &mut Vec<(Arc<str>, i32)>,
-) -> Replicas {
+/// The result of [`set_aside`].
+pub(super) struct SetAside {
+    /// The replicas that the metadata does not need, by topic and partition.
+    pub(super) gone: Vec<(Arc<str>, i32)>,
+    /// Those of them whose rename has failed.
+    pub(super) unrenamed: Vec<Unrenamed>,
+    /// The replicas that keep their names: needed duplicates, and replicas that can neither be
+    /// opened nor assigned to a topic.
+    pub(super) left: Replicas,
+}
+
+/// Renames the replicas that the metadata does not need to `-stray`.
+pub(super) fn set_aside(directory: &Arc<LogDirectory>, mut replicas: Replicas) -> SetAside {
+    let (mut gone, mut unrenamed) = (Vec::new(), Vec::new());
     for (topic, replicas) in &mut replicas {
         let topic: Arc<str> = topic.as_str().into();
         let keeps_name = |found: &Found| match &found.log {
@@ -525,7 +531,11 @@ pub(super) fn set_aside(
                     "The cluster's metadata does not assign {topic}-{index} with this topic id to this broker. Renamed its directory to {}",
                     path.display()
                 ),
-                Err(e) => directory.fail(&e),
+                Err(e) => {
+                    directory.fail(&e);
+                    let (directory, path) = (directory.clone(), found.path);
+                    unrenamed.push(Unrenamed { directory, path, mark: Mark::Stray });
+                }
             }
             gone.push((topic.clone(), index));
         }
@@ -535,7 +545,7 @@ pub(super) fn set_aside(
             }
         }
     }
-    replicas
+    SetAside { gone, unrenamed, left: replicas }
 }
 
 /// Renames the directory of an unusable replica to `-stray` when its topic is deleted.

@@ -12,6 +12,7 @@ mod log_dirs;
 mod metrics;
 mod moves;
 mod reading;
+mod renames;
 mod replicas;
 mod sessions;
 mod shown;

@@ -14,12 +14,10 @@ mod resume;
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use kraftig_host::clock::Instant;
 use kraftig_host::task::spawn_blocking;
 use kraftig_log::LogError;
 use kraftig_log::copy::{LogCopy, MoveError};
@@ -233,11 +231,6 @@ impl ReplicaManager {
     /// records. After an unclean shutdown, the controller does not rely on the replica.
     fn deny_clean_shutdown(&self, directory: &LogDirectory) {
         lock(&self.unrecovered).insert(directory.path.to_path_buf());
-    }
-
-    fn remove_later(&self, path: PathBuf, delay: Duration) {
-        lock(&self.deleted).push((Instant::now() + delay, path));
-        self.more_deleted.notify_one();
     }
 
     /// Stops all moves at shutdown. Their `-future` directories remain for the next start, except

@@ -1,0 +1,114 @@
+//! The directory of a removed replica cannot be renamed, because the disk is full.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use kraftig_log::disk::simulated::{Access, Disk};
+use kraftig_log::disk::{create_dir, list};
+use rustix::io::Errno;
+
+use super::*;
+
+/// The ids of the log directories.
+const IDS: [DirectoryId; 2] = [DirectoryId(Uuid([7; 16])), DirectoryId(Uuid([8; 16]))];
+
+/// A node with two log directories on a simulated disk. "t-0" is in the first one, with 3 records.
+struct Setup {
+    node: Node,
+    disk: Disk,
+    /// Whether renames of "t-0" fail.
+    is_full: Arc<AtomicBool>,
+}
+
+impl Setup {
+    async fn new(name: &str) -> Self {
+        let disk = Disk::mount(&Path::new("/simulated").join(name));
+        let is_full = Arc::new(AtomicBool::new(true));
+        let fails = is_full.clone();
+        disk.observe(move |access, path| {
+            if access == Access::Rename && path.ends_with("t-0") && fails.load(Ordering::Acquire) {
+                return Err(io::Error::from(Errno::NOSPC));
+            }
+            Ok(())
+        });
+        let mut setup = Self { node: Node::new(), disk, is_full };
+        setup.start(topic("t", 1, 1));
+        assert_eq!(outcome(&setup.node.produce("t", batch(3)).await), (0, 0, 0));
+        setup
+    }
+
+    fn path(&self, one: usize) -> PathBuf {
+        self.disk.path().join(one.to_string())
+    }
+
+    /// Stops the node, and starts it with metadata that has only this topic.
+    fn start(&mut self, topic: Topic) {
+        self.node.replicas.close();
+        let directories = [0, 1].map(|one| {
+            create_dir(&self.path(one)).unwrap();
+            LogDir { path: self.path(one), id: Some(IDS[one]), clean: false }
+        });
+        self.node.replicas = open_all(self.node.metadata.clone(), &directories);
+        self.node.image = Image::default();
+        self.node.change(|image| put(image, topic));
+    }
+
+    /// Returns the names of the directories of "t-0" in a log directory, without random digits.
+    fn names(&self, one: usize) -> Vec<String> {
+        let names = list(&self.path(one)).unwrap();
+        let marks = names.iter().filter_map(|name| name.strip_prefix("t-0"));
+        marks.map(|mark| format!("t-0{}", mark.get(33..).unwrap_or_default())).collect()
+    }
+
+    /// Checks that "t-0" accepts no record while the disk is full, and starts empty afterwards.
+    async fn is_created_after_the_rename(&self) {
+        for _ in 0..2 {
+            assert_ne!(self.node.produce("t", batch(1)).await.error_code, 0);
+            self.node.replicas.retry_creation();
+        }
+        assert_eq!((self.names(0), self.names(1)), (vec!["t-0".to_owned()], Vec::new()));
+        self.is_full.store(false, Ordering::Release);
+        self.node.replicas.retry_creation();
+        assert_eq!(outcome(&self.node.produce("t", batch(1)).await), (0, 0, 0));
+    }
+}
+
+/// Returns "t" with its partition in one of the log directories.
+fn in_directory(id: u8, one: usize) -> Topic {
+    let mut made = topic("t", id, 1);
+    Arc::make_mut(made.partitions.get_mut(&0).unwrap()).directories = vec![IDS[one]];
+    made
+}
+
+#[tokio::test]
+async fn a_new_replica_waits_for_the_deletion_of_the_old_one() {
+    for (one, left) in [(0, [vec!["t-0"], vec![]]), (1, [vec![], vec!["t-0"]])] {
+        let mut setup = Setup::new("deletion").await;
+        setup.node.change(|image| {
+            remove(image, "t");
+            put(image, in_directory(2, one));
+            put(image, topic("u", 3, 1));
+        });
+        assert_eq!(outcome(&setup.node.produce("u", batch(1)).await), (0, 0, 0));
+        setup.is_created_after_the_rename().await;
+        setup.node.replicas.remove_deleted();
+        assert_eq!([setup.names(0), setup.names(1)], left);
+    }
+}
+
+#[tokio::test]
+async fn a_new_replica_waits_until_a_stray_one_is_set_aside() {
+    let mut setup = Setup::new("stray").await;
+    setup.start(in_directory(2, 1));
+    setup.is_created_after_the_rename().await;
+    setup.node.replicas.remove_deleted();
+    assert_eq!([setup.names(0), setup.names(1)], [["t-0-stray"], ["t-0"]]);
+}
+
+#[tokio::test]
+async fn a_shutdown_with_a_pending_rename_is_not_clean() {
+    let mut setup = Setup::new("shutdown").await;
+    setup.node.change(|image| remove(image, "t"));
+    assert_eq!(setup.node.replicas.close(), [setup.path(1)]);
+}
