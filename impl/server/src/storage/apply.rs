@@ -1,8 +1,8 @@
 //! Applies metadata images: creates, configures and deletes partitions, and updates their leaders.
 
 use std::cell::LazyCell;
-use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,8 +19,8 @@ use kraftig_spec::types::TopicId;
 use super::directory::LogDirectory;
 use super::location::Location;
 use super::partition::{self, LazyLog, Partition};
-use super::recovery::{SetAside, Unusable};
-use super::renames::{Mark, Unrenamed};
+use super::recovery::Unusable;
+use super::renames::Mark;
 use super::roles::RoleChanges;
 use super::topic_config::TopicConfig;
 use super::{FoundIn, HostedTopic, ReplicaManager, cores, in_parallel, lock, now_ms, recovery};
@@ -103,7 +103,8 @@ impl ReplicaManager {
             self.plan(&changes, new, &defaults, found.as_deref_mut(), &mut roles);
         let mut found = found.unwrap_or_default();
         let leftovers = self.take_leftovers(&mut found);
-        self.set_aside_unknown(found, new);
+        let strays = self.set_aside_unknown(found, new);
+        self.forget_strays(&strays, &to_make);
         let may_create = self.stale_entries.forget(&self.directories, gone);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
@@ -239,17 +240,14 @@ impl ReplicaManager {
         Plan { to_make, to_update, new_unused }
     }
 
-    /// Renames the partitions on the disk that the first image does not contain.
-    fn set_aside_unknown(&self, found: Vec<FoundIn>, new: &Image) {
+    /// Renames the partitions on the disk that the first image does not contain. Returns their
+    /// names.
+    fn set_aside_unknown(&self, found: Vec<FoundIn>, new: &Image) -> Vec<(Arc<str>, i32)> {
+        let mut strays = Vec::new();
         for (directory, found) in self.directories.iter().zip(found) {
             let left = if new.unreplayed.is_none() {
                 self.trace_strays(directory.id, &found.replicas);
-                let SetAside { gone, unrenamed, left } =
-                    recovery::set_aside(directory, found.replicas);
-                // Another log directory may have the current partition with the same name.
-                self.stale_entries.add(directory, gone);
-                lock(&self.unrenamed).extend(unrenamed);
-                left
+                recovery::set_aside(directory, found.replicas, &mut strays)
             } else {
                 if !found.replicas.is_empty() {
                     tracing::warn!(
@@ -260,6 +258,24 @@ impl ReplicaManager {
                 found.replicas
             };
             Self::leave(directory, left);
+        }
+        strays
+    }
+
+    /// Marks the checkpoint entries of stray replicas as stale, also those that an unfinished move
+    /// has left in its target. A current partition with the same name keeps its entries.
+    fn forget_strays(&self, strays: &[(Arc<str>, i32)], current: &[New<'_>]) {
+        if strays.is_empty() {
+            return;
+        }
+        for directory in &self.directories {
+            let is_here = |new: &&New<'_>| {
+                new.log.is_some() && new.directory.as_ref().is_some_and(|it| it.id == directory.id)
+            };
+            let here = current.iter().filter(is_here);
+            let here: BTreeSet<_> = here.map(|new| (new.topic.name.clone(), new.index)).collect();
+            let stale = strays.iter().filter(|name| !here.contains(name));
+            self.stale_entries.add(directory, stale.cloned());
         }
     }
 
@@ -549,16 +565,20 @@ impl ReplicaManager {
     ) {
         for partition in partitions {
             gone.push((partition.topic.clone(), partition.index));
-            if !self.directories.iter().any(|one| Arc::ptr_eq(one, &partition.directory)) {
-                recovery::set_unusable_aside(&partition.directory.path);
+            // The placeholder of an unusable replica has the path of that replica.
+            let path = &*partition.directory.path;
+            if !self.directories.iter().any(|one| Arc::ptr_eq(one, &partition.directory))
+                && let Some(directory) =
+                    self.directories.iter().find(|one| path.parent() == Some(&one.path))
+            {
+                recovery::set_unusable_aside(directory, path);
             }
             let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
             match partition.take_log().map(Log::delete) {
                 Some(Ok(Some(path))) => lock(&self.deleted).push((Instant::now() + delay, path)),
                 Some(Err(e)) => {
                     partition.directory.fail(&e);
-                    let (directory, path) = (Arc::clone(&partition.directory), partition.path());
-                    lock(&self.unrenamed).push(Unrenamed { directory, path, mark: Mark::Delete });
+                    partition.directory.rename_later(partition.path(), Mark::Delete);
                 }
                 // It never had a directory.
                 Some(Ok(None)) | None => {}

@@ -57,10 +57,16 @@ pub(super) type Entries = Vec<(Arc<str>, i32, i64)>;
 pub(super) const ALL_UNUSED: &str = "*";
 
 impl StaleEntries {
-    /// Makes the next [`forget`](Self::forget) remove entries from the files of one log directory.
-    pub(super) fn add(&self, directory: &LogDirectory, gone: Vec<(Arc<str>, i32)>) {
-        self.must_forget.fetch_or(!gone.is_empty(), Ordering::AcqRel);
-        lock(&directory.checkpoints).gone.extend(gone);
+    /// Makes the next [`forget`](Self::forget) remove entries from the files of one log directory,
+    /// except those that are preserved.
+    pub(super) fn add(
+        &self,
+        directory: &LogDirectory,
+        stale: impl Iterator<Item = (Arc<str>, i32)>,
+    ) {
+        let files = &mut *lock(&directory.checkpoints);
+        files.gone.extend(stale.filter(|partition| !files.kept.contains(partition)));
+        self.must_forget.store(true, Ordering::Release);
     }
 
     /// Removes the entries of deleted partitions. Entries have no topic ids, so a new partition

@@ -16,6 +16,7 @@ use rustix::io::Errno;
 use tokio::sync::{Notify, Semaphore};
 
 use super::checkpoints;
+use super::renames::Unrenamed;
 use crate::threads::{self, disk_threads};
 
 /// A log directory of this node.
@@ -45,6 +46,8 @@ pub(crate) struct LogDirectory {
     pub(super) checkpoints: Mutex<checkpoints::Files>,
     /// Limits the threads that write a checkpoint on behalf of requests.
     pub(super) checkpoint_writers: Semaphore,
+    /// The renames to retry.
+    pub(super) unrenamed: Mutex<Unrenamed>,
 }
 
 /// Minimum interval between warnings about a lack of file descriptors or disk space, which affects
@@ -68,6 +71,7 @@ impl LogDirectory {
             flushes: Semaphore::new(flushes),
             checkpoints: Mutex::default(),
             checkpoint_writers: Semaphore::new(1),
+            unrenamed: Mutex::default(),
         }
     }
 

@@ -57,7 +57,6 @@ use housekeeping::Intervals;
 use location::Candidates;
 use moves::Moves;
 use recovery::{Contents, Found, Opening, Replicas};
-use renames::Unrenamed;
 use topic_config::TopicConfig;
 
 pub(crate) use cluster::Key;
@@ -111,8 +110,6 @@ pub struct ReplicaManager {
     unrecovered: Mutex<HashSet<PathBuf>>,
     /// Partitions whose log could not be created, for retries.
     uncreated: Mutex<Vec<Arc<Partition>>>,
-    /// Directories of removed replicas that could not be renamed, for retries.
-    unrenamed: Mutex<Vec<Unrenamed>>,
     /// Held while partitions are created and deleted. Acquired before the other locks.
     pub(crate) making: Mutex<()>,
     /// Whether the manager is closed or about to close. No partition is opened, created or deleted
@@ -214,7 +211,6 @@ impl ReplicaManager {
                 directories.iter().filter(|dir| !dir.clean).map(|dir| dir.path.clone()).collect(),
             ),
             uncreated: Mutex::default(),
-            unrenamed: Mutex::default(),
             making: Mutex::default(),
             closed: AtomicBool::new(false),
             deleted: Mutex::default(),

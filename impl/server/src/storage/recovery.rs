@@ -20,7 +20,7 @@ use kraftig_spec::controller::{Image, Topic, check_topic_name};
 use kraftig_spec::types::{NodeId, TopicId};
 
 use super::directory::{LogDirectory, is_out_of_descriptors};
-use super::renames::{Mark, Unrenamed};
+use super::renames::Mark;
 use super::{FoundIn, in_parallel, now_ms};
 
 /// The directory of the metadata log, which belongs to the quorum.
@@ -494,20 +494,14 @@ pub(super) fn finish_move(
     Some(Found { log, path, high_watermark: offset(REPLICATION), gap: None })
 }
 
-/// The result of [`set_aside`].
-pub(super) struct SetAside {
-    /// The replicas that the metadata does not need, by topic and partition.
-    pub(super) gone: Vec<(Arc<str>, i32)>,
-    /// Those of them whose rename has failed.
-    pub(super) unrenamed: Vec<Unrenamed>,
-    /// The replicas that keep their names: needed duplicates, and replicas that can neither be
-    /// opened nor assigned to a topic.
-    pub(super) left: Replicas,
-}
-
-/// Renames the replicas that the metadata does not need to `-stray`.
-pub(super) fn set_aside(directory: &Arc<LogDirectory>, mut replicas: Replicas) -> SetAside {
-    let (mut gone, mut unrenamed) = (Vec::new(), Vec::new());
+/// Renames the replicas that the metadata does not need to `-stray`, and adds them to `gone`.
+/// Returns those that keep their names: needed duplicates, and replicas that can neither be opened
+/// nor assigned to a topic.
+pub(super) fn set_aside(
+    directory: &LogDirectory,
+    mut replicas: Replicas,
+    gone: &mut Vec<(Arc<str>, i32)>,
+) -> Replicas {
     for (topic, replicas) in &mut replicas {
         let topic: Arc<str> = topic.as_str().into();
         let keeps_name = |found: &Found| match &found.log {
@@ -533,8 +527,7 @@ pub(super) fn set_aside(directory: &Arc<LogDirectory>, mut replicas: Replicas) -
                 ),
                 Err(e) => {
                     directory.fail(&e);
-                    let (directory, path) = (directory.clone(), found.path);
-                    unrenamed.push(Unrenamed { directory, path, mark: Mark::Stray });
+                    directory.rename_later(found.path, Mark::Stray);
                 }
             }
             gone.push((topic.clone(), index));
@@ -545,11 +538,11 @@ pub(super) fn set_aside(directory: &Arc<LogDirectory>, mut replicas: Replicas) -
             }
         }
     }
-    SetAside { gone, unrenamed, left: replicas }
+    replicas
 }
 
 /// Renames the directory of an unusable replica to `-stray` when its topic is deleted.
-pub(super) fn set_unusable_aside(path: &Path) {
+pub(super) fn set_unusable_aside(directory: &LogDirectory, path: &Path) {
     if holds_replica(path).unwrap_or_default() {
         match partition_dir::set_aside(path) {
             Ok(aside) => tracing::warn!(
@@ -557,6 +550,10 @@ pub(super) fn set_unusable_aside(path: &Path) {
                 path.display(),
                 aside.display()
             ),
+            Err(error) if error.is_out_of_room() => {
+                directory.fail(&error);
+                directory.rename_later(path.to_owned(), Mark::Stray);
+            }
             Err(error) => tracing::warn!("{error}"),
         }
     }

@@ -4,22 +4,18 @@
 //! Until such a directory has lost its name, no log directory gets a new replica with that name.
 //! The next start could not tell which of the two is the current one.
 
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::{self, replica_name};
 
 use super::directory::LogDirectory;
 use super::{ReplicaManager, lock};
 
-/// The directory of a removed replica that still has the replica's name.
-#[derive(Debug)]
-pub(super) struct Unrenamed {
-    pub(super) directory: Arc<LogDirectory>,
-    pub(super) path: PathBuf,
-    pub(super) mark: Mark,
-}
+/// The directories of removed replicas that still have the replica's name.
+pub(super) type Unrenamed = BTreeMap<PathBuf, Mark>;
 
 /// The end of the new name of a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,37 +26,56 @@ pub(super) enum Mark {
     Stray,
 }
 
-impl ReplicaManager {
+impl LogDirectory {
+    /// Registers the directory of a removed replica whose rename has failed.
+    pub(super) fn rename_later(&self, path: PathBuf, mark: Mark) {
+        lock(&self.unrenamed).insert(path, mark);
+    }
+
     /// Whether the directory of a removed replica still has the name of this partition.
     pub(super) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
-        lock(&self.unrenamed).iter().any(|one| one.path.ends_with(replica_name(topic, index)))
+        let unrenamed = lock(&self.unrenamed);
+        !unrenamed.is_empty()
+            && !self.is_offline()
+            && unrenamed.contains_key(&self.path.join(replica_name(topic, index)))
+    }
+}
+
+impl ReplicaManager {
+    /// Whether any log directory [awaits the rename](LogDirectory::awaits_rename) of a partition.
+    pub(super) fn awaits_rename(&self, topic: &str, index: i32) -> bool {
+        self.directories.iter().any(|directory| directory.awaits_rename(topic, index))
     }
 
-    /// Repeats the failed renames, and forgets those in offline log directories. The caller holds
-    /// the lock `making`.
+    /// Repeats the failed renames. The caller holds the lock `making`.
     pub(super) fn retry_renames(&self) {
-        lock(&self.unrenamed).retain(|one| !one.directory.is_offline() && !self.rename(one));
+        for directory in &self.directories {
+            let unrenamed = lock(&directory.unrenamed).clone();
+            for (path, mark) in unrenamed.iter().take_while(|_| !directory.is_offline()) {
+                // Without the flush, a power loss could restore the name beside a new replica.
+                match self.rename(path, *mark).and_then(|()| disk::sync_dir(&directory.path)) {
+                    Ok(()) => drop(lock(&directory.unrenamed).remove(path)),
+                    Err(error) => directory.fail(&error),
+                }
+            }
+        }
     }
 
-    /// Returns whether the name is free.
-    fn rename(&self, Unrenamed { directory, path, mark }: &Unrenamed) -> bool {
+    /// Succeeds if the directory does not exist.
+    fn rename(&self, path: &Path, mark: Mark) -> Result<(), DiskError> {
         let renamed = match mark {
             Mark::Delete => partition_dir::mark_deleted(path),
             Mark::Stray => partition_dir::set_aside(path),
         };
-        match renamed {
-            Ok(renamed) => {
-                tracing::info!("Renamed {} to {}", path.display(), renamed.display());
-                if *mark == Mark::Delete {
-                    self.remove_later(renamed, Duration::ZERO);
-                }
-                true
-            }
-            Err(error) if error.is_not_found() => true,
-            Err(error) => {
-                directory.fail(&error);
-                false
-            }
+        let renamed = match renamed {
+            Err(error) if error.is_not_found() => return Ok(()),
+            renamed => renamed?,
+        };
+        tracing::info!("Renamed {} to {}", path.display(), renamed.display());
+        if mark == Mark::Delete {
+            // Without `file.delete.delay.ms`, because the disk needs the space.
+            self.remove_later(renamed, Duration::ZERO);
         }
+        Ok(())
     }
 }

@@ -229,26 +229,32 @@ async fn a_follower_in_two_directories_starts_empty_unless_it_may_be_elected() {
     }
 }
 
+/// The first log directory has a stray replica. The entry in the second one belongs to the current
+/// replica, or else to an unfinished move of the stray one.
 #[tokio::test]
-async fn a_stray_replica_takes_only_its_own_checkpoints_with_it() {
-    let root = tempfile::tempdir().unwrap();
-    let starts = |one| log_dir(root.path(), one).join(checkpoint::LOG_START);
-    for one in 0..2 {
-        let mut node = Node::new();
-        node.change(|image| remove(image, "t"));
-        node.change(|image| put(image, topic("t", 2 + one as u8, 1)));
-        node.produce("t", batch(3)).await;
-        node.replicas.close();
-        let path = log_dir(root.path(), one).join("t-0");
-        std::fs::create_dir(&path).unwrap();
-        copy(&node.directory.path().join("t-0"), &path);
-        checkpoint::write_offsets(&starts(one), [("t", 0, 2)].into_iter()).unwrap();
+async fn the_checkpoints_of_a_stray_replica_are_removed() {
+    for has_current in [true, false] {
+        let root = tempfile::tempdir().unwrap();
+        let starts = |one| log_dir(root.path(), one).join(checkpoint::LOG_START);
+        for (one, id) in [(0, 2), (1, 3)] {
+            checkpoint::write_offsets(&starts(one), [("t", 0, 2)].into_iter()).unwrap();
+            if one == 0 || has_current {
+                let mut node = Node::new();
+                node.change(|image| remove(image, "t"));
+                node.change(|image| put(image, topic("t", id, 1)));
+                node.produce("t", batch(3)).await;
+                node.replicas.close();
+                let path = log_dir(root.path(), one).join("t-0");
+                std::fs::create_dir(&path).unwrap();
+                copy(&node.directory.path().join("t-0"), &path);
+            }
+        }
+        let mut image = with_assignments();
+        put(&mut image, in_directories("t", 3, &[IDS[1]]));
+        open_both(root.path(), [true; 2]).apply(&Image::default(), &image);
+        let entries = |one| checkpoint::read_offsets(&starts(one)).unwrap().len();
+        assert_eq!([entries(0), entries(1)], [0, usize::from(has_current)]);
     }
-    let mut image = with_assignments();
-    put(&mut image, in_directories("t", 3, &[IDS[1]]));
-    open_both(root.path(), [true; 2]).apply(&Image::default(), &image);
-    let entries = |one| checkpoint::read_offsets(&starts(one)).unwrap().len();
-    assert_eq!([entries(0), entries(1)], [0, 1]);
 }
 
 #[tokio::test]

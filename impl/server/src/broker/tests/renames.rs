@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use kraftig_log::disk::simulated::{Access, Disk};
-use kraftig_log::disk::{create_dir, list};
+use kraftig_log::disk::{self, create_dir, list};
 use rustix::io::Errno;
 
 use super::*;
@@ -64,7 +64,8 @@ impl Setup {
     /// Checks that "t-0" accepts no record while the disk is full, and starts empty afterwards.
     async fn is_created_after_the_rename(&self) {
         for _ in 0..2 {
-            assert_ne!(self.node.produce("t", batch(1)).await.error_code, 0);
+            let refused = self.node.produce("t", batch(1)).await;
+            assert_eq!(refused.error_code, ErrorCode::NOT_LEADER_OR_FOLLOWER.0);
             self.node.replicas.retry_creation();
         }
         assert_eq!((self.names(0), self.names(1)), (vec!["t-0".to_owned()], Vec::new()));
@@ -107,8 +108,46 @@ async fn a_new_replica_waits_until_a_stray_one_is_set_aside() {
 }
 
 #[tokio::test]
-async fn a_shutdown_with_a_pending_rename_is_not_clean() {
-    let mut setup = Setup::new("shutdown").await;
+async fn a_new_replica_waits_until_an_unusable_one_is_set_aside() {
+    let mut setup = Setup::new("unusable").await;
+    setup.node.replicas.close();
+    create_dir(&setup.path(0).join("t-0/00000000000000000009.log")).unwrap();
+    setup.start(in_directory(1, 0));
+    let refused = setup.node.produce("t", batch(1)).await;
+    assert_eq!(refused.error_code, ErrorCode::KAFKA_STORAGE_ERROR.0);
+    setup.node.change(|image| {
+        remove(image, "t");
+        put(image, in_directory(2, 1));
+    });
+    setup.is_created_after_the_rename().await;
+    assert_eq!([setup.names(0), setup.names(1)], [["t-0-stray"], ["t-0"]]);
+}
+
+#[tokio::test]
+async fn nothing_waits_for_a_directory_that_was_removed_by_hand() {
+    let mut setup = Setup::new("by-hand").await;
+    setup.start(in_directory(2, 0));
+    disk::remove_dir(&setup.path(0).join("t-0")).unwrap();
+    setup.is_full.store(false, Ordering::Release);
+    setup.node.replicas.retry_creation();
+    assert_eq!(outcome(&setup.node.produce("t", batch(1)).await), (0, 0, 0));
+}
+
+#[tokio::test]
+async fn nothing_waits_for_a_log_directory_that_has_failed() {
+    let mut setup = Setup::new("failed").await;
     setup.node.change(|image| remove(image, "t"));
-    assert_eq!(setup.node.replicas.close(), [setup.path(1)]);
+    setup.node.replicas.directories[0].fail(&io::Error::from(Errno::IO));
+    setup.node.change(|image| put(image, in_directory(2, 1)));
+    assert_eq!(outcome(&setup.node.produce("t", batch(1)).await), (0, 0, 0));
+}
+
+#[tokio::test]
+async fn a_shutdown_is_clean_only_if_the_rename_succeeds() {
+    for is_full in [true, false] {
+        let mut setup = Setup::new("shutdown").await;
+        setup.node.change(|image| remove(image, "t"));
+        setup.is_full.store(is_full, Ordering::Release);
+        assert_eq!(setup.node.replicas.close().contains(&setup.path(0)), !is_full);
+    }
 }

@@ -139,6 +139,9 @@ impl ReplicaManager {
         if is_offline || one.partition.offsets().is_none() {
             return Ok(Step::Failed);
         }
+        if one.target.awaits_rename(&one.partition.topic, one.partition.index) {
+            return Ok(Step::Waits);
+        }
         self.create_copy(one)?;
         let Move { partition, target, copy: Some(copy), is_reported } = one else {
             return Ok(Step::Waits);
