@@ -4,6 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use kraftig_log::checkpoint;
 use kraftig_log::disk::simulated::{Access, Disk};
 use kraftig_log::disk::{self, create_dir, list};
 use rustix::io::Errno;
@@ -150,4 +151,21 @@ async fn a_shutdown_is_clean_only_if_the_rename_succeeds() {
         setup.is_full.store(is_full, Ordering::Release);
         assert_eq!(setup.node.replicas.close().contains(&setup.path(0)), !is_full);
     }
+}
+
+#[tokio::test]
+async fn checkpoints_that_cannot_be_written_lose_their_entries_later() {
+    let mut setup = Setup::new("checkpoints").await;
+    setup.start(in_directory(1, 0));
+    let path = setup.path(0).join(checkpoint::RECOVERY_POINT);
+    let has_entry = || checkpoint::read_offsets(&path).unwrap().contains_key(&("t".to_owned(), 0));
+    setup.disk.set_room(0);
+    setup.node.change(|image| {
+        remove(image, "t");
+        put(image, in_directory(2, 0));
+    });
+    assert!(has_entry());
+    setup.disk.set_room(u64::MAX);
+    setup.is_created_after_the_rename().await;
+    assert!(!has_entry());
 }
