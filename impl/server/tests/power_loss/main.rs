@@ -140,7 +140,7 @@ fn live(
         .build()
         .unwrap();
     let ended = runtime.block_on(async { tokio::time::timeout(PATIENCE, run).await });
-    // This ends all tasks and threads of the node.
+    // This ends the tasks of the node. Its quorum's thread ends a little later.
     drop(runtime);
     match PANIC.lock().unwrap().clone() {
         Some(panic) => Err(format!("a panic: {panic}")),
@@ -160,6 +160,12 @@ fn run(disk: &Disk, history: &Shared) -> Result<(), String> {
     live(disk, history, second, End::Stop)
 }
 
+/// Returns what a power loss leaves of a disk, at a new path. The quorum's thread of a killed node
+/// may still open files, and must not find those of the next node.
+fn after_power_loss(disk: &Disk, seed: u64) -> Disk {
+    disk.after_power_loss(&disk.path().with_added_extension(seed.to_string()), seed)
+}
+
 /// Checks the state after a power loss. With `cut`, the power is cut again after this number of
 /// changes.
 fn come_back(left: &Disk, history: History, cut: Option<u64>, seed: u64) -> Result<(), String> {
@@ -172,16 +178,14 @@ fn come_back(left: &Disk, history: History, cut: Option<u64>, seed: u64) -> Resu
         later_run(session).await.ok_or_else(|| GONE.to_owned())
     };
     live(left, &history, again, End::Kill)?;
-    left.power_on(seed);
-    live(left, &history, check, End::Kill)
+    live(&after_power_loss(left, seed), &history, check, End::Kill)
         .map_err(|what| format!("a second power loss ({cut:?} changes later): {what}"))
 }
 
 /// Cuts the power once per run, after `changes` changes, and checks the results of `seeds` power
 /// losses. Returns whether the run was completed before.
 fn cut(name: &str, changes: u64, seeds: u64, fault: Option<Fault>) -> Result<bool, String> {
-    let path = Path::new("/simulated").join(name);
-    let disk = Disk::mount(&path);
+    let disk = Disk::mount(&Path::new("/simulated").join(format!("{name}-{changes}")));
     format(&log_dir(&disk));
     disk.set_fault(fault);
     disk.power_off_after(changes);
@@ -191,9 +195,8 @@ fn cut(name: &str, changes: u64, seeds: u64, fault: Option<Fault>) -> Result<boo
         format!("power lost at change {changes} ({cut}), seed {seed}: {what}")
     };
     run(&disk, &history).map_err(|what| at(0, what))?;
-    let left_path = Path::new("/simulated").join(format!("{name}-left"));
     for seed in 0..seeds {
-        let left = disk.after_power_loss(&left_path, seed);
+        let left = after_power_loss(&disk, seed);
         // Every second time the power is cut again, during the recovery or soon after it.
         let again = (seed % 2 == 1).then_some((changes * 7 + seed * 13) % 60);
         let history = history.lock().unwrap().clone();
@@ -208,12 +211,12 @@ fn everywhere(name: &str, step: u64, seeds: u64, fault: Option<Fault>) -> Result
     let next = AtomicU64::new(0);
     let found: Mutex<Option<Result<u64, String>>> = Mutex::new(None);
     std::thread::scope(|scope| {
-        for run in 0..RUNS {
+        for _ in 0..RUNS {
             let (next, found) = (&next, &found);
             scope.spawn(move || {
                 while found.lock().unwrap().is_none() {
                     let changes = next.fetch_add(step, Ordering::Relaxed);
-                    let end = cut(&format!("{name}-{run}"), changes, seeds, fault);
+                    let end = cut(name, changes, seeds, fault);
                     let end = end.map(|end| end.then_some(changes)).transpose();
                     if let Some(end) = end {
                         found.lock().unwrap().get_or_insert(end);
