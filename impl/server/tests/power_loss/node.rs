@@ -22,6 +22,8 @@ pub(crate) async fn start(dirs: &[PathBuf]) -> Result<Node, NodeError> {
         ("log.flush.offset.checkpoint.interval.ms", "5"),
         ("replica.high.watermark.checkpoint.interval.ms", "5"),
         ("metadata.max.idle.interval.ms", "0"),
+        // The timestamps of the batches are old.
+        ("log.retention.ms", "-1"),
         ("internal.metadata.log.segment.bytes", "6000"),
         ("metadata.log.max.record.bytes.between.snapshots", "2500"),
         // After a kill, the node can register again when its previous session has expired.
