@@ -129,7 +129,7 @@ fn segment_files(directory: &Path) -> Result<Vec<PathBuf>, DiskError> {
 impl Log {
     /// Creates an empty log for a new replica. `epoch` is the leader epoch if this replica is the
     /// first leader. The directory is created with the first record or the first
-    /// [`flush`](Self::flush). Replaces the files of a previous failed attempt, but not another log.
+    /// [`flush`](Self::flush). Replaces the files of a failed attempt, but not another log.
     pub fn create(
         directory: &Path,
         topic_id: TopicId,
