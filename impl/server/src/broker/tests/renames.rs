@@ -169,3 +169,24 @@ async fn checkpoints_that_cannot_be_written_lose_their_entries_later() {
     setup.is_created_after_the_rename().await;
     assert!(!has_entry());
 }
+
+#[tokio::test]
+async fn a_power_loss_does_not_restore_the_old_name() {
+    let mut setup = Setup::new("power-loss").await;
+    setup.start(in_directory(2, 1));
+    setup.is_created_after_the_rename().await;
+    for seed in 0..16 {
+        let left = setup.disk.after_power_loss(Path::new("/simulated/power-loss-left"), seed);
+        assert!(!disk::exists(&left.path().join("0/t-0")).unwrap(), "seed {seed}");
+    }
+}
+
+#[tokio::test]
+async fn a_replica_is_not_created_beside_an_empty_segment() {
+    let mut setup = Setup::new("empty-segment").await;
+    create_dir(&setup.path(0).join("u-0")).unwrap();
+    disk::create(&setup.path(0).join("u-0/00000000000000000005.log")).unwrap();
+    setup.node.change(|image| put(image, topic("u", 2, 1)));
+    let refused = setup.node.produce("u", batch(1)).await;
+    assert_eq!(refused.error_code, ErrorCode::KAFKA_STORAGE_ERROR.0);
+}
