@@ -116,9 +116,15 @@ fuzz() { # SECONDS for each target
     local host out=$CARGO_TARGET_DIR/fuzz
     host=$(rustc -vV | sed -n 's/^host: //p') # with an explicit target, the flags do not apply to build scripts
     RUSTFLAGS=$flags cargo build -q --release --manifest-path fuzz/Cargo.toml --target-dir "$out" --target "$host" --bins
+    local data=impl/security/tests/data file # random bytes hardly ever form a certificate or a store, so these targets start from samples
+    mkdir -p "$out"/corpus/{certificates,stores,tokens}
+    for file in "$data"/*.crt; do openssl x509 -in "$file" -outform DER -out "$out/corpus/certificates/${file##*/}"; done
+    cp "$data"/*.{jks,p12,pem} "$out/corpus/stores"
+    cp "$data"/oauth/* "$out/corpus/tokens"
     for name in fuzz/fuzz_targets/*.rs; do
         name=$(basename "$name" .rs)
+        mkdir -p "$out/corpus/$name"
         printf '%s\n' "$name"
-        (cd "$out" && "$host/release/$name" -max_total_time="$1" -rss_limit_mb=2048 -timeout=30 -verbosity=0 -print_final_stats=1 2>&1 | sed '/recommended dictionary\| # Uses: /Id' | tail -n 40)
+        (cd "$out" && "$host/release/$name" "corpus/$name" -max_total_time="$1" -rss_limit_mb=2048 -timeout=30 -verbosity=0 -print_final_stats=1 2>&1 | sed '/recommended dictionary\| # Uses: /Id' | tail -n 40)
     done
 }

@@ -34,14 +34,23 @@ class Certificates:
     def read(self, file):
         return (self.dir / file).read_text()
 
-    def sign(self, name, subject, ca="ca", key="rsa:2048", is_ca=False):
+    def sign(self, name, subject, ca="ca", key="rsa:2048", is_ca=False, extensions="subjectAltName=DNS:localhost,IP:127.0.0.1", string_mask="utf8only"):
         """Creates NAME.key (PKCS8), NAME.crt, and NAME.chain, which includes the authorities."""
-        self._run(f"openssl req -newkey {key} -nodes -subj '{subject}' -utf8 -keyout {name}.key -out request")
+        self._write("settings", f"[req]\ndistinguished_name=names\nstring_mask={string_mask}\n[names]\n")
+        self._run(f"openssl req -config settings -new -newkey {key} -nodes -subj '{subject}' -utf8 -keyout {name}.key -out request")
         usage = CA_USAGE if is_ca else "extendedKeyUsage=serverAuth,clientAuth"
-        self._write("extensions", f"subjectAltName=DNS:localhost,IP:127.0.0.1\nbasicConstraints=critical,CA:{str(is_ca).lower()}\n"
+        self._write("extensions", f"{extensions}\nbasicConstraints=critical,CA:{str(is_ca).lower()}\n"
                                   f"subjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n{usage}\n")
         self._run(f"openssl x509 -req -in request -CA {ca}.crt -CAkey {ca}.key -CAcreateserial -days 30 -extfile extensions -out {name}.crt")
         self._write(f"{name}.chain", self.read(f"{name}.crt") + self.read(f"{ca}.chain"))
+
+    def revocation_list(self, ca, *revoked, flags=""):
+        """Returns a list in PEM format."""
+        self._write("index", "")
+        self._write("settings", f"[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=30\ncertificate={ca}.crt\nprivate_key={ca}.key\n")
+        for name in revoked:
+            self._run(f"openssl ca -config settings -revoke {name}.crt")
+        return self._run(f"openssl ca -config settings -gencrl {flags}")
 
     def pkcs12(self, name):
         self._run(f"openssl pkcs12 -export -inkey {name}.key -in {name}.chain -name {name} -out {name}.p12 -passout pass:{STORE_PASSWORD}")

@@ -2,36 +2,96 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::ops::Deref;
 
 use rustls::CertificateError;
 use rustls::pki_types::{CertificateDer, DnsName, ServerName};
 use x509_parser::asn1_rs::Tag;
 use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::GeneralName;
+use x509_parser::extensions::{GeneralName, X509Extension};
+use x509_parser::oid_registry::OID_X509_EXT_SUBJECT_ALT_NAME;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::AlgorithmIdentifier;
 
 use crate::crypto::{Algorithm, CryptoError, PublicKey};
 use crate::der::Reader;
+use crate::name::Name;
 
-/// Parses a certificate.
-pub(crate) fn parse<'a>(
-    der: &'a CertificateDer<'_>,
-) -> Result<X509Certificate<'a>, CertificateError> {
-    match X509Certificate::from_der(der) {
-        Ok(([], certificate)) => Ok(certificate),
-        _ => Err(CertificateError::BadEncoding),
+/// The tag of `dNSName` in a `GeneralName`.
+const DNS_NAME: Tag = Tag(2);
+
+/// A certificate with its decoded names.
+pub(crate) struct Certificate<'a> {
+    /// Its names are not used: the parser ends them silently at a part that it cannot read.
+    fields: X509Certificate<'a>,
+    issuer: Name<'a>,
+    subject: Name<'a>,
+}
+
+impl<'a> Certificate<'a> {
+    pub(crate) fn issuer(&self) -> &Name<'a> {
+        &self.issuer
+    }
+
+    pub(crate) fn subject(&self) -> &Name<'a> {
+        &self.subject
+    }
+
+    /// Returns whether it names its issuer and its holder (RFC 5280, sections 4.1.2.4 and 4.1.2.6).
+    fn has_names(&self) -> bool {
+        let alternatives = self.subject_alternative_name().ok().flatten();
+        let replaces_subject =
+            alternatives.is_some_and(|one| one.critical && !one.value.general_names.is_empty());
+        !self.issuer.is_empty() && (replaces_subject || !self.subject.is_empty())
     }
 }
 
-pub(crate) fn public_key(certificate: &X509Certificate<'_>) -> Result<PublicKey, CryptoError> {
+impl<'a> Deref for Certificate<'a> {
+    type Target = X509Certificate<'a>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.fields
+    }
+}
+
+/// Parses a certificate, which must have only the fields of its version.
+pub(crate) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<Certificate<'a>, CertificateError> {
+    let certificate = X509Certificate::from_der(der).ok().and_then(|(_, fields)| {
+        let (issuer, subject) = read_names(der)?;
+        Some(Certificate { fields, issuer, subject })
+    });
+    certificate.filter(Certificate::has_names).ok_or(CertificateError::BadEncoding)
+}
+
+/// Returns the issuer and the subject, or `None` if the certificate has an unknown field.
+fn read_names(der: &[u8]) -> Option<(Name<'_>, Name<'_>)> {
+    let mut outer = Reader(der).only(Reader::sequence)?;
+    let mut fields = outer.sequence()?;
+    let (_algorithm, _signature) = (outer.raw()?, outer.only(Reader::raw)?);
+    let version = 1 + u64::from(fields.explicit(0).map_or(Some(0), |it| it.only(Reader::number))?);
+    let (_serial, _algorithm) = (fields.raw()?, fields.raw()?);
+    let (issuer, _validity) = (fields.raw()?, fields.raw()?);
+    let (subject, _key) = (fields.raw()?, fields.raw()?);
+    if version >= 2 {
+        let _unique_ids = (fields.explicit(1), fields.explicit(2));
+    }
+    if version == 3
+        && let Some(extensions) = fields.explicit(3)
+    {
+        extensions.only(Reader::sequence)?;
+    }
+    if version > 3 || !fields.is_empty() {
+        return None;
+    }
+    Some((Name::decode(issuer)?, Name::decode(subject)?))
+}
+
+pub(crate) fn public_key(certificate: &Certificate<'_>) -> Result<PublicKey, CryptoError> {
     PublicKey::parse(certificate.public_key().raw)
 }
 
 /// Returns the algorithm by which a certificate was signed.
-pub(crate) fn signature_algorithm(
-    certificate: &X509Certificate<'_>,
-) -> Result<Algorithm, CryptoError> {
+pub(crate) fn signature_algorithm(certificate: &Certificate<'_>) -> Result<Algorithm, CryptoError> {
     let identifier = Reader(certificate.as_raw()).sequence().and_then(|mut fields| {
         let _signed = fields.raw()?;
         fields.algorithm()
@@ -51,7 +111,7 @@ fn parameters<'a>(algorithm: &AlgorithmIdentifier<'a>) -> Option<&'a [u8]> {
 
 /// Verifies that a key has signed a certificate.
 pub(crate) fn verify_signature(
-    certificate: &X509Certificate<'_>,
+    certificate: &Certificate<'_>,
     key: &PublicKey,
 ) -> Result<(), CryptoError> {
     let signed = certificate.tbs_certificate.as_ref();
@@ -60,7 +120,7 @@ pub(crate) fn verify_signature(
 
 /// Returns whether a certificate of a trust store can issue others. Certificates before version 3
 /// cannot say so, and are trusted to.
-pub(crate) fn can_issue(certificate: &X509Certificate<'_>) -> bool {
+pub(crate) fn can_issue(certificate: &Certificate<'_>) -> bool {
     let signs = certificate
         .key_usage()
         .is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()));
@@ -68,7 +128,7 @@ pub(crate) fn can_issue(certificate: &X509Certificate<'_>) -> bool {
 }
 
 /// Returns the subject alternative names as text, such as `DNS:localhost`.
-pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> BTreeSet<String> {
+pub(crate) fn alternative_names(certificate: &Certificate<'_>) -> BTreeSet<String> {
     general_names(certificate)
         .iter()
         .map(|name| match name {
@@ -86,10 +146,17 @@ pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> BTreeSet<S
 /// The common name counts only if there is no alternative name of type DNS, and never for an
 /// address.
 pub(crate) fn check_host(
-    certificate: &X509Certificate<'_>,
+    certificate: &Certificate<'_>,
     host: &ServerName<'_>,
 ) -> Result<(), CertificateError> {
-    let names = general_names(certificate);
+    // Names that cannot be read are not absent, so the common name does not replace them.
+    let is_damaged = |one: &X509Extension<'_>| {
+        one.oid == OID_X509_EXT_SUBJECT_ALT_NAME && one.parsed_extension().error().is_some()
+    };
+    if certificate.extensions().iter().any(is_damaged) {
+        return Err(CertificateError::BadEncoding);
+    }
+    let (names, common_name) = (general_names(certificate), certificate.subject().common_name());
     let is_valid = match host {
         ServerName::IpAddress(host) => {
             let host = IpAddr::from(*host);
@@ -98,17 +165,14 @@ pub(crate) fn check_host(
         ServerName::DnsName(host) => {
             let dns = |name: &GeneralName<'_>| match name {
                 GeneralName::DNSName(name) => Some(matches_host(name, host.as_ref())),
+                GeneralName::Invalid(DNS_NAME, _) => Some(false),
                 _ => None,
             };
             let mut matches = names.iter().filter_map(dns).peekable();
             if matches.peek().is_some() {
                 matches.any(|matches| matches)
             } else {
-                // The last common name is the most specific one.
-                let common_name = certificate.subject().iter_common_name().last();
-                common_name
-                    .and_then(|name| name.as_str().ok())
-                    .is_some_and(|name| matches_host(name, host.as_ref()))
+                common_name.is_some_and(|name| matches_host(name, host.as_ref()))
             }
         }
         _ => false,
@@ -118,18 +182,12 @@ pub(crate) fn check_host(
     }
     let mut presented: Vec<_> = alternative_names(certificate).into_iter().collect();
     if presented.is_empty() {
-        presented.extend(
-            certificate
-                .subject()
-                .iter_common_name()
-                .filter_map(|name| name.as_str().ok())
-                .map(|name| format!("CN={name}")),
-        );
+        presented.extend(common_name.map(|name| format!("CN={name}")));
     }
     Err(CertificateError::NotValidForNameContext { expected: host.to_owned(), presented })
 }
 
-fn general_names<'a>(certificate: &'a X509Certificate<'a>) -> &'a [GeneralName<'a>] {
+fn general_names<'a>(certificate: &'a Certificate<'a>) -> &'a [GeneralName<'a>] {
     match certificate.subject_alternative_name() {
         Ok(Some(names)) => &names.value.general_names,
         _ => &[],
@@ -176,6 +234,7 @@ mod tests {
     use rustls::pki_types::pem::PemObject;
 
     use super::*;
+    use crate::der::encode;
 
     #[test]
     fn the_parameters_of_a_signature_must_be_those_in_the_signed_part() {
@@ -189,6 +248,72 @@ mod tests {
         let salt = der.len() - fields.0.len() - 1;
         der[salt] ^= 1;
         assert_eq!(algorithm(&der), Err(CryptoError::InvalidSignature));
+    }
+
+    /// Returns a certificate with these fields. Its signature is not valid.
+    fn certificate(
+        version: u8,
+        subject: &[u8],
+        more: &[u8],
+        after: &[u8],
+    ) -> CertificateDer<'static> {
+        let der = CertificateDer::from_pem_slice(include_bytes!("../tests/data/node.crt")).unwrap();
+        let mut outer = Reader(&der).sequence().unwrap();
+        let mut fields = outer.sequence().unwrap();
+        let [_, serial, algorithm, issuer, validity, _, key] =
+            [(); 7].map(|()| fields.raw().unwrap());
+        let version = encode(0xA0, &[&[2, 1, version - 1]]);
+        let signed =
+            encode(0x30, &[&version, serial, algorithm, issuer, validity, subject, key, more]);
+        encode(0x30, &[&signed, outer.0, after]).into()
+    }
+
+    fn subject(tag: u8, common_name: &[u8], rest: &[u8]) -> Vec<u8> {
+        let attribute = encode(0x30, &[&[6, 3, 0x55, 4, 3], &encode(tag, &[common_name])]);
+        encode(0x30, &[&encode(0x31, &[&attribute]), rest])
+    }
+
+    /// Returns the extensions of a certificate with these critical alternative names.
+    fn alternatives(names: &[u8]) -> Vec<u8> {
+        let value = encode(4, &[&encode(0x30, &[names])]);
+        let extension = encode(0x30, &[&[6, 3, 0x55, 0x1D, 0x11, 1, 1, 0xFF], &value]);
+        encode(0xA3, &[&encode(0x30, &[&extension])])
+    }
+
+    #[test]
+    fn a_certificate_has_a_holder_and_only_the_fields_of_its_version() {
+        let (name, empty, none, null) =
+            (&*subject(12, b"a", &[]), &[0x30, 0][..], &[][..], &[5, 0][..]);
+        let names = &*alternatives(b"\x82\x01a");
+        for (version, subject, more, after, is_valid) in [
+            (3, name, names, none, true),
+            (1, name, none, none, true),
+            (3, empty, names, none, true),
+            (3, empty, none, none, false),
+            (3, empty, &alternatives(&[]), none, false),
+            (9, name, none, none, false),
+            (1, name, names, none, false),
+            (2, name, names, none, false),
+            (3, name, &[names, null].concat(), none, false),
+            (3, name, names, null, false),
+            (3, &subject(12, b"a", null), names, none, false),
+        ] {
+            let der = certificate(version, subject, more, after);
+            assert_eq!(parse(&der).is_ok(), is_valid, "{version} {subject:?} {more:?} {after:?}");
+        }
+        let der = certificate(3, &subject(12, b"admin", &[0x31, 0]), none, none);
+        assert_eq!(parse(&der).unwrap().subject().to_string(), ",CN=admin");
+    }
+
+    #[test]
+    fn the_common_name_does_not_replace_unreadable_host_names() {
+        let is_valid = |more: &[u8]| {
+            let der = certificate(3, &subject(20, b"host", &[]), more, &[]);
+            check_host(&parse(&der).unwrap(), &ServerName::try_from("host").unwrap()).is_ok()
+        };
+        assert!(is_valid(&[]));
+        assert!(!is_valid(&alternatives(b"\x82\x01\xff")));
+        assert!(!is_valid(&alternatives(b"\x82\x05a")));
     }
 
     #[test]

@@ -1,8 +1,9 @@
-//! Reads the elements of ASN.1 structures in keys and stores.
+//! Reads the elements of ASN.1 structures in keys, stores and certificates.
 
 use std::borrow::Cow;
 
-use x509_parser::asn1_rs::{Any, Class, FromBer, Tag};
+use x509_parser::asn1_rs::{Any, Class, FromBer, FromDer, Tag};
+use x509_parser::time::ASN1Time;
 
 /// Maximum nesting of the parts of an octet string.
 const MAX_DEPTH: usize = 4;
@@ -26,6 +27,19 @@ impl<'a> Reader<'a> {
         Some(raw)
     }
 
+    /// Returns the first byte of the next element's header, and its content.
+    pub(crate) fn tagged(&mut self) -> Option<(u8, &'a [u8])> {
+        let (rest, element) = Any::from_ber(self.0).ok()?;
+        let tag = *self.0.first()?;
+        self.0 = rest;
+        Some((tag, element.data))
+    }
+
+    /// Reads an element after which nothing may follow.
+    pub(crate) fn only<T>(mut self, read: fn(&mut Self) -> Option<T>) -> Option<T> {
+        read(&mut self).filter(|_| self.is_empty())
+    }
+
     pub(crate) fn sequence(&mut self) -> Option<Self> {
         self.element(Class::Universal, Tag::Sequence).map(|element| Self(element.data))
     }
@@ -41,7 +55,13 @@ impl<'a> Reader<'a> {
 
     /// Returns an object identifier in dotted form.
     pub(crate) fn oid(&mut self) -> Option<String> {
-        Some(self.element(Class::Universal, Tag::Oid)?.oid().ok()?.to_id_string())
+        let element = self.element(Class::Universal, Tag::Oid)?;
+        // A number with leading zeros or without an end would be a second form of an identifier.
+        let mut numbers = element.data.split_inclusive(|byte| *byte < 0x80);
+        if *element.data.last()? >= 0x80 || numbers.any(|number| number[0] == 0x80) {
+            return None;
+        }
+        Some(element.oid().ok()?.to_id_string())
     }
 
     /// Returns the identifier of an algorithm, and its parameters.
@@ -57,6 +77,17 @@ impl<'a> Reader<'a> {
 
     pub(crate) fn number(&mut self) -> Option<u32> {
         Some(u32::from_be_bytes(pad_zeros(self.unsigned()?, 4)?.try_into().ok()?))
+    }
+
+    pub(crate) fn boolean(&mut self) -> Option<bool> {
+        self.element(Class::Universal, Tag::Boolean).map(|element| element.data != [0])
+    }
+
+    /// Returns a time in seconds since 1970.
+    pub(crate) fn time(&mut self) -> Option<i64> {
+        let (rest, time) = ASN1Time::from_der(self.0).ok()?;
+        self.0 = rest;
+        Some(time.timestamp())
     }
 
     pub(crate) fn bit_string(&mut self) -> Option<&'a [u8]> {
@@ -105,6 +136,18 @@ pub(crate) fn trim_zeros(number: &[u8]) -> &[u8] {
 pub(crate) fn pad_zeros(number: &[u8], length: usize) -> Option<Vec<u8>> {
     let number = trim_zeros(number);
     Some([&vec![0; length.checked_sub(number.len())?], number].concat())
+}
+
+/// Returns an element whose content is the concatenation of `parts`.
+#[cfg(test)]
+pub(crate) fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
+    let content = parts.concat();
+    let length = match u16::try_from(content.len()).unwrap().to_be_bytes() {
+        [0, low @ ..0x80] => vec![low],
+        [0, low] => vec![0x81, low],
+        [high, low] => vec![0x82, high, low],
+    };
+    [&[tag][..], &length, &content].concat()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
+use crate::tls::java_options::is_option;
 use crate::{SettingError, Settings};
 
 /// The system property with the OAuth addresses that Kafka may access.
@@ -108,10 +109,23 @@ impl JavaOptions {
         Ok(expanded + rest)
     }
 
-    /// Returns the settings of TLS with the store of `javax.net.ssl.trustStore` as the default.
+    /// Returns the settings with the options that restrict TLS. A client or server that is created
+    /// from them applies each option, or refuses it.
+    #[must_use]
+    pub fn restrict(&self, settings: &Settings) -> Settings {
+        let mut settings = settings.clone();
+        for (name, value) in self.properties.iter().filter(|(name, _)| is_option(name)) {
+            // Java replaces placeholders in the path of its security file.
+            settings.set(name, name, self.expand(value).as_ref().unwrap_or(value));
+        }
+        settings
+    }
+
+    /// Returns the [restricted](Self::restrict) settings of TLS, with the store of
+    /// `javax.net.ssl.trustStore` as the default.
     #[must_use]
     pub fn for_tls(&self, settings: &Settings) -> Settings {
-        let mut settings = settings.clone();
+        let mut settings = self.restrict(settings);
         self.add_store(&mut settings, "ssl.truststore", "javax.net.ssl.trustStore");
         settings
     }
@@ -120,7 +134,7 @@ impl JavaOptions {
     /// `javax.net.ssl.*` as the defaults for connections to the OAuth server.
     #[must_use]
     pub fn for_oauth(&self, settings: &Settings) -> Settings {
-        let mut settings = settings.clone();
+        let mut settings = self.restrict(settings);
         self.add_store(&mut settings, "jaas.ssl.truststore", "javax.net.ssl.trustStore");
         self.add_store(&mut settings, "jaas.ssl.keystore", "javax.net.ssl.keyStore");
         settings.set(ALLOWED_URLS, ALLOWED_URLS, self.get(ALLOWED_URLS).unwrap_or_default());

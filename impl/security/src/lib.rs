@@ -10,8 +10,11 @@ pub mod classes;
 mod client;
 mod crypto;
 mod der;
+#[cfg(any(test, fuzzing))]
+pub mod fuzz;
 pub mod jaas;
 mod java;
+mod name;
 pub mod oauth;
 mod pattern;
 mod principal;

@@ -13,6 +13,7 @@ use ureq::unversioned::transport::{
     Transport, TransportAdapter,
 };
 
+use crate::tls::java_options::is_option;
 use crate::tls::{Client, explain};
 use crate::{SettingError, Settings};
 
@@ -24,7 +25,8 @@ const TRUST_STORE: [&str; 4] = [
 ];
 
 /// The further options of the login module that apply to the connection.
-const OPTIONS: [&str; 9] = [
+const OPTIONS: [&str; 10] = [
+    "ssl.crl.location",
     "ssl.keystore.type",
     "ssl.keystore.location",
     "ssl.keystore.password",
@@ -59,6 +61,9 @@ fn tls_settings(settings: &Settings) -> Settings {
         if let Some(value) = settings.get(&name) {
             tls.set(key, settings.source(&name), value);
         }
+    }
+    for (option, value) in settings.iter().filter(|(name, _)| is_option(name)) {
+        tls.set(option, option, value);
     }
     tls
 }

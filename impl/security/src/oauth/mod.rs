@@ -89,3 +89,16 @@ impl Validator {
         }
     }
 }
+
+/// Parses arbitrary bytes as a token, as its claims, and as a set of keys.
+#[cfg(any(test, fuzzing))]
+pub(crate) fn fuzz(bytes: &[u8]) {
+    use base64::Engine as _;
+    let encode = |bytes: &[u8]| base64::engine::general_purpose::URL_SAFE_NO_PAD.encode(bytes);
+    let unsigned = format!("{}.{}.", encode(br#"{"alg":"none"}"#), encode(bytes));
+    let validator = Validator::new(&Settings::default()).expect("the defaults are valid");
+    for token in [&*String::from_utf8_lossy(bytes), &unsigned] {
+        let _ = validator.validate(token, 1_000_000);
+    }
+    let _ = keys::parse(bytes);
+}

@@ -1,8 +1,9 @@
 //! The token with which a client or a node authenticates itself.
 
 use std::fmt;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -44,8 +45,10 @@ struct Server {
     body: String,
     /// The last token, or the reason why there is no valid one.
     token: Result<String, String>,
-    expires_at: Instant,
-    next_request_at: Instant,
+    /// These are times of the wall clock, as the monotonic one stops while a machine is suspended.
+    expires_at: SystemTime,
+    /// The time from the last request until the next one is due.
+    pause: Range<SystemTime>,
 }
 
 impl TokenSource {
@@ -82,7 +85,7 @@ impl TokenSource {
     pub fn token(&mut self) -> Result<String, String> {
         let token = match &mut self.source {
             Source::File(path) => read_token(path),
-            Source::Server(server) => server.token(Instant::now()),
+            Source::Server(server) => server.token(SystemTime::now()),
         };
         Ok(self.extensions.after(&token?))
     }
@@ -122,25 +125,24 @@ impl Server {
         let secret = credential(CLIENT_SECRET, "clientSecret")?;
         let scope = text("sasl.oauthbearer.scope").or(text("jaas.scope"));
         let scope = scope.map(|scope| format!("&scope={}", encode(scope))).unwrap_or_default();
-        let now = Instant::now();
         Ok(Self {
             web,
             authorization: format!("Basic {}", STANDARD.encode(format!("{id}:{secret}"))),
             body: format!("grant_type=client_credentials{scope}"),
             token: Err(String::new()),
-            expires_at: now,
-            next_request_at: now,
+            expires_at: UNIX_EPOCH,
+            pause: UNIX_EPOCH..UNIX_EPOCH,
         })
     }
 
-    fn token(&mut self, now: Instant) -> Result<String, String> {
-        if now >= self.next_request_at {
-            self.next_request_at = now + MIN_INTERVAL;
+    fn token(&mut self, now: SystemTime) -> Result<String, String> {
+        if !self.pause.contains(&now) {
+            self.pause = now..now + MIN_INTERVAL;
             match self.request() {
                 Ok((token, lifetime)) => {
                     self.token = Ok(token);
                     self.expires_at = now + lifetime;
-                    self.next_request_at = now + lifetime.mul_f64(RENEWAL).max(MIN_INTERVAL);
+                    self.pause.end = now + lifetime.mul_f64(RENEWAL).max(MIN_INTERVAL);
                 }
                 Err(reason) if now < self.expires_at => {
                     tracing::warn!("Cannot renew the OAuth token, which is still valid: {reason}");
@@ -222,7 +224,7 @@ mod tests {
         else {
             panic!("the URL is that of a server");
         };
-        let start = Instant::now();
+        let start = SystemTime::now();
         let mut at = |seconds| server.token(start + Duration::from_secs(seconds));
         assert_eq!([0, 79, 81, 83].map(|time| at(time).unwrap()), ["one", "one", "one", "two"]);
         assert!(at(200).unwrap_err().ends_with("401 Unauthorized and invalid_client"));

@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use rustls::pki_types::CertificateDer;
-use x509_parser::certificate::X509Certificate;
 
 use super::KeyEntry;
-use crate::certificate::{parse, public_key, verify_signature};
+use crate::certificate::{Certificate, parse, public_key, verify_signature};
 use crate::crypto::{CryptoError, PrivateKey, PublicKey};
-use crate::principal::canonical;
 
 /// A private key with its certificates.
 #[derive(Debug)]
@@ -48,8 +46,8 @@ pub(super) fn certify(entry: &KeyEntry) -> Result<Identity, String> {
 }
 
 /// If the signature is weak or unsupported, the name decides: the peer may accept it.
-fn has_issued(issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
-    canonical(issuer.subject()) == canonical(certificate.issuer())
+fn has_issued(issuer: &Certificate<'_>, certificate: &Certificate<'_>) -> bool {
+    issuer.subject().canonical() == certificate.issuer().canonical()
         && public_key(issuer).and_then(|key| verify_signature(certificate, &key))
             != Err(CryptoError::InvalidSignature)
 }

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::fs::File;
 use std::io::{self, Read};
+use std::path::Path;
 
 use super::{KEY_PASSWORD, Keys};
 use crate::{SettingError, Settings};
@@ -53,7 +54,7 @@ impl<'a> Content<'a> {
             return Ok(Some(Self::Pem(certificates.into())));
         }
         let Some(location) = location else { return Ok(None) };
-        let bytes = read_file(location).map_err(|error| {
+        let bytes = read_file(location.as_ref()).map_err(|error| {
             let rule = format!("Cannot read the store: {error}");
             settings.error(keys.location, rule, "Set it to the path of a readable store.")
         })?;
@@ -70,7 +71,8 @@ pub(super) fn value<'a>(settings: &'a Settings, key: &str) -> Option<&'a str> {
     settings.get(key).filter(|value| !value.is_empty())
 }
 
-fn read_file(path: &str) -> io::Result<Vec<u8>> {
+/// Reads a regular file of limited size.
+pub(crate) fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     let file = File::open(path)?;
     if !file.metadata()?.is_file() {
         return Err(io::Error::other("it is not a file"));

@@ -11,10 +11,13 @@ mod pkcs12;
 use rustls::pki_types::CertificateDer;
 
 pub(crate) use self::chain::Identity;
+pub(crate) use self::content::read_file;
 use self::content::{Content, value};
 use self::errors::{StoreError, key_error, store_error};
 use crate::{SettingError, Settings};
 
+/// The key of the file with revocation lists. It has this name in librdkafka; Kafka has none.
+pub(crate) const REVOCATION_LISTS: &str = "ssl.crl.location";
 const KEY: &str = "ssl.keystore.key";
 const KEY_PASSWORD: &str = "ssl.key.password";
 
@@ -127,6 +130,40 @@ pub(crate) fn load_trusted(
         return Err(settings.error(TRUST_STORE.location, rule, way_out));
     }
     Ok(Some(trusted))
+}
+
+/// Loads revocation lists: any number in PEM format, or one in DER. Returns `None` without a file.
+pub(crate) fn load_revocation_lists(
+    settings: &Settings,
+) -> Result<Option<Vec<Vec<u8>>>, SettingError> {
+    let Some(location) = value(settings, REVOCATION_LISTS) else { return Ok(None) };
+    let error = |reason: String| {
+        let way_out =
+            "Set it to the path of a file with revocation lists in the format PEM or DER.";
+        settings.error(
+            REVOCATION_LISTS,
+            format!("Cannot read the revocation lists: {reason}"),
+            way_out,
+        )
+    };
+    let bytes = read_file(location.as_ref()).map_err(|reason| error(reason.to_string()))?;
+    let lists = pem::revocation_lists(&String::from_utf8_lossy(&bytes));
+    let lists = lists.map_err(|_| error("a section in PEM format is damaged".to_owned()))?;
+    Ok(Some(if lists.is_empty() { vec![bytes] } else { lists }))
+}
+
+/// Parses arbitrary bytes as a store of each format.
+#[cfg(any(test, fuzzing))]
+pub(crate) fn fuzz(bytes: &[u8]) {
+    // Without the password of the store, its content is read although its MAC is wrong.
+    let keys = parse(bytes, None, Some("key-secret")).map(|store| store.keys).unwrap_or_default();
+    let _ = parse(bytes, Some("store-secret"), None);
+    let text = String::from_utf8_lossy(bytes);
+    let pem = pem::private_key(&text, None).ok().zip(pem::certificates(&text).ok());
+    let pem = pem.map(|(pkcs8, certificates)| KeyEntry { pkcs8, certificates });
+    for key in keys.iter().chain(&pem) {
+        let _ = chain::certify(key);
+    }
 }
 
 /// Returns whether the settings name a trust store.

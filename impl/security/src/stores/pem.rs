@@ -27,6 +27,11 @@ pub(super) fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, S
     }
 }
 
+/// Returns all revocation lists of a text.
+pub(super) fn revocation_lists(text: &str) -> Result<Vec<Vec<u8>>, StoreError> {
+    Ok(sections(text, "CRL")?.into_iter().map(|(_, der)| der).collect())
+}
+
 /// Returns the private key of a text. With a password, the key must be encrypted.
 ///
 /// As in Kafka, the content of the section determines its format, not the label.

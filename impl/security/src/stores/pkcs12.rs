@@ -65,7 +65,9 @@ fn split(bytes: &[u8]) -> Option<(Cow<'_, [u8]>, Option<Reader<'_>>)> {
     let mut store = Reader(bytes).sequence()?;
     let _version = store.number()?;
     let (None, content) = read_part(&mut store)? else { return None };
-    Some((content, store.sequence()))
+    // A MAC that cannot be read is not absent.
+    let mac = if store.is_empty() { None } else { Some(store.sequence()?) };
+    Some((content, mac))
 }
 
 /// The algorithm that has encrypted a part of a store, and the bytes of the part.

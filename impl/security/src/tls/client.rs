@@ -10,9 +10,10 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::errors::explain;
+use super::java_options;
 use super::keys::Keys;
 use super::protocols::Protocols;
-use super::trust::Trust;
+use super::trust::{Role, Trust};
 use super::verifiers::ServerVerifier;
 use crate::{SettingError, Settings};
 
@@ -29,7 +30,7 @@ pub struct Client {
 impl Client {
     /// Loads the stores that the settings name.
     pub fn new(settings: &Settings) -> Result<Self, SettingError> {
-        let protocols = Protocols::new(settings)?;
+        let protocols = Protocols::new(&java_options::apply(settings, Role::Client)?)?;
         let checks_host = match settings.get(IDENTIFICATION).unwrap_or("https") {
             "" => false,
             name if name.eq_ignore_ascii_case("https") => true,
@@ -38,8 +39,7 @@ impl Client {
                 return Err(settings.error(IDENTIFICATION, "Unknown algorithm", way_out));
             }
         };
-        let trust = Trust::load(settings)?;
-        let trust = Arc::new(trust.unwrap_or_else(Trust::of_system));
+        let trust = Arc::new(Trust::for_peers(Trust::load(settings)?, settings)?);
         let keys = Keys::load(settings, &protocols)?.unwrap_or_default();
         let verifier = ServerVerifier { trust: trust.clone(), checks_host };
         let config = ClientConfig::builder_with_provider(protocols.provider)

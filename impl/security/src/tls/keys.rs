@@ -12,7 +12,6 @@ use super::protocols::Protocols;
 use super::schemes::{HandshakeKey, needs_tls13};
 use super::trust::is_self_issued;
 use crate::certificate::{parse, signature_algorithm};
-use crate::principal::rfc2253;
 use crate::stores::{self, Identity};
 use crate::{SettingError, Settings};
 
@@ -57,7 +56,7 @@ fn warn_of_unusable_signatures(identity: &Identity, source: &str) {
         if !is_self_issued(&certificate)
             && let Err(error) = signature_algorithm(&certificate)
         {
-            let subject = rfc2253(certificate.subject());
+            let subject = certificate.subject();
             tracing::warn!(
                 "Nodes and tools reject the certificate {subject} in {source}. It has {error}"
             );
@@ -83,7 +82,7 @@ impl ResolvesClientCert for Keys {
         let is_issued = |key: &&Arc<CertifiedKey>| {
             key.cert.iter().any(|der| {
                 parse(der)
-                    .is_ok_and(|certificate| authorities.contains(&certificate.issuer().as_raw()))
+                    .is_ok_and(|certificate| authorities.contains(&certificate.issuer().der()))
             })
         };
         self.with_scheme(schemes)

@@ -3,6 +3,7 @@
 mod accept;
 mod client;
 mod errors;
+pub(crate) mod java_options;
 mod keys;
 mod protocols;
 mod rehearsal;
@@ -15,3 +16,5 @@ mod verifiers;
 pub use client::Client;
 pub use errors::explain;
 pub use server::{Peer, Server};
+#[cfg(any(test, fuzzing))]
+pub(crate) use trust::fuzz;

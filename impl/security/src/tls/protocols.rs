@@ -10,9 +10,9 @@ use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 use super::secp521r1::SECP521R1;
 use crate::{SettingError, Settings};
 
-const PROTOCOLS: &str = "ssl.enabled.protocols";
+pub(super) const PROTOCOLS: &str = "ssl.enabled.protocols";
 const PROTOCOL: &str = "ssl.protocol";
-const CIPHER_SUITES: &str = "ssl.cipher.suites";
+pub(super) const CIPHER_SUITES: &str = "ssl.cipher.suites";
 
 /// The cryptography of a configuration.
 #[derive(Clone, Debug)]

@@ -13,13 +13,14 @@ use tokio_rustls::server::TlsStream;
 
 use super::Client;
 use super::accept::{Configs, close};
+use super::java_options;
 use super::keys::Keys;
 use super::protocols::Protocols;
 use super::rehearsal;
-use super::trust::Trust;
+use super::trust::{Role, Trust};
 use super::verifiers::ClientVerifier;
 use crate::certificate::{alternative_names, parse};
-use crate::principal::{MappingRules, canonical, rfc2253};
+use crate::principal::MappingRules;
 use crate::{SettingError, Settings, stores};
 
 const KEY_STORE: &str = "ssl.keystore.location";
@@ -51,7 +52,7 @@ pub struct Peer {
 impl Server {
     /// Loads the stores that the settings name.
     pub fn new(settings: &Settings) -> Result<Self, SettingError> {
-        let protocols = Protocols::new(settings)?;
+        let protocols = Protocols::new(&java_options::apply(settings, Role::Server)?)?;
         let rules = MappingRules::parse(settings.get(MAPPING_RULES).unwrap_or("DEFAULT")).map_err(|reason| {
             let way_out = r"Separate rules by commas: RULE:pattern/replacement/ or DEFAULT. In a properties file, write each \ twice.";
             settings.error(MAPPING_RULES, format!("Invalid rule: {reason}"), way_out)
@@ -103,7 +104,13 @@ impl Server {
     fn principal(&self, certificate: &CertificateDer<'_>) -> io::Result<String> {
         let certificate =
             parse(certificate).map_err(|error| io::Error::other(rustls::Error::from(error)))?;
-        self.rules.apply(&rfc2253(certificate.subject())).map_err(io::Error::other)
+        let subject = certificate.subject();
+        if subject.has_invalid_text() {
+            let reason =
+                format!("The subject {subject} of the client's certificate is not valid text");
+            return Err(io::Error::other(reason));
+        }
+        self.rules.apply(&subject.to_string()).map_err(io::Error::other)
     }
 
     /// Checks by a handshake in memory that `client` accepts this server, and that the server
@@ -145,8 +152,8 @@ impl Server {
         }
         for (old, new) in old_keys.iter().zip(new_keys) {
             let (Ok(old), Ok(new)) = (parse(&old.cert[0]), parse(&new.cert[0])) else { continue };
-            if !allows_subjects && canonical(old.subject()) != canonical(new.subject()) {
-                let (old, new) = (rfc2253(old.subject()), rfc2253(new.subject()));
+            if !allows_subjects && old.subject().canonical() != new.subject().canonical() {
+                let (old, new) = (old.subject(), new.subject());
                 let rule = format!("The new certificate has the subject {new}, not {old}");
                 let way_out = format!("Use the same subject, or set {ALLOW_SUBJECTS}=true.");
                 return reject(KEY_STORE, rule, way_out);
@@ -178,7 +185,7 @@ fn client_verifier(
             return Err(settings.error(CLIENT_AUTH, "Unknown value", way_out));
         }
     };
-    let trust = Arc::new(trust.unwrap_or_else(Trust::of_system));
+    let trust = Arc::new(Trust::for_peers(trust, settings)?);
     Ok(Arc::new(ClientVerifier { trust, is_required }))
 }
 
@@ -188,12 +195,10 @@ fn warn_of_incomplete_chains(keys: &Keys, trust: &Trust) {
     for key in &keys.0 {
         let Some(Ok(last)) = key.cert.last().map(parse) else { continue };
         let (subject, issuer) = (last.subject(), last.issuer());
-        if subject != issuer && !trust.has_subject(issuer.as_raw()) {
+        if subject.der() != issuer.der() && !trust.has_subject(issuer.der()) {
             tracing::warn!(
-                "The certificate chain in {KEY_STORE} ends with {}, whose issuer {} is not in {TRUST_STORE}. Add the certificates that are \
-                 missing between them",
-                rfc2253(subject),
-                rfc2253(issuer),
+                "The certificate chain in {KEY_STORE} ends with {subject}, whose issuer {issuer} is not in {TRUST_STORE}. Add the \
+                 certificates that are missing between them"
             );
         }
     }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the certificates and stores of the tests with openssl and keytool, and what Java says about the certificates.
 
-Usage: make_stores.py      (needs openssl 3 and a JDK; replaces the files in this directory)
+Usage: make_stores.py      (needs openssl 3 and a JDK from 17.0.21 on; replaces the files in this directory)
 
 The store password is `store-secret`, that of the keys in JKS and PEM files `key-secret`.
 """

@@ -24,7 +24,7 @@ fn load(values: &[(&str, &str)]) -> Result<Server, String> {
 }
 
 fn path(file: &str) -> String {
-    format!("{DATA}/{file}")
+    std::path::Path::new(DATA).join(file).display().to_string()
 }
 
 const TYPE: &str = "ssl.keystore.type";
@@ -65,6 +65,19 @@ fn key_stores_of_all_types_are_loaded() {
     ] {
         assert!(load(&values).is_ok(), "{values:?}: {}", load(&values).unwrap_err());
     }
+}
+
+#[test]
+fn a_mac_that_cannot_be_read_is_not_absent() {
+    let mut store = std::fs::read(path("key.p12")).unwrap();
+    // The content follows the header and the version, and has a length of two bytes.
+    let mac = 11 + usize::from(u16::from_be_bytes([store[9], store[10]]));
+    assert_eq!(store[mac], 0x30);
+    store[mac] = 0x04;
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, store).unwrap();
+    let values = [(LOCATION, file.path().to_str().unwrap()), (PASSWORD, "store-secret")];
+    assert!(load(&values).unwrap_err().starts_with(LOCATION));
 }
 
 #[test]

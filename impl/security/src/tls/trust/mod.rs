@@ -3,6 +3,7 @@
 mod names;
 mod path;
 mod policies;
+mod revocation;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -10,10 +11,11 @@ use std::sync::Arc;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::{CertificateError, DistinguishedName, OtherError};
 
-pub(super) use self::path::is_self_issued;
-use self::path::{MAX_CERTIFICATES, Search, check_purpose};
+pub(super) use self::path::{MAX_CERTIFICATES, is_self_issued};
+use self::path::{Search, check_purpose};
+use self::revocation::Revocations;
 use crate::certificate::{can_issue, parse, public_key};
-use crate::principal::{CanonicalName, canonical, rfc2253};
+use crate::name::CanonicalName;
 use crate::{SettingError, Settings, stores};
 
 const LOCATION: &str = "ssl.truststore.location";
@@ -23,13 +25,13 @@ const MAX_SUBJECT_BYTES: usize = 60_000;
 /// The certificates of a trust store.
 #[derive(Debug, Default)]
 pub(super) struct Trust {
-    /// All certificates. As in Java, they are trusted without further checks, even after they have
-    /// expired.
+    /// All certificates. As in Java, they are trusted even after they have expired.
     certificates: HashSet<Vec<u8>>,
     /// The certificates that can issue others, by their subjects.
     anchors: HashMap<CanonicalName, Vec<CertificateDer<'static>>>,
     /// The subjects of all certificates.
     subjects: Vec<DistinguishedName>,
+    revocations: Option<Revocations>,
 }
 
 /// The role of the node that a certificate authenticates.
@@ -54,8 +56,18 @@ impl Trust {
         Ok(Some(trust))
     }
 
+    /// Completes a loaded trust store with the revocation lists of the settings. Without a store,
+    /// the CAs of the operating system are trusted.
+    pub(super) fn for_peers(
+        store: Option<Self>,
+        settings: &Settings,
+    ) -> Result<Self, SettingError> {
+        let revocations = Revocations::load(settings)?;
+        Ok(Self { revocations, ..store.unwrap_or_else(Self::of_system) })
+    }
+
     /// Returns the CAs of the operating system.
-    pub(super) fn of_system() -> Self {
+    fn of_system() -> Self {
         let mut trust = Self::default();
         for certificate in rustls_native_certs::load_native_certs().certs {
             // Some systems have CAs whose certificates are not valid by today's rules.
@@ -70,9 +82,9 @@ impl Trust {
             return Ok(());
         }
         if can_issue(&certificate) {
-            self.anchors.entry(canonical(certificate.subject())).or_default().push(der.clone());
+            self.anchors.entry(certificate.subject().canonical()).or_default().push(der.clone());
         }
-        self.subjects.push(DistinguishedName::from(certificate.subject().as_raw().to_vec()));
+        self.subjects.push(DistinguishedName::from(certificate.subject().der().to_vec()));
         Ok(())
     }
 
@@ -96,10 +108,12 @@ impl Trust {
         now: UnixTime,
         role: Role,
     ) -> Result<(), CertificateError> {
+        let peer = parse(der)?;
         if self.certificates.contains(der.as_ref()) {
-            return Ok(());
+            let is_revoked = self.revocations.as_ref().is_some_and(|lists| lists.contains(&peer));
+            return if is_revoked { Err(rejection("is revoked".to_owned())) } else { Ok(()) };
         }
-        let mut certificates = vec![parse(der)?];
+        let mut certificates = vec![peer];
         let intermediates = intermediates.iter().take(MAX_CERTIFICATES - 1);
         certificates.extend(intermediates.filter_map(|der| parse(der).ok()));
         Search::run(self, &certificates, now, role)?;
@@ -111,7 +125,7 @@ fn warn_of_unusable_key(der: &CertificateDer<'_>, source: &str) {
     if let Ok(certificate) = parse(der)
         && let Err(error) = public_key(&certificate).and_then(|key| key.check_size())
     {
-        let subject = rfc2253(certificate.subject());
+        let subject = certificate.subject();
         tracing::warn!("The certificate {subject} in {source} is not used. It has {error}");
     }
 }
@@ -121,6 +135,22 @@ pub(super) fn rejection(reason: String) -> CertificateError {
     CertificateError::Other(OtherError(Arc::from(
         Box::<dyn std::error::Error + Send + Sync>::from(reason),
     )))
+}
+
+/// Passes arbitrary bytes to all checks of a chain, also to those that follow that of a signature.
+#[cfg(any(test, fuzzing))]
+pub(crate) fn fuzz(der: &CertificateDer<'static>) {
+    revocation::fuzz(der);
+    let Ok(certificate) = parse(der) else { return };
+    let mut trust = Trust::default();
+    trust.add(der).expect("the certificate can be parsed");
+    let chain = [certificate];
+    for role in [Role::Client, Role::Server] {
+        let _ = Search::run(&trust, &chain, UnixTime::now(), role);
+        let _ = check_purpose(&chain[0], role);
+        let _ = names::check(&chain[0], &[&chain[0]], names::CommonName::Checked(role));
+    }
+    let _ = policies::check(&[&chain[0]; 3]);
 }
 
 #[cfg(test)]
@@ -150,7 +180,7 @@ mod tests {
                 let verdict = trust.verify(&chain[0], &chain[1..], UnixTime::now(), role);
                 assert_eq!(verdict.is_ok(), expected == "yes", "{name} {role:?}: {verdict:?}");
             }
-            assert_eq!(rfc2253(parse(&chain[0]).unwrap().subject()), subject);
+            assert_eq!(parse(&chain[0]).unwrap().subject().to_string(), subject);
         }
     }
 }

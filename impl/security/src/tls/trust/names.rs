@@ -3,15 +3,15 @@
 use std::mem::discriminant;
 use std::net::IpAddr;
 
-use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::{GeneralName, GeneralSubtree};
 use x509_parser::oid_registry::OID_X509_EXT_NAME_CONSTRAINTS;
+use x509_parser::x509::X509Name;
 
 use super::Role;
 use super::path::is_self_issued;
-use crate::certificate::is_host_pattern;
+use crate::certificate::{Certificate, is_host_pattern};
 use crate::der::Reader;
-use crate::principal::canonical;
+use crate::name::Name;
 
 /// Maximum number of comparisons of a certificate's names with a CA's constraints.
 const MAX_COMPARISONS: usize = 50_000;
@@ -25,8 +25,8 @@ pub(super) enum CommonName {
 
 /// Checks the certificates below a CA. The last one is that of the peer.
 pub(super) fn check(
-    ca: &X509Certificate<'_>,
-    below: &[&X509Certificate<'_>],
+    ca: &Certificate<'_>,
+    below: &[&Certificate<'_>],
     common_name: CommonName,
 ) -> Result<(), String> {
     let constraints = ca.name_constraints().map_err(|_| "has damaged name constraints")?;
@@ -77,7 +77,7 @@ fn is_plain_host_name(name: &str) -> bool {
 }
 
 fn check_certificate(
-    certificate: &X509Certificate<'_>,
+    certificate: &Certificate<'_>,
     permitted: &[GeneralSubtree<'_>],
     excluded: &[GeneralSubtree<'_>],
     common_name: CommonName,
@@ -87,14 +87,14 @@ fn check_certificate(
     let alternatives = alternatives.map_err(|_| "does not allow damaged alternative names")?;
     let mut names = alternatives.map(|names| names.value.general_names.clone()).unwrap_or_default();
     if names.is_empty() {
-        let addresses = subject.iter_email().filter_map(|address| address.as_str().ok());
+        // An address that is not text becomes one that cannot be compared.
+        let addresses = subject.email_addresses().map(Option::unwrap_or_default);
         names.extend(addresses.map(GeneralName::RFC822Name));
     }
-    if subject.iter_rdn().next().is_some() {
-        names.push(GeneralName::DirectoryName(subject.clone()));
+    if !subject.is_empty() {
+        names.push(GeneralName::DirectoryName(X509Name::new(Vec::new(), subject.der())));
     }
-    let host = subject.iter_common_name().last().and_then(|name| name.as_str().ok());
-    let host = host.filter(|_| common_name != CommonName::Ignored);
+    let host = subject.common_name().filter(|_| common_name != CommonName::Ignored);
     let address = host.and_then(|host| host.parse().ok()).map(|address| match address {
         IpAddr::V4(address) => address.octets().to_vec(),
         IpAddr::V6(address) => address.octets().to_vec(),
@@ -111,6 +111,9 @@ fn check_certificate(
         return Err("has too many name constraints".to_owned());
     }
     match names.iter().find(|name| !is_allowed(name, permitted, excluded)) {
+        Some(GeneralName::DirectoryName(name)) if name.as_raw() == subject.der() => {
+            Err(format!("does not allow the subject {subject} in its name constraints"))
+        }
         Some(name) => Err(format!("does not allow the name {name} in its name constraints")),
         None => Ok(()),
     }
@@ -133,7 +136,7 @@ fn is_allowed(
         && excluded.iter().filter(has_type).all(is_outside)
 }
 
-/// Returns `None` if names of this type cannot be compared.
+/// Returns `None` if the names cannot be compared.
 fn is_within(name: &GeneralName<'_>, base: &GeneralName<'_>) -> Option<bool> {
     Some(match (name, base) {
         (GeneralName::DNSName(name), GeneralName::DNSName(base)) => {
@@ -155,7 +158,8 @@ fn is_within(name: &GeneralName<'_>, base: &GeneralName<'_>) -> Option<bool> {
                 && bytes.all(|((address, network), mask)| (address ^ network) & mask == 0)
         }
         (GeneralName::DirectoryName(name), GeneralName::DirectoryName(base)) => {
-            canonical(name).starts_with(&canonical(base))
+            let (name, base) = (Name::decode(name.as_raw())?, Name::decode(base.as_raw())?);
+            name.canonical().starts_with(&base.canonical())
         }
         _ => return None,
     })

@@ -2,17 +2,17 @@
 
 use rustls::CertificateError;
 use rustls::pki_types::{CertificateDer, UnixTime};
-use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 use x509_parser::x509::X509Version;
 
+use super::revocation::Revocations;
 use super::{Role, Trust, names, policies, rejection};
-use crate::certificate::{can_issue, parse, public_key, verify_signature};
+use crate::certificate::{Certificate, can_issue, parse, public_key, verify_signature};
 use crate::crypto::CryptoError;
-use crate::principal::{CanonicalName, canonical, rfc2253};
+use crate::name::CanonicalName;
 
 /// Maximum number of a peer's certificates that are used. Java has the same limit.
-pub(super) const MAX_CERTIFICATES: usize = 10;
+pub(in crate::tls) const MAX_CERTIFICATES: usize = 10;
 /// Maximum number of partial paths that a search tries.
 const MAX_STEPS: usize = 200;
 /// Maximum number of complete paths that a search validates, each with all CAs of the right name.
@@ -23,7 +23,7 @@ const MAX_PATHS: usize = 10;
 pub(super) struct Search<'a> {
     trust: &'a Trust,
     /// The peer's certificate first.
-    certificates: &'a [X509Certificate<'a>],
+    certificates: &'a [Certificate<'a>],
     subjects: Vec<CanonicalName>,
     issuers: Vec<CanonicalName>,
     now: UnixTime,
@@ -37,12 +37,12 @@ pub(super) struct Search<'a> {
 impl<'a> Search<'a> {
     pub(super) fn run(
         trust: &'a Trust,
-        certificates: &'a [X509Certificate<'a>],
+        certificates: &'a [Certificate<'a>],
         now: UnixTime,
         role: Role,
     ) -> Result<(), CertificateError> {
-        let subjects = certificates.iter().map(|one| canonical(one.subject())).collect();
-        let issuers = certificates.iter().map(|one| canonical(one.issuer())).collect();
+        let subjects = certificates.iter().map(|one| one.subject().canonical()).collect();
+        let issuers = certificates.iter().map(|one| one.issuer().canonical()).collect();
         let mut search = Self {
             trust,
             certificates,
@@ -67,8 +67,11 @@ impl<'a> Search<'a> {
         let path: Vec<_> = start.iter().rev().map(|at| &self.certificates[*at]).collect();
         let anchors = self.trust.anchors.get(&self.issuers[last]);
         self.paths += usize::from(anchors.is_some());
+        let revocations = self.trust.revocations.as_ref();
         for anchor in anchors.into_iter().flatten() {
-            let Err(error) = validate(anchor, &path, self.now, self.role) else { return true };
+            let Err(error) = validate(anchor, &path, revocations, self.now, self.role) else {
+                return true;
+            };
             // An invalid signature may only mean that another CA has the same name.
             if matches!(self.error, None | Some(CertificateError::BadSignature)) {
                 self.error = Some(error);
@@ -87,11 +90,16 @@ impl<'a> Search<'a> {
 /// Validates a path that starts below the anchor, and ends with the peer (RFC 5280, section 6.1).
 fn validate(
     anchor: &CertificateDer<'_>,
-    path: &[&X509Certificate<'_>],
+    path: &[&Certificate<'_>],
+    revocations: Option<&Revocations>,
     now: UnixTime,
     role: Role,
 ) -> Result<(), CertificateError> {
     let anchor = parse(anchor)?;
+    // Trust stores often contain intermediate CAs.
+    if revocations.is_some_and(|lists| lists.contains(&anchor)) {
+        return Err(reject_ca(&anchor, "is revoked"));
+    }
     let mut issuer = &anchor;
     for (at, certificate) in path.iter().enumerate() {
         let below = &path[at + 1..];
@@ -115,6 +123,9 @@ fn validate(
         if !below.is_empty() {
             check_ca(certificate, below, role).map_err(reject)?;
         }
+        if let Some(lists) = revocations {
+            lists.check(certificate, issuer, below.is_empty(), now).map_err(reject)?;
+        }
         issuer = certificate;
     }
     // Java ignores the constraints of an anchor. To trust a CA for more than it claims is unsafe.
@@ -123,14 +134,11 @@ fn validate(
     policies::check(path).map_err(rejection)
 }
 
-fn reject_ca(certificate: &X509Certificate<'_>, reason: &str) -> CertificateError {
-    rejection(format!("depends on the CA {}, which {reason}", rfc2253(certificate.subject())))
+fn reject_ca(certificate: &Certificate<'_>, reason: &str) -> CertificateError {
+    rejection(format!("depends on the CA {}, which {reason}", certificate.subject()))
 }
 
-fn check_validity(
-    certificate: &X509Certificate<'_>,
-    now: UnixTime,
-) -> Result<(), CertificateError> {
+fn check_validity(certificate: &Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
     let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
     if now < certificate.validity().not_before.timestamp() {
         Err(CertificateError::NotValidYet)
@@ -141,7 +149,7 @@ fn check_validity(
     }
 }
 
-fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), String> {
+fn check_extensions(certificate: &Certificate<'_>) -> Result<(), String> {
     if certificate.extensions_map().is_err() {
         return Err("has an extension twice".to_owned());
     }
@@ -166,11 +174,7 @@ fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), String> {
 }
 
 /// Checks that an intermediate CA may issue the certificates below it.
-fn check_ca(
-    ca: &X509Certificate<'_>,
-    below: &[&X509Certificate<'_>],
-    role: Role,
-) -> Result<(), String> {
+fn check_ca(ca: &Certificate<'_>, below: &[&Certificate<'_>], role: Role) -> Result<(), String> {
     if ca.version() != X509Version::V3 || !ca.is_ca() || !can_issue(ca) {
         return Err("may not issue certificates: it needs CA:TRUE and keyCertSign".to_owned());
     }
@@ -185,13 +189,13 @@ fn check_ca(
 }
 
 /// Returns whether a CA has issued a certificate to itself, as for a new key.
-pub(in crate::tls) fn is_self_issued(certificate: &X509Certificate<'_>) -> bool {
-    canonical(certificate.subject()) == canonical(certificate.issuer())
+pub(in crate::tls) fn is_self_issued(certificate: &Certificate<'_>) -> bool {
+    certificate.subject().canonical() == certificate.issuer().canonical()
 }
 
 /// Checks that the extensions of a peer's certificate allow its role.
 pub(super) fn check_purpose(
-    certificate: &X509Certificate<'_>,
+    certificate: &Certificate<'_>,
     role: Role,
 ) -> Result<(), CertificateError> {
     /// Predecessors of `serverAuth`, by Microsoft and Netscape.

@@ -5,15 +5,15 @@
 
 use std::collections::BTreeSet;
 
-use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 
 use super::path::is_self_issued;
+use crate::certificate::Certificate;
 
 const ANY_POLICY: &str = "2.5.29.32.0";
 
 /// Checks a path that starts below the anchor, and ends with the peer.
-pub(super) fn check(path: &[&X509Certificate<'_>]) -> Result<(), String> {
+pub(super) fn check(path: &[&Certificate<'_>]) -> Result<(), String> {
     let mut valid = BTreeSet::from([ANY_POLICY.to_owned()]);
     // The numbers of certificates until a policy is required, and mappings and anyPolicy end.
     let (mut until_required, mut mappings_left, mut any_left) = (u32::MAX, u32::MAX, u32::MAX);
@@ -30,11 +30,14 @@ pub(super) fn check(path: &[&X509Certificate<'_>]) -> Result<(), String> {
             let pairs = mappings.value.mappings.iter().map(|one| {
                 (one.issuer_domain_policy.to_id_string(), one.subject_domain_policy.to_id_string())
             });
-            for (from, _) in pairs.clone() {
+            for (from, to) in pairs.clone() {
+                if from == ANY_POLICY || to == ANY_POLICY {
+                    return Err("depends on a CA that maps anyPolicy".to_owned());
+                }
                 valid.remove(&from);
             }
             let applies = |from: &String| before.contains(from) || before.contains(ANY_POLICY);
-            let mapped = pairs.filter(|(from, to)| applies(from) && to != ANY_POLICY);
+            let mapped = pairs.filter(|(from, _)| applies(from));
             valid.extend(mapped.filter(|_| mappings_left > 0).map(|(_, to)| to));
         }
         for counter in [&mut until_required, &mut mappings_left, &mut any_left] {
@@ -58,7 +61,7 @@ pub(super) fn check(path: &[&X509Certificate<'_>]) -> Result<(), String> {
 /// Returns the policies that are valid for a certificate and for those above it.
 fn narrow(
     valid: &BTreeSet<String>,
-    certificate: &X509Certificate<'_>,
+    certificate: &Certificate<'_>,
     allows_any: bool,
 ) -> BTreeSet<String> {
     let mut narrowed = BTreeSet::new();
