@@ -6,7 +6,7 @@ use std::io::{self, Read, Write};
 
 use bytes::Bytes;
 
-use super::BatchError;
+use super::{BatchError, lz4};
 
 /// How the records of a batch are compressed: bits 0 to 2 of its attributes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +32,8 @@ const XERIAL_VERSIONS: &[u8] = &[0, 0, 0, 1, 0, 0, 0, 1];
 const XERIAL_BLOCK: usize = 32 * 1024;
 /// Maximum compression ratio of Snappy: three bytes decompress to at most 64.
 const SNAPPY_RATIO: usize = 22;
+/// Maximum size of the name and of the comment in a gzip header, as in Go's library.
+const MAX_GZIP_TEXT_BYTES: usize = 511;
 
 impl Compression {
     /// Returns the codec's bits in a batch's attributes.
@@ -71,6 +73,34 @@ impl Compression {
         }
     }
 
+    /// Like [`decompress`](Self::decompress), but accepts only what the consumers of Java,
+    /// librdkafka, franz-go and Sarama all read completely.
+    pub(super) fn decompress_strictly(
+        self,
+        body: Bytes,
+        limit: usize,
+    ) -> Result<Bytes, BatchError> {
+        match self {
+            Self::Gzip => self.gzip_member(&body, limit),
+            Self::Lz4 => lz4::decompress(&body, limit).map(Bytes::from),
+            Self::Zstd if has_large_zstd_window(&body) => {
+                Err(self.error(&"a frame has a window of more than 128 MiB"))
+            }
+            Self::None | Self::Snappy | Self::Zstd => self.decompress(body, limit),
+        }
+    }
+
+    /// Decompresses exactly one member. librdkafka would skip the records in further ones.
+    fn gzip_member(self, mut body: &[u8], limit: usize) -> Result<Bytes, BatchError> {
+        let mut decoder = flate2::bufread::GzDecoder::new(&mut body);
+        let data = self.read(&mut decoder, limit)?;
+        let texts = decoder.header().map(|header| [header.filename(), header.comment()]);
+        if texts.into_iter().flatten().flatten().any(|text| text.len() > MAX_GZIP_TEXT_BYTES) {
+            return Err(self.error(&"the name or the comment in the header is too long"));
+        }
+        if body.is_empty() { Ok(data) } else { Err(self.error(&"bytes follow the first member")) }
+    }
+
     /// Compresses `data` in the same format as Kafka's clients. `level` applies to gzip and
     /// Zstandard only.
     pub(super) fn compress(self, data: &[u8], level: Option<i32>) -> Result<Vec<u8>, BatchError> {
@@ -100,8 +130,9 @@ impl Compression {
                 let mut encoder = lz4_flex::frame::FrameEncoder::new(Vec::new());
                 encoder.write_all(data).and_then(|()| encoder.finish().map_err(io::Error::other))
             }
+            // Unlike a stream, this sizes its tables by the data, and states the size in the frame.
             Self::Zstd => {
-                zstd::stream::encode_all(data, level.unwrap_or(zstd::DEFAULT_COMPRESSION_LEVEL))
+                zstd::bulk::compress(data, level.unwrap_or(zstd::DEFAULT_COMPRESSION_LEVEL))
             }
         };
         compressed.map_err(|error| self.error(&error))
@@ -159,6 +190,24 @@ impl Compression {
     }
 }
 
+/// Returns whether a frame declares a window above the default limit of libzstd, which itself does
+/// not check that of a small frame.
+fn has_large_zstd_window(mut frames: &[u8]) -> bool {
+    const SINGLE_SEGMENT: u8 = 0x20;
+    /// The descriptor of a window of 2^27 bytes.
+    const MAX_WINDOW: u8 = (27 - 10) << 3;
+    while let Ok(size @ 1..) = zstd::zstd_safe::find_frame_compressed_size(frames) {
+        if let [0x28, 0xB5, 0x2F, 0xFD, flags, window, ..] = *frames
+            && flags & SINGLE_SEGMENT == 0
+            && window > MAX_WINDOW
+        {
+            return true;
+        }
+        frames = frames.get(size..).unwrap_or_default();
+    }
+    false
+}
+
 /// Returns an LZ4 frame with the correct header checksum. Kafka before 0.10 computed it from the
 /// wrong bytes (KAFKA-3160).
 pub(super) fn with_lz4_header_checksum(frame: &Bytes) -> Bytes {
@@ -181,5 +230,38 @@ impl fmt::Display for Compression {
             Self::Lz4 => "lz4",
             Self::Zstd => "zstd",
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_batches_may_have_forms_that_producers_must_not_send() {
+        let compress = |codec: Compression| codec.compress(b"data", None).unwrap();
+        let mut named = flate2::GzBuilder::new()
+            .filename([b'a'; 512])
+            .write(Vec::new(), flate2::Compression::default());
+        named.write_all(b"data").unwrap();
+        // A content size of 4 bytes, a window of 1 GiB, and one raw block.
+        let wide = b"\x28\xb5\x2f\xfd\x80\xa0\x04\0\0\0\x21\0\0data".to_vec();
+        for (codec, body) in [
+            (Compression::Gzip, compress(Compression::Gzip).repeat(2)),
+            (Compression::Gzip, named.finish().unwrap()),
+            (Compression::Lz4, compress(Compression::Lz4).repeat(2)),
+            (Compression::Zstd, [compress(Compression::Zstd), wide].concat()),
+        ] {
+            assert_eq!(codec.decompress_strictly(compress(codec).into(), 4).unwrap(), "data");
+            assert!(codec.decompress(body.clone().into(), 99).unwrap().starts_with(b"data"));
+            let refused = codec.decompress_strictly(body.into(), 99);
+            assert!(matches!(refused, Err(BatchError::Compressed(..))), "{codec}: {refused:?}");
+        }
+    }
+
+    #[test]
+    fn a_zstd_frame_states_its_size() {
+        let frame = Compression::Zstd.compress(b"hello", Some(22)).unwrap();
+        assert_eq!(zstd::zstd_safe::get_frame_content_size(&frame).ok(), Some(Some(5)));
     }
 }

@@ -9,6 +9,7 @@ mod compacted;
 mod compression;
 pub mod control;
 mod legacy;
+mod lz4;
 mod marker;
 mod record;
 
@@ -389,14 +390,16 @@ impl Batch {
     }
 
     /// Checks the batch of a produce request: it must have at least one record, offsets from 0
-    /// without gaps, and records of the correct length. The records are decompressed to at most
-    /// `limit` bytes. Does not check the checksum.
+    /// without gaps, records of the correct length, and a form of its codec that all consumers can
+    /// read. The records are decompressed to at most `limit` bytes. Does not check the checksum.
     pub fn validate(&self, limit: usize) -> Result<Validated, BatchError> {
         let BatchHeader { record_count: count, last_offset_delta, .. } = self.header;
         if count <= 0 || last_offset_delta != count - 1 {
             return Err(BatchError::OffsetRange { count, last_offset_delta });
         }
-        self.records(limit)?.validate()
+        let body = self.bytes.slice(HEADER_SIZE..);
+        let data = self.header.compression()?.decompress_strictly(body, limit)?;
+        Records::new(self.header, data).validate()
     }
 }
 
