@@ -98,7 +98,7 @@ impl Log {
         }
         if result.is_err() {
             // There must be no incomplete batch after a clean shutdown.
-            let _ = file.set_len(self.active().size.into());
+            file.undo_write(self.active().size.into())?;
         }
         Ok(result?)
     }

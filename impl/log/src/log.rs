@@ -1,7 +1,8 @@
 //! The log of a replica: a directory of segments, and their state in memory.
 
+use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::Epochs;
@@ -42,6 +43,8 @@ pub struct Log {
     pub(crate) end: i64,
     pub(crate) flushed: i64,
     pub(crate) flushed_at: i64,
+    /// Whether the flush of a file has failed. It is locked during each flush.
+    pub(crate) has_failed_flush: Arc<Mutex<bool>>,
     /// Whether the directory has entries that a power loss would remove.
     pub(crate) directory_unflushed: bool,
     /// The number of truncations. A flush that began before a truncation does not cover records
@@ -83,6 +86,7 @@ pub struct Appended {
 pub struct FlushHandle {
     files: Vec<PathOrFile>,
     directories: Vec<PathBuf>,
+    has_failed: Arc<Mutex<bool>>,
     up_to: i64,
     active_base: i64,
     truncations: u64,
@@ -98,14 +102,23 @@ impl FlushHandle {
     /// Flushes everything below [`up_to`](Self::up_to) to the disk. After an error the content of
     /// the disk is unknown: do not retry, stop using the log directory.
     pub fn sync(&self) -> Result<(), DiskError> {
+        // Linux reports a failed write-back only once. A concurrent or later flush would succeed.
+        let mut has_failed = self.has_failed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut sync = |file: &disk::File| {
+            if *has_failed {
+                let source = io::Error::other("an earlier flush of this log has failed");
+                return Err(DiskError { action: disk::FLUSH, path: file.path().into(), source });
+            }
+            file.sync().inspect_err(|_| *has_failed = true)
+        };
         for file in &self.files {
             match file {
-                PathOrFile::File(file) => file.sync()?,
+                PathOrFile::File(file) => sync(file)?,
                 PathOrFile::Path(path) => match disk::open(path) {
                     // Retention has deleted the segment in the meantime, or the file could not be
                     // created on a full disk.
                     Err(e) if e.is_not_found() => {}
-                    file => file?.sync()?,
+                    file => sync(&file?)?,
                 },
             }
         }
@@ -189,6 +202,7 @@ impl Log {
             end: 0,
             flushed: 0,
             flushed_at: now,
+            has_failed_flush: Arc::default(),
             directory_unflushed: true,
             truncations: 0,
             changes: 0,
@@ -500,7 +514,8 @@ impl Log {
     pub fn flush_due(&self, now: i64) -> bool {
         self.end > self.flushed
             && (self.reaches_flush_messages(self.end)
-                || now - self.flushed_at >= self.config.flush_ms)
+                // The clock may have been set back.
+                || (now - self.flushed_at).abs() >= self.config.flush_ms)
     }
 
     /// Returns whether `flush.messages` requires a flush once the log ends at `end`.
@@ -544,6 +559,7 @@ impl Log {
         Ok(FlushHandle {
             files,
             directories,
+            has_failed: self.has_failed_flush.clone(),
             up_to: self.end,
             active_base: self.active().base,
             truncations: self.truncations,

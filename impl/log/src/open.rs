@@ -111,6 +111,7 @@ impl Log {
             end,
             flushed,
             flushed_at: now,
+            has_failed_flush: Arc::default(),
             // After a crash it is unknown which entries of the directory are durable.
             directory_unflushed: !known.clean,
             truncations: 0,

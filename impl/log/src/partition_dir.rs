@@ -1,6 +1,7 @@
 //! The names of partition directories in a log directory.
 
 use std::fmt::Write as _;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use kraftig_spec::types::TopicId;
@@ -132,8 +133,28 @@ pub fn mark_deleted(directory: &Path) -> Result<PathBuf, DiskError> {
 fn rename(directory: &Path, suffix: &str) -> Result<PathBuf, DiskError> {
     let name = directory.file_name().unwrap_or_default().to_string_lossy();
     let marked = directory.with_file_name(marked_name(&name, suffix)?);
-    disk::rename(directory, &marked)?;
+    match disk::rename(directory, &marked) {
+        // overlayfs cannot rename a directory of a lower layer, such as one of a container's image.
+        Err(error) if error.source.kind() == ErrorKind::CrossesDevices => {
+            move_files(directory, &marked, suffix == "-delete")?;
+        }
+        result => result?,
+    }
     Ok(marked)
+}
+
+/// Replaces a directory by a new one. After a crash, the rest of the old one is the start of the
+/// log with its topic id. Each moved file is copied, so unneeded ones are removed instead.
+fn move_files(directory: &Path, to: &Path, is_deleted: bool) -> Result<(), DiskError> {
+    disk::create_dir(to)?;
+    let mut names = disk::list(directory)?;
+    names.sort_by_key(|name| name != PARTITION_METADATA);
+    for name in names.iter().rev() {
+        let path = directory.join(name);
+        if is_deleted { disk::remove(&path) } else { disk::rename(&path, &to.join(name)) }?;
+    }
+    disk::sync_dir(to)?;
+    disk::remove_dir(directory)
 }
 
 /// Returns the name for the directory of a deleted, stray or future replica:
@@ -158,6 +179,21 @@ pub(crate) fn marked_name(replica: &str, suffix: &str) -> Result<String, DiskErr
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_directory_that_cannot_be_renamed_is_replaced() {
+        let base = tempfile::tempdir().unwrap();
+        let names = ["00000000000000000000.log", PARTITION_METADATA];
+        for (to, is_deleted, kept) in [("stray", false, &names[..]), ("deleted", true, &[])] {
+            let (directory, to) = (base.path().join("t-0"), base.path().join(to));
+            disk::create_dir(&directory).unwrap();
+            for name in names {
+                disk::create(&directory.join(name)).unwrap();
+            }
+            move_files(&directory, &to, is_deleted).unwrap();
+            assert!(!directory.exists() && disk::list(&to).unwrap() == kept);
+        }
+    }
 
     #[test]
     fn names() {

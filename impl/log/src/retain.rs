@@ -18,7 +18,8 @@ impl Log {
     /// Removes every batch that contains `offset` or a later one, durably, and returns the new log
     /// end offset. This is lower than `offset` if `offset` is inside of a batch, because batches
     /// are removed as a whole. A recovery point beyond the new end must be rewritten before the
-    /// next append: the next start would not read the records below it.
+    /// next append: the next start would not read the records below it. After an error, a log whose
+    /// [`truncations`](Self::truncations) have changed must be opened again.
     pub fn truncate_to(&mut self, offset: i64, now: i64) -> Result<i64, LogError> {
         if offset >= self.end {
             return Ok(self.end);
@@ -143,8 +144,12 @@ impl Log {
         self.snapshot = None;
         (self.start, self.end, self.flushed) = (offset, offset, offset);
         if self.has_files {
-            self.write_epochs()?;
+            // After an error, the next append creates the files.
+            let written = self.write_epochs();
+            self.has_files = false;
+            written?;
             self.active().make(&self.directory, &self.config)?;
+            self.has_files = true;
         }
         self.directory_unflushed = true;
         self.flush(now)?;
@@ -208,6 +213,14 @@ impl Log {
             self.delete_first(gone)?;
         }
         Ok(gone)
+    }
+
+    /// Returns the base offset and the largest timestamp of the first segment with records, if that
+    /// timestamp is in the future. `retention.ms` deletes nothing until it has passed.
+    pub fn future_segment(&self, now: i64) -> Option<(i64, i64)> {
+        let first = self.segments.iter().find(|segment| segment.size > 0)?;
+        let (timestamp, _) = first.largest.filter(|_| self.config.retention_ms >= 0)?;
+        (timestamp > now).then_some((first.base, timestamp))
     }
 
     /// Returns the files of deleted segments, which the caller must remove. That may take long and

@@ -1,7 +1,7 @@
 //! A segment of a log: a `.log` file of record batches and its indexes.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use kraftig_wire::batch::{BatchHeader, StoredHeader};
 
@@ -39,6 +39,9 @@ pub(crate) struct Segment {
     /// The file, which is opened on the first use and closed once the segment is complete and
     /// flushed. There may be more segments than files that a process may open.
     file: Option<Arc<File>>,
+    /// The file of a complete segment while readers have it open, so that they share a descriptor.
+    /// [Copies](Self::sealed) of the segment have the same cell.
+    read_file: Arc<Mutex<Weak<File>>>,
 }
 
 pub(crate) fn log_path(directory: &Path, base: i64) -> PathBuf {
@@ -71,6 +74,7 @@ impl Segment {
             first_timestamp: None,
             opened_at: now,
             file: None,
+            read_file: Arc::default(),
         }
     }
 
@@ -135,6 +139,22 @@ impl Segment {
         Ok(file)
     }
 
+    /// Like [`file`](Self::file), but readers of a complete segment share it.
+    fn file_to_read(&mut self, directory: &Path) -> Result<Arc<File>, DiskError> {
+        if self.file.is_some() || self.indexes.is_some() {
+            return self.file(directory);
+        }
+        let shared = || self.read_file.lock().unwrap_or_else(PoisonError::into_inner);
+        let path = log_path(directory, self.base);
+        // The log may have moved to another directory.
+        if let Some(file) = shared().upgrade().filter(|file| file.path() == path) {
+            return Ok(file);
+        }
+        let file = Arc::new(disk::open(&path)?);
+        *shared() = Arc::downgrade(&file);
+        Ok(file)
+    }
+
     /// Returns the file if it is open.
     pub(crate) fn open_file(&self) -> Option<&Arc<File>> {
         self.file.as_ref()
@@ -158,7 +178,7 @@ impl Segment {
         if len == 0 {
             return Ok(None);
         }
-        Ok(Some(ReadSlice::new(self.file(directory)?, position.into(), len)))
+        Ok(Some(ReadSlice::new(self.file_to_read(directory)?, position.into(), len)))
     }
 
     /// Returns the batches from the one that contains `offset` on, or `None` if there are none.
@@ -176,8 +196,14 @@ impl Segment {
     /// Returns a copy of the segment that can be searched without the log, or `None` if its indexes
     /// are in memory.
     pub(crate) fn sealed(&self) -> Option<Self> {
-        let Self { base, size, largest, ref file, .. } = *self;
-        let copy = || Self { size, largest, file: file.clone(), ..Self::new(base, 0) };
+        let Self { base, size, largest, ref file, ref read_file, .. } = *self;
+        let copy = || Self {
+            size,
+            largest,
+            file: file.clone(),
+            read_file: read_file.clone(),
+            ..Self::new(base, 0)
+        };
         self.indexes.is_none().then(copy)
     }
 
@@ -241,7 +267,7 @@ impl Segment {
         if let Err(e) = file.write_at(bytes, size.into()) {
             // A full disk may have written a part of the batches. It must be removed, because there
             // must be no incomplete batch after a clean shutdown.
-            let _ = file.set_len(size.into());
+            file.undo_write(size.into())?;
             return Err(e);
         }
         for header in headers {
@@ -459,6 +485,7 @@ impl Segment {
         config: &LogConfig,
     ) -> Result<(), LogError> {
         let file = self.file(directory)?;
+        self.read_file = Arc::default();
         file.set_len(position.into())?;
         file.sync()?;
         self.size = position;

@@ -14,10 +14,11 @@ use std::pin::{Pin, pin};
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::task::Poll;
+use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
 use kraftig_host::clock::Instant;
-use kraftig_host::net::{TcpStream, lookup_host};
+use kraftig_host::net::{TcpStream, enable_keepalive, lookup_host};
 use kraftig_host::task::spawn;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
@@ -44,6 +45,11 @@ const SIZE_BYTES: usize = 4;
 const UNPROVEN_BYTES: usize = 64 << 10;
 /// The version of `ApiVersions` requests. All releases since Kafka 2.4 support it.
 const API_VERSIONS_VERSION: i16 = 3;
+const MIN_TIME_PER_ADDRESS: Duration = Duration::from_millis(500);
+const SOFTWARE: Software = ("kraftig", env!("CARGO_PKG_VERSION"));
+
+/// The name and the version by which a client introduces itself.
+type Software = (&'static str, &'static str);
 
 /// A future on the heap. It is compiled once, while an `async fn` is compiled again for each crate
 /// and each generic function that awaits it.
@@ -100,26 +106,49 @@ impl Connection {
         port: u16,
         options: &'a ClientOptions,
     ) -> BoxFuture<'a, Result<Self, ClientError>> {
+        Self::open_as(SOFTWARE, host, port, options)
+    }
+
+    /// Like [`open`](Self::open), with the name and the version of another client library.
+    pub fn open_as<'a>(
+        software: Software,
+        host: &'a str,
+        port: u16,
+        options: &'a ClientOptions,
+    ) -> BoxFuture<'a, Result<Self, ClientError>> {
         Box::pin(async move {
             let deadline = Instant::now() + options.connect_timeout;
             let late = |_| ClientError::ConnectTimeout(options.connect_timeout);
-            timeout_at(deadline, Self::establish(host, port, options)).await.map_err(late)?
+            timeout_at(deadline, Self::establish(software, host, port, options, deadline))
+                .await
+                .map_err(late)?
         })
     }
 
     async fn establish(
+        software: Software,
         host: &str,
         port: u16,
         options: &ClientOptions,
+        deadline: Instant,
     ) -> Result<Self, ClientError> {
         let resolved = lookup_host(host, port).await;
         let mut addresses = resolved.map_err(|error| ClientError::Resolve(Arc::new(error)))?;
         addresses.sort_by_key(SocketAddr::is_ipv6);
         let mut refused = ClientError::NoAddress;
-        for address in addresses {
+        for (at, &address) in addresses.iter().enumerate() {
             let connect = async {
-                let stream = TcpStream::connect(address).await?;
+                let stream = match u32::try_from(addresses.len() - at) {
+                    // An address that drops packets must leave time for the others.
+                    Ok(left @ 2..) => {
+                        let share = deadline.saturating_duration_since(Instant::now()) / left;
+                        let end = Instant::now() + share.max(MIN_TIME_PER_ADDRESS);
+                        timeout_at(end, TcpStream::connect(address)).await??
+                    }
+                    _ => TcpStream::connect(address).await?,
+                };
                 stream.set_nodelay(true)?;
+                enable_keepalive(&stream)?;
                 if options.resets {
                     stream.set_zero_linger()?;
                 }
@@ -128,7 +157,7 @@ impl Connection {
             match connect.await {
                 Ok(stream) => {
                     let mut connection = Self::over(stream, host, options).await?;
-                    connection.served = Arc::new(connection.request_versions().await?);
+                    connection.served = Arc::new(connection.request_versions(software).await?);
                     return Ok(connection);
                 }
                 Err(error) => {
@@ -175,10 +204,13 @@ impl Connection {
         })
     }
 
-    async fn request_versions(&self) -> Result<Vec<ApiVersion>, ClientError> {
+    async fn request_versions(
+        &self,
+        (name, version): Software,
+    ) -> Result<Vec<ApiVersion>, ClientError> {
         let request = ApiVersionsRequest {
-            client_software_name: Str::from_static("kraftig"),
-            client_software_version: Str::from_static(env!("CARGO_PKG_VERSION")),
+            client_software_name: Str::from_static(name),
+            client_software_version: Str::from_static(version),
             ..Default::default()
         };
         let response: ApiVersionsResponse =

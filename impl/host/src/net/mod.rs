@@ -3,6 +3,7 @@
 //! In a server build, [`TcpStream`] and [`TcpListener`] are tokio's types. The functions make the
 //! system calls that those lack.
 
+mod lookups;
 #[cfg(feature = "simulated")]
 mod selected;
 mod system;

@@ -40,13 +40,26 @@ pub fn resolve_text(host_and_port: &str) -> io::Result<Vec<SocketAddr>> {
 /// Returns the addresses of a host.
 #[inline]
 pub async fn lookup_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    Ok(tokio::net::lookup_host((host, port)).await?.collect())
+    if let Ok(ip) = host.parse() {
+        return Ok(vec![SocketAddr::new(ip, port)]);
+    }
+    let mut addresses = super::lookups::lookup(host).await?;
+    for address in &mut addresses {
+        address.set_port(port);
+    }
+    Ok(addresses)
 }
 
 /// Returns whether this machine has the address.
 #[inline]
 pub fn is_local(ip: IpAddr) -> bool {
-    UdpSocket::bind((ip, 0)).is_ok()
+    // With `ip_nonlocal_bind`, every address can be bound. But IPv4 has routes only from own
+    // addresses, and in IPv6 the route to an own address starts there. Connecting a socket of UDP
+    // only looks the route up.
+    let from = if ip.is_ipv4() { ip } else { Ipv6Addr::UNSPECIFIED.into() };
+    let source = UdpSocket::bind((from, 0))
+        .and_then(|socket| socket.connect((ip, 1)).and_then(|()| socket.local_addr()));
+    ip.is_loopback() || ip.is_unspecified() || source.is_ok_and(|source| source.ip() == ip)
 }
 
 /// Listens at an address. The unspecified address of IPv6 includes IPv4.

@@ -80,6 +80,11 @@ pub(super) fn sync_all(file: &File) -> io::Result<()> {
     file.sync_all()
 }
 
+pub(super) fn drop_cached_pages(file: &File) {
+    // It is only advice.
+    let _ = rustix::fs::fadvise(file, 0, None, rustix::fs::Advice::DontNeed);
+}
+
 pub(super) fn anonymous_file() -> io::Result<File> {
     let in_memory = memfd_create("anonymous", MemfdFlags::CLOEXEC);
     in_memory.map(File::from).or_else(|_| portable::anonymous_file())

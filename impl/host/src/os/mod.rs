@@ -24,8 +24,8 @@ use linux as native;
 #[cfg(not(target_os = "linux"))]
 use portable as native;
 
-pub use portable::is_signal_ignored;
 pub(crate) use portable::set_buffer_size;
+pub use portable::{end_on_signals_as_first_process, is_signal_ignored, mark_signals_handled};
 
 /// The environment variable that selects the portable functions if it is `1`.
 pub const PORTABLE_VARIABLE: &str = "KRAFTIG_PORTABLE";
@@ -109,6 +109,11 @@ pub fn sync_data(file: &File) -> io::Result<()> {
 /// Flushes a file or a directory to the disk, with all of its metadata.
 pub fn sync_all(file: &File) -> io::Result<()> {
     selected!(sync_all(file))
+}
+
+/// Asks the system to remove the unchanged pages of a file from its cache, where it can.
+pub fn drop_cached_pages(file: &File) {
+    selected!(drop_cached_pages(file));
 }
 
 /// Creates an empty file without a name.

@@ -8,7 +8,7 @@ use std::os::fd::BorrowedFd;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use rustix::buffer::spare_capacity;
@@ -169,6 +169,35 @@ pub fn is_signal_ignored(number: i32) -> bool {
             && action.assume_init().sa_sigaction == libc::SIG_IGN
     }
 }
+
+/// Whether the program has its own handlers for the signals that end a process.
+static ARE_SIGNALS_HANDLED: AtomicBool = AtomicBool::new(false);
+
+/// Lets SIGHUP, SIGINT and SIGTERM end this process if it is the first one of a container, to which
+/// the kernel delivers only the signals that have a handler.
+#[allow(unsafe_code, reason = "rustix lacks these calls")]
+pub fn end_on_signals_as_first_process() {
+    extern "C" fn end(number: i32) {
+        // Tokio's handler calls the one that it has replaced.
+        if !ARE_SIGNALS_HANDLED.load(Ordering::Relaxed) {
+            // SAFETY: this function may be called in a signal handler.
+            unsafe { libc::_exit(128 + number) }
+        }
+    }
+    for number in [libc::SIGHUP, libc::SIGINT, libc::SIGTERM] {
+        if std::process::id() == 1 && !is_signal_ignored(number) {
+            // SAFETY: the handler only reads an atomic variable, and ends the process.
+            unsafe { libc::signal(number, end as *const () as libc::sighandler_t) };
+        }
+    }
+}
+
+/// Ends the effect of [`end_on_signals_as_first_process`], once the program handles the signals.
+pub fn mark_signals_handled() {
+    ARE_SIGNALS_HANDLED.store(true, Ordering::Relaxed);
+}
+
+pub(super) fn drop_cached_pages(_: &File) {}
 
 pub(super) fn current_thread() -> ThreadId {
     static NEXT: AtomicI32 = AtomicI32::new(1);

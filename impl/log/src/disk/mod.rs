@@ -36,10 +36,11 @@ impl DiskError {
     }
 
     /// Returns whether the disk was full. The existing data is unchanged. This is never true for a
-    /// failed flush, after which the state of the data is unknown.
+    /// failed flush, after which the state of the data is unknown, nor for a torn write that stays.
     pub fn is_out_of_room(&self) -> bool {
         use io::ErrorKind::{QuotaExceeded, StorageFull};
-        self.action != FLUSH && matches!(self.source.kind(), StorageFull | QuotaExceeded)
+        ![FLUSH, UNDO_WRITE].contains(&self.action)
+            && matches!(self.source.kind(), StorageFull | QuotaExceeded)
     }
 }
 
@@ -51,7 +52,8 @@ pub(crate) fn ignore_full_disk(result: Result<()>) -> Result<()> {
 type Result<T> = std::result::Result<T, DiskError>;
 
 /// The action of flushing a file or a directory.
-const FLUSH: &str = "flush";
+pub(crate) const FLUSH: &str = "flush";
+const UNDO_WRITE: &str = "remove a torn write from";
 
 fn at<T>(action: &'static str, path: &Path, result: io::Result<T>) -> Result<T> {
     result.map_err(|source| DiskError { action, path: path.to_path_buf(), source })
@@ -139,9 +141,14 @@ impl File {
         at("truncate", &self.path, self.inner.set_len(length))
     }
 
-    /// Makes the file read-only for later opens (mode 0400).
+    /// Removes what a failed write has left after the first `length` bytes.
+    pub(crate) fn undo_write(&self, length: u64) -> Result<()> {
+        at(UNDO_WRITE, &self.path, self.inner.set_len(length))
+    }
+
+    /// Makes the file read-only for later opens: mode 400, or 440 if its group could write it.
     pub fn set_read_only(&self) -> Result<()> {
-        at("change the mode of", &self.path, self.inner.set_mode(0o400))
+        at("change the mode of", &self.path, self.inner.set_read_only())
     }
 
     /// Flushes the file's content and length to the disk.

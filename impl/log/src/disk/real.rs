@@ -10,7 +10,10 @@ use std::time::UNIX_EPOCH;
 use kraftig_host::os;
 use rustix::buffer::spare_capacity;
 use rustix::fs::{CWD, RenameFlags};
-use rustix::io::{pread, retry_on_intr};
+use rustix::io::{Errno, pread, retry_on_intr};
+
+use crate::bootstrap;
+use crate::meta_properties::METADATA_DIR_NAME;
 
 /// How to open a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,12 +71,19 @@ impl Handle {
         self.0.set_len(length)
     }
 
-    pub(super) fn set_mode(&self, mode: u32) -> io::Result<()> {
+    pub(super) fn set_read_only(&self) -> io::Result<()> {
+        let is_shared = self.metadata()?.permissions().mode() & 0o020 != 0;
+        self.set_mode(if is_shared { 0o440 } else { 0o400 })
+    }
+
+    fn set_mode(&self, mode: u32) -> io::Result<()> {
         self.0.set_permissions(fs::Permissions::from_mode(mode))
     }
 
     pub(super) fn sync(&self) -> io::Result<()> {
-        os::sync_data(&self.0)
+        // The pages that could not be written count as clean, so a restarted node would read them
+        // from the cache, and take them for flushed.
+        os::sync_data(&self.0).inspect_err(|_| os::drop_cached_pages(&self.0))
     }
 
     pub(super) fn as_std(&self) -> &fs::File {
@@ -83,13 +93,31 @@ impl Handle {
 
 pub(super) fn open(path: &Path, opening: Opening) -> io::Result<Handle> {
     let mut options = fs::OpenOptions::new();
-    options.read(true).write(opening != Opening::Reading).mode(0o644);
+    let is_private = matches!(opening, Opening::OrCreate | Opening::Empty) && has_secrets(path);
+    let mode = if is_private { PRIVATE_UNLESS_SHARED } else { 0o666 };
+    options.read(true).write(opening != Opening::Reading).mode(mode);
     match opening {
         Opening::Reading | Opening::Existing => {}
         Opening::OrCreate => drop(options.create(true)),
         Opening::Empty => drop(options.create(true).truncate(true)),
     }
-    options.open(path).map(Handle)
+    let file = Handle(options.open(path)?);
+    if is_private && file.metadata()?.permissions().mode() & 0o777 == PRIVATE_UNLESS_SHARED {
+        file.set_mode(0o660)?;
+    }
+    Ok(file)
+}
+
+/// The mode with which a file with secrets is created. The usual umask makes it 600. One that lets
+/// the group write, as for containers whose user changes, leaves the group's bit.
+const PRIVATE_UNLESS_SHARED: u32 = 0o620;
+
+/// Returns whether a file may contain metadata records, which include credentials and passwords.
+fn has_secrets(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let has_records = name.ends_with(".log") || name.contains(".checkpoint");
+    name.starts_with(bootstrap::FILE_NAME)
+        || has_records && path.parent().is_some_and(|parent| parent.ends_with(METADATA_DIR_NAME))
 }
 
 pub(super) fn read(path: &Path) -> io::Result<Vec<u8>> {
@@ -110,10 +138,11 @@ pub(super) fn exists(path: &Path) -> io::Result<bool> {
 }
 
 pub(super) fn room(path: &Path) -> io::Result<u64> {
-    let found = rustix::fs::statvfs(path)?;
-    if found.f_blocks == 0 {
-        return Ok(u64::MAX);
-    }
+    let found = match rustix::fs::statvfs(path) {
+        Ok(found) if found.f_blocks > 0 => found,
+        Ok(_) | Err(Errno::NOSYS | Errno::NOTSUP) => return Ok(u64::MAX),
+        Err(error) => return Err(error.into()),
+    };
     // Some file systems do not limit the number of files.
     let takes_files = found.f_files == 0 || found.f_favail > 0;
     Ok(if takes_files { found.f_bavail.saturating_mul(found.f_frsize) } else { 0 })

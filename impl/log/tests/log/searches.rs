@@ -35,13 +35,14 @@ fn the_log_reads_nothing_of_them() {
     disk.power_off();
     let fetched = log.fetch_with(&mut search, 3, 200, true, 40).unwrap().unwrap();
     assert!(!log.has_changed_since(&by_time));
+    // This closes the file, which the next fetch would share although the power was lost.
+    assert_eq!((fetched.slice.unwrap().len(), fetched.continues), (200, true));
 
     disk.power_on(0);
     assert_eq!((found.offset, found.timestamp), (0, 1000));
     let size = batch(0, 1, 0, 0).len();
     let slice = log.fetch(3, 200, true, 40).unwrap().slice.unwrap();
     assert_eq!(slice.read().unwrap(), all[3 * size..3 * size + 200]);
-    assert_eq!((fetched.slice.unwrap().len(), fetched.continues), (200, true));
 }
 
 #[test]

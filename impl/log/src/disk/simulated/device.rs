@@ -121,9 +121,9 @@ impl Handle {
     }
 
     /// Permissions are not simulated: every file can be opened for reading and writing.
-    pub(in super::super) fn set_mode(&self, mode: u32) -> io::Result<()> {
+    pub(in super::super) fn set_read_only(&self) -> io::Result<()> {
         let file = self.check()?;
-        if self.simulated.is_none() { file.set_mode(mode) } else { Ok(()) }
+        if self.simulated.is_none() { file.set_read_only() } else { Ok(()) }
     }
 
     pub(in super::super) fn sync(&self) -> io::Result<()> {
