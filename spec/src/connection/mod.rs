@@ -20,4 +20,4 @@ pub mod mutant;
 
 mod pipeline;
 
-pub use pipeline::{Kind, Pipeline, ends_group};
+pub use pipeline::{Kind, MAX_REPEATABLE, Pipeline, ends_group, is_repeatable};

@@ -76,3 +76,13 @@ impl<P> Pipeline<P> {
 pub fn ends_group(acks: i16) -> bool {
     acks == 0
 }
+
+/// Maximum number of [repeatable](is_repeatable) requests of a connection that are appended, and
+/// have no response yet. No further request starts then. Java's producer has as many in flight.
+pub const MAX_REPEATABLE: usize = 5;
+
+/// Returns whether a Produce request waits for followers, and would be stored twice if the client
+/// repeated it after a change of the leader.
+pub fn is_repeatable(acks: i16, is_idempotent: bool) -> bool {
+    acks == -1 && !is_idempotent
+}

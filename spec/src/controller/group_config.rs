@@ -79,7 +79,7 @@ static DEFINITIONS: [Definition; 27] = [
     inherited!("streams.heartbeat.interval.ms", Int, Rule::AtLeast(1), "5000"),
     inherited!("streams.num.standby.replicas", Int, Rule::AtLeast(0), "0"),
     inherited!("streams.initial.rebalance.delay.ms", Int, Rule::AtLeast(0), "3000"),
-    inherited!("streams.assignment.interval.ms", Int, Rule::AtLeast(0), "0", is_dynamic),
+    inherited!("streams.assignment.interval.ms", Int, Rule::AtLeast(0), "1000", is_dynamic),
     inherited!("streams.assignor.offload.enable", Boolean, Rule::Any, "true", is_dynamic, is_internal),
     inherited!("streams.task.offset.interval.ms", Int, Rule::AtLeast(1), "60000", is_internal),
     inherited!("streams.num.warmup.replicas", Int, Rule::AtLeast(0), "2", is_internal),

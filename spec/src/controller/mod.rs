@@ -127,6 +127,7 @@ pub use heartbeat::{
 pub use image::{Broker, ConfigResource, Controller, Image, Partition, Topic};
 pub use list_config_resources::list_config_resources;
 pub use metadata::Metadata;
+pub use placement::max_replication_factor;
 pub use probed_addresses::ProbedAddresses;
 pub use producer_ids::{PRODUCER_ID_BLOCK, allocate_producer_ids};
 pub use reassignments::{

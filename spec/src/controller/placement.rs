@@ -81,6 +81,11 @@ pub(super) fn check_assignment(
     }
 }
 
+/// Returns the highest replication factor that a new topic can have.
+pub fn max_replication_factor(image: &Image) -> usize {
+    image.brokers.values().filter(|broker| is_usable(image, broker)).count()
+}
+
 /// A broker in controlled shutdown gets no new replicas. One that has shut down may restart.
 #[mutable]
 fn is_usable(image: &Image, broker: &Broker) -> bool {

@@ -13,6 +13,7 @@
 //! a request to the coordinator, and appends with the [`Guard`] that it received. A marker
 //! invalidates the guard, so a response from before the marker cannot open a transaction after it.
 
+mod clients;
 mod log;
 #[cfg(feature = "mutants")]
 pub mod mutant;
@@ -25,6 +26,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 
+pub use clients::{needs_new_epoch, reuses_sequences};
 pub use log::{Entry, aborted_in, is_usable_snapshot};
 pub use state::State;
 
@@ -185,4 +187,7 @@ pub enum Refusal {
     /// A newer coordinator has ended a transaction of the producer:
     /// `TRANSACTION_COORDINATOR_FENCED`.
     FormerCoordinator,
+    /// It has sequence numbers of a transaction that has ended, so it is either late or has other
+    /// records: `UNKNOWN_PRODUCER_ID`, after which clients abort and take a new epoch.
+    SequenceOfEndedTransaction,
 }

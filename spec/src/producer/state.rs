@@ -118,7 +118,9 @@ impl State {
         guard: Option<Guard>,
     ) -> Result<Turn, Refusal> {
         let known = self.producers.get(&batch.producer_id);
+        let is_of_ended = known.is_some_and(|known| known.has_ended_sequence_of(batch));
         if origin == Origin::Producer
+            && !is_of_ended
             && let Some(duplicate) = known.and_then(|known| known.duplicate_of(batch))
         {
             return Ok(Turn::Duplicate(duplicate));
@@ -136,6 +138,9 @@ impl State {
             }
         }
         if origin == Origin::Producer {
+            if is_of_ended {
+                return Err(Refusal::SequenceOfEndedTransaction);
+            }
             check_sequence(known, verification, batch)?;
         }
         if !batch.is_transactional
@@ -285,6 +290,21 @@ impl State {
 }
 
 impl Producer {
+    /// Returns whether a transactional batch begins at or before the last remembered sequence
+    /// number of an ended transaction.
+    fn has_ended_sequence_of(&self, batch: &Batch) -> bool {
+        /// Sequence numbers wrap, so half of them count as earlier ones.
+        const HALF: i32 = 1 << 30;
+        let open_since = self.current_transaction_first_offset;
+        let has_ended = |one: &&ProducedBatch| open_since < 0 || one.last_offset < open_since;
+        batch.is_transactional
+            && batch.epoch == self.epoch
+            && self.batches.iter().rfind(has_ended).is_some_and(|last| {
+                last.last_sequence >= 0
+                    && last.last_sequence.wrapping_sub(batch.first_sequence) & i32::MAX < HALF
+            })
+    }
+
     /// Returns the remembered batch that `batch` duplicates.
     fn duplicate_of(&self, batch: &Batch) -> Option<ProducedBatch> {
         let is_same = |one: &&ProducedBatch| {

@@ -191,7 +191,8 @@ const TABLE: &[Row] = &[
         &[Verify(0, 0, false), Transactional(0, 0, 2), Forget, Commit(0, 3, 0)],
         &[
             (Transactional(0, 2, 1), OUTSIDE),
-            (Transactional(0, 0, 2), Ok(again(0, 1, 2))),
+            // Kafka acknowledges it as a duplicate, although it may have other records.
+            (Transactional(0, 0, 2), OUTSIDE),
             (Plain(0, 2, 1), NEXT),
             (Commit(0, 2, 0), REPLACED),
             (Commit(0, 3, 0), NEXT),
@@ -393,4 +394,22 @@ fn a_batch_that_continues_another_passes_the_check_after_it() {
         }
     }
     assert!(continued > 0);
+}
+
+#[test]
+fn sequence_numbers_of_an_ended_transaction_are_no_duplicates() {
+    const ENDED: Result<Turn, Refusal> = Err(Refusal::SequenceOfEndedTransaction);
+    for first in [0, MAX - 3, MAX - 1] {
+        let at = |delta: i32| first.wrapping_add(delta) & MAX;
+        let aborted = [Verify(0, first, false), Transactional(0, first, 2), Abort(0, 0, 0)];
+        for (start, count, expected) in [(0, 2, ENDED), (0, 1, ENDED), (1, 5, ENDED), (2, 1, NEXT)]
+        {
+            let mut run = Run::of(&[&aborted[..], &[Verify(0, at(start), false)]].concat());
+            assert_eq!(run.take(Transactional(0, at(start), count)), expected, "{first} {start}");
+        }
+        let next = [Verify(0, at(2), false), Transactional(0, at(2), 1)];
+        let mut run = Run::of(&[&aborted[..], &next].concat());
+        assert_eq!(run.take(Transactional(0, first, 2)), ENDED);
+        assert_eq!(run.take(Transactional(0, at(2), 1)), Ok(again(3, at(2), 1)));
+    }
 }

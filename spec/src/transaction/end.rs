@@ -7,12 +7,16 @@ use super::event::{Effect, End, Error};
 use super::record::{State, Value};
 use super::state::Producer;
 use super::step::{Step, check};
+use crate::producer::needs_new_epoch;
 
 #[mutable]
 impl Step<'_> {
     /// Commits or aborts the transaction.
     pub(super) fn end(&mut self, end: End) -> Result<Option<Producer>, Error> {
         let value = self.known()?;
+        if end.client_version == End::REUSES_SEQUENCES && needs_new_epoch(end.commits) {
+            return Err(self.abort_before_new_epoch(end, &value));
+        }
         if end.client_version < 2 {
             return self.end_in_same_epoch(end, &value);
         }
@@ -55,6 +59,18 @@ impl Step<'_> {
             State::PrepareCommit if end.commits => Err(Error::ConcurrentTransactions),
             State::PrepareAbort if !end.commits => Err(Error::ConcurrentTransactions),
             _ => Err(Error::InvalidTxnState),
+        }
+    }
+
+    /// Aborts, and returns the error that makes the client take a new epoch. This client also
+    /// aborts if it could not add any partition, but never after it has requested a commit.
+    fn abort_before_new_epoch(&mut self, end: End, value: &Value) -> Error {
+        match self.end_in_same_epoch(end, value) {
+            Err(Error::InvalidTxnState) if value.state.is_prepared() => {
+                Error::ConcurrentTransactions
+            }
+            Ok(_) | Err(Error::InvalidTxnState) => Error::NewEpochNeeded,
+            Err(error) => error,
         }
     }
 

@@ -75,6 +75,12 @@ pub struct End {
     pub client_version: i16,
 }
 
+impl End {
+    /// The `client_version` of a client with the rules of version 0 that
+    /// [uses sequence numbers again](crate::producer::reuses_sequences).
+    pub const REUSES_SEQUENCES: i16 = -1;
+}
+
 /// An action for the caller. Effects are carried out in order, and those after an
 /// [`Effect::Append`] wait until the record is committed. A response also waits for the records of
 /// earlier steps, as it may depend on them.
@@ -172,4 +178,7 @@ pub enum Error {
     TransactionAbortable,
     #[error("the transaction has more partitions than a record of its log can hold")]
     TooLarge,
+    /// The transaction is aborted, and the producer must take a new epoch: `UNKNOWN_PRODUCER_ID`.
+    #[error("the producer needs a new epoch")]
+    NewEpochNeeded,
 }

@@ -18,7 +18,7 @@ impl Step<'_> {
         }
         let Some(value) = self.transaction.value.clone() else {
             let producer = Producer { id: self.take_producer_id()?, epoch: 0 };
-            self.begin(producer, None, timeout_ms);
+            self.begin(producer, None, init);
             return Ok(producer);
         };
         let current = value.producer;
@@ -44,23 +44,25 @@ impl Step<'_> {
         } else {
             Producer { epoch: current.epoch + 1, ..current }
         };
-        self.begin(producer, Some(current), timeout_ms);
+        self.begin(producer, Some(current), init);
         self.transaction.former = expected;
         Ok(producer)
     }
 
-    fn begin(&mut self, producer: Producer, before: Option<Producer>, timeout_ms: i32) {
-        self.append(Some(Value {
+    fn begin(&mut self, producer: Producer, before: Option<Producer>, init: Init) {
+        let renewed = Value {
             producer,
             previous_producer_id: before.map_or(-1, |before| before.id),
             next_producer_id: -1,
-            timeout_ms,
+            timeout_ms: init.timeout_ms,
             state: State::Empty,
             partitions: [].into(),
             updated: self.context.now,
-            started: -1,
+            started: Value::RENEWED,
             client_version: 0,
-        }));
+        };
+        let is_renewed = init.expected.is_some() && renewed.former() == init.expected;
+        self.append(Some(if is_renewed { renewed } else { Value { started: -1, ..renewed } }));
     }
 
     /// Deletes the transactional id if it was unused for long enough.

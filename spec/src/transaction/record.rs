@@ -30,7 +30,7 @@ pub struct Value {
     pub partitions: BTreeSet<TopicPartition>,
     /// The time of the record, in milliseconds since 1970.
     pub updated: i64,
-    /// The start of the transaction, in milliseconds since 1970, or -1.
+    /// The start of the transaction, in milliseconds since 1970, or else -1 or [`Value::RENEWED`].
     pub started: i64,
     /// `ClientTransactionVersion`: 2 if the end of a transaction gives the producer a new epoch.
     pub client_version: i16,
@@ -105,6 +105,10 @@ impl State {
 }
 
 impl Value {
+    /// `started` in [`State::Empty`], if the producer with the previous epoch has requested this
+    /// one. Kafka takes it for no time, like -1, and then fences a retry of that request.
+    pub const RENEWED: i64 = -2;
+
     /// Returns the producer after the end of the transaction.
     pub(crate) fn successor(&self) -> Producer {
         if self.next_producer_id < 0 {
@@ -114,11 +118,15 @@ impl Value {
         }
     }
 
-    /// Returns the producer's id and epoch before the end of the transaction changed them. It may
-    /// retry with them, as the response may be lost.
+    /// Returns the producer's id and epoch before its last request changed them. It may retry with
+    /// them, as the response may be lost.
     pub(super) fn former(&self) -> Option<Producer> {
-        let has_ended = !matches!(self.state, State::Empty | State::Ongoing);
-        if !has_ended || self.client_version < 2 {
+        let has_changed = match self.state {
+            State::Empty => self.started == Self::RENEWED,
+            State::Ongoing => false,
+            _ => self.client_version >= 2,
+        };
+        if !has_changed {
             None
         } else if self.producer.epoch > 0 {
             Some(Producer { id: self.producer.id, epoch: self.producer.epoch - 1 })

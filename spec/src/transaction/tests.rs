@@ -488,3 +488,43 @@ fn state_numbers_match_kafka() {
     id.fail_over();
     assert!(id.transaction.is_gone());
 }
+
+#[test]
+fn a_client_that_reuses_sequence_numbers_takes_a_new_epoch_after_an_abort() {
+    let (mut id, own) = (Id::at_epoch(0, 3), producer(1, 3));
+    let end = |id: &mut Id, commits| {
+        let end = End { producer: own, commits, client_version: End::REUSES_SEQUENCES };
+        match id.handle(Event::End(Caller(3), end)) {
+            Some(Answer::End(answer)) => answer,
+            other => panic!("{other:?}"),
+        }
+    };
+    let write_markers = |id: &mut Id| {
+        id.handle(Event::MarkersWritten { producer: own, partitions: vec![at(0)] });
+    };
+    assert_eq!(end(&mut id, false), Err(Error::NewEpochNeeded), "without a transaction");
+    id.add(own, &[0]).unwrap();
+    assert_eq!(end(&mut id, true), Ok(None));
+    assert_eq!(end(&mut id, false), Err(Error::ConcurrentTransactions));
+    write_markers(&mut id);
+    id.add(own, &[0]).unwrap();
+    assert_eq!(end(&mut id, false), Err(Error::NewEpochNeeded));
+    assert_eq!(id.markers.len(), 2);
+    write_markers(&mut id);
+    assert_eq!(end(&mut id, false), Err(Error::NewEpochNeeded), "a retry");
+    assert_eq!(id.init(Some(own)), Ok(producer(1, 4)));
+    assert_eq!(end(&mut id, false), Err(Error::ProducerFenced));
+}
+
+#[test]
+fn the_next_coordinator_answers_a_repeated_init_but_fences_a_predecessor() {
+    for own in [producer(1, 3), producer(1, Producer::LAST_EPOCH)] {
+        for (expected, is_answered) in [(Some(own), true), (None, false)] {
+            let mut id = Id::at_epoch(0, own.epoch);
+            let given = id.init(expected).unwrap();
+            id.fail_over();
+            let answer = if is_answered { Ok(given) } else { Err(Error::ProducerFenced) };
+            assert_eq!(id.init(Some(own)), answer, "{own:?}");
+        }
+    }
+}

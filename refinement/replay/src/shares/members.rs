@@ -17,8 +17,9 @@ use crate::Deviation;
 #[derive(Default)]
 pub(super) struct Members {
     sessions: session::State,
-    /// The position at which a session has last served a request with an epoch.
-    served: HashMap<(session::Key, i32), u64>,
+    /// The positions at which a session has served requests with an epoch, until their responses. A
+    /// member that opens its session again repeats the epochs, while an old request may be pending.
+    served: HashMap<(session::Key, i32), Vec<u64>>,
     /// The request that each session has served last, until its response.
     unresponded: HashMap<session::Key, Unresponded>,
     /// The acknowledgements that a state has not answered, with their positions.
@@ -60,7 +61,7 @@ impl Members {
         | session::Event::Acknowledge(key, epoch) = event
             && traced.iter().any(|effect| matches!(effect, session::Effect::Serve(_)))
         {
-            self.served.insert((key.clone(), *epoch), position);
+            self.served.entry((key.clone(), *epoch)).or_default().push(position);
             let is_alone = !self.unresponded.contains_key(key);
             let request = Unresponded { position, is_alone, acquired: Vec::new() };
             self.unresponded.insert(key.clone(), request);
@@ -111,8 +112,9 @@ impl Members {
         since: u64,
     ) -> Result<(), Deviation> {
         let Served { session, epoch, acknowledged, acquired, .. } = served;
-        let served_at = self.served.get(&(session.clone(), *epoch)).copied();
-        Rule::ShareSessionServes.require(served_at > Some(since), || {
+        let positions = self.served.entry((session.clone(), *epoch)).or_default();
+        let served_at = positions.extract_if(.., |position| *position > since).next();
+        Rule::ShareSessionServes.require(served_at.is_some(), || {
             format!("no step has served the request of {session:?} with the epoch {epoch}")
         })?;
         for (key, acknowledge) in acknowledged {
@@ -182,4 +184,26 @@ impl Delivery {
 fn take<T>(decisions: &mut Vec<(T, u64)>, since: u64, matches: impl Fn(&T) -> bool) -> Option<T> {
     let index = decisions.iter().position(|(it, position)| *position > since && matches(it))?;
     Some(decisions.remove(index).0)
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_spec::types::TopicId;
+
+    use super::*;
+
+    #[test]
+    fn a_late_response_does_not_answer_the_same_epoch_of_a_later_session() {
+        let session = session::Key::new("group".into(), "member".into());
+        let mut members = Members::default();
+        members.served.insert((session.clone(), 1), vec![10, 20]);
+        let acquired = vec![Key::new("group".into(), TopicId::default(), 0)];
+        let request = Unresponded { position: 20, is_alone: true, acquired };
+        members.unresponded.insert(session.clone(), request);
+        let (acknowledged, acquired, failed) = Default::default();
+        let without_records = Served { session, epoch: 1, acknowledged, acquired, failed };
+        assert!(members.responded(&without_records, &[], 9).is_ok());
+        let deviation = members.responded(&without_records, &[], 19).unwrap_err();
+        assert!(format!("{deviation:?}").contains("lacks acquired records"));
+    }
 }

@@ -178,5 +178,6 @@ fn code(error: Error, request: &Request, version: i16) -> ErrorCode {
         Error::InvalidTransactionTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
         Error::CoordinatorLoadInProgress => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         Error::TooLarge => ErrorCode::UNKNOWN_SERVER_ERROR,
+        Error::NewEpochNeeded => ErrorCode::UNKNOWN_PRODUCER_ID,
     }
 }

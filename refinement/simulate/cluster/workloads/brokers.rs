@@ -16,6 +16,8 @@ pub(super) struct Brokers {
     options: ClientOptions,
     /// The time for which a request waits for its response.
     pub(super) request_timeout: Duration,
+    /// Whether the client introduces itself as librdkafka.
+    pub(super) is_librdkafka: bool,
     connections: BTreeMap<i32, Connection>,
     opened: u64,
 }
@@ -33,6 +35,7 @@ impl Brokers {
         Self {
             options,
             request_timeout: client.request_timeout,
+            is_librdkafka: false,
             connections: BTreeMap::new(),
             opened: 0,
         }
@@ -81,8 +84,13 @@ impl Brokers {
             Entry::Vacant(entry) => {
                 self.opened += 1;
                 let address = broker_address(node);
-                let opened = Connection::open(&address.host, address.port, &self.options).await;
-                Some(entry.insert(opened.ok()?))
+                let (host, port) = (&address.host, address.port);
+                let opening = if self.is_librdkafka {
+                    Connection::open_as(("librdkafka", "2.6.0"), host, port, &self.options)
+                } else {
+                    Connection::open(host, port, &self.options)
+                };
+                Some(entry.insert(opening.await.ok()?))
             }
         }
     }

@@ -59,6 +59,11 @@ impl Router {
         }
     }
 
+    /// Lets the connections that it opens from now on name librdkafka as their software.
+    pub(super) fn act_as_librdkafka(&mut self) {
+        self.brokers.is_librdkafka = true;
+    }
+
     /// Returns the id of a random broker.
     pub(super) fn any(&mut self) -> i32 {
         pick(&mut self.random, &self.ids)

@@ -119,6 +119,9 @@ impl<'a> Successors<'a> {
     }
 
     fn writes(&mut self, to: u8) {
+        if self.bounds.has(Switch::Punctual) && to != self.state.controller.leader {
+            return;
+        }
         let broker = self.state.broker(to);
         for write in self.state.producers.writes(self.bounds) {
             if broker.copies(write) >= MAX_COPIES {

@@ -2,6 +2,7 @@
 
 use crate::model::set::BROKERS;
 use crate::model::switches::switches;
+use crate::producer::EPOCH_PER_TRANSACTION;
 
 /// Maximum number of records of the idempotent producer.
 const MAX_RECORDS: u8 = 3;
@@ -81,6 +82,15 @@ impl Bounds {
         self.with.has(switch)
     }
 
+    pub(super) fn reuses_sequences(self) -> bool {
+        self.has(Switch::ReusedSequences) || self.has(Switch::SameEpoch)
+    }
+
+    /// The `transaction.version` by which the producer's transactions end.
+    pub(super) fn transaction_version(self) -> i8 {
+        if self.reuses_sequences() { 0 } else { EPOCH_PER_TRANSACTION }
+    }
+
     pub(super) fn records_per_transaction(self) -> u8 {
         if self.has(Switch::LongTransactions) { 2 } else { 1 }
     }
@@ -97,4 +107,11 @@ switches! { u8;
     /// After a truncation or a crash, the producer state is rebuilt from a snapshot at any offset.
     /// Otherwise it is rebuilt from the whole log.
     Snapshots = "snapshots",
+    /// The producer is librdkafka, with the rules before KIP-890. It aborts each transaction but
+    /// the last without its acknowledgements, and uses their sequence numbers again.
+    ReusedSequences = "reused-sequences",
+    /// The same, for a client that the coordinator does not recognize, so that it keeps its epoch.
+    SameEpoch = "same-epoch",
+    /// Writes arrive only at the elected leader, and before the next transaction begins.
+    Punctual = "punctual",
 }

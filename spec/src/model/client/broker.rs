@@ -10,9 +10,7 @@ use crate::model::set::node;
 use crate::partition::{
     self, Acks, Effect, EpochEnd, Epochs, Event, PendingWrites, Replica, Request,
 };
-use crate::producer::{
-    self, AbortedTransaction, EPOCH_PER_TRANSACTION, Entry, Origin, Turn, is_usable_snapshot,
-};
+use crate::producer::{self, AbortedTransaction, Entry, Origin, Turn, is_usable_snapshot};
 use crate::types::{Epoch, Offset};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -158,9 +156,10 @@ impl Broker {
             Entry::Batch(batch) => {
                 self.producer_state.check(&batch, Origin::Producer, producers.verify(write))
             }
-            Entry::Marker(marker) => {
-                self.producer_state.take_marker(&marker, EPOCH_PER_TRANSACTION).map(|()| Turn::Next)
-            }
+            Entry::Marker(marker) => self
+                .producer_state
+                .take_marker(&marker, bounds.transaction_version())
+                .map(|()| Turn::Next),
         };
         let (handling, offset) = match turn {
             Ok(Turn::Next) => {

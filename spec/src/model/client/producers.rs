@@ -1,7 +1,7 @@
 //! The writes of the producers and of their transaction coordinator, and when each may be sent.
 
 use super::bounds::{Bounds, MAX_TRANSACTIONS, Switch};
-use crate::producer::{Batch, Entry, Guard, Marker};
+use crate::producer::{Batch, Entry, Guard, Marker, needs_new_epoch};
 
 /// The id of the idempotent producer. Transactional producers have the following ones.
 const IDEMPOTENT_ID: i64 = 0;
@@ -55,13 +55,15 @@ impl Write {
     }
 
     /// Returns the fields that a broker receives. Each transaction has its own producer epoch, and
-    /// its marker has the next one (KIP-890).
+    /// its marker has the next one (KIP-890), unless the producer reuses sequence numbers.
     pub(super) fn entry(self, bounds: Bounds) -> Entry {
+        let keeps_epoch = bounds.has(Switch::SameEpoch)
+            || bounds.has(Switch::ReusedSequences) && !needs_new_epoch(false);
         let producer_of = |transaction: u8| {
             if bounds.has(Switch::Concurrent) {
                 (IDEMPOTENT_ID + 1 + i64::from(transaction), 0)
             } else {
-                (IDEMPOTENT_ID + 1, i16::from(transaction))
+                (IDEMPOTENT_ID + 1, if keeps_epoch { 0 } else { i16::from(transaction) })
             }
         };
         let batch = |(producer_id, epoch), sequence: u8, is_transactional| {
@@ -81,7 +83,7 @@ impl Write {
             }
             Self::Marker { transaction, aborts } => {
                 let (producer_id, epoch) = producer_of(transaction);
-                let epoch = epoch + 1;
+                let epoch = epoch + i16::from(!bounds.reuses_sequences());
                 Entry::Marker(Marker {
                     producer_id,
                     epoch,
@@ -124,10 +126,15 @@ impl Producers {
     pub(super) fn writes(&self, bounds: Bounds) -> Vec<Write> {
         let mut writes = Vec::new();
         self.add_in_order(&mut writes, (0..bounds.records).map(Write::Idempotent));
+        let of_transactions = writes.len();
         for transaction in 0..bounds.transactions {
+            if bounds.has(Switch::Punctual) {
+                writes.truncate(of_transactions);
+            }
+            let is_aborted = bounds.reuses_sequences() && transaction + 1 < bounds.transactions;
             let records = (0..bounds.records_per_transaction())
                 .map(|sequence| Write::Transactional { transaction, sequence });
-            let may_commit = self.add_in_order(&mut writes, records);
+            let may_commit = self.add_in_order(&mut writes, records) && !is_aborted;
             let decision = self.decision(transaction);
             if let Some(marker) = decision {
                 writes.push(marker);

@@ -46,6 +46,7 @@ impl Bytes for Value {
         to.push(self.state.id() as u8);
         to.push(mask(&self.partitions));
         to.push(self.client_version as u8);
+        to.push(self.started as u8);
     }
 
     fn take(from: &mut &[u8]) -> Self {
@@ -58,8 +59,8 @@ impl Bytes for Value {
                 .expect("a state has all its bytes"),
             partitions: set(u8::take(from)),
             updated: 0,
-            started: 0,
             client_version: u8::take(from).into(),
+            started: i8::take(from).into(),
         }
     }
 }

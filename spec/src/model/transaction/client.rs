@@ -96,7 +96,7 @@ impl From<Error> for Wrong {
     fn from(error: Error) -> Self {
         match error {
             Error::ConcurrentTransactions | Error::CoordinatorLoadInProgress => Self::Again,
-            Error::TransactionAbortable | Error::TooLarge => Self::Abort,
+            Error::TransactionAbortable | Error::TooLarge | Error::NewEpochNeeded => Self::Abort,
             Error::InvalidProducerIdMapping
             | Error::ProducerFenced
             | Error::InvalidTxnState

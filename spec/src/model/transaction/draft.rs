@@ -12,7 +12,7 @@ use crate::transaction::properties::is_replaced;
 use crate::transaction::verification::{self, Outcome, Response};
 use crate::transaction::{
     AddPartitions, Answer, Caller, Config, Context, Effect, End, Error, Event, Init, MarkerResult,
-    Markers, Producer, Round, Transaction, step,
+    Markers, Producer, Round, Transaction, Value, step,
 };
 
 /// Settings that apply to all states of a model.
@@ -70,7 +70,10 @@ impl Draft {
             }
         }
         if let Some(value) = &mut state.transaction.value {
-            (value.updated, value.started) = (0, 0);
+            value.updated = 0;
+            if value.started != Value::RENEWED {
+                value.started = 0;
+            }
             let Bounds { epochs, faults, .. } = self.setting.bounds;
             let age = self.setting.bounds.age(value.successor());
             self.is_beyond |= faults.is_none() && age >= epochs.into();

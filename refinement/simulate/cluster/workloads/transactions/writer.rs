@@ -70,6 +70,10 @@ pub(super) async fn run(shared: Rc<Shared>, name: String) {
     let mut random = shared.context.random(&name);
     let mut router = Router::new(&shared.context, &name);
     let identity = Identity::new(Str::from(&name), shared.support(&mut random));
+    let is_librdkafka = identity.support == Support::Least;
+    if is_librdkafka {
+        router.act_as_librdkafka();
+    }
     let session = Session::start(&shared, &mut router, identity).await;
     let mut writer = Writer {
         shared,
@@ -77,6 +81,7 @@ pub(super) async fn run(shared: Rc<Shared>, name: String) {
         random,
         router,
         session,
+        is_librdkafka,
         attempts: 1,
         last_batches: BTreeMap::new(),
         last_end: None,
@@ -115,6 +120,9 @@ struct Writer {
     random: Rng,
     router: Router,
     session: Session,
+    /// Whether it uses the sequence numbers of an aborted transaction again, unless its coordinator
+    /// demands a new epoch.
+    is_librdkafka: bool,
     /// Maximum number of attempts for each request of the current transaction.
     attempts: u32,
     /// Earlier requests, of which it sends late copies.
@@ -134,6 +142,7 @@ impl Writer {
     /// outcome.
     async fn transact(&mut self, ending: Ending) -> Option<Outcome> {
         let number = self.shared.history().begin(&self.name, self.session.index);
+        let first_sequences = self.session.sequences.clone();
         let is_filled = self.fill(number).await.is_ok();
         let Identity { transactional_id, support, .. } = self.session.identity.clone();
         let outcome = match ending {
@@ -164,6 +173,10 @@ impl Writer {
                 return None;
             }
         };
+        if self.is_librdkafka && outcome == Some(Outcome::Aborted) {
+            self.session.sequences = first_sequences;
+            return outcome;
+        }
         // Without an epoch for each transaction, only a new one repairs a gap in the sequence, and
         // keeps late requests from the next transaction.
         let is_clean = is_filled && !self.router.expects_late_request;
