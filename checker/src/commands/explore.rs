@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use kraftig_checker::engine::{Limits, Violation};
+use kraftig_http::{Hosts, parse_host_name};
 use kraftig_spec::model::{Diagram, Drawing, Mark};
 
 use super::Status;
@@ -27,10 +28,7 @@ use crate::html::walk::{Next, StatePage, of_state};
 use crate::models::Instance;
 use crate::pre_votes::PreVotes;
 use crate::report::{Subject, Verdict, grouped, title};
-use http::Page;
-
-/// Maximum number of concurrent requests. A browser may open connections that it never uses.
-const WORKERS: usize = 12;
+use http::{Page, Site};
 
 /// The address of the pages, and the limits of the search.
 #[derive(clap::Args)]
@@ -38,6 +36,9 @@ pub(crate) struct ExploreArgs {
     /// Address of the explorer.
     #[arg(long, value_name = "HOST:PORT", default_value = "localhost:3000")]
     address: String,
+    /// A further host name by which browsers may request the explorer, such as that of a proxy.
+    #[arg(long, value_name = "NAME", value_parser = parse_host_name)]
+    allow_host: Vec<String>,
     /// Serve Stateright's explorer.
     #[arg(long)]
     stateright: bool,
@@ -82,16 +83,20 @@ struct Explorer {
     correct: Option<Arc<dyn AnyModel>>,
     limits: Limits,
     search: Mutex<SearchStatus>,
+    started: Instant,
 }
 
 /// Serves a model until the program is stopped.
 pub(super) fn run(selection: &Selection<ExploreArgs>) -> Status {
     let Instance { subject, model } = selection.instantiate()?;
-    let ExploreArgs { address, stateright, threads, memory } = &selection.args;
+    let ExploreArgs { address, allow_host, stateright, threads, memory } = &selection.args;
     let unusable = |error: std::io::Error| {
         format!("--address {address}: {error}; give a free HOST:PORT of this machine")
     };
     let listener = TcpListener::bind(address.as_str()).map_err(unusable)?;
+    let bound = listener.local_addr().map_err(unusable)?;
+    let own_name = address.rsplit_once(':').map(|(host, _)| host.to_owned());
+    let hosts = Hosts::new(allow_host.iter().cloned().chain(own_name).collect(), bound.ip());
     let verdict = Verdict::new("searching", "the search has just begun", 0);
     let explorer = Explorer {
         subject,
@@ -99,18 +104,17 @@ pub(super) fn run(selection: &Selection<ExploreArgs>) -> Status {
         correct: selection.correct_model()?,
         limits: Limits { memory: memory.unwrap_or_else(default_memory), ..Limits::of(*threads) },
         search: Mutex::new(SearchStatus { verdict, ..SearchStatus::default() }),
+        started: Instant::now(),
     };
     if *stateright {
-        self::stateright::serve(&explorer, listener)
+        self::stateright::serve(&explorer, listener, hosts)
             .map_err(|error| format!("--stateright needs a free port on 127.0.0.1: {error}"))?;
     } else {
-        announce(listener.local_addr().map_err(unusable)?);
-        let started = Instant::now();
-        std::thread::scope(|scope| {
-            scope.spawn(|| explorer.run_search());
-            // This explorer searches without a request.
-            serve(&listener, |path| explorer.page(path, started), || {});
-        });
+        announce(bound);
+        let explorer = Arc::new(explorer);
+        let site: Arc<dyn Site> = explorer.clone();
+        std::thread::spawn(move || explorer.run_search());
+        http::serve(listener, &hosts, &site).map_err(unusable)?;
     }
     Ok(0)
 }
@@ -120,22 +124,13 @@ fn announce(address: SocketAddr) {
     let _ = writeln!(std::io::stderr(), "exploring on http://{address} (stop with Ctrl-C)");
 }
 
-/// Responds to all requests. `start` handles the request to start the search.
-fn serve(
-    listener: &TcpListener,
-    page: impl Fn(&str) -> Option<Page> + Sync,
-    start: impl Fn() + Sync,
-) {
-    std::thread::scope(|scope| {
-        for _ in 0..WORKERS {
-            scope.spawn(|| {
-                for stream in listener.incoming().flatten() {
-                    // The browser may have disconnected.
-                    let _ = http::respond(&stream, &page, &start);
-                }
-            });
-        }
-    });
+impl Site for Explorer {
+    fn page(&self, path: &str) -> Option<Page> {
+        self.page_at(path)
+    }
+
+    /// This explorer searches without a request.
+    fn start_search(&self) {}
 }
 
 impl Explorer {
@@ -182,7 +177,7 @@ impl Explorer {
     }
 
     /// Returns the page at an address, if it exists.
-    fn page(&self, address: &str, started: Instant) -> Option<Page> {
+    fn page_at(&self, address: &str) -> Option<Page> {
         let search = &self.search_status().clone();
         if address.starts_with("/.") {
             let text = json::respond(self, search, address)?.to_string();
@@ -192,7 +187,7 @@ impl Explorer {
         // The first page shows the progress of the search. It is refreshed less and less often,
         // because a search that is not complete soon takes long.
         let shows_progress = indices.is_empty() && !search.is_done;
-        let refresh = shows_progress.then(|| started.elapsed().as_secs().clamp(1, 60));
+        let refresh = shows_progress.then(|| self.started.elapsed().as_secs().clamp(1, 60));
         let text = of_state(&self.state_page(search, indices)?);
         Some(Page { kind: "text/html", text, refresh })
     }

@@ -287,6 +287,25 @@ fn other_requests_are_refused() {
     assert_eq!(status("GET /9999 HTTP/1.1\r\n\r\n"), "HTTP/1.1 404 Not Found");
     assert_eq!(status("GET /favicon.ico HTTP/1.1\r\n\r\n"), "HTTP/1.1 404 Not Found");
     assert_eq!(status("POST / HTTP/1.1\r\n\r\n"), "HTTP/1.1 405 Method Not Allowed");
-    assert_eq!(status(&format!("GET /{}", "0".repeat((32 << 10) - 5))), "HTTP/1.1 400 Bad Request");
+    assert_eq!(status(&format!("GET /{}", "0".repeat((64 << 10) - 5))), "HTTP/1.1 400 Bad Request");
     assert!(explorer.page("/").contains("<h2>Notation</h2>"));
+}
+
+#[test]
+fn other_sites_cannot_drive_an_explorer() {
+    for flags in ["", " --stateright"] {
+        let model = "quorum --nodes 1 --epochs 1 --values 0 --allow-host proxy.example";
+        let explorer = Explorer::start(&format!("{model}{flags}"));
+        for (request, headers, status) in [
+            ("GET /", "Host: proxy.example", 200),
+            ("GET /", "Host: other.example", 403),
+            ("GET /", "Sec-Fetch-Site: cross-site\r\nSec-Fetch-Dest: document", 200),
+            ("GET /.status", "Sec-Fetch-Site: cross-site", 403),
+            ("POST /.runtocompletion", "Host: localhost\r\nOrigin: http://other.example", 403),
+            ("POST /.runtocompletion", "Host: localhost\r\nOrigin: http://localhost", 200),
+        ] {
+            let response = explorer.request(&format!("{request} HTTP/1.1\r\n{headers}\r\n\r\n"));
+            assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{request} {headers}");
+        }
+    }
 }

@@ -150,7 +150,7 @@ fn plain_cargo_builds_only_the_node_and_tests_all_of_its_crates() {
 #[test]
 fn the_checker_does_not_build_the_server() {
     for line in built("--edges=no-dev --package=kraftig-checker") {
-        let parts = ["kraftig-server", "kraftig-log", "kraftig-host", "tokio"];
+        let parts = ["kraftig-server", "kraftig-log", "kraftig-host", "rustls"];
         assert!(!parts.iter().any(|part| line.starts_with(part)), "{line}");
     }
 }

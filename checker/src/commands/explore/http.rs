@@ -1,13 +1,15 @@
-//! A minimal HTTP server for browsers, with one request per connection.
+//! The responses of the explorers.
 
-use std::io::{self, BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::io;
+use std::net::TcpListener;
+use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum size of a request in bytes. The longest paths have about a thousand steps.
-const MAX_SIZE: u64 = 32 << 10;
-/// Timeout for a browser that sends no request or does not read its response.
-const TIMEOUT: Duration = Duration::from_secs(10);
+use kraftig_http::{Exchange, Head, Hosts, Limits, Request, Status};
+use tokio::runtime::Builder;
+use tokio::task::spawn_blocking;
+
+const LIMITS: Limits = Limits { connections: 32, timeout: Duration::from_mins(10) };
 
 /// A page, its media type, and the number of seconds until the browser should reload it.
 pub(super) struct Page {
@@ -16,49 +18,56 @@ pub(super) struct Page {
     pub(super) refresh: Option<u64>,
 }
 
-/// Responds to a request with the page at its path. Calls `start` if it is to start the search.
-pub(super) fn respond(
-    mut stream: &TcpStream,
-    page: impl Fn(&str) -> Option<Page>,
-    start: impl Fn(),
-) -> io::Result<()> {
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    stream.set_write_timeout(Some(TIMEOUT))?;
-    let mut lines = BufReader::new(stream.take(MAX_SIZE)).split(b'\n');
-    let Some(first) = lines.next().transpose()? else { return Ok(()) };
-    // The whole request is read, because closing the connection earlier may discard the response.
-    let mut is_whole = false;
-    while !is_whole && let Some(line) = lines.next().transpose()? {
-        is_whole = matches!(&line[..], b"" | b"\r");
-    }
-    let first = String::from_utf8_lossy(&first);
-    let mut words = first.split_ascii_whitespace();
-    let (method, target) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-    let path = target.split('?').next().unwrap_or_default();
-    let plain = |text: &str| ("text/plain", text.to_owned(), None);
-    let (status, (kind, text, refresh)) = match method {
-        _ if !is_whole => {
-            ("400 Bad Request", plain("the request has no end, or is longer than 32 KiB\n"))
+/// An explorer. Its methods may block.
+pub(super) trait Site: Send + Sync {
+    /// Returns the page at a path, if it exists.
+    fn page(&self, path: &str) -> Option<Page>;
+
+    /// Handles the request to start the search.
+    fn start_search(&self);
+}
+
+/// Responds to all requests. Returns only if the listener cannot be used.
+pub(super) fn serve(listener: TcpListener, hosts: &Hosts, site: &Arc<dyn Site>) -> io::Result<()> {
+    listener.set_nonblocking(true)?;
+    Builder::new_current_thread().enable_all().build()?.block_on(async {
+        let listener = tokio::net::TcpListener::from_std(listener)?;
+        let handle = |exchange| respond(exchange, hosts, Arc::clone(site));
+        match kraftig_http::serve(LIMITS, || listener.accept(), handle).await {}
+    })
+}
+
+async fn respond(mut exchange: Exchange, hosts: &Hosts, site: Arc<dyn Site>) -> io::Result<()> {
+    let plain = |text: &str| Page { kind: "text/plain", text: text.to_owned(), refresh: None };
+    let (request, path) = (&exchange.request, exchange.request.path.clone());
+    let (status, page) = if let Some(why) = refusal(request, hosts) {
+        (Status::Forbidden, plain(why))
+    } else if request.only_reads() {
+        match spawn_blocking(move || site.page(&path)).await? {
+            Some(page) => (Status::Ok, page),
+            None => (Status::NotFound, plain("no steps lead here; the start is at /\n")),
         }
-        "GET" | "HEAD" => match page(path) {
-            Some(Page { kind, text, refresh }) => ("200 OK", (kind, text, refresh)),
-            None => ("404 Not Found", plain("no steps lead here; the start is at /\n")),
-        },
-        "POST" if path == "/.runtocompletion" => {
-            start();
-            ("200 OK", plain(""))
-        }
-        _ => ("405 Method Not Allowed\r\nAllow: GET, HEAD", plain("pages can only be read: GET\n")),
+    } else if request.method == "POST" && path == "/.runtocompletion" {
+        spawn_blocking(move || site.start_search()).await?;
+        (Status::Ok, plain(""))
+    } else {
+        (Status::MethodNotAllowed, plain("pages can only be read: GET\n"))
     };
-    let refresh = refresh.map(|seconds| format!("Refresh: {seconds}\r\n")).unwrap_or_default();
-    let length = text.len();
-    let head = format!(
-        "HTTP/1.1 {status}\r\nContent-Type: {kind}; charset=utf-8\r\nContent-Length: {length}\r\n\
-         Cache-Control: no-store\r\n{refresh}Connection: close\r\n\r\n"
-    );
-    stream.write_all(head.as_bytes())?;
-    if method != "HEAD" {
-        stream.write_all(text.as_bytes())?;
+    let refresh = page.refresh.map(|seconds| format!("Refresh: {seconds}\r\n")).unwrap_or_default();
+    let headers = &format!("X-Frame-Options: DENY\r\n{refresh}");
+    exchange.respond(Head { status, media_type: page.kind, headers }, &page.text).await?;
+    exchange.finish().await
+}
+
+/// Returns the reason if a request may be that of another web site.
+fn refusal(request: &Request, hosts: &Hosts) -> Option<&'static str> {
+    let follows_link =
+        request.only_reads() && request.headers("Sec-Fetch-Dest").any(|it| it == "document");
+    if !request.headers("Host").all(|host| hosts.allow(host)) {
+        Some("the explorer is not served under this name: use localhost, or --allow-host NAME\n")
+    } else if request.is_cross_origin() && !follows_link {
+        Some("only the explorer's own pages may send this request\n")
+    } else {
+        None
     }
-    stream.flush()
 }

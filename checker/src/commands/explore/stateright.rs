@@ -14,9 +14,11 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use kraftig_checker::os::resident_bytes;
+use kraftig_http::Hosts;
 use kraftig_spec::model::{Diagram, FAULTS, Witness};
 use stateright::{Model, Path, Property};
 
+use super::http::{self, Site};
 use super::{Explorer, announce};
 use crate::counterexample::Counterexample;
 use crate::erased::second_opinion::conditions;
@@ -31,7 +33,7 @@ const FITS: &str = "the search fits into --memory";
 const MEMORY_CHECK_INTERVAL: u32 = 1024;
 
 /// Serves Stateright's explorer until the program is stopped.
-pub(super) fn serve(explorer: &Explorer, listener: TcpListener) -> io::Result<()> {
+pub(super) fn serve(explorer: &Explorer, listener: TcpListener, hosts: Hosts) -> io::Result<()> {
     let Explorer { subject, model, limits, .. } = explorer;
     let public = listener.local_addr()?;
     // Stateright binds its address itself.
@@ -50,8 +52,11 @@ pub(super) fn serve(explorer: &Explorer, listener: TcpListener) -> io::Result<()
             std::thread::sleep(Duration::from_millis(20));
         }
         announce(public);
-        let start = || drop(upstream.request("POST", "/.runtocompletion"));
-        super::serve(&listener, |path| upstream.page(path), start);
+        let site: Arc<dyn Site> = Arc::new(upstream);
+        if let Err(error) = http::serve(listener, &hosts, &site) {
+            eprintln!("cannot serve {public}: {error}");
+            std::process::exit(2);
+        }
     });
     let properties = model.properties().into_iter();
     let witnesses = model.witnesses().into_iter();

@@ -34,10 +34,10 @@ pub(crate) fn bind(config: &Config) -> Result<Option<StdTcpListener>, ConfigErro
         rule,
         way_out: way_out.to_owned(),
     };
-    // Without a host, listen on every interface, as in `listeners`. The second address is for
-    // machines without IPv6.
-    let written = if value.starts_with(':') {
-        vec![format!("[::]{value}"), format!("0.0.0.0{value}")]
+    // These forms mean every interface, as in `listeners`. The second address is for machines
+    // without IPv6.
+    let written = if let Some(port) = value.strip_prefix(':').or(value.strip_prefix("0.0.0.0:")) {
+        vec![format!("[::]:{port}"), format!("0.0.0.0:{port}")]
     } else {
         vec![value.to_owned()]
     };

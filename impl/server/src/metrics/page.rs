@@ -3,7 +3,7 @@
 use std::fmt::{Display, Write as _};
 use std::io;
 
-use kraftig_host::net::TcpStream;
+use kraftig_http::Stream;
 use tokio::io::AsyncWriteExt;
 
 /// Maximum size of the buffered text in bytes. With many partitions, a page has hundreds of
@@ -12,14 +12,14 @@ const KEPT: usize = 64 << 10;
 
 /// A page that is being sent to a client.
 pub(super) struct Page<'a> {
-    stream: &'a mut TcpStream,
+    stream: &'a mut dyn Stream,
     text: String,
     /// The name of the current metric.
     name: &'static str,
 }
 
 impl<'a> Page<'a> {
-    pub(super) fn new(stream: &'a mut TcpStream) -> Self {
+    pub(super) fn new(stream: &'a mut dyn Stream) -> Self {
         Self { stream, text: String::new(), name: "" }
     }
 
@@ -53,6 +53,8 @@ impl<'a> Page<'a> {
     pub(super) async fn send(&mut self) -> io::Result<()> {
         self.stream.write_all(self.text.as_bytes()).await?;
         self.text.clear();
+        // All connections share a task. A scrape that never waits would use up each of its turns.
+        tokio::task::yield_now().await;
         Ok(())
     }
 

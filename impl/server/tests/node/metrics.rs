@@ -274,6 +274,6 @@ async fn metrics_are_served_only_if_configured() {
             ("HTTP/1.1 200 OK".into(), String::new())
         );
     }
-    assert_eq!(http(address, "\0\r\n\r\n").await.0, "HTTP/1.1 405 Method Not Allowed");
+    assert_eq!(http(address, "\0\r\n\r\n").await.0, "HTTP/1.1 400 Bad Request");
     node.stop().await;
 }

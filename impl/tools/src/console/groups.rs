@@ -3,9 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use kraftig_http::Status;
 use serde_json::{Value, json};
 
-use super::http::{HttpError, Status};
+use super::http::HttpError;
 use super::monitor::Snapshot;
 use super::query::Query;
 use super::topics::require_brokers;
@@ -58,7 +59,7 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
     let id = query.required("group")?;
     require_brokers(survey)?;
     let group = survey.groups.iter().find(|group| group.id == id).ok_or_else(|| {
-        Status::NotFound.because(format!(
+        HttpError::new(Status::NotFound, format!(
             "The group '{id}' does not exist, its coordinator does not respond, or this user may not see it."
         ))
     })?;

@@ -3,8 +3,8 @@
 //! The console is a client of the cluster, and an HTTP server for the browser. `routes` has its
 //! URLs: the files in `page/`, and the JSON that they display. Everything runs on one thread.
 
+mod access;
 mod groups;
-mod hosts;
 mod http;
 mod monitor;
 mod overview;
@@ -18,17 +18,18 @@ use std::io::{self, ErrorKind};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::rc::Rc;
 use std::thread;
 
 use clap::Args;
 use kraftig_client::{HostPort, Options};
+use kraftig_http::{Hosts, parse_host_name};
+use kraftig_log::meta_properties::random_uuid;
 use kraftig_tools_common::client::{address, block_on, client_config};
 use kraftig_tools_common::output::{Failure, Output};
 use kraftig_tools_common::running::interrupted;
 use tokio::task::LocalSet;
 
-use self::hosts::Hosts;
+use self::access::Access;
 use self::routes::Site;
 
 /// The address of the page, unless a flag names another one.
@@ -47,8 +48,11 @@ pub(crate) struct Console {
     address: HostPort,
     /// A further host name by which browsers may request the page, such as that of a proxy. Can be
     /// repeated
-    #[arg(long, value_name = "NAME", value_parser = hosts::parse_name)]
+    #[arg(long, value_name = "NAME", value_parser = parse_host_name)]
     allow_host: Vec<String>,
+    /// Serve the page only to those who have its URL, which then contains a random token
+    #[arg(long)]
+    require_token: bool,
     /// Controllers from which to read the metadata log [default: those that the brokers report]
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', value_parser = address)]
     controllers: Vec<HostPort>,
@@ -62,11 +66,16 @@ impl Console {
         let mut cluster = Cluster::new(self.bootstrap_server, self.command_config)?;
         cluster.controllers = self.controllers;
         if let Some(file) = &self.controller_config {
-            cluster.controller_options = options(Some(file))?;
+            let (options, has_credentials) = options(Some(file))?;
+            cluster.controller_options = options;
+            cluster.has_credentials |= has_credentials;
         }
-        let server = Server::bind(&self.address, self.allow_host, "--address")?;
+        let mut server = Server::bind(&self.address, self.allow_host, "--address")?;
+        if self.require_token {
+            server.require_token()?;
+        }
         out.line(format!("The console is at {}\nCtrl-C stops it.", server.url()));
-        server.warn_if_public(out);
+        server.warn_of_access(&cluster, out);
         block_on(async {
             tokio::select! {
                 error = server.serve(cluster) => Err(Failure::from(error)),
@@ -82,6 +91,8 @@ pub(crate) struct Cluster {
     options: Options,
     /// The source of `options`, for the commands that the page suggests.
     command_config: Option<PathBuf>,
+    /// Whether a file has a login or a private key.
+    has_credentials: bool,
     /// If empty, the controllers are those that the brokers report.
     pub(crate) controllers: Vec<HostPort>,
     pub(crate) controller_options: Options,
@@ -92,21 +103,34 @@ impl Cluster {
         brokers: Vec<HostPort>,
         command_config: Option<PathBuf>,
     ) -> Result<Self, Failure> {
-        let options = options(command_config.as_deref())?;
-        let controller_options = options.clone();
-        Ok(Self { brokers, options, command_config, controllers: Vec::new(), controller_options })
+        let (options, has_credentials) = options(command_config.as_deref())?;
+        let (controllers, controller_options) = (Vec::new(), options.clone());
+        Ok(Self {
+            brokers,
+            options,
+            command_config,
+            has_credentials,
+            controllers,
+            controller_options,
+        })
     }
 }
 
-fn options(file: Option<&Path>) -> Result<Options, Failure> {
-    Ok(Options::from_properties(&client_config(file, &[])?)?)
+/// Returns the options in a file, and whether they have credentials.
+fn options(file: Option<&Path>) -> Result<(Options, bool), Failure> {
+    let properties = client_config(file, &[])?;
+    let options = Options::from_properties(&properties)?;
+    let has_key =
+        ["ssl.keystore.location", "ssl.keystore.key"].map(|it| properties.contains_key(it));
+    let has_credentials = options.security.current().login.is_some() || has_key.contains(&true);
+    Ok((options, has_credentials))
 }
 
 /// The socket of a console.
 pub(crate) struct Server {
     listener: TcpListener,
     address: SocketAddr,
-    hosts: Hosts,
+    access: Access,
 }
 
 impl Server {
@@ -128,22 +152,39 @@ impl Server {
         listener.set_nonblocking(true)?;
         allowed_hosts.push(address.host.clone());
         let address = listener.local_addr()?;
-        Ok(Self { listener, address, hosts: Hosts::new(allowed_hosts, address.ip()) })
+        let access = Access { hosts: Hosts::new(allowed_hosts, address.ip()), token: None };
+        Ok(Self { listener, address, access })
+    }
+
+    pub(crate) fn require_token(&mut self) -> Result<(), Failure> {
+        self.access.token = Some(random_uuid()?.to_string());
+        Ok(())
     }
 
     pub(crate) fn url(&self) -> String {
+        let query =
+            self.access.token.as_ref().map(|it| format!("/?token={it}")).unwrap_or_default();
         if self.address.ip().is_unspecified() {
-            format!("http://localhost:{}", self.address.port())
+            format!("http://localhost:{}{query}", self.address.port())
         } else {
-            format!("http://{}", self.address)
+            format!("http://{}{query}", self.address)
         }
     }
 
-    pub(crate) fn warn_if_public(&self, out: &Output) {
-        if !self.address.ip().is_loopback() {
+    /// Warns if others can read the cluster through the console.
+    pub(crate) fn warn_of_access(&self, cluster: &Cluster, out: &Output) {
+        let (address, is_public) = (self.address, !self.address.ip().is_loopback());
+        if self.access.token.is_some() {
+            if is_public {
+                out.warn("Warning: The console has no TLS. Its token and the records cross the network in the clear.");
+            }
+        } else if cluster.has_credentials {
             out.warn(format!(
-                "Warning: The console has no login and no TLS. Every client that can connect to {} can read the records of the cluster.",
-                self.address
+                "Warning: The console has no login and no TLS. Every client that can connect to {address}, also of another user of this machine, reads the cluster with your credentials. --require-token prevents that."
+            ));
+        } else if is_public {
+            out.warn(format!(
+                "Warning: The console has no login and no TLS. Every client that can connect to {address} can read the records of the cluster. --require-token prevents that."
             ));
         }
     }
@@ -166,11 +207,11 @@ impl Server {
             Ok(listener) => listener,
             Err(error) => return error,
         };
-        let site = Rc::new(Site::new(&cluster, self.hosts));
+        let site = Site::new(&cluster, self.access);
         let tasks = async {
             tokio::select! {
                 never = site.monitor.run(&cluster) => match never {},
-                never = http::serve(listener, site.clone()) => match never {},
+                never = http::serve(listener, &site) => match never {},
             }
         };
         LocalSet::new().run_until(tasks).await

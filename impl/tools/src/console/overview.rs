@@ -37,6 +37,7 @@ pub(super) fn describe(survey: &Survey, history: &[Sample]) -> Value {
         "quorum": survey.quorum,
         "brokers": survey.brokers,
         "partitions": survey.partitions,
+        "internalTopics": survey.topics.len() - busiest.len(),
         "topics": { "total": busiest.len(), "rows": top_topics },
         "groups": { "total": lagging.len(), "rows": top_groups },
         "reassignments": { "total": reassignments.len(), "rows": first(reassignments) },

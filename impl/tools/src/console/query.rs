@@ -2,10 +2,11 @@
 
 use std::str::FromStr;
 
+use kraftig_http::Status;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json};
 
-use super::http::{HttpError, Status};
+use super::http::HttpError;
 
 /// Number of rows on a page of a table.
 const PAGE_SIZE: usize = 100;
@@ -36,9 +37,10 @@ impl Query {
         let parse = |text: &str| {
             let number = text.parse().ok().filter(|_| !text.starts_with('-'));
             number.ok_or_else(|| {
-                Status::BadRequest.because(format!(
-                    "'{text}' is not a valid {name}. Write a whole number of 0 or more."
-                ))
+                HttpError::new(
+                    Status::BadRequest,
+                    format!("'{text}' is not a valid {name}. Write a whole number of 0 or more."),
+                )
             })
         };
         self.get(name).map(parse).transpose()
@@ -60,7 +62,7 @@ impl Query {
 }
 
 pub(super) fn missing(name: &str) -> HttpError {
-    Status::BadRequest.because(format!("The parameter '{name}' is missing."))
+    HttpError::new(Status::BadRequest, format!("The parameter '{name}' is missing."))
 }
 
 /// A part of a table.

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use kraftig_http::{Request, Status};
 use serde_json::Value;
 use tokio::sync::{Mutex, Semaphore};
 
-use super::hosts::Hosts;
-use super::http::{HttpError, Request, Response, Status};
+use super::access::Access;
+use super::http::{HttpError, Response};
 use super::monitor::Monitor;
 use super::query::Query;
 use super::timeline::Timeline;
@@ -42,17 +43,17 @@ const FILES: [(&str, &str, &str); 16] = [
 /// The state that all requests share.
 pub(super) struct Site {
     pub(super) monitor: Monitor,
-    hosts: Hosts,
+    access: Access,
     timeline: Mutex<Timeline>,
     list_permits: Semaphore,
     record_permits: Arc<Semaphore>,
 }
 
 impl Site {
-    pub(super) fn new(cluster: &Cluster, hosts: Hosts) -> Self {
+    pub(super) fn new(cluster: &Cluster, access: Access) -> Self {
         Self {
             monitor: Monitor::new(),
-            hosts,
+            access,
             timeline: Mutex::new(Timeline::new(cluster)),
             list_permits: Semaphore::new(MAX_LISTS),
             record_permits: Arc::new(Semaphore::new(MAX_WHOLE_RECORDS)),
@@ -60,21 +61,21 @@ impl Site {
     }
 
     pub(super) async fn handle(&self, request: &Request) -> Result<Response, HttpError> {
-        if !self.hosts.allow(&request.host) {
-            return Err(Status::Forbidden.because(
-                "The console is not served under this host name. Open it as localhost, or run `kraftig console` with --allow-host NAME.",
-            ));
+        self.access.check(request)?;
+        let (path, query) = (request.path.as_str(), request.query.as_str());
+        // The other files are the same for every cluster.
+        if path == "/" || path.starts_with("/api/") {
+            self.access.check_token(request)?;
         }
-        if request.method != "GET" && request.method != "HEAD" {
-            return Err(Status::MethodNotAllowed.because("The console is read-only. Use GET."));
-        }
-        let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
         if let Some(&(_, media_type, content)) = FILES.iter().find(|file| file.0 == path) {
             return Ok(Response::file(media_type, content));
         }
         // Another site cannot read the response, but it could cause load on the cluster.
-        if request.is_cross_origin {
-            return Err(Status::Forbidden.because("Only the console's page may request its data."));
+        if request.is_cross_origin() {
+            return Err(HttpError::new(
+                Status::Forbidden,
+                "Only the console's page may request its data.",
+            ));
         }
         let name = path.strip_prefix("/api/").ok_or_else(not_found)?;
         let permit = match name {
@@ -110,5 +111,5 @@ impl Site {
 }
 
 fn not_found() -> HttpError {
-    Status::NotFound.because("There is no such page. The console is at /.")
+    HttpError::new(Status::NotFound, "There is no such page. The console is at /.")
 }

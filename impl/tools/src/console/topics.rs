@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use kraftig_client::{Client, Error, To, check};
+use kraftig_http::Status;
 use kraftig_tools_common::partition_offsets::{self, EARLIEST};
 use kraftig_wire::messages::describe_configs_request::{
     DescribeConfigsRequest, DescribeConfigsResource,
@@ -13,7 +14,7 @@ use kraftig_wire::{Str, Uuid};
 use serde_json::{Value, json};
 
 use super::groups;
-use super::http::{HttpError, Status};
+use super::http::HttpError;
 use super::monitor::Snapshot;
 use super::query::Query;
 use crate::survey::{Partition, PartitionState, Survey, Topic};
@@ -43,12 +44,13 @@ pub(super) fn require_brokers(survey: &Survey) -> Result<(), HttpError> {
         return Ok(());
     }
     let why = survey.problems.first().map_or("No broker responds.", |it| it.sentence.as_str());
-    Err(Status::BadGateway.because(why))
+    Err(HttpError::new(Status::BadGateway, why))
 }
 
 fn require_topics(survey: &Survey) -> Result<(), HttpError> {
     require_brokers(survey)?;
-    let unknown = || Status::BadGateway.because("No broker has returned the list of topics.");
+    let unknown =
+        || HttpError::new(Status::BadGateway, "No broker has returned the list of topics.");
     survey.partitions.map(drop).ok_or_else(unknown)
 }
 
@@ -88,8 +90,10 @@ pub(super) fn selected<'a>(survey: &'a Survey, query: &Query) -> Result<&'a Topi
     let name = query.required("topic")?;
     require_topics(survey)?;
     survey.topics.iter().find(|topic| topic.name == name).ok_or_else(|| {
-        Status::NotFound
-            .because(format!("The topic '{name}' does not exist, or this user may not see it."))
+        HttpError::new(
+            Status::NotFound,
+            format!("The topic '{name}' does not exist, or this user may not see it."),
+        )
     })
 }
 

@@ -15,7 +15,7 @@ use kraftig_spec::model::Witness;
 use serde_json::{Value, json};
 
 use super::graph::{Graph, violation};
-use crate::commands::explore::http::Page;
+use crate::commands::explore::http::{Page, Site};
 use crate::commands::explore::json::expectation;
 use crate::html::{DIAGRAM_STYLE, Escaped};
 use crate::report::{Subject, singular};
@@ -36,20 +36,9 @@ pub(super) struct Upstream {
     pub(super) is_full: Arc<AtomicBool>,
 }
 
-impl Upstream {
-    /// Returns the body of a successful response.
-    pub(super) fn request(&self, method: &str, path: &str) -> Option<String> {
-        let mut stream = TcpStream::connect(self.address).ok()?;
-        // Responses to HTTP/1.0 are not chunked.
-        stream.write_all(format!("{method} {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response).ok()?;
-        let (head, body) = response.split_once("\r\n\r\n")?;
-        (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
-    }
-
+impl Site for Upstream {
     /// Returns the corrected page at a path.
-    pub(super) fn page(&self, path: &str) -> Option<Page> {
+    fn page(&self, path: &str) -> Option<Page> {
         let body = self.request("GET", path)?;
         let (kind, text) = match (path, path.strip_prefix("/.states")) {
             (_, Some(indices)) => ("application/json", self.states(indices, &body)?.to_string()),
@@ -63,6 +52,23 @@ impl Upstream {
             _ => ("text/javascript", body),
         };
         Some(Page { kind, text, refresh: None })
+    }
+
+    fn start_search(&self) {
+        self.request("POST", "/.runtocompletion");
+    }
+}
+
+impl Upstream {
+    /// Returns the body of a successful response.
+    fn request(&self, method: &str, path: &str) -> Option<String> {
+        let mut stream = TcpStream::connect(self.address).ok()?;
+        // Responses to HTTP/1.0 are not chunked.
+        stream.write_all(format!("{method} {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response).ok()?;
+        let (head, body) = response.split_once("\r\n\r\n")?;
+        (head.split(' ').nth(1) == Some("200")).then(|| body.to_owned())
     }
 
     /// Returns rows with the bounds and the known bugs, followed by [`STATES_ROW`].

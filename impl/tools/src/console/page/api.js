@@ -55,7 +55,11 @@ export function remember(page, changes) {
  * @returns {Promise<any>}
  */
 export async function request(name, parameters, signal) {
-  const options = { signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]) };
+  const token = new URLSearchParams(location.search).get("token");
+  const options = {
+    signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
+    headers: token ? { Authorization: `Bearer ${token}` } : undefined,
+  };
   const response = await fetch(`api/${name}${query(parameters)}`, options).catch(() => {
     throw new Error("The console's server does not respond. Is it still running?");
   });

@@ -107,7 +107,7 @@ function verdict(data) {
 }
 
 /** @param {any} data */
-function summary({ clusterId, brokers, partitions, topics, groups }) {
+function summary({ clusterId, brokers, partitions, topics, internalTopics, groups }) {
   if (clusterId === null) return null;
   const online = brokers.filter((/** @type {any} */ broker) => broker.state === "online").length;
   const unhealthy = [
@@ -117,7 +117,7 @@ function summary({ clusterId, brokers, partitions, topics, groups }) {
   ].filter(Boolean).join(", ");
   const facts = [
     `${online} of ${count(brokers.length, "broker")} online`,
-    partitions && count(topics.total, "topic"),
+    partitions && count(topics.total, "topic") + (internalTopics ? ` and ${number(internalTopics)} internal` : ""),
     partitions && count(partitions.total, "partition") + (unhealthy && ` (${unhealthy})`),
     count(groups.total, "group"),
   ];

@@ -9,13 +9,14 @@ mod scan;
 use std::collections::BTreeMap;
 
 use kraftig_client::Client;
+use kraftig_http::Status;
 use kraftig_tools_common::partition_offsets::{self, EARLIEST, LATEST};
 use kraftig_wire::Str;
 use serde_json::{Value, json};
 
 use self::reader::{Detail, Reader};
 use self::scan::{Direction, Scan};
-use super::http::{HttpError, Status};
+use super::http::HttpError;
 use super::monitor::Snapshot;
 use super::query::{Query, missing};
 use super::topics;
@@ -89,10 +90,13 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
     let reader = Reader::new(&snapshot.client, topic, Detail::WHOLE, [(index, scan)].into());
     let mut result = reader.await?.read(1).await?;
     if let Some(error) = result.errors.remove(&index) {
-        return Err(Status::BadGateway.because(error));
+        return Err(HttpError::new(Status::BadGateway, error));
     }
     result.records.pop().ok_or_else(|| {
-        Status::NotFound.because(format!("Partition {index} has no record at offset {offset}."))
+        HttpError::new(
+            Status::NotFound,
+            format!("Partition {index} has no record at offset {offset}."),
+        )
     })
 }
 
@@ -101,12 +105,17 @@ fn selected_partitions<'a>(topic: &'a Topic, query: &Query) -> Result<&'a [Parti
     let last = count.saturating_sub(1);
     match query.number::<usize>("partition")? {
         Some(index) => topic.partitions.get(index..=index).ok_or_else(|| {
-            Status::NotFound
-                .because(format!("There is no partition {index}. Choose one from 0 to {last}."))
+            HttpError::new(
+                Status::NotFound,
+                format!("There is no partition {index}. Choose one from 0 to {last}."),
+            )
         }),
-        None if count > MAX_PARTITIONS => Err(Status::BadRequest.because(format!(
-            "At most {MAX_PARTITIONS} partitions can be read together. Choose one from 0 to {last}."
-        ))),
+        None if count > MAX_PARTITIONS => Err(HttpError::new(
+            Status::BadRequest,
+            format!(
+                "At most {MAX_PARTITIONS} partitions can be read together. Choose one from 0 to {last}."
+            ),
+        )),
         None => Ok(&topic.partitions),
     }
 }
@@ -119,7 +128,7 @@ fn cursor(query: &Query, name: &str) -> Result<Option<Cursor>, HttpError> {
     };
     let parse = |text: &str| {
         text.split_terminator(',').map(entry).collect::<Option<Cursor>>().ok_or_else(|| {
-            Status::BadRequest.because(format!("Write '{name}' as PARTITION:OFFSET,..."))
+            HttpError::new(Status::BadRequest, format!("Write '{name}' as PARTITION:OFFSET,..."))
         })
     };
     query.get(name).map(parse).transpose()

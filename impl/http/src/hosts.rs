@@ -1,26 +1,27 @@
 //! The check of the Host header.
 //!
 //! A web site can make its own name resolve to 127.0.0.1 (DNS rebinding). The browser would then
-//! let the site's scripts read the console. Such requests have the name of the site in their Host
-//! header. The port is not checked, because tunnels and containers change it.
+//! let the site's scripts read the pages of this machine. Such requests have the name of the site
+//! in their Host header. The port is not checked, because tunnels and containers change it.
 
 use std::net::IpAddr;
 
-/// The hosts by which the console may be requested.
-pub(super) struct Hosts {
+/// The hosts by which a server may be requested.
+#[derive(Debug)]
+pub struct Hosts {
     names: Vec<String>,
     is_loopback_only: bool,
 }
 
 impl Hosts {
-    /// `listening` is the address of the console's socket.
-    pub(super) fn new(mut names: Vec<String>, listening: IpAddr) -> Self {
+    /// `listening` is the address of the server's socket.
+    pub fn new(mut names: Vec<String>, listening: IpAddr) -> Self {
         names.push("localhost".to_owned());
         Self { names, is_loopback_only: listening.is_loopback() }
     }
 
     /// Returns whether the value of a Host header is allowed.
-    pub(super) fn allow(&self, header: &str) -> bool {
+    pub fn allow(&self, header: &str) -> bool {
         let Some(host) = without_port(header) else { return false };
         let is_own_address = |ip: IpAddr| ip.is_loopback() || !self.is_loopback_only;
         host.parse().is_ok_and(is_own_address)
@@ -39,7 +40,7 @@ fn without_port(header: &str) -> Option<&str> {
 }
 
 /// Parses the value of `--allow-host`.
-pub(super) fn parse_name(text: &str) -> Result<String, String> {
+pub fn parse_host_name(text: &str) -> Result<String, String> {
     let is_valid = |c: char| c.is_ascii_alphanumeric() || "-._".contains(c);
     if text.is_empty() || !text.chars().all(is_valid) {
         return Err("write one host name without a port, such as console.example.org".to_owned());

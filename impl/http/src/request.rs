@@ -1,0 +1,105 @@
+//! The head of a request.
+
+use std::io;
+
+use tokio::io::AsyncReadExt;
+
+use crate::Stream;
+
+/// Maximum size of a request's head in bytes. A URL of the console may contain an offset for each
+/// partition.
+const MAX_HEAD_BYTES: usize = 64 << 10;
+const MAX_HEADERS: usize = 100;
+
+/// The head of a request.
+#[derive(Debug)]
+pub struct Request {
+    /// Such as `GET`.
+    pub method: String,
+    /// The target before its `?`.
+    pub path: String,
+    /// The target after its `?`.
+    pub query: String,
+    headers: Vec<(String, String)>,
+}
+
+impl Request {
+    /// Reads a request. The inner error is the reason why it is invalid.
+    pub(crate) async fn read(stream: &mut dyn Stream) -> io::Result<Result<Self, String>> {
+        let mut head = Vec::with_capacity(4 << 10);
+        loop {
+            if stream.read_buf(&mut head).await? == 0 {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+            if let Some(result) = Self::parse(&head).transpose() {
+                return Ok(result);
+            }
+        }
+    }
+
+    /// Returns `None` if the head is incomplete.
+    fn parse(head: &[u8]) -> Result<Option<Self>, String> {
+        let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
+        let mut request = httparse::Request::new(&mut headers);
+        let parsed = request.parse(&head[..head.len().min(MAX_HEAD_BYTES)]);
+        if parsed.map_err(|error| error.to_string())?.is_partial() {
+            let why = || format!("its head has more than {MAX_HEAD_BYTES} bytes");
+            return if head.len() >= MAX_HEAD_BYTES { Err(why()) } else { Ok(None) };
+        }
+        let target = request.path.unwrap_or_default();
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        let header = |header: &httparse::Header<'_>| {
+            (header.name.to_owned(), String::from_utf8_lossy(header.value).into_owned())
+        };
+        Ok(Some(Self {
+            method: request.method.unwrap_or_default().to_owned(),
+            path: path.to_owned(),
+            query: query.to_owned(),
+            headers: request.headers.iter().map(header).collect(),
+        }))
+    }
+
+    /// Returns the values of the headers with this name.
+    pub fn headers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
+        let named = self.headers.iter().filter(|(one, _)| one.eq_ignore_ascii_case(name));
+        named.map(|(_, value)| value.as_str())
+    }
+
+    /// Returns whether the method is `GET` or `HEAD`.
+    pub fn only_reads(&self) -> bool {
+        matches!(self.method.as_str(), "GET" | "HEAD")
+    }
+
+    /// Returns whether a browser has sent the request for a page of another origin.
+    pub fn is_cross_origin(&self) -> bool {
+        if let Some(site) = self.headers("Sec-Fetch-Site").next() {
+            return site != "same-origin" && site != "none";
+        }
+        // Browsers send that header only with HTTPS, and to loopback addresses.
+        self.headers("Origin").any(|origin| {
+            origin.split_once("://").map(|(_, host)| host) != self.headers("Host").next()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn requests_of_other_sites_are_recognized() {
+        for (headers, expected) in [
+            ("", false),
+            ("Sec-Fetch-Site: none\r\n", false),
+            ("Sec-Fetch-Site: same-origin\r\nOrigin: https://proxy.example\r\n", false),
+            ("Origin: http://192.0.2.1:80\r\n", false),
+            ("sec-fetch-site: same-site\r\n", true),
+            ("Origin: http://192.0.2.1:81\r\n", true),
+            ("Origin: null\r\n", true),
+        ] {
+            let head = format!("POST /a?b HTTP/1.1\r\nHost: 192.0.2.1:80\r\n{headers}\r\n");
+            let request = Request::parse(head.as_bytes()).unwrap().unwrap();
+            assert_eq!(request.is_cross_origin(), expected, "{headers}");
+        }
+    }
+}
