@@ -22,7 +22,7 @@ HOUR_MS = 3_600_000
 LEADER, FOLLOWER = 1, 2
 CONSUMER, DEBUGGER = -1, -2  # replica ids in ListOffsets, for the high watermark and for the log end offset
 CORRUPT_MESSAGE, REQUEST_TIMED_OUT, OUT_OF_ORDER_SEQUENCE_NUMBER = 2, 7, 45
-MAX_PENDING = 32  # responses of a connection
+MAX_PENDING, MAX_WITHOUT_IDEMPOTENCE = 32, 5  # responses of a connection
 
 Request = tuple[str, int, Message]
 
@@ -208,11 +208,12 @@ def test_a_response_does_not_wait_for_an_incomplete_request(client: Pipeliner) -
     assert client.read(1) == [(0, 1)]
 
 
-def test_pending_responses_are_limited(client: Pipeliner) -> None:
-    count = MAX_PENDING + 10
+@pytest.mark.parametrize("limit", [MAX_PENDING, MAX_WITHOUT_IDEMPOTENCE])
+def test_pending_responses_are_limited(client: Pipeliner, limit: int) -> None:
+    count, producer = limit + 10, init_producer(client.other)
     client.pause_follower()
-    client.write(*[client.produce()] * count)
-    client.await_appends(MAX_PENDING)
+    client.write(*(client.produce(batch(b"value", sequence=number, **producer) if limit == MAX_PENDING else None) for number in range(count)))
+    client.await_appends(limit)
     client.follower.resume()
     assert client.read(count) == [(0, offset) for offset in range(count)]
 

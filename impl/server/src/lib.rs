@@ -27,9 +27,12 @@ mod summary;
 mod telemetry;
 mod threads;
 mod trace;
+mod warnings;
 
 pub use api::serves_api;
-pub use node::{Node, NodeError, ServerOptions, StoppedNode, check_unused, check_zookeeper};
+pub use node::{
+    Node, NodeError, ServerOptions, StoppedNode, check_tiered_topics, check_unused, check_zookeeper,
+};
 
 use std::ops::ControlFlow;
 use std::time::Duration;

@@ -29,6 +29,7 @@ impl Signals {
         };
         let kinds = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()];
         let [terminate, interrupt, hangup] = kinds.map(listen);
+        os::mark_signals_handled();
         Ok(Self {
             stop: [terminate?, interrupt?, hangup?],
             quit: signal(SignalKind::quit())?,

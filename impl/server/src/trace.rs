@@ -2,7 +2,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{Error, ErrorKind, Read, Seek, SeekFrom, Write};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -137,7 +137,8 @@ impl Sink {
     fn open(path: &Path, first: FirstLine) -> Result<(Self, bool), Error> {
         let FirstLine { whole, not_whole, former } = first;
         let mut options = OpenOptions::new();
-        let mut file = options.read(true).write(true).create(true).truncate(false).open(path)?;
+        let mut file =
+            options.mode(0o600).read(true).write(true).create(true).truncate(false).open(path)?;
         let mut found = Vec::new();
         (&file).take(whole.len() as u64).read_to_end(&mut found)?;
         let formats = || std::iter::successors(former, |format| format.former);

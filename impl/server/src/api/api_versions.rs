@@ -39,7 +39,7 @@ pub(super) fn handle(
     if context.client_id.as_ref().is_some_and(|id| broker.quorum.is_own_check(id)) {
         return refuse(REACHED_ITSELF);
     }
-    if named && services.telemetry.is_some() {
+    if named {
         let (name, version) = (&request.client_software_name, &request.client_software_version);
         context.connection.set_software(name, version);
     }

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use kraftig_host::clock::Instant;
-use kraftig_spec::connection::ends_group;
+use kraftig_spec::connection::{ends_group, is_repeatable};
+use kraftig_wire::batch::BatchHeader;
 use kraftig_wire::messages::produce_request::ProduceRequest;
 use kraftig_wire::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
 use kraftig_wire::{Message, Reader, Request, decode_request_header, encode_response_frame};
@@ -52,7 +53,9 @@ pub(super) async fn handle<'a>(
     let usage = usage.as_deref();
     let size = first.len();
     let (broker, leaders) = (&services.broker, services.broker.leaders(context));
-    let mut group = Group { services, context, version, replies: Vec::new(), error: None };
+    let repeatable_left = responses.startable_repeatable();
+    let mut group =
+        Group { services, context, version, repeatable_left, replies: Vec::new(), error: None };
     let append = async {
         // The request may exhaust a quota, which the next one has to wait for. And its response
         // must not wait for a stalled disk that only the next one needs.
@@ -66,6 +69,9 @@ pub(super) async fn handle<'a>(
     let (appended, local) = measured(pin!(append), usage, is_timed).await;
     // Counted before the response is complete, because the connection would be read meanwhile.
     let throttle_ms = usage.map_or(0, |usage| {
+        if appended.iter().any(|produce| !produce.has_response()) {
+            usage.exempt_time();
+        }
         usage.set_produced(size);
         usage.respond()
     });
@@ -89,13 +95,15 @@ pub(super) async fn handle<'a>(
             continue;
         }
         let (listener, now) = (context.listener.clone(), Instant::now());
-        let bytes = estimated_bytes(&produce.response);
+        let (bytes, is_repeatable) = (estimated_bytes(&produce.response), reply.is_repeatable);
         let response = Box::pin(async move {
             let leaders = Leaders { metadata: &broker.metadata, listener: &listener.name };
             produce.wait(&broker.replicas, leaders, now).await;
             reply.finish(produce, leaders)
         });
-        if has_response {
+        if is_repeatable {
+            responses.push_repeatable(response, bytes);
+        } else if has_response {
             responses.push_pending(response, bytes);
         } else {
             // A failed flush closes the connection, and no later request may be appended then.
@@ -110,6 +118,8 @@ struct Group<'a, 'b> {
     services: &'a Services,
     context: &'b RequestContext,
     version: i16,
+    /// The number of further repeatable requests that may start.
+    repeatable_left: usize,
     /// For each request, with the function that adds the topics that it may not write to.
     replies: Vec<(Reply<'a>, Option<Completion<ProduceResponse>>)>,
     /// The reason why the request behind them closes the connection.
@@ -138,6 +148,7 @@ impl Group<'_, '_> {
             if let Some(following) = &mut following
                 && !ends_group(request.acks)
                 && entries < MAX_EMPTY
+                && self.repeatable_left > 0
             {
                 next = following.next_if(|frame| common_header(frame) == common_header(first));
             }
@@ -169,10 +180,19 @@ impl Group<'_, '_> {
                 Some(Box::new(replace) as Completion<ProduceResponse>)
             }
         };
-        let reply = Reply { services, correlation_id, version, counting, observed };
+        let is_repeatable = is_repeatable(request.acks, is_idempotent(&request));
+        self.repeatable_left -= usize::from(is_repeatable);
+        let reply = Reply { services, correlation_id, version, is_repeatable, counting, observed };
         self.replies.push((reply, completion));
         Ok(request)
     }
+}
+
+/// Returns whether the first batch of a request has a producer id. Clients use one for all or none.
+fn is_idempotent(request: &ProduceRequest) -> bool {
+    let first = request.topic_data.first().and_then(|topic| topic.partition_data.first());
+    let header = first.and_then(|it| BatchHeader::parse(it.records.as_ref()?).ok());
+    header.is_none_or(|header| header.producer_id >= 0)
 }
 
 /// Returns what the requests of a group have in common: the bytes of API key and version, and those
@@ -190,6 +210,7 @@ struct Reply<'a> {
     services: &'a Services,
     correlation_id: i32,
     version: i16,
+    is_repeatable: bool,
     counting: Option<Counting<'a>>,
     observed: Option<Box<Observed>>,
 }

@@ -1,11 +1,13 @@
 //! Automatic creation of topics: those that a client requests (`auto.create.topics.enable`), and
 //! internal ones.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, MutexGuard, Once, PoisonError};
 
 use kraftig_host::hash::HashSet;
 use kraftig_host::task::spawn;
-use kraftig_spec::controller::{GROUPS_TOPIC, SHARE_STATE_TOPIC};
+use kraftig_spec::controller::max_replication_factor;
+use kraftig_spec::controller::{GROUPS_TOPIC, Image, SHARE_STATE_TOPIC};
 use kraftig_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
@@ -25,6 +27,7 @@ use crate::quotas::{self, ClientUsage};
 
 /// Maximum number of topics that are being created. Clients have to retry for further ones.
 const MAX_AT_ONCE: usize = 1000;
+const INTERNAL_TOPICS: [&str; 3] = [GROUPS_TOPIC, TRANSACTIONS_TOPIC, SHARE_STATE_TOPIC];
 
 /// Starts to create topics for a client or for this broker, except those that are being created
 /// already. The task ends when the controller has responded. `None` if there is nothing to create.
@@ -68,6 +71,13 @@ pub(super) fn start(
                         let message = created.error_message.as_deref().filter(|it| !it.is_empty());
                         let why = message.or(error.default_message()).unwrap_or_default();
                         log_failure(&created.name, error, why);
+                        if error == ErrorCode::INVALID_REPLICATION_FACTOR {
+                            let internal = INTERNAL_TOPICS.iter().zip(&broker.lacked_brokers);
+                            for (_, lacked) in internal.filter(|(name, _)| **name == &*created.name)
+                            {
+                                lacked.store(true, Ordering::Relaxed);
+                            }
+                        }
                         on_failure(&broker, &created.name, why);
                     }
                 }
@@ -84,6 +94,19 @@ pub(super) fn start(
             creating.remove(name.as_str());
         }
     }))
+}
+
+/// Returns the internal topics that clients have needed, and that still have more replicas than
+/// the cluster has brokers.
+pub(super) fn uncreatable(broker: &Broker, image: &Image) -> Vec<Str> {
+    let brokers = max_replication_factor(image);
+    let is_uncreatable = |(name, lacked): &(&&str, &AtomicBool)| {
+        lacked.load(Ordering::Relaxed)
+            && image.topic(name).is_none()
+            && topic(&broker.config, name).replication_factor as usize > brokers
+    };
+    let internal = INTERNAL_TOPICS.iter().zip(&broker.lacked_brokers);
+    internal.filter(is_uncreatable).map(|(name, _)| Str::from_static(name)).collect()
 }
 
 fn creating(broker: &Broker) -> MutexGuard<'_, HashSet<String>> {

@@ -9,7 +9,7 @@ use kraftig_wire::messages::describe_cluster_response::{
 };
 use kraftig_wire::{ErrorCode, Str};
 
-use super::{Broker, CLUSTER_OPERATIONS, RequestContext, endpoint};
+use super::{Broker, CLUSTER_OPERATIONS, RequestContext, auto_create, endpoint};
 
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
@@ -72,6 +72,7 @@ pub fn handle(
             broker.controller_id(&image)
         },
         brokers,
+        uncreatable_topics: auto_create::uncreatable(broker, &image),
         cluster_authorized_operations: if request.include_cluster_authorized_operations {
             CLUSTER_OPERATIONS
         } else {

@@ -83,6 +83,24 @@ impl DynamicConfig {
         }
     }
 
+    /// Logs the keys of the file that a new value for all brokers overrides. The controller sets
+    /// `min.insync.replicas` there by itself.
+    fn warn_of_overridden_keys(&self, old: &Image, of_all: &Properties, own: &Properties) {
+        for (key, value) in of_all.iter().filter(|(key, _)| !own.contains_key(*key)) {
+            if let Some(in_file) = self.at_start.originals().get(key)
+                && in_file.trim() != value.trim()
+                && old.config(&ConfigResource::all_brokers(), key) != Some(value)
+                && !ConfigError::hides_value_of(key)
+            {
+                tracing::warn!(
+                    "{key}={in_file} of this node has no effect, because the cluster has {value}. To \
+                     change that: kraftig configs --alter --entity-type brokers --entity-default \
+                     --add-config {key}={in_file}"
+                );
+            }
+        }
+    }
+
     fn apply_changes(&self, old: &Image, new: &Image) {
         if !old.client_quotas.ptr_eq(&new.client_quotas) {
             let limits = self.limits.lock().unwrap_or_else(PoisonError::into_inner);
@@ -98,6 +116,7 @@ impl DynamicConfig {
         let [mut of_all, mut own] = self.legal(new, &mut |error| {
             tracing::error!("Ignoring the invalid dynamic value of {}: {}", error.key, error.rule);
         });
+        self.warn_of_overridden_keys(old, &of_all, &own);
         self.replicas.throttle(&of_all, &own);
         let changed = self.at_start.with_changes(&of_all, &own).map(Arc::new);
         let changed = changed.inspect(|config| {

@@ -60,6 +60,7 @@ use crate::quorum::QuorumHandle;
 use crate::quorum::raft::Peers;
 use crate::storage::ReplicaManager;
 use crate::trace::BrokerTrace;
+use crate::warnings::warn_occasionally;
 use dynamic_config::DynamicConfig;
 use fetch_sessions::FetchSessions;
 use init_producer_id::ProducerIds;
@@ -128,6 +129,8 @@ pub struct Broker {
     is_leaving: AtomicBool,
     /// The topics that are being created automatically.
     creating: Mutex<HashSet<String>>,
+    /// For each internal topic, whether its creation has failed for lack of brokers.
+    lacked_brokers: [AtomicBool; 3],
     /// The internal topics of streams groups that could not be created.
     failed_creations: Mutex<streams_topics::Failures>,
 }
@@ -187,6 +190,7 @@ impl Broker {
             epoch: AtomicI64::new(-1),
             is_leaving: AtomicBool::new(false),
             creating: Mutex::default(),
+            lacked_brokers: Default::default(),
             failed_creations: Mutex::default(),
         }
     }
@@ -234,6 +238,14 @@ impl Broker {
 
     /// Requests a block of producer ids for this broker from the active controller.
     pub async fn allocate_producer_ids(&self) -> Result<Range<i64>, ErrorCode> {
+        self.request_producer_ids().await.inspect_err(|error| {
+            warn_occasionally!(
+                "Cannot get producer ids from the controller: {error}. New producers wait"
+            );
+        })
+    }
+
+    async fn request_producer_ids(&self) -> Result<Range<i64>, ErrorCode> {
         let request =
             AllocateProducerIdsRequest { broker_id: self.id().0, broker_epoch: self.epoch() };
         let result =

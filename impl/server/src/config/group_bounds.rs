@@ -19,6 +19,7 @@ impl Bounded {
     pub(super) fn new(values: &Values, key: &str) -> Self {
         let (kind, name) = key.trim_start_matches("group.").split_once('.').unwrap_or_default();
         let [default, min, max] = keys(kind, name).map(|key| values.int(&key));
+        let default = if name == ASSIGNMENT_INTERVAL { default.min(max) } else { default };
         Self { default: default.max(min), min, max }
     }
 
@@ -46,7 +47,7 @@ const BOUNDED: [(&str, &str, bool); 6] = [
 ];
 /// Kafka 4.2 allows more locks than the default of this key, so only a set value applies.
 const MAX_LOCKS: &str = "group.share.max.partition.max.record.locks";
-/// Its default is lower than in Kafka, and rises to the minimum.
+/// Its default moves into the bounds.
 const ASSIGNMENT_INTERVAL: &str = "assignment.interval.ms";
 
 pub(super) fn check(values: &Values) -> Result<(), ConfigError> {
@@ -55,7 +56,9 @@ pub(super) fn check(values: &Values) -> Result<(), ConfigError> {
         if name != ASSIGNMENT_INTERVAL || values.is_set(&key) {
             check_order(values, &min, &key)?;
         }
-        if has_max && (max != MAX_LOCKS || values.is_set(MAX_LOCKS)) {
+        if name == ASSIGNMENT_INTERVAL && !values.is_set(&key) {
+            check_order(values, &min, &max)?;
+        } else if has_max && (max != MAX_LOCKS || values.is_set(MAX_LOCKS)) {
             check_order(values, &key, &max)?;
         }
     }

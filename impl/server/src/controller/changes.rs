@@ -23,6 +23,7 @@ pub(super) struct Changes {
     deleted: Summary,
     configured: Summary,
     elected: Summary,
+    elected_again: Summary,
     elected_uncleanly: Summary,
     leaderless: Summary,
     reassigned: Summary,
@@ -117,6 +118,8 @@ impl Changes {
     fn add_partition_change(&mut self, change: &PartitionChange, topic: &str, image: &Image) {
         let kind = if change.leader == NO_LEADER {
             &mut self.leaderless
+        } else if is_unclean(change, image) && has_one_replica(change, image) {
+            &mut self.elected_again
         } else if is_unclean(change, image) {
             &mut self.elected_uncleanly
         } else if change.leader != NO_LEADER_CHANGE {
@@ -157,6 +160,11 @@ impl Changes {
             (Level::INFO, "Unfenced brokers", &self.unfenced),
             (Level::INFO, "Elected new leaders for", &self.elected),
             (
+                Level::INFO,
+                "Elected the only replica after a crash, which loses records only with a power loss, for",
+                &self.elected_again,
+            ),
+            (
                 Level::WARN,
                 "Elected leaders that were not in sync, and may lack acknowledged records, for",
                 &self.elected_uncleanly,
@@ -175,6 +183,12 @@ impl Changes {
         let changed = kinds.into_iter().filter(|(.., changes)| !changes.is_empty());
         changed.map(|(level, text, changes)| (level, format!("{text}: {changes}")))
     }
+}
+
+fn has_one_replica(change: &PartitionChange, image: &Image) -> bool {
+    let topic = image.topics.get(&change.topic_id);
+    let before = topic.and_then(|topic| topic.partitions.get(&change.partition_id));
+    before.is_some_and(|before| before.replicas == [change.leader])
 }
 
 /// Describes a changed configuration. The values of broker configurations are omitted, as they may

@@ -12,6 +12,7 @@ mod runtime;
 pub mod share_state;
 pub mod transactions;
 
+pub use self::regex::error as regex_error;
 pub use groups::share::{
     alter_share_group_offsets, delete_share_group_offsets, describe_share_group_offsets,
     share_group_describe, share_group_heartbeat,

@@ -113,7 +113,7 @@ pub struct ConnectionContext {
     /// The client of the last authorized request. Requests that a broker forwards have different
     /// ones.
     identity: ArcSwapOption<Identity>,
-    /// The name and the version of the client's library, if the node receives telemetry.
+    /// The name and the version of the client's library.
     software: OnceLock<Box<(String, String)>>,
 }
 

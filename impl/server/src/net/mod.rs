@@ -28,7 +28,7 @@ mod slot;
 mod stream;
 
 use std::io;
-use std::net::{Ipv6Addr, SocketAddr};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -91,16 +91,12 @@ impl Bound {
     ) -> Result<Self, BindError> {
         let bound = || {
             let address = resolve(&listener.host, listener.port)?;
-            let socket = listen(address, config).or_else(|error| {
-                // Without IPv6, listen on every IPv4 interface.
-                if listener.host.is_empty() && error.kind() != io::ErrorKind::AddrInUse {
-                    listen(SocketAddr::from(([0, 0, 0, 0], listener.port)), config)
-                } else {
-                    Err(error)
-                }
-            })?;
-            let address = socket.local_addr()?;
-            Ok((socket, address))
+            let socket = listen(address, config)?;
+            let mut bound = socket.local_addr()?;
+            if !listener.host.is_empty() && address.ip() == Ipv4Addr::UNSPECIFIED {
+                bound.set_ip(address.ip());
+            }
+            Ok((socket, bound))
         };
         let (socket, address) =
             bound().map_err(|source| BindError { listener: listener.to_string(), source })?;
@@ -161,7 +157,7 @@ impl Bound {
 
 fn resolve(host: &str, port: u16) -> io::Result<SocketAddr> {
     if host.is_empty() {
-        return Ok(SocketAddr::from((Ipv6Addr::UNSPECIFIED, port)));
+        return Ok(SocketAddr::from((Ipv4Addr::UNSPECIFIED, port)));
     }
     let addresses = net::resolve(host, port)?;
     // The JVM also prefers IPv4 if a name has both.
@@ -169,10 +165,17 @@ fn resolve(host: &str, port: u16) -> io::Result<SocketAddr> {
     first.copied().ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the host has no address"))
 }
 
+/// As in Java, 0.0.0.0 includes the addresses of IPv6.
 fn listen(address: SocketAddr, config: &SocketConfig) -> io::Result<StdTcpListener> {
     let receive_buffer_bytes = buffer_size(config.receive_buffer_bytes);
     let backlog = config.listen_backlog_size;
-    net::listen(address, ListenOptions { backlog, receive_buffer_bytes })
+    let options = ListenOptions { backlog, receive_buffer_bytes };
+    if address.ip() == Ipv4Addr::UNSPECIFIED {
+        // The machine may have no IPv6, or another listener may have that side of the port.
+        let both = net::listen((Ipv6Addr::UNSPECIFIED, address.port()).into(), options);
+        return both.or_else(|_| net::listen(address, options));
+    }
+    net::listen(address, options)
 }
 
 /// Returns the configured size of a socket buffer, or `None` for the system's default.

@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 
 use bytes::BytesMut;
-use kraftig_spec::connection::{Kind, Pipeline};
+use kraftig_spec::connection::{Kind, MAX_REPEATABLE, Pipeline};
 
 use super::RequestError;
 
@@ -12,6 +12,7 @@ use super::RequestError;
 pub(super) const MAX_RESPONSES: usize = 32;
 /// Memory of the responses from which no further group of requests starts.
 pub(super) const MAX_BYTES: usize = 256 << 10;
+const REPEATABLE_BYTES: usize = MAX_BYTES.div_ceil(MAX_REPEATABLE);
 
 /// The frame of a response, which is empty with `acks=0`. An error closes the connection.
 type Outcome = Result<BytesMut, RequestError>;
@@ -54,6 +55,17 @@ impl<'a> Responses<'a> {
     pub fn push_pending(&mut self, response: PendingResponse<'a>, bytes: usize) {
         self.bytes += bytes;
         self.pipeline.push((Response::Pending(response), bytes));
+    }
+
+    /// Like [`push_pending`](Self::push_pending), for a request that a retry would duplicate. It
+    /// counts as its share of the memory, so that few of them are pending.
+    pub(crate) fn push_repeatable(&mut self, response: PendingResponse<'a>, bytes: usize) {
+        self.push_pending(response, bytes.max(REPEATABLE_BYTES));
+    }
+
+    /// Returns how many repeatable requests may start, at least one.
+    pub(crate) fn startable_repeatable(&self) -> usize {
+        (MAX_BYTES.saturating_sub(self.bytes)).div_ceil(REPEATABLE_BYTES).max(1)
     }
 
     /// Adds a response that has to be complete before any further request starts.

@@ -175,6 +175,8 @@ impl Security {
             if is_inter_broker(new, name)
                 && let Some(old_client) = &self.brokers.current().tls
                 && let Some(client) = loaded.client.as_ref().and_then(|client| client.tls.as_ref())
+                // After a revocation list has expired, they no longer do.
+                && old.check_trust(old_client).is_ok()
             {
                 server.check_trust(old_client)?;
                 old.check_trust(client)?;
@@ -216,7 +218,8 @@ fn load(config: &Config, name: &str, java: &JavaOptions) -> Result<Loaded, Confi
         is_inter_broker || config.listeners.controller_names.first().is_some_and(|one| one == name);
     // The options may name a store of a Java installation, which is missing here.
     let verifies = connects || security.tls.get("ssl.client.auth").is_some_and(|one| one != "none");
-    let settings = if verifies { java.for_tls(&security.tls) } else { security.tls.clone() };
+    let settings =
+        if verifies { java.for_tls(&security.tls) } else { java.restrict(&security.tls) };
     let load = || -> Result<Loaded, SettingError> {
         let server = (has_tls && listens).then(|| tls::Server::new(&settings)).transpose()?;
         let client = (has_tls && connects).then(|| tls::Client::new(&settings)).transpose()?;

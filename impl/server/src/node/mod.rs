@@ -13,6 +13,8 @@ mod parts;
 mod running;
 mod static_voters;
 mod stopped;
+mod stored_metadata;
+mod tiered;
 
 use std::future::pending;
 use std::net::SocketAddr;
@@ -33,6 +35,7 @@ use locks::Locks;
 pub use locks::check_zookeeper;
 use running::Running;
 pub use stopped::{StoppedNode, check_unused};
+pub use tiered::check_tiered_topics;
 
 /// Options of a node that are not in its configuration.
 #[derive(Clone, Debug, Default)]

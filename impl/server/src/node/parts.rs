@@ -1,5 +1,6 @@
 //! Creates the parts of a node, and connects them.
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use super::lifecycle::{self, Lifecycle};
 use super::options::{decisions, quorum_options, settings, snapshot_options};
 use super::{
     CONTROLLER_TRACE, NodeError, PARTITIONS_TRACE, ServerOptions, bootstrap, locks, static_voters,
+    tiered,
 };
 use crate::api::{Observer, Requests, Services};
 use crate::broker::Broker;
@@ -73,6 +75,7 @@ impl Parts {
         let options = quorum_options(&config, &ensemble, &bound, security.controllers(), options)?;
         let (quorum, events) = block_in_place(|| {
             let mut recovered = crate::quorum::recover(options)?;
+            tiered::check_stored(&config, &mut recovered)?;
             let obstacle = check_levels(&config, &mut recovered, &decisions)?;
             let (quorum, events) = recovered.start()?;
             quorum.set_obstacle(obstacle);
@@ -117,11 +120,15 @@ impl Parts {
 
 fn bind(config: &Config) -> Result<Vec<Bound>, BindError> {
     let listeners = &config.listeners;
-    listeners
-        .all
-        .iter()
-        .map(|listener| Bound::bind(listener, listeners.is_controller(listener), &config.sockets))
-        .collect()
+    // Listeners of IPv6 come first, because 0.0.0.0 would also take their side of a shared port.
+    let mut order: Vec<_> = listeners.all.iter().enumerate().collect();
+    order.sort_by_key(|(_, listener)| !listener.host.contains(':'));
+    let mut bound = BTreeMap::new();
+    for (at, listener) in order {
+        bound
+            .insert(at, Bound::bind(listener, listeners.is_controller(listener), &config.sockets)?);
+    }
+    Ok(bound.into_values().collect())
 }
 
 /// Opens the traces of the broker and of the controller, if there is a directory for them.

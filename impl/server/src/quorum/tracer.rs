@@ -2,6 +2,7 @@
 
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Error, ErrorKind, Read, Seek, SeekFrom, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -35,7 +36,8 @@ impl Tracer {
     /// Opens the trace at `path` for appending. An incomplete last line is terminated.
     pub fn open(path: &Path) -> Result<Self, QuorumError> {
         let open = || {
-            let mut file = OpenOptions::new().read(true).append(true).create(true).open(path)?;
+            let mut file =
+                OpenOptions::new().mode(0o600).read(true).append(true).create(true).open(path)?;
             let mut first = String::new();
             BufReader::new(&file).take(MAX_START_BYTES).read_line(&mut first)?;
             if !first.is_empty() && !first.starts_with(START) {

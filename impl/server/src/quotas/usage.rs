@@ -23,6 +23,7 @@ pub(crate) struct ClientUsage<'a> {
     produced: AtomicU64,
     /// Whether the request is not subject to quotas.
     is_exempt: AtomicBool,
+    is_time_exempt: AtomicBool,
     /// The longest throttle time so far, in milliseconds.
     throttle_ms: AtomicU64,
     /// Processing time that is not counted yet.
@@ -41,6 +42,7 @@ impl<'a> ClientUsage<'a> {
             context,
             produced: AtomicU64::new(0),
             is_exempt: AtomicBool::new(false),
+            is_time_exempt: AtomicBool::new(false),
             throttle_ms: AtomicU64::new(0),
             worked_ns: AtomicU64::new(0),
             step_began_ns: AtomicU64::new(0),
@@ -58,6 +60,11 @@ impl<'a> ClientUsage<'a> {
     /// Sets the size of a Produce request. It is counted by [`respond`](Self::respond).
     pub(crate) fn set_produced(&self, bytes: usize) {
         self.produced.store(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// Excludes the request from `request_percentage`, as Kafka does with `acks=0`.
+    pub(crate) fn exempt_time(&self) {
+        self.is_time_exempt.store(true, Ordering::Relaxed);
     }
 
     /// Excludes the request from all quotas, because a follower has sent it.
@@ -147,7 +154,9 @@ impl<'a> ClientUsage<'a> {
         quota: Quota,
         update: impl FnOnce(&mut ClientMeter, Windows, u64) -> T,
     ) -> Option<T> {
-        if self.is_exempt.load(Ordering::Relaxed) {
+        if self.is_exempt.load(Ordering::Relaxed)
+            || quota == Quota::Request && self.is_time_exempt.load(Ordering::Relaxed)
+        {
             return None;
         }
         let user = &self.context.principal.name;

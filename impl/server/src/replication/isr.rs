@@ -21,6 +21,7 @@ use crate::broker::{Broker, observed};
 use crate::controller::{ControllerHandle, Question, alter_partition};
 use crate::net::client::{ClientError, Connection};
 use crate::storage::{Key, Partition};
+use crate::warnings::warn_occasionally;
 
 /// The first version with the broker epochs of the ISR (KIP-903).
 const EPOCHS_VERSION: i16 = 3;
@@ -114,6 +115,12 @@ pub(super) async fn alter(broker: &Arc<Broker>) {
         let request = request(broker.id(), epoch, &wanted);
         let counted = CountedRequest { broker: broker.clone(), request, sent: AtomicUsize::new(0) };
         let answer = broker.to_controller_for_isrs.send_request(&counted, lifetime).await;
+        if let Ok(answer) = &answer
+            && answer.error_code != ErrorCode::NONE.0
+        {
+            let error = ErrorCode(answer.error_code);
+            warn_occasionally!("The controller refuses changes of in-sync replicas: {error}");
+        }
         let answer = answer.ok().filter(|answer| answer.error_code == ErrorCode::NONE.0);
         let answers = by_partition(answer);
         let (copies, now) = (counted.sent.load(Ordering::Relaxed), broker.replicas.clock());

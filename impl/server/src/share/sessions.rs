@@ -23,6 +23,7 @@ use super::partition::{AnswerReceiver, Locked, SharePartition, WaitingFetch, Wak
 use super::{Leader, Shared};
 use crate::net::ConnectionContext;
 use crate::storage::{TopicRef, lock};
+use crate::warnings::warn_occasionally;
 
 #[derive(Default)]
 pub(super) struct Table {
@@ -101,7 +102,14 @@ impl Leader {
         for effect in table.step(&self.shared, event) {
             match effect {
                 Effect::Refuse(error) => return Err(Refused { error, is_delayed: false }),
-                Effect::RefuseAfterWait(error) => return Err(Refused { error, is_delayed: true }),
+                Effect::RefuseAfterWait(error) => {
+                    warn_occasionally!(
+                        "Refused a session of share group {}: this broker has reached \
+                         group.share.max.share.sessions, or its limit of partitions in sessions",
+                        key.group
+                    );
+                    return Err(Refused { error, is_delayed: true });
+                }
                 Effect::Serve(partitions) => {
                     served.partitions = partitions;
                     wakeups.fetches.extend(table.waiting.remove(key));

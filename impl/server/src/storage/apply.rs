@@ -302,9 +302,18 @@ impl ReplicaManager {
         index: i32,
         partition: &controller::Partition,
     ) -> Option<(Arc<LogDirectory>, Option<Opened>)> {
+        // The unfinished copy of a move would take the place of a spare log.
+        let is_moving = |found: &FoundIn| {
+            !found.futures.is_empty()
+                && found.futures.contains_key(&(topic.name.to_string(), index))
+        };
+        let is_spare = image.unreplayed.is_none()
+            && partition.can_spare(self.node_id)
+            && !found.iter().any(is_moving);
         let mut all = self.directories.iter().zip(&mut *found);
-        let taken = all
-            .find_map(|(directory, found)| Some((directory, recovery::take(found, topic, index)?)));
+        let taken = all.find_map(|(directory, found)| {
+            Some((directory, recovery::take(found, topic, index, is_spare)?))
+        });
         let taken = taken.map(|(directory, replica)| (directory, Some(replica)));
         let (directory, replica) =
             taken.or_else(|| self.take_copy(found, topic, index, partition))?;

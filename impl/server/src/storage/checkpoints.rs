@@ -325,6 +325,8 @@ impl Files {
     fn replace(&mut self, directory: &LogDirectory, path: PathBuf, mut entries: Entries) -> bool {
         let lines = entries.iter().map(|(topic, index, offset)| (&**topic, *index, *offset));
         if let Err(e) = checkpoint::write_offsets(&path, lines) {
+            // The file may have been replaced nevertheless.
+            self.written.retain(|(known, _)| *known != path);
             directory.fail(&e);
             return false;
         }

@@ -22,9 +22,12 @@ use kraftig_spec::types::{NodeId, TopicId};
 use super::directory::{LogDirectory, is_out_of_descriptors};
 use super::renames::Mark;
 use super::{FoundIn, in_parallel, now_ms};
+use crate::summary::Summary;
 
 /// The directory of the metadata log, which belongs to the quorum.
 const METADATA_DIR: &str = "__cluster_metadata-0";
+/// The files with an offset for each partition.
+const CHECKPOINTS: [&str; 4] = [RECOVERY_POINT, REPLICATION, LOG_START, CLEANER];
 
 /// The reason why the node cannot start with its log directories.
 #[derive(Debug, thiserror::Error)]
@@ -72,6 +75,7 @@ pub(super) fn concerns_only_files(error: &LogError) -> bool {
             | ErrorKind::IsADirectory
             | ErrorKind::AlreadyExists
             | ErrorKind::DirectoryNotEmpty
+            | ErrorKind::CrossesDevices
             | ErrorKind::PermissionDenied
             | ErrorKind::InvalidData
             | ErrorKind::InvalidInput
@@ -314,10 +318,14 @@ pub(super) fn open(
     threads: usize,
     opening: &Opening<'_>,
 ) -> (Replicas, bool) {
-    let recovery_points = offsets(directory, RECOVERY_POINT);
-    let starts = offsets(directory, LOG_START);
-    let high_watermarks = offsets(directory, REPLICATION);
-    let compacted = LazyCell::new(|| offsets(directory, CLEANER));
+    let offsets = |name| {
+        let read = opening.retry_until_done(directory, || read_offsets(directory, name));
+        read.map(|read| or_offline(directory, read)).unwrap_or_default()
+    };
+    let recovery_points = offsets(RECOVERY_POINT);
+    let starts = offsets(LOG_START);
+    let high_watermarks = offsets(REPLICATION);
+    let compacted = LazyCell::new(|| offsets(CLEANER));
     let now = now_ms();
     let opened = in_parallel(&contents.replicas, threads, |replica| {
         let key = (replica.topic.clone(), replica.index);
@@ -349,8 +357,17 @@ pub(super) fn open(
             _ => None,
         })
         .collect();
-    for name in [RECOVERY_POINT, LOG_START, CLEANER] {
-        correct(directory, name, &ends);
+    warn_of_short_logs(directory, &recovery_points, &ends);
+    for name in CHECKPOINTS {
+        // After a power loss, high watermarks are often too high. Space is freed only after the
+        // start, so they do not wait for it.
+        let corrected = match name {
+            REPLICATION => Some(correct(directory, name, &ends)),
+            _ => opening.retry_until_done(directory, || correct(directory, name, &ends)),
+        };
+        if let Some(Err(error)) = corrected {
+            directory.fail(&error);
+        }
     }
     let mut found = Replicas::default();
     let mut is_complete = true;
@@ -380,25 +397,43 @@ type Ends<'a> = HashMap<(&'a str, i32), i64>;
 
 /// Corrects the offsets in a checkpoint that are beyond the log end offset. They would be wrong
 /// once the log has grown past them. Either the log was longer, or it is another copy. Recovery
-/// points are lowered to the end, because everything before it was flushed. Log start offsets and
-/// compaction offsets are removed, because the correct ones are unknown.
-fn correct(directory: &LogDirectory, name: &str, ends: &Ends<'_>) {
+/// points and high watermarks are lowered to the end, because everything before it was flushed or
+/// committed. Log start offsets and compaction offsets are removed, because the correct ones are
+/// unknown.
+fn correct(directory: &LogDirectory, name: &str, ends: &Ends<'_>) -> Result<(), LogError> {
     let path = directory.path.join(name);
-    // An unreadable checkpoint is ignored anyway.
-    let mut offsets = checkpoint::read_offsets(&path).unwrap_or_default();
+    let mut offsets = match checkpoint::read_offsets(&path).map_err(LogError::from) {
+        Err(error) if !concerns_only_files(&error) => return Err(error),
+        // A damaged checkpoint is ignored anyway.
+        read => read.unwrap_or_default(),
+    };
     let there = offsets.clone();
     offsets.retain(|(topic, index), offset| match ends.get(&(topic.as_str(), *index)) {
         Some(end) if end < offset => {
             *offset = *end;
-            name == RECOVERY_POINT
+            [RECOVERY_POINT, REPLICATION].contains(&name)
         }
         _ => true,
     });
     let lines = offsets.iter().map(|((topic, index), offset)| (topic.as_str(), *index, *offset));
-    if offsets != there
-        && let Err(error) = checkpoint::write_offsets(&path, lines)
-    {
-        directory.fail(&error);
+    if offsets == there { Ok(()) } else { Ok(checkpoint::write_offsets(&path, lines)?) }
+}
+
+/// Logs the partitions that lack flushed records, which no crash explains.
+fn warn_of_short_logs(
+    directory: &LogDirectory,
+    recovery_points: &BTreeMap<(String, i32), i64>,
+    ends: &Ends<'_>,
+) {
+    let mut short = Summary::default();
+    for ((topic, index), flushed) in recovery_points {
+        if let Some(end) = ends.get(&(topic.as_str(), *index)).filter(|end| *end < flushed) {
+            short.add(&format!("{topic}-{index} (ends at {end}, was flushed up to {flushed})"));
+        }
+    }
+    if !short.is_empty() {
+        let path = directory.path.display();
+        tracing::warn!("Logs in {path} have lost records, or are older copies: {short}");
     }
 }
 
@@ -424,22 +459,55 @@ fn log_recovery(replica: &Replica, log: &Log, recovery: &kraftig_log::Recovery) 
     }
 }
 
-/// Reads a checkpoint. An unreadable one counts as empty, which only makes the start slower: the
-/// logs are read from the beginning.
-pub(super) fn offsets(directory: &LogDirectory, name: &str) -> BTreeMap<(String, i32), i64> {
-    let read: Result<_, CheckpointError> = checkpoint::read_offsets(&directory.path.join(name));
-    read.unwrap_or_else(|e| {
-        tracing::warn!("{e}. Treating the file as empty");
-        BTreeMap::new()
-    })
+type Offsets = BTreeMap<(String, i32), i64>;
+
+/// Reads a checkpoint, or takes its directory offline.
+pub(super) fn offsets(directory: &LogDirectory, name: &str) -> Offsets {
+    or_offline(directory, read_offsets(directory, name))
+}
+
+/// A damaged checkpoint counts as empty: the logs are read from the beginning.
+fn read_offsets(directory: &LogDirectory, name: &str) -> Result<Offsets, LogError> {
+    match checkpoint::read_offsets(&directory.path.join(name)).map_err(LogError::from) {
+        Err(error) if concerns_only_files(&error) => {
+            tracing::warn!("{error}. Treating the file as empty");
+            Ok(Offsets::new())
+        }
+        read => read,
+    }
+}
+
+/// A directory with an unreadable checkpoint goes offline, or the next one would replace it.
+fn or_offline(directory: &LogDirectory, read: Result<Offsets, LogError>) -> Offsets {
+    read.inspect_err(|error| directory.take_offline(error)).unwrap_or_default()
 }
 
 /// Removes a replica from those found on the disk, if it belongs to this topic and not to an
-/// earlier one with the same name.
-pub(super) fn take(found: &mut FoundIn, topic: &Topic, index: i32) -> Option<Found> {
+/// earlier one with the same name. Without a topic id that is unknown. Such a log is used unless it
+/// `is_spare`.
+pub(super) fn take(
+    found: &mut FoundIn,
+    topic: &Topic,
+    index: i32,
+    is_spare: bool,
+) -> Option<Found> {
     let replicas = found.replicas.get_mut(&*topic.name)?;
-    let id = replicas.get(&index).filter(|found| !found.is_spare())?.topic_id();
-    if id.is_none_or(|id| id == topic.id) { replicas.remove(&index) } else { None }
+    let replica = replicas.get(&index).filter(|found| !found.is_spare())?;
+    match (replica.topic_id(), &replica.log) {
+        (Some(id), _) if id != topic.id => return None,
+        (None, Ok(log)) if log.end_offset() > 0 => {
+            if is_spare {
+                return None;
+            }
+            tracing::warn!(
+                "{} has no topic id. It is taken for the current topic of this name, because no \
+                 other replica is known to have its records",
+                replica.path.display()
+            );
+        }
+        _ => {}
+    }
+    replicas.remove(&index)
 }
 
 /// Completes the move of a replica to this log directory by removing `-future` from its name.
@@ -476,8 +544,9 @@ pub(super) fn finish_move(
     let opened = opened.and_then(|()| Log::open(&path, known, config, now_ms()));
     if let Ok((log, _)) = &opened {
         let ends: Ends<'_> = [((&*topic.name, index), log.end_offset())].into_iter().collect();
-        for name in [RECOVERY_POINT, LOG_START, CLEANER] {
-            correct(directory, name, &ends);
+        if let Err(error) = CHECKPOINTS.iter().try_for_each(|name| correct(directory, name, &ends))
+        {
+            directory.fail(&error);
         }
         copy::unmark(&path);
     }
@@ -572,6 +641,28 @@ mod tests {
     use tokio::sync::Notify;
 
     use super::*;
+
+    #[test]
+    fn no_checkpoint_stays_beyond_the_end_of_its_log() {
+        let path = tempfile::tempdir().unwrap();
+        let directory =
+            LogDirectory::new(path.path(), DirectoryId(Uuid([7; 16])), Arc::default(), 1);
+        let config = Arc::new(LogConfig::default());
+        let replica = path.path().join("t-0");
+        Log::create(&replica, TopicId::default(), None, config.clone(), 0)
+            .unwrap()
+            .flush(0)
+            .unwrap();
+        for name in [RECOVERY_POINT, REPLICATION, CLEANER] {
+            checkpoint::write_offsets(&path.path().join(name), [("t", 0, 2)].into_iter()).unwrap();
+        }
+        let (contents, stops) = (Contents::list(path.path()).unwrap(), AtomicBool::new(false));
+        open(&Arc::new(directory), &contents, false, &config, 1, &Opening::new(&stops));
+        for name in CHECKPOINTS {
+            let stored = checkpoint::read_offsets(&path.path().join(name)).unwrap();
+            assert!(stored.values().all(|offset| *offset == 0), "{name}: {stored:?}");
+        }
+    }
 
     #[test]
     fn a_lack_of_descriptors_ends_the_opening() {

@@ -116,28 +116,36 @@ pub(super) struct Series {
 
 impl Series {
     /// Returns the series after a push, within `max_bytes`. Sums of deltas continue, and the push
-    /// replaces all others. Existing series have priority over new ones.
+    /// replaces all others. Series that are pushed again have priority over new ones, and these
+    /// over sums that the push lacks.
     pub(super) fn after(
         &self,
         mut push: Received,
         max_bytes: usize,
         dropped: &mut DroppedPoints,
     ) -> Self {
-        let mut next = Self::default();
+        let (mut next, mut absent) = (Self::default(), Vec::new());
         for (key, old) in &self.samples {
             let sample = match push.samples.remove(key) {
                 Some(new) if new.is_delta => Sample { value: old.value + new.value, ..new },
                 Some(new) => new,
-                None if old.is_delta => *old,
-                None => continue,
+                None => {
+                    absent.extend(old.is_delta.then_some((key, *old)));
+                    continue;
+                }
             };
             next.insert(key.clone(), sample);
         }
         for (key, sample) in push.samples {
-            if next.samples.len() < MAX_SERIES && next.bytes + key.bytes() <= max_bytes {
+            if next.has_capacity(&key, max_bytes) {
                 next.insert(key, sample);
             } else {
                 dropped.limit += 1;
+            }
+        }
+        for (key, sample) in absent {
+            if next.has_capacity(key, max_bytes) {
+                next.insert(key.clone(), sample);
             }
         }
         dropped.unselected += push.dropped.unselected;
@@ -154,6 +162,10 @@ impl Series {
 
     pub(super) fn values(&self) -> impl Iterator<Item = (&Key, f64)> {
         self.samples.iter().map(|(key, sample)| (key, sample.value))
+    }
+
+    fn has_capacity(&self, key: &Key, max_bytes: usize) -> bool {
+        self.samples.len() < MAX_SERIES && self.bytes + key.bytes() <= max_bytes
     }
 
     fn insert(&mut self, key: Key, sample: Sample) {
@@ -213,4 +225,22 @@ fn sanitized(name: &str) -> String {
 fn escaped(value: &str) -> String {
     let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
     value.replace(char::is_control, "\u{fffd}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sums_that_are_not_pushed_give_way_to_new_series() {
+        let key = |name: &str| Key { name: name.into(), labels: "".into() };
+        let (mut series, mut dropped) = (Series::default(), DroppedPoints::default());
+        for (name, expected) in [("a", "a"), ("b", "ab"), ("c", "ac")] {
+            let samples = [(key(name), Sample { value: 1.0, is_delta: true })].into();
+            let push = Received { samples, dropped: DroppedPoints::default() };
+            series = series.after(push, 2 * key(name).bytes(), &mut dropped);
+            assert_eq!(series.values().map(|(key, _)| &*key.name).collect::<String>(), expected);
+        }
+        assert_eq!(dropped, DroppedPoints::default());
+    }
 }

@@ -196,7 +196,7 @@ fn series_and_memory_are_limited() {
     push(&mut instances, numbered(0), &metrics, 0);
     push(&mut instances, numbered(0), &[counter(MAX_SERIES)], 100);
     assert_eq!(shown(&instances).len(), MAX_SERIES);
-    assert_eq!(instances.snapshot().dropped_points.limit, 2);
+    assert_eq!(instances.snapshot().dropped_points.limit, 1, "the second push replaces a sum");
 
     for number in 1..2000 {
         let client = Client { id: Some("x".repeat(32_000)), ..numbered(number) };

@@ -62,7 +62,7 @@ impl Observer {
         };
         clients::received(broker, &request);
         groups::received(broker, &request);
-        transactions::received(broker, &request);
+        transactions::received(broker, context, &request);
         shares::received(broker, &request);
         Some(Box::new(request))
     }

@@ -16,8 +16,10 @@ use super::{Observed, Responded};
 use crate::api::authorization::OF_BROKERS_SINCE;
 use crate::broker::transactions::observed;
 use crate::broker::{Broker, partition_of};
+use crate::coordinator::transactions::end_txn::client_version;
+use crate::net::RequestContext;
 
-pub(super) fn received(broker: &Broker, request: &Observed) {
+pub(super) fn received(broker: &Broker, context: &RequestContext, request: &Observed) {
     let (trace, call, version) = (&broker.trace, Call::Remote(request.number), request.version);
     let write = |id: &str, request| {
         observed::write(trace, || Line::Received {
@@ -42,7 +44,7 @@ pub(super) fn received(broker: &Broker, request: &Observed) {
         let end = End {
             producer: Producer { id: request.producer_id, epoch: request.producer_epoch },
             commits: request.committed,
-            client_version: if version >= 5 { 2 } else { 0 },
+            client_version: client_version(context.connection.software(), version),
         };
         write(&request.transactional_id, Request::End(end));
     } else if let Some(request) = request.decode::<WriteTxnMarkersRequest>() {

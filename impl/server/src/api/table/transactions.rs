@@ -44,7 +44,8 @@ pub(super) static ROWS: &[Row] = &[
     .documented(""),
     node!(Brokers, wire::end_txn_request::EndTxnRequest, |call, request| {
         let coordinator = &call.services.transactions;
-        transactions::end_txn::handle(coordinator, call.version, &request).await
+        let software = call.context.connection.software();
+        transactions::end_txn::handle(coordinator, software, call.version, &request).await
     })
     .waiting_for(WaitsFor::Others)
     .documented(""),

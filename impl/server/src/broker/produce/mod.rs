@@ -23,8 +23,16 @@ use tokio::time::timeout_at;
 
 use super::leaders::Leaders;
 use crate::storage::{Appended, Commit, Partition, Refusal, ReplicaManager, TopicRef, flush};
+use crate::warnings::warn_occasionally;
 pub use group::append_all;
 
+/// The errors that an operator can act on, and that a producer with `acks=0` never learns of.
+const NOTABLE_REFUSALS: [ErrorCode; 4] = [
+    ErrorCode::NOT_ENOUGH_REPLICAS,
+    ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
+    ErrorCode::INVALID_RECORD,
+    ErrorCode::INVALID_TIMESTAMP,
+];
 /// The first version that identifies topics by id.
 const TOPIC_ID_VERSION: i16 = 13;
 /// The first version that returns the current leader.
@@ -132,6 +140,14 @@ impl Produce {
             let (index, error) = (partition.index, refusal.error);
             partition.traffic.produced(Some(error));
             tracing::debug!("Refused records for {}-{index}: {error}", partition.topic);
+            if NOTABLE_REFUSALS.contains(&error) {
+                let why =
+                    refusal.message.as_deref().or(error.default_message()).unwrap_or_default();
+                warn_occasionally!(
+                    "Refused records for {}-{index} with {error}: {why}",
+                    partition.topic
+                );
+            }
         }
         *result = refused(result.index, partition, refusal);
     }

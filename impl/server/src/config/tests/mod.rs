@@ -321,14 +321,15 @@ fn defaults_of_groups_are_within_their_bounds() {
 }
 
 #[test]
-fn default_assignment_intervals_rise_to_their_minimum() {
+fn default_assignment_intervals_move_into_their_bounds() {
     let lines = ["consumer", "share", "streams"]
         .map(|kind| format!("group.{kind}.min.assignment.interval.ms=500"));
     let config = with(&lines.join("\n")).unwrap();
     assert_eq!(config.groups.assignment_interval_ms, 500);
     assert_eq!(config.share.assignment_interval_ms.of_group(None), 500);
-    assert_eq!(config.streams.assignment_interval_ms.of_group(None), 500);
-    assert_eq!(with("").unwrap().streams.assignment_interval_ms.of_group(None), 0);
+    assert_eq!(config.streams.assignment_interval_ms.of_group(None), 1000);
+    let config = with("group.streams.max.assignment.interval.ms=200").unwrap();
+    assert_eq!(config.streams.assignment_interval_ms.of_group(None), 200);
 }
 
 #[test]

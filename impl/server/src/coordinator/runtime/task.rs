@@ -20,6 +20,7 @@ use super::load::load;
 use super::{Output, RETRY, Settings, StateMachine, Step};
 use crate::storage::{Partition, now_ms};
 use crate::threads::yield_now;
+use crate::warnings::warn_occasionally;
 
 /// Maximum number of requests per batch.
 const MAX_BATCH: usize = 1024;
@@ -256,7 +257,15 @@ impl<C: StateMachine> Task<C> {
         let round = |coordinator| Line::Round { coordinator, clock_ms: now, is_complete };
         self.output.trace.write_own(round);
         if self.state.access() == Access::ReadOnly {
-            self.output.lacks_replicas_since.get_or_insert(now);
+            let since = *self.output.lacks_replicas_since.get_or_insert(now);
+            if since == now {
+                warn_occasionally!(
+                    "A coordinator cannot write {} records, because its partition is below \
+                     min.insync.replicas. Its requests fail, and its timeouts pause, until replicas \
+                     return. `kraftig status` lists all such partitions",
+                    C::NAME
+                );
+            }
         } else if let Some(since) = self.output.lacks_replicas_since.take() {
             // Clients may need that long to retry.
             let ms = now - since + RETRY.as_millis() as i64;

@@ -56,7 +56,7 @@ fn state(transaction: &Transaction) -> Option<TransactionState> {
     Some(TransactionState {
         transaction_state: Str::from_static(value.state.name()),
         transaction_timeout_ms: value.timeout_ms,
-        transaction_start_time_ms: value.started,
+        transaction_start_time_ms: value.started.max(-1),
         producer_id: value.producer.id,
         producer_epoch: value.producer.epoch,
         topics: topics

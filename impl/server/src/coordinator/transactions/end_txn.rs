@@ -1,6 +1,7 @@
 //! `EndTxn` (key 26): commits a transaction, or aborts it.
 
 use kraftig_mutable::mutable;
+use kraftig_spec::producer::reuses_sequences;
 use kraftig_spec::transaction::{Answer, End, Event, Producer};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::end_txn_request::EndTxnRequest;
@@ -14,10 +15,20 @@ const FENCED_SINCE: i16 = 2;
 /// The first version with a new epoch for each transaction (KIP-890).
 const EPOCHS_SINCE: i16 = 5;
 
+/// Returns the rules by which a client ends its transactions. `software` is its name and version.
+pub(crate) fn client_version(software: Option<(&str, &str)>, version: i16) -> i16 {
+    match software {
+        _ if version >= EPOCHS_SINCE => 2,
+        Some((name, version)) if reuses_sequences(name, version) => End::REUSES_SEQUENCES,
+        _ => 0,
+    }
+}
+
 /// Returns the response when the outcome is committed. The markers are written afterwards.
 #[mutable]
 pub async fn handle(
     coordinator: &Coordinator,
+    software: Option<(&str, &str)>,
     version: i16,
     request: &EndTxnRequest,
 ) -> EndTxnResponse {
@@ -25,7 +36,7 @@ pub async fn handle(
     let end = End {
         producer: Producer { id: request.producer_id, epoch: request.producer_epoch },
         commits: request.committed,
-        client_version: if version >= EPOCHS_SINCE { 2 } else { 0 },
+        client_version: client_version(software, version),
     };
     let outcome = match coordinator
         .request(&request.transactional_id, MAX_HOLD, Event::End(CALLER, end))

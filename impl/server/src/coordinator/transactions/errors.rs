@@ -13,6 +13,7 @@ fn code(error: Error) -> ErrorCode {
         Error::InvalidTransactionTimeout => ErrorCode::INVALID_TRANSACTION_TIMEOUT,
         Error::CoordinatorLoadInProgress => ErrorCode::COORDINATOR_LOAD_IN_PROGRESS,
         Error::TransactionAbortable => ErrorCode::TRANSACTION_ABORTABLE,
+        Error::NewEpochNeeded => ErrorCode::UNKNOWN_PRODUCER_ID,
         Error::TooLarge => ErrorCode::UNKNOWN_SERVER_ERROR,
     }
 }

@@ -28,6 +28,7 @@ use crate::coordinator::concurrently::concurrently;
 use crate::coordinator::peers::{MAX_BATCH, Peer, Queues, until};
 use crate::coordinator::runtime::Step;
 use crate::net::client::{ClientError, Connection};
+use crate::warnings::warn_occasionally;
 
 /// Delay before a request to a leader is retried. It doubles up to `MAX_PAUSE`.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
@@ -88,6 +89,13 @@ impl Senders {
             }
             if markers.partitions.is_empty() {
                 return;
+            }
+            if let (MAX_PAUSE, Some(at)) = (pause, markers.partitions.first()) {
+                warn_occasionally!(
+                    "Cannot end a transaction of {id} in {}-{} yet. Consumers with read_committed wait there",
+                    at.topic,
+                    at.partition
+                );
             }
             sleep(pause).await;
             pause = (2 * pause).min(MAX_PAUSE);

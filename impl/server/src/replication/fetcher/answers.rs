@@ -1,6 +1,7 @@
 //! Handles the responses of the leader.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use kraftig_host::clock::Instant;
 use kraftig_host::task::spawn;
@@ -20,10 +21,13 @@ use super::super::starts::Start;
 use super::{FIRST_BACKOFF, Fetcher, Followed};
 use crate::broker::observed;
 use crate::storage::{FetchPosition, Key, Next, Partition, flush};
+use crate::warnings::warn_occasionally;
 
 /// The timestamps in `ListOffsets` that mean the log end offset and the log start offset.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
+/// Duration of the failures of a partition after which they are logged.
+const WARN_AFTER: Duration = Duration::from_secs(5);
 
 #[mutable]
 impl Fetcher {
@@ -61,6 +65,7 @@ impl Fetcher {
                         if let Some(followed) = self.partitions.get_mut(&key) {
                             let backoff = self.broker.config.replication.fetch_backoff;
                             followed.backoff = backoff / FIRST_BACKOFF;
+                            followed.failing_since = None;
                             followed.high_watermark = high_watermark;
                         }
                         self.changed.insert(key);
@@ -79,6 +84,13 @@ impl Fetcher {
         let Some(followed) = self.partitions.get_mut(&key) else { return };
         let (topic, index) = (&followed.partition.topic, followed.partition.index);
         tracing::debug!("Cannot replicate {topic}-{index} from broker {}: {error}", self.leader);
+        // Shorter failures are normal while the brokers receive a new leader.
+        if followed.failing_since.get_or_insert_with(Instant::now).elapsed() >= WARN_AFTER {
+            warn_occasionally!(
+                "Cannot replicate {topic}-{index} from broker {}: {error}",
+                self.leader
+            );
+        }
         followed.wanted = None;
         self.paused.insert((Instant::now() + followed.backoff, key));
         followed.backoff = (2 * followed.backoff).min(self.broker.config.replication.fetch_backoff);

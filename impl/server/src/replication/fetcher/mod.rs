@@ -48,17 +48,30 @@ const ADDED_FRACTION: usize = 16;
 #[derive(Debug, Default)]
 pub(super) struct Inbox {
     partitions: Mutex<BTreeMap<Key, Arc<Partition>>>,
+    changed: Mutex<BTreeSet<Key>>,
     pub(super) more: Notify,
 }
 
 impl Inbox {
+    /// Adds the current replica of a partition.
     pub(super) fn add(&self, partition: Arc<Partition>) {
         let mut partitions = self.partitions.lock().unwrap_or_else(PoisonError::into_inner);
         partitions.insert(partition.key(), partition);
         self.more.notify_one();
     }
 
-    pub(super) fn take(&self) -> BTreeMap<Key, Arc<Partition>> {
+    /// Notes that background work on a replica has ended. The replica may have been deleted
+    /// meanwhile, and must not replace its successor.
+    pub(super) fn recheck(&self, key: Key) {
+        self.changed.lock().unwrap_or_else(PoisonError::into_inner).insert(key);
+        self.more.notify_one();
+    }
+
+    pub(super) fn take_changed(&self) -> BTreeSet<Key> {
+        std::mem::take(&mut *self.changed.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    fn take(&self) -> BTreeMap<Key, Arc<Partition>> {
         std::mem::take(&mut *self.partitions.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
@@ -72,6 +85,7 @@ struct Followed {
     requested: Option<FetchPosition>,
     /// The delay after the next failure.
     backoff: Duration,
+    failing_since: Option<Instant>,
     /// The last known high watermark of the leader. Only replicas that lag behind it are throttled.
     high_watermark: i64,
 }
@@ -194,6 +208,7 @@ impl Fetcher {
 
     /// Marks the partitions in the inbox as changed, and starts to follow some of the new ones.
     fn take_inbox(&mut self) {
+        self.changed.append(&mut self.inbox.take_changed());
         for (key, partition) in self.inbox.take() {
             if let Some(followed) = self.partitions.get_mut(&key) {
                 // The replica may have been deleted and recreated.
@@ -207,7 +222,14 @@ impl Fetcher {
         for _ in 0..MIN_ADDED.max(self.partitions.len() / ADDED_FRACTION) {
             let Some((key, partition)) = self.to_add.pop_first() else { break };
             let (wanted, requested, high_watermark) = (None, None, i64::MAX);
-            let new = Followed { partition, wanted, requested, backoff, high_watermark };
+            let new = Followed {
+                partition,
+                wanted,
+                requested,
+                backoff,
+                failing_since: None,
+                high_watermark,
+            };
             self.partitions.insert(key, new);
             self.changed.insert(key);
         }
@@ -238,11 +260,11 @@ impl Fetcher {
                     let (partition, inbox) = (followed.partition.clone(), self.inbox.clone());
                     let backoff = self.broker.config.replication.fetch_backoff;
                     spawn_in(&mut flushes, async move {
-                        if flush(partition.clone(), end).await.is_err() {
+                        if flush(partition, end).await.is_err() {
                             // Disk space may be available later.
                             sleep(backoff).await;
                         }
-                        inbox.add(partition);
+                        inbox.recheck(key);
                     });
                 }
                 Next::Nothing if followed.requested.is_none() => drop(self.partitions.remove(&key)),

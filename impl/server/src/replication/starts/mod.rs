@@ -102,7 +102,7 @@ impl Starts {
             if !moved.is_empty() {
                 self.replicas.persist_starts(&moved).await;
                 for partition in moved {
-                    self.inbox.add(partition);
+                    self.inbox.recheck(partition.key());
                 }
             }
         }

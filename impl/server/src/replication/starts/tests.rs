@@ -86,9 +86,9 @@ fn followers(path: &Path) -> (Arc<ReplicaManager>, Vec<Arc<Partition>>) {
 }
 
 /// Waits for partitions in the inbox.
-async fn next(inbox: &Inbox) -> BTreeMap<Key, Arc<Partition>> {
+async fn next(inbox: &Inbox) -> BTreeSet<Key> {
     loop {
-        let partitions = inbox.take();
+        let partitions = inbox.take_changed();
         if !partitions.is_empty() {
             return partitions;
         }
@@ -113,7 +113,7 @@ async fn a_slow_disk_delays_only_its_own_partitions() {
     };
     let notified = || async {
         let partitions = timeout(LIMIT, next(&inbox)).await;
-        partitions.expect("the leader is notified").into_keys()
+        partitions.expect("the leader is notified").into_iter()
     };
     begin(0);
     for other in [1, 2] {

@@ -8,10 +8,13 @@ use bytes::Bytes;
 use kraftig_spec::partition::{Isolation, Reader};
 use kraftig_spec::share::dead_letters::headers;
 use kraftig_spec::types::Offset;
-use kraftig_wire::batch::{BatchBuilder, BatchError, Header, StoredHeader};
+use kraftig_wire::batch::{
+    BatchBuilder, BatchError, BatchHeader, Compression, Header, Records, StoredHeader,
+};
 
 use super::Report;
 use crate::storage::Partition;
+use crate::warnings::warn_occasionally;
 
 /// Number of bytes that are read for a batch, unless a single stored batch has more.
 const READ_BYTES: usize = 64 << 10;
@@ -32,12 +35,20 @@ pub(super) struct Letters<'a> {
     next: Offset,
     /// Whether the next dead letter has to wait for another batch.
     is_closed: bool,
+    /// The last compressed batch that was read.
+    pub(super) decompressed: Option<Decompressed>,
+}
+
+/// The records of a stored batch.
+pub(crate) struct Decompressed {
+    header: StoredHeader,
+    records: Records,
 }
 
 impl<'a> Letters<'a> {
     pub(super) fn new(report: Report<'a>, topic: Arc<str>, max_size: usize, now: i64) -> Self {
         let (builder, next) = (BatchBuilder::new(0, -1, now), report.records.first);
-        Self { report, topic, max_size, builder, next, is_closed: false }
+        Self { report, topic, max_size, builder, next, is_closed: false, decompressed: None }
     }
 
     /// Adds the dead letters for the records that one read returns.
@@ -62,7 +73,10 @@ impl<'a> Letters<'a> {
         {
             let batch = stored.split_to(header.size());
             if let Err(error) = self.copy_records(&header, &batch) {
-                tracing::debug!("Cannot copy records of {} to dead letters: {error}", self.topic);
+                warn_occasionally!(
+                    "Dead letters of {} lack their keys and values: {error}",
+                    self.topic
+                );
             }
             self.add_without_records(Offset(header.next_offset()));
         }
@@ -71,12 +85,11 @@ impl<'a> Letters<'a> {
     }
 
     fn copy_records(&mut self, header: &StoredHeader, bytes: &Bytes) -> Result<(), BatchError> {
-        let limit = self.max_size.max(MAX_DECOMPRESSED_BYTES);
-        let batch = header.to_batch(bytes, limit)?;
-        if batch.header().is_control() {
+        if header.batch().is_some_and(BatchHeader::is_control) {
             return Ok(());
         }
-        for record in &batch.records(limit)? {
+        let records = self.records_of(header, bytes)?;
+        for record in &records {
             let record = record?;
             self.add_without_records(Offset(record.offset));
             if self.is_complete() {
@@ -88,6 +101,18 @@ impl<'a> Letters<'a> {
             }
         }
         Ok(())
+    }
+
+    fn records_of(&mut self, header: &StoredHeader, bytes: &Bytes) -> Result<Records, BatchError> {
+        if let Some(known) = self.decompressed.as_ref().filter(|known| known.header == *header) {
+            return Ok(known.records.clone());
+        }
+        let limit = self.max_size.max(MAX_DECOMPRESSED_BYTES);
+        let records = header.to_batch(bytes, limit)?.records(limit)?;
+        if header.compression() != Ok(Compression::None) {
+            self.decompressed = Some(Decompressed { header: *header, records: records.clone() });
+        }
+        Ok(records)
     }
 
     /// Adds dead letters with only headers for the offsets before `end`.

@@ -6,6 +6,7 @@ mod produce;
 #[cfg(test)]
 mod tests;
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -15,6 +16,7 @@ use kraftig_host::task::block_in_place;
 use kraftig_spec::controller::{Image, topic_config};
 use kraftig_spec::share::dead_letters::{self, Destination, Refusal, Route, TOPIC_CONFIGS, route};
 use kraftig_spec::share::partition::{Acquired, Cause};
+use kraftig_spec::share::state::Key;
 use kraftig_spec::types::{Offset, TopicId};
 use kraftig_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
@@ -25,24 +27,25 @@ use tokio::time::sleep;
 
 use crate::broker::Broker;
 use crate::storage::{TopicRef, lock, now_ms};
-use batch::Letters;
+use crate::warnings::Occasionally;
+use batch::{Decompressed, Letters};
 use produce::Producer;
 
 /// Maximum number of batches that are built or written at the same time.
 const MAX_CONCURRENT_BATCHES: usize = 8;
 /// Delay before the second attempt to write a batch. It doubles with each attempt.
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(125);
-/// Maximum number of attempts for a batch. The delays add up to 16 seconds.
-const MAX_ATTEMPTS: u32 = 8;
-/// Minimum interval between warnings, because a wrong configuration affects each report.
-const WARN_INTERVAL: Duration = Duration::from_secs(10);
+/// Time for which a dead letter waits while its topic cannot be written.
+const RETRY_TIME: Duration = Duration::from_secs(16);
 
 /// The dead letters of all share partitions that this broker leads.
 pub(crate) struct DeadLetters {
     broker: Arc<Broker>,
     producer: Producer,
     permits: Semaphore,
-    last_warning: Mutex<Option<Instant>>,
+    warnings: Occasionally,
+    /// The last decompressed batches, each with its partition. Most have several reports.
+    decompressed: Mutex<VecDeque<((TopicId, i32), Decompressed)>>,
     written: AtomicU64,
     lost: AtomicU64,
     requests: AtomicU64,
@@ -60,6 +63,27 @@ pub(crate) struct Figures {
     pub(crate) requests: u64,
     /// Produce requests that failed.
     pub(crate) failed_requests: u64,
+}
+
+/// Records that wait for their dead letters.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Queued {
+    pub(crate) records: Acquired,
+    cause: Cause,
+    since: Instant,
+}
+
+impl Queued {
+    pub(crate) fn now(records: Acquired, cause: Cause) -> Self {
+        Self { records, cause, since: Instant::now() }
+    }
+}
+
+/// The failures of a share partition's dead letters since the last success.
+#[derive(Debug)]
+pub(crate) struct Outage {
+    began: Instant,
+    failure: Failure,
 }
 
 /// The records of a partition that are still to be reported.
@@ -108,7 +132,8 @@ impl DeadLetters {
             broker,
             producer: Producer::default(),
             permits: Semaphore::new(MAX_CONCURRENT_BATCHES),
-            last_warning: Mutex::default(),
+            warnings: Occasionally::new(),
+            decompressed: Mutex::default(),
             written: AtomicU64::default(),
             lost: AtomicU64::default(),
             requests: AtomicU64::default(),
@@ -129,32 +154,45 @@ impl DeadLetters {
     }
 
     /// Writes a dead letter for each of the records. Returns when they are committed, or when a
-    /// batch cannot be written.
-    pub(crate) async fn report(
-        &self,
-        group: &str,
-        topic: TopicId,
-        partition: i32,
-        records: Acquired,
-        cause: Cause,
-    ) {
-        let mut report = Report { group, topic, partition, records, cause };
-        let mut retries = 0;
+    /// batch cannot be written. The reports of a share partition pass the same `outage`, so those
+    /// that are queued behind a failing one wait at the same time.
+    pub(crate) async fn report(&self, key: &Key, queued: Queued, outage: &mut Option<Outage>) {
+        let (Key { group, topic, partition, .. }, Queued { records, cause, since }) = (key, queued);
+        let mut report = Report { group, topic: *topic, partition: *partition, records, cause };
+        let mut delay = FIRST_RETRY_DELAY;
         while report.records.first <= report.records.last {
+            if let Some(Outage { began, failure }) = outage {
+                let remaining = RETRY_TIME.saturating_sub(since.max(*began).elapsed());
+                if remaining.is_zero() {
+                    return self.give_up(report, failure);
+                }
+                sleep(delay.min(remaining)).await;
+                delay *= 2;
+            }
             match self.attempt(report).await {
                 Ok(next) => {
                     let count = next.0.abs_diff(report.records.first.0);
                     self.written.fetch_add(count, Ordering::Relaxed);
-                    (report.records.first, retries) = (next, 0);
+                    (report.records.first, delay, *outage) = (next, FIRST_RETRY_DELAY, None);
                 }
-                Err(failure) if failure.is_retriable() && retries + 1 < MAX_ATTEMPTS => {
+                Err(failure) if failure.is_retriable() => {
                     tracing::debug!("Dead letters of group {group} are delayed: {failure}");
-                    sleep(FIRST_RETRY_DELAY * (1 << retries)).await;
-                    retries += 1;
+                    let began = outage.as_ref().map_or_else(Instant::now, |outage| outage.began);
+                    *outage = Some(Outage { began, failure });
                 }
-                Err(failure) => return self.give_up(report, &failure),
+                Err(failure) => {
+                    *outage = None;
+                    return self.give_up(report, &failure);
+                }
             }
         }
+    }
+
+    /// Removes the decompressed batch of a partition from the cache.
+    pub(crate) fn take_decompressed(&self, partition: (TopicId, i32)) -> Option<Decompressed> {
+        let mut cache = lock(&self.decompressed);
+        let at = cache.iter().position(|(one, _)| *one == partition)?;
+        cache.remove(at).map(|(_, batch)| batch)
     }
 
     /// Writes one batch, and returns the first offset that it does not report.
@@ -202,8 +240,15 @@ impl DeadLetters {
         if to.has_copies
             && let Ok(source) = replicas.find(TopicRef::Id(report.topic.0), report.partition)
         {
+            let partition = (report.topic, report.partition);
+            letters.decompressed = self.take_decompressed(partition);
             // The decompression must not block the connections that share this thread.
             source.directory.access(async { block_in_place(|| letters.copy_from(&source)) }).await;
+            let mut cache = lock(&self.decompressed);
+            cache.truncate(MAX_CONCURRENT_BATCHES - 1);
+            if let Some(batch) = letters.decompressed.take() {
+                cache.push_front((partition, batch));
+            }
         }
         letters
     }
@@ -236,7 +281,7 @@ impl DeadLetters {
 
     /// Warns that the dead-letter topic of a group has no effect at the cluster's level.
     pub(super) fn warn_of_level(&self, group: &str) {
-        if self.may_warn() {
+        if self.warnings.is_due() {
             tracing::warn!(
                 "Share group {group} has errors.deadletterqueue.topic.name, but no dead letters \
                  are written at this share.version. Run `kraftig features upgrade --feature \
@@ -245,20 +290,10 @@ impl DeadLetters {
         }
     }
 
-    /// Returns true at most once in each [`WARN_INTERVAL`].
-    fn may_warn(&self) -> bool {
-        let mut last_warning = lock(&self.last_warning);
-        let is_due = last_warning.is_none_or(|at| at.elapsed() >= WARN_INTERVAL);
-        if is_due {
-            *last_warning = Some(Instant::now());
-        }
-        is_due
-    }
-
     fn give_up(&self, report: Report<'_>, failure: &Failure) {
         let Report { group, topic, partition, records: Acquired { first, last, .. }, .. } = report;
         self.lost.fetch_add(last.0.abs_diff(first.0) + 1, Ordering::Relaxed);
-        if self.may_warn() {
+        if self.warnings.is_due() {
             let image = self.broker.metadata.load();
             let topic = image.topics.get(&topic).map_or("a deleted topic", |topic| &topic.name);
             tracing::warn!(

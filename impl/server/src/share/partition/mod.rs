@@ -11,13 +11,14 @@ use kraftig_host::hash::HashMap;
 use kraftig_mutable::mutable;
 use kraftig_spec::share::Error;
 use kraftig_spec::share::partition::{
-    self, Acknowledge, Acknowledgement, Acquired, Caller, Cause, Config, Effect, Event, State,
+    self, Acknowledge, Acknowledgement, Acquired, Caller, Config, Effect, Event, State,
 };
 use kraftig_spec::share::state::{Key, Request};
 use kraftig_spec::share::trace::Line;
 use kraftig_spec::types::Offset;
 use tokio::sync::{Notify, mpsc, oneshot};
 
+use super::dead_letters::Queued;
 use super::settings::Settings;
 use super::{ByType, Shared};
 use crate::storage::{Isolation, Partition, Visible, Waiter, lock};
@@ -46,7 +47,7 @@ pub(super) struct SharePartition {
     /// Holds at most one job, because the core awaits each result.
     jobs: mpsc::UnboundedSender<Job>,
     /// The window limits it, because the start offset does not pass these records.
-    reports: mpsc::UnboundedSender<(Acquired, Cause)>,
+    reports: mpsc::UnboundedSender<Queued>,
     opened_ms: i64,
     inner: Mutex<Inner>,
 }
@@ -285,7 +286,9 @@ impl Locked<'_> {
                 Effect::Read { leader_epoch } => queue(Job::Send(Request::Read { leader_epoch })),
                 Effect::Write(write) => queue(Job::Send(Request::Write(write))),
                 Effect::Resolve => queue(Job::Resolve),
-                Effect::Report(records, cause) => _ = partition.reports.send((records, cause)),
+                Effect::Report(records, cause) => {
+                    _ = partition.reports.send(Queued::now(records, cause));
+                }
                 Effect::Acquired(ranges) => acquired = ranges,
                 Effect::Answer(caller, result) => self.answer(caller, result, wakeups),
                 Effect::Wake => self.inner.wake_next(wakeups),

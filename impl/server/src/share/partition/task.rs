@@ -9,14 +9,15 @@ use kraftig_host::clock::unix_ms;
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::group_config::ShareOffsetReset;
 use kraftig_spec::share::Error;
-use kraftig_spec::share::partition::{Acquired, Cause, Event};
-use kraftig_spec::share::state::{Key, Request, Response};
+use kraftig_spec::share::partition::Event;
+use kraftig_spec::share::state::{Request, Response};
 use kraftig_spec::types::Offset;
 use kraftig_wire::ErrorCode;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep_until;
 
 use super::SharePartition;
+use crate::share::dead_letters::Queued;
 use crate::share::settings::Settings;
 use crate::storage::{Isolation, Reader, Wanted, lock};
 
@@ -29,7 +30,7 @@ pub(super) enum Job {
 /// The work that steps have left to the task.
 pub(in crate::share) struct Queues {
     pub(super) jobs: UnboundedReceiver<Job>,
-    pub(super) reports: UnboundedReceiver<(Acquired, Cause)>,
+    pub(super) reports: UnboundedReceiver<Queued>,
 }
 
 #[mutable]
@@ -48,10 +49,30 @@ impl SharePartition {
 
     async fn work(&self, mut jobs: UnboundedReceiver<Job>) {
         while let Some(job) = jobs.recv().await {
-            self.apply(match job {
+            let event = match job {
                 Job::Send(request) => self.send(request).await,
                 Job::Resolve => Event::Resolved(self.resolve()),
-            });
+            };
+            let is_load = matches!(event, Event::Loaded(Ok(_)));
+            self.apply(event);
+            if is_load {
+                self.warn_if_beyond_log();
+            }
+        }
+    }
+
+    /// A log gets shorter only while this broker does not lead it, so the load is early enough.
+    fn warn_if_beyond_log(&self) {
+        let start = lock(&self.inner).state.start_offset().0;
+        let end = self.log.directory.try_access(|| self.log.end_offset()).ok().flatten();
+        if let Some(end) = end.filter(|end| *end < start) {
+            let (group, topic, index) = (&self.key.group, &self.log.topic, self.log.index);
+            tracing::warn!(
+                "Share group {group} has finished {topic}-{index} up to offset {start}, but the log \
+                 ends at {end}. The group skips new records until then. To receive them, stop its \
+                 members, and run kraftig share-groups --reset-offsets --group {group} --topic \
+                 {topic}:{index} --to-datetime TIME --execute, with a time before the log was cut"
+            );
         }
     }
 
@@ -138,10 +159,14 @@ impl SharePartition {
     }
 
     /// Reports one range at a time, which limits the memory for copies of its records.
-    async fn report(&self, mut reports: UnboundedReceiver<(Acquired, Cause)>) {
-        let Key { group, topic, partition, .. } = &self.key;
-        while let Some((records, cause)) = reports.recv().await {
-            self.shared.dead_letters.report(group, *topic, *partition, records, cause).await;
+    async fn report(&self, mut reports: UnboundedReceiver<Queued>) {
+        let (dead_letters, mut outage) = (&self.shared.dead_letters, None);
+        while let Some(queued @ Queued { records, .. }) = reports.recv().await {
+            dead_letters.report(&self.key, queued, &mut outage).await;
+            if reports.is_empty() {
+                outage = None;
+                dead_letters.take_decompressed((self.key.topic, self.key.partition));
+            }
             self.apply(Event::Reported { first: records.first, last: records.last });
         }
     }

@@ -72,6 +72,8 @@ struct Move {
     copy: Option<LogCopy>,
     /// Whether the target was reported to the controller.
     is_reported: bool,
+    /// Whether the last step has reached the end of the log.
+    has_caught_up: bool,
 }
 
 /// The result of a step.
@@ -113,7 +115,16 @@ impl ReplicaManager {
     pub(crate) fn step_moves(&self) -> Option<Duration> {
         let mut active = lock(&self.moves.active);
         let after = (active.last.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let key = *active.moves.range(after).chain(&active.moves).next()?.0;
+        // One move copies at a time. If all shared a throttle, none might catch up with its log.
+        // One that is reported has to end first.
+        let rank = |(key, one): (&Key, &Move)| (!one.is_reported, *key);
+        let first = active.moves.iter().filter(|(_, one)| one.is_behind()).map(rank).min();
+        let copying = first.map(|(_, key)| key);
+        let is_due = |(key, one): &(&Key, &Move)| {
+            Some(**key) == copying || !one.is_behind() || one.has_failed()
+        };
+        let due = active.moves.range(after).chain(&active.moves).find(is_due)?;
+        let (key, is_queued) = (*due.0, first.is_some_and(|first| first < rank(due)));
         let delay = self.cluster.throttles.directories.wait();
         if !delay.is_zero() {
             return Some(delay);
@@ -121,7 +132,7 @@ impl ReplicaManager {
         active.last = Some(key);
         let count = u32::try_from(active.moves.len()).unwrap_or(u32::MAX);
         let mut one = active.moves.remove(&key)?;
-        let step = self.step(&mut one).unwrap_or_else(|error| {
+        let step = self.step(&mut one, is_queued).unwrap_or_else(|error| {
             Self::fail_move(&one, error);
             Step::Failed
         });
@@ -134,23 +145,27 @@ impl ReplicaManager {
         Some(delay)
     }
 
-    fn step(&self, one: &mut Move) -> Result<Step, DiskError> {
-        let is_offline = one.target.is_offline() || one.partition.directory.is_offline();
-        if is_offline || one.partition.offsets().is_none() {
+    /// A queued move copies nothing until it has been the first one.
+    fn step(&self, one: &mut Move, is_queued: bool) -> Result<Step, DiskError> {
+        if one.has_failed() {
             return Ok(Step::Failed);
         }
         if one.target.awaits_rename(&one.partition.topic, one.partition.index) {
             return Ok(Step::Waits);
         }
         self.create_copy(one)?;
-        let Move { partition, target, copy: Some(copy), is_reported } = one else {
+        if is_queued && one.is_behind() {
+            return Ok(Step::Waits);
+        }
+        let Move { partition, target, copy: Some(copy), is_reported, has_caught_up } = one else {
             return Ok(Step::Waits);
         };
         let throttle = &self.cluster.throttles.directories;
         let max_bytes = u32::try_from(throttle.rate()).unwrap_or(u32::MAX);
-        let (bytes, has_caught_up) = partition.copy_more(copy, max_bytes)?;
+        let bytes;
+        (bytes, *has_caught_up) = partition.copy_more(copy, max_bytes)?;
         throttle.copied(bytes);
-        if !has_caught_up {
+        if !*has_caught_up {
             return Ok(Step::Copied);
         }
         if self.assignments.are_supported() {
@@ -211,7 +226,7 @@ impl ReplicaManager {
     /// Ends a move. The replica remains in its directory.
     fn cancel(&self, one: Move) {
         tracing::info!("Cancelled the move of {}", one.description());
-        let Move { partition, target, copy, is_reported } = one;
+        let Move { partition, target, copy, is_reported, .. } = one;
         if is_reported {
             self.assignments.report(&partition, partition.directory.id);
         }
@@ -249,6 +264,17 @@ impl ReplicaManager {
 }
 
 impl Move {
+    /// Whether it has a copy that lags.
+    fn is_behind(&self) -> bool {
+        self.copy.is_some() && !self.has_caught_up
+    }
+
+    fn has_failed(&self) -> bool {
+        self.target.is_offline()
+            || self.partition.directory.is_offline()
+            || self.partition.offsets().is_none()
+    }
+
     fn description(&self) -> String {
         let Partition { topic, index, .. } = &*self.partition;
         format!("{topic}-{index} to {}", self.target.path.display())

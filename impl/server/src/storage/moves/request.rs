@@ -79,7 +79,13 @@ impl ReplicaManager {
         if self.directories.iter().any(|directory| directory.is_offline()) {
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);
         }
-        let mut one = Move { partition, target: target.clone(), copy: None, is_reported: false };
+        let mut one = Move {
+            partition,
+            target: target.clone(),
+            copy: None,
+            is_reported: false,
+            has_caught_up: false,
+        };
         if let Err(error) = self.create_copy(&mut one) {
             Self::fail_move(&one, error);
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);

@@ -276,6 +276,7 @@ fn code(refusal: producer::Refusal) -> ErrorCode {
         producer::Refusal::FormerEpoch => ErrorCode::INVALID_PRODUCER_EPOCH,
         producer::Refusal::OutOfOrder => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
         producer::Refusal::NotInTransaction => ErrorCode::INVALID_TXN_STATE,
+        producer::Refusal::SequenceOfEndedTransaction => ErrorCode::UNKNOWN_PRODUCER_ID,
         producer::Refusal::FormerCoordinator => ErrorCode::TRANSACTION_COORDINATOR_FENCED,
     }
 }

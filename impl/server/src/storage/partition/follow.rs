@@ -12,6 +12,7 @@ use kraftig_wire::ErrorCode;
 use super::Partition;
 use crate::storage::now_ms;
 use crate::threads::without_blocking_others;
+use crate::warnings::warn_occasionally;
 
 /// The position from which a follower fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,11 +100,7 @@ impl Partition {
         };
         let take = || self.apply_answer(answer, records, now_ms());
         if let Some(end) = end {
-            tracing::info!(
-                "Truncating {}-{} to offset {end}, where it diverges from its leader",
-                self.topic,
-                self.index
-            );
+            self.log_removal(answer, end);
             with_lowered(|| self.directory.lower_checkpoints(self, end), take)
         } else if let Some(start) = start_of_batches(records).filter(|it| *it < answer.offset.0) {
             // The log start offset is inside of this batch. With a recovery point there, a recovery
@@ -111,6 +108,25 @@ impl Partition {
             with_lowered(|| self.directory.lower_recovery_point(self, start), take)
         } else {
             take()
+        }
+    }
+
+    /// Logs that a response makes the log end at `end`.
+    fn log_removal(&self, answer: FetchAnswer, end: i64) {
+        let (topic, index, committed) = (&self.topic, self.index, self.lock().high_watermark());
+        if end < committed {
+            tracing::warn!(
+                "Truncating {topic}-{index} to offset {end}, although it was committed up to \
+                 {committed}: its leader lacks these records"
+            );
+        } else if end <= answer.offset.0 {
+            tracing::info!(
+                "Truncating {topic}-{index} to offset {end}, where it diverges from its leader"
+            );
+        } else if answer.offset.0 > 0 {
+            warn_occasionally!(
+                "{topic}-{index} has fallen behind the start of its leader's log. It starts again at offset {end}"
+            );
         }
     }
 
@@ -128,6 +144,7 @@ impl Partition {
         let mut taken = Taken::default();
         for effect in &effects {
             let Some(log) = state.log.as_mut().map(|log| self.build(log)) else { break };
+            let truncations = log.truncations();
             let done = match effect {
                 Effect::Append => log.append_as_follower(records, now).map(|appended| {
                     taken.rolled = appended.rolled;
@@ -140,6 +157,12 @@ impl Partition {
                 }
                 _ => continue,
             };
+            if let (Effect::Truncate(_), Err(error)) = (effect, &done)
+                && log.truncations() != truncations
+            {
+                // Even after a lack of descriptors: the producers no longer match the records.
+                self.directory.take_offline(error);
+            }
             taken.is_new |= matches!(effect, Effect::Restart(_));
             if matches!(effect, Effect::Truncate(_) | Effect::Restart(_)) {
                 state.was_truncated = true;

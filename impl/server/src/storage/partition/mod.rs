@@ -201,6 +201,11 @@ impl Partition {
         None
     }
 
+    /// Returns the log end offset, if there is a log.
+    pub(crate) fn end_offset(&self) -> Option<i64> {
+        self.lock().log.as_ref().map(LazyLog::end_offset)
+    }
+
     /// Converts an error of the log for clients. A disk error may take the log directory offline.
     pub(crate) fn failed(&self, error: LogError) -> ErrorCode {
         match error {

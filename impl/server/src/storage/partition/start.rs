@@ -5,6 +5,10 @@ use kraftig_spec::partition::Role;
 use kraftig_wire::ErrorCode;
 
 use super::{LazyLog, Partition, State};
+use crate::warnings::warn_occasionally;
+
+/// How far the clock of a producer may be ahead without a warning.
+const MAX_CLOCK_SKEW_MS: i64 = 60_000;
 
 /// The offset in `DeleteRecords` that means the high watermark.
 const HIGH_WATERMARK: i64 = -1;
@@ -35,6 +39,15 @@ impl Partition {
         }
         // Ended transactions are otherwise removed only by reads, which a follower may not have.
         log.last_stable_offset(high_watermark);
+        if let Some((base, timestamp)) = log.future_segment(now + MAX_CLOCK_SKEW_MS) {
+            warn_occasionally!(
+                "{}-{}: retention.ms deletes nothing, because the segment at offset {base} has a \
+                 timestamp that is {} s in the future. See message.timestamp.after.max.ms",
+                self.topic,
+                self.index,
+                (timestamp - now) / 1000
+            );
+        }
         match log.delete_expired(high_watermark, now) {
             Ok(0) => {}
             Ok(count) => {

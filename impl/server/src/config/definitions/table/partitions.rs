@@ -11,7 +11,9 @@ use crate::config::definitions::Update::{ClusterWide, ReadOnly};
 use super::{Effect, REPLICATION_QUOTAS, Section, internal, key};
 
 const JITTER: Effect = NoEffect("Segments are closed after `log.roll.ms`, without jitter.");
-const TIERED_STORAGE: Effect = NoEffect("This node does not support tiered storage.");
+const TIERED_STORAGE: Effect = NoEffect(
+    "This node does not support tiered storage, and does not start with replicas of tiered topics.",
+);
 
 #[rustfmt::skip]
 pub(super) static TOPICS: Section = Section {

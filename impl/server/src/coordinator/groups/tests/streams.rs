@@ -131,7 +131,9 @@ fn each_key_of_a_group_reaches_its_setting() {
 
 #[tokio::test]
 async fn a_load_restores_members_that_revoke_and_wait() {
-    let mut node = node(&[("streams.initial.rebalance.delay.ms", "0")]).await;
+    let no_delays =
+        [("streams.initial.rebalance.delay.ms", "0"), ("streams.assignment.interval.ms", "0")];
+    let mut node = node(&no_delays).await;
     create(&mut node, "input", 3);
     create(&mut node, "changelog", 4);
     let mut joining = joining();

@@ -116,9 +116,15 @@ async fn dead_letters_go_only_to_topics_that_accept_them() {
     configure(&connection, "refused", "dlq.closed", "true").await;
 
     let letters = DeadLetters::new(broker.clone());
-    letters.report("copies", jobs, 1, acquired(1, 2), Cause::Rejected).await;
-    letters.report("headers", jobs, 1, acquired(0, 0), Cause::DeliveryLimit).await;
-    letters.report("refused", jobs, 1, acquired(0, 1), Cause::Rejected).await;
+    for (group, records, cause) in [
+        ("copies", acquired(1, 2), Cause::Rejected),
+        ("headers", acquired(0, 0), Cause::DeliveryLimit),
+        ("refused", acquired(0, 1), Cause::Rejected),
+    ] {
+        letters
+            .report(&Key::new(group.into(), jobs, 1), Queued::now(records, cause), &mut None)
+            .await;
+    }
     let expected = [
         "b jobs 1 1 copies 3 Offset rejected by client.",
         "c jobs 1 2 copies 3 Offset rejected by client.",
