@@ -21,7 +21,7 @@ class Console:
             self.process = subprocess.Popen([KRAFTIG, *map(str, arguments)], stdout=log, stderr=log)
         kill_at_end(self.process)
         self.port = int(until("the console prints its URL", self._printed_port))
-        self.url = f"http://127.0.0.1:{self.port}/"
+        self.url = f"http://127.0.0.1:{self.port}/" + (f"?token={self.token}" if self.token else "")
 
     @classmethod
     def of(cls, browser, brokers, *flags):
@@ -29,7 +29,8 @@ class Console:
 
     def _printed_port(self):
         assert self.process.poll() is None, self.log.read_text()
-        found = re.search(r"The console is at http://127\.0\.0\.1:(\d+)\n", self.log.read_text())
+        found = re.search(r"The console is at http://127\.0\.0\.1:(\d+)(?:/\?token=(\S+))?\n", self.log.read_text())
+        self.token = found and found[2]
         return found and found[1]
 
     def request(self, target, method="GET", **headers):

@@ -190,6 +190,28 @@ def test_pages(browser, node, step):
     member.close()
 
 
+def test_token(node, browser):
+    create_topic(node.bootstrap, "guarded")
+    console = Console.of(browser, node.bootstrap, "--require-token")
+    for path in ("/", "/api/health"):
+        refused = [console.request(path), console.request(f"{path}?token="), console.request(path, Authorization=f"Bearer {console.token[:-1]}")]
+        assert [status for status, _ in refused] == [401] * 3
+    console.open()
+    console.click("header a", "Topics")
+    console.shows("td.name", "guarded")
+
+
+def test_a_console_with_credentials_warns_without_a_token(tmp_path):
+    broker, = free_ports(1)
+    file = tmp_path / "client.properties"
+    file.write_text("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"
+                    'sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="a" password="b";\n')
+    for flags, warns in [((), False), (("--command-config", file), True), (("--command-config", file, "--require-token"), False)]:
+        console = Console.of(None, f"127.0.0.1:{broker}", *flags)
+        console.request("/icon.svg")  # it is served after the warning
+        assert ("with your credentials" in console.log.read_text()) == warns
+
+
 def test_requests():
     """The server checks each request, and works without a cluster."""
     broker, = free_ports(1)

@@ -31,6 +31,7 @@ use kraftig_tools_common::{client, output};
 
 /// Runs the command of this process's arguments.
 pub fn main() -> ExitCode {
+    kraftig_host::os::end_on_signals_as_first_process();
     client::report_delays();
     let mut out = output::Output::new();
     let result = cli::Cli::read().run(&mut out);

@@ -16,7 +16,7 @@ class Difference(NamedTuple):
 
 
 UNPUBLISHED = Difference("Kafka's tool also lists a release that is not published yet", ", 4.5-IV0")
-ASSIGNMENT_INTERVAL = Difference("kraftig assigns groups at once by default", r"(?<=\.assignment\.interval\.ms=)1000\b", "0")
+ASSIGNMENT_INTERVAL = Difference("kraftig assigns consumer and share groups at once by default", r"(?<!streams\.assignment\.interval\.ms=)(?<=\.assignment\.interval\.ms=)1000\b", "0")
 FEATURE_COLUMNS = Difference(
     "Kafka 4.4 aligns the features with spaces; kraftig keeps the tabs of Kafka 4.2, which scripts rely on",
     r"[ \t]+(?=(SupportedM..Version|FinalizedVersionLevel|Epoch): )",

@@ -1,10 +1,11 @@
 //! Runs the commands that continue until they are interrupted.
 
 use std::future::pending;
+use std::io;
 use std::pin::pin;
 
 use tokio::runtime::Builder;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::client::run_on;
 use crate::output::Failure;
@@ -17,7 +18,9 @@ pub fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, 
 /// Waits for SIGINT or SIGTERM, and returns the exit status of a process that is ended by this
 /// signal.
 pub async fn interrupted() -> u8 {
-    let wait = async |kind: SignalKind, status: u8| match signal(kind) {
+    let [interrupt, terminate] = [SignalKind::interrupt(), SignalKind::terminate()].map(signal);
+    kraftig_host::os::mark_signals_handled();
+    let wait = async |signals: io::Result<Signal>, status: u8| match signals {
         Ok(mut signals) => {
             signals.recv().await;
             status
@@ -25,7 +28,7 @@ pub async fn interrupted() -> u8 {
         Err(_) => pending().await,
     };
     tokio::select! {
-        status = wait(SignalKind::interrupt(), 130) => status,
-        status = wait(SignalKind::terminate(), 143) => status,
+        status = wait(interrupt, 130) => status,
+        status = wait(terminate, 143) => status,
     }
 }

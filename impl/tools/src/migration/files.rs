@@ -129,6 +129,9 @@ impl Files<'_> {
             self.add(Kind::Unchecked, text, "Check again when the node has joined its cluster.");
             return;
         }
+        if let Err(error) = kraftig_server::check_tiered_topics(config, image) {
+            rules::refused(self.report, self.subject, &error);
+        }
         let levels = image.features.iter().map(|(name, level)| (&**name, *level)).collect();
         rules::levels(self.report, self.subject, &levels);
         let hosts = image.acls.values().map(|acl| (acl.host.as_str(), acl.permission_type));

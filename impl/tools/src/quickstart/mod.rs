@@ -45,6 +45,9 @@ pub(crate) struct Quickstart {
     /// Also serve the web page of `kraftig console`, at 127.0.0.1:9080 or at the given address
     #[arg(long, value_name = "HOST:PORT", value_parser = address, num_args = 0..=1, default_missing_value = console::DEFAULT_ADDRESS)]
     console: Option<HostPort>,
+    /// Serve the console only to those who have its URL, which then contains a random token
+    #[arg(long, requires = "console")]
+    require_token: bool,
     #[command(flatten)]
     logging: Logging,
 }
@@ -70,7 +73,10 @@ impl Quickstart {
             check_stopped(&dir, &file)?;
         }
         let bind = |address| console::Server::bind(address, Vec::new(), "--console");
-        let console = self.console.as_ref().map(bind).transpose()?;
+        let mut console = self.console.as_ref().map(bind).transpose()?;
+        if let Some(console) = console.as_mut().filter(|_| self.require_token) {
+            console.require_token()?;
+        }
         let config = if is_new {
             let host = self.host.as_deref().unwrap_or(LOCAL);
             let secured = self.tls.then(|| Secured::create(host)).transpose()?;
@@ -98,7 +104,7 @@ impl Quickstart {
             out.line(described);
             if let Some((console, cluster)) = console.zip(cluster) {
                 out.line(format!("The console is at {}\n", console.url()));
-                console.warn_if_public(out);
+                console.warn_of_access(&cluster, out);
                 console.spawn(cluster);
             }
         })

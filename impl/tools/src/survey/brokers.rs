@@ -19,6 +19,8 @@ pub(crate) struct Cluster {
     /// The address of that broker.
     pub(crate) contact: HostPort,
     pub(crate) brokers: BTreeMap<i32, Registration>,
+    /// The internal topics that clients of this broker need, but that it cannot create.
+    uncreatable_topics: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -80,6 +82,7 @@ async fn describe(
         id: response.cluster_id.to_string(),
         contact: address.clone(),
         brokers: response.brokers.iter().map(registration).collect(),
+        uncreatable_topics: response.uncreatable_topics.iter().map(ToString::to_string).collect(),
     })
 }
 
@@ -87,7 +90,8 @@ async fn describe(
 pub(super) struct Reading {
     id: i32,
     registration: Registration,
-    probe: Result<(), NoResult>,
+    /// The internal topics that it cannot create, if it responds.
+    probe: Result<Vec<String>, NoResult>,
     disks: Result<Vec<Disk>, NoResult>,
 }
 
@@ -105,9 +109,9 @@ async fn query_one(
     registration: &Registration,
 ) -> Reading {
     let address = &registration.address;
-    let probe = describe(stage, address, Some(cluster_id)).await.map(drop);
+    let probe = describe(stage, address, Some(cluster_id)).await.map(|it| it.uncreatable_topics);
     let disks = match &probe {
-        Ok(()) => disks(stage, address).await,
+        Ok(_) => disks(stage, address).await,
         Err(why) => Err(why.clone()),
     };
     Reading { id, registration: registration.clone(), probe, disks }
@@ -129,11 +133,15 @@ async fn disks(stage: Stage<'_>, address: &HostPort) -> Result<Vec<Disk>, NoResu
 }
 
 impl Reading {
+    pub(super) fn uncreatable_topics(&self) -> impl Iterator<Item = String> {
+        self.probe.iter().flatten().cloned()
+    }
+
     pub(super) fn into_broker(self, gaps: &mut Gaps) -> Broker {
         let Self { id, registration, probe, disks } = self;
         let state = match &probe {
-            Ok(()) if registration.is_fenced => BrokerState::Fenced,
-            Ok(()) => BrokerState::Online,
+            Ok(_) if registration.is_fenced => BrokerState::Fenced,
+            Ok(_) => BrokerState::Online,
             Err(NoResult::Timeout) => BrokerState::Silent,
             Err(why) if why.is_refused() => BrokerState::Down,
             Err(_) => BrokerState::Unreachable,

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use kraftig_client::HostPort;
+use kraftig_spec::controller::{GROUPS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
 use kraftig_wire::ErrorCode;
 
 use super::gaps::{Gaps, Subject};
@@ -102,8 +103,10 @@ pub(super) fn of(
         findings.disks(broker, gaps);
     }
     findings.partitions();
+    findings.internal_topics();
     findings.transactions();
     findings.groups(limits);
+    findings.lags();
     findings.timeouts(gaps, limits);
     findings.reassignments();
     (findings.problems, findings.notes)
@@ -285,6 +288,21 @@ impl Findings<'_> {
         self.notes.splice(..0, elections::note(&waiting, self.commands));
     }
 
+    fn internal_topics(&mut self) {
+        for topic in &self.survey.uncreatable_topics {
+            let (what, prefix) = match topic.as_str() {
+                GROUPS_TOPIC => ("Groups", "offsets.topic"),
+                TRANSACTIONS_TOPIC => ("Transactions", "transaction.state.log"),
+                SHARE_STATE_TOPIC => ("Share groups", "share.coordinator.state.topic"),
+                _ => continue,
+            };
+            let sentence = format!(
+                "{what} do not work: {topic} needs more brokers. Add some, or lower {prefix}.replication.factor and restart."
+            );
+            self.problem("internal-topic-missing", sentence, START_COMMAND.to_owned());
+        }
+    }
+
     fn transactions(&mut self) {
         for it in self.survey.hanging_transactions.iter().flatten() {
             let sentence = format!(
@@ -325,6 +343,31 @@ impl Findings<'_> {
             let (who, verb) = (subject("Group", &names), choose(names.len(), "has", "have"));
             let sentence = format!("{who} {verb} unread records, but no members.");
             self.note("group-without-members", sentence, self.commands.describe_group(first));
+        }
+    }
+
+    /// Notes the groups whose lag is not what it seems.
+    fn lags(&mut self) {
+        let is_outside: fn(&Group) -> bool = |group| group.offsets.iter().any(|it| it.outside_log);
+        let is_incomplete: fn(&Group) -> bool =
+            |group| group.lag.is_some() && group.partitions_without_offset > 0;
+        for (kind, applies, why) in [
+            (
+                "group-outside-log",
+                is_outside,
+                "rests on offsets outside of the logs. Records may be skipped",
+            ),
+            (
+                "group-lag-incomplete",
+                is_incomplete,
+                "lacks partitions that have records, but no offset",
+            ),
+        ] {
+            let groups: Vec<&Group> = self.survey.groups.iter().filter(|it| applies(it)).collect();
+            let Some(first) = groups.first() else { continue };
+            let names: Vec<_> = groups.iter().map(|it| shortened(&it.id, MAX_NAME_CHARS)).collect();
+            let sentence = format!("The lag of {} {why}.", subject("group", &names));
+            self.note(kind, sentence, self.commands.describe_group(first));
         }
     }
 

@@ -298,18 +298,36 @@ impl Reading {
         committed
     }
 
+    /// Counts the partitions that have received records, but have no position, in the topics that
+    /// the group reads or has read.
+    fn count_without_offset<T>(
+        &self,
+        positions: &BTreeMap<Key, T>,
+        partitions: &partitions::Reading,
+    ) -> usize {
+        let topics: BTreeSet<&Str> =
+            positions.keys().chain(&self.assigned).map(|key| &key.0).collect();
+        let of_topic =
+            |topic: &Str| partitions.leaders.range((topic.clone(), 0)..=(topic.clone(), i32::MAX));
+        let keys = topics.into_iter().flat_map(of_topic).map(|(key, _)| key);
+        keys.filter(|key| !positions.contains_key(key) && partitions.end(key) > Some(0)).count()
+    }
+
     fn candidate(&self, coordinator: i32, partitions: &partitions::Reading) -> Candidate {
         // A group keeps the offsets of topics that it has left. During a rebalance, the partitions
         // that it is going to read are unknown.
         let is_stable = self.listed.group_state == "Stable";
         let has_members = self.members.is_some_and(|count| count > 0);
         let (mut offsets, mut lagging) = (Vec::new(), Vec::new());
-        for (key, (committed, lag)) in self.positions(partitions) {
+        let positions = self.positions(partitions);
+        let partitions_without_offset = self.count_without_offset(&positions, partitions);
+        for (key, (committed, lag)) in positions {
             offsets.push(GroupOffset {
                 topic: key.0.to_string(),
                 partition: key.1,
                 committed,
                 lag,
+                outside_log: false,
             });
             let is_read = has_members && (!is_stable || self.assigned.contains(&key));
             if is_read && lag > Some(MARKER_LAG) {
@@ -329,6 +347,7 @@ impl Reading {
             coordinator,
             members: self.members,
             lag: lag.filter(|_| is_complete && !offsets.is_empty()),
+            partitions_without_offset,
             behind: false,
             stuck: false,
             records_per_second: None,

@@ -13,6 +13,7 @@ mod findings;
 mod gaps;
 mod groups;
 mod nodes;
+mod outside;
 mod partitions;
 mod progress;
 mod quorum;
@@ -179,6 +180,8 @@ impl Run<'_> {
         survey.cluster_id = Some(cluster.id.clone());
         survey.quorum = gaps.accept(Subject::Quorum, None, quorum);
         survey.reassignments = gaps.accept(Subject::Reassignments, None, reassignments);
+        survey.uncreatable_topics =
+            brokers.iter().flat_map(brokers::Reading::uncreatable_topics).collect();
         let mut brokers: Vec<Broker> = brokers.into_iter().map(|it| it.into_broker(gaps)).collect();
         brokers::mark_misadvertised(&mut brokers, &cluster.contact);
         let partitions = gaps.accept(Subject::Partitions, None, partitions);
@@ -215,13 +218,16 @@ impl Run<'_> {
         let now_ms = survey.time_ms;
         let limit_ms = now_ms.saturating_sub(self.limits.max_lag.as_millis() as i64).max(0);
         let (brokers, topics) = (&survey.brokers, &mut survey.topics);
-        let ((), waiting, (), failures, hanging) = tokio::join!(
+        let offsets = outside::suspects(&groups, &partitions);
+        let ((), bounds, waiting, (), failures, hanging) = tokio::join!(
             voters,
+            outside::query(stage, cluster, &partitions, &offsets),
             elections::query(stage, &cluster.contact, &partitions, has_controller),
             partitions::mark_under_min_isr(stage, &cluster.contact, brokers, topics),
             progress::mark(stage, cluster, &partitions, &mut groups, limit_ms),
             transactions::find_hanging(stage, cluster, &partitions, is_administrator, now_ms),
         );
+        bounds.mark(&mut groups);
         for (broker, why) in failures {
             gaps.add(Subject::Groups, Some(broker), why);
         }

@@ -19,8 +19,9 @@ use super::gaps::{Gaps, Subject};
 use super::nodes::{NoResult, Stage, join_all};
 use super::{Broker, Partition, PartitionCounts, PartitionState, Reassignment, Topic};
 
-/// The timestamp in a request for the end offset.
-const LATEST: i64 = -1;
+/// The timestamps in a request for the end offset and for the first one.
+pub(super) const LATEST: i64 = -1;
+pub(super) const EARLIEST: i64 = -2;
 const TOPIC_RESOURCE: i8 = 2;
 
 /// The topic and the index of a partition.

@@ -2,6 +2,8 @@
 //!
 //! `None` stands for a value that is unknown. All texts may come from other nodes and clients.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 /// The state of a cluster, as far as one user can see it.
@@ -29,6 +31,8 @@ pub(crate) struct Survey {
     pub(crate) records_per_second: Option<f64>,
     /// Sorted by name.
     pub(crate) topics: Vec<Topic>,
+    /// The internal topics that clients have needed, and for which there are too few brokers.
+    pub(crate) uncreatable_topics: BTreeSet<String>,
     /// Sorted by topic and partition.
     pub(crate) waiting_partitions: Option<Vec<WaitingPartition>>,
     pub(crate) reassignments: Option<Vec<Reassignment>>,
@@ -241,6 +245,8 @@ pub(crate) struct Group {
     pub(crate) members: Option<usize>,
     /// The sum of its partitions. `None` if the lag of one of them is unknown.
     pub(crate) lag: Option<i64>,
+    /// The number of partitions of its topics that have records, but no offset. The lag lacks them.
+    pub(crate) partitions_without_offset: usize,
     /// Whether it has members, but has not read records that have been waiting for too long.
     pub(crate) behind: bool,
     /// Whether it is behind, and is known not to advance.
@@ -258,12 +264,15 @@ impl Group {
 }
 
 #[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
 pub(crate) struct GroupOffset {
     pub(crate) topic: String,
     pub(crate) partition: i32,
     /// For a share group, the start offset.
     pub(crate) committed: i64,
     pub(crate) lag: Option<i64>,
+    /// Whether `committed` is before the start of the log, or after its end.
+    pub(crate) outside_log: bool,
 }
 
 /// An open transaction that no coordinator will end.

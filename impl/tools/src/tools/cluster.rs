@@ -9,12 +9,14 @@ use kraftig_tools_common::client::{address, block_on, client, refuse};
 use kraftig_tools_common::output::{Failure, Output};
 use kraftig_wire::messages::describe_cluster_request::DescribeClusterRequest;
 use kraftig_wire::messages::describe_cluster_response::DescribeClusterBroker;
+use kraftig_wire::messages::metadata_request::MetadataRequest;
 use kraftig_wire::messages::unregister_broker_request::UnregisterBrokerRequest;
 use serde_json::{Value, json};
 
 use super::broker_api_versions;
 use super::columns::pad;
 use crate::metadata_quorum::unregister_controller;
+use crate::survey::words::count;
 
 const EXAMPLES: &str = "\
 Examples:
@@ -181,6 +183,7 @@ impl Command {
 }
 
 async fn unregister(client: &Client, id: i32, out: &mut Output) -> Result<(), Failure> {
+    warn_of_losses(client, id, out).await;
     let request = UnregisterBrokerRequest { broker_id: id };
     match client.send(To::Controller, &request, |response| response.error_code).await {
         Err(error) if error.is_unsupported() => {
@@ -194,6 +197,28 @@ async fn unregister(client: &Client, id: i32, out: &mut Output) -> Result<(), Fa
         }
     }
     Ok(())
+}
+
+/// Warns if a broker is running, or has the only replica of partitions. Controllers do not say.
+async fn warn_of_losses(client: &Client, id: i32, out: &Output) {
+    let request =
+        MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+    let Ok(metadata) = client.send(To::Any, &request, |response| response.error_code).await else {
+        return;
+    };
+    if metadata.brokers.iter().any(|broker| broker.node_id == id) {
+        out.warn(format!(
+            "Warning: Broker {id} is running. It stops serving until it is restarted."
+        ));
+    }
+    let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
+    let sole = partitions.filter(|partition| partition.replica_nodes == [id]).count();
+    if sole > 0 {
+        out.warn(format!(
+            "Warning: Broker {id} has the only replica of {}, which will be offline until it returns.",
+            count(sole, "partition")
+        ));
+    }
 }
 
 /// Returns the lines of the table of nodes. All columns are padded, as in Kafka's output.

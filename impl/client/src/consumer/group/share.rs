@@ -2,6 +2,7 @@
 //! another one reads it, so heartbeats do not wait for the consumer.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use tokio::time::sleep;
 use super::coordinator::{Coordinator, LEAVE};
 use super::new_member_id;
 use crate::consumer::{GroupOptions, with_context};
+use crate::delays;
 use crate::{Bootstrap, Error, Options, check};
 
 /// Minimum time between two heartbeats.
@@ -99,6 +101,20 @@ impl Drop for ShareGroup {
     }
 }
 
+/// Reports why a heartbeat is repeated, once that has taken long.
+async fn report_problems(coordinator: &Coordinator) -> Infallible {
+    loop {
+        sleep(delays::REPORT_AFTER).await;
+        if let Some(error) = coordinator.problem() {
+            let cause = format!(
+                "Share group {} waits for its coordinator: {error}",
+                coordinator.group_id()
+            );
+            delays::report(&cause, &delays::trying_again(None));
+        }
+    }
+}
+
 /// Sends heartbeats until the coordinator rejects the member for good.
 async fn send_heartbeats(
     coordinator: &Coordinator,
@@ -108,7 +124,12 @@ async fn send_heartbeats(
     let mut assignment = Assignment::new();
     let mut delay = MIN_INTERVAL;
     loop {
-        let response = match coordinator.send(&request, |it| it.error_code).await {
+        let sent = tokio::select! {
+            biased;
+            sent = coordinator.send(&request, |it| it.error_code) => sent,
+            never = report_problems(coordinator) => match never {},
+        };
+        let response = match sent {
             Ok(response) => response,
             Err(error) => return error,
         };

@@ -162,7 +162,7 @@ async fn query_new(places: &mut Vec<Place>, addresses: Vec<HostPort>, security: 
 
 async fn visit(at: HostPort, security: SharedSecurity) -> Place {
     let deadline = Instant::now() + TIMEOUT;
-    let lookup = timeout_at(deadline, tokio::net::lookup_host((at.host.as_str(), at.port))).await;
+    let lookup = timeout_at(deadline, kraftig_host::net::lookup_host(&at.host, at.port)).await;
     let resolved = lookup.into_iter().flatten().flatten().collect();
     let outcome = one(&at, deadline, &security).await;
     Place { at, resolved, outcome }

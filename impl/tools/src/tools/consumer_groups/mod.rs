@@ -11,7 +11,6 @@ use clap::{ArgGroup, Args};
 use kraftig_client::{Client, HostPort};
 use kraftig_tools_common::client::{address, block_on};
 use kraftig_tools_common::output::{Failure, Output, fail};
-use regex::Regex;
 
 use self::list::{States, Types};
 use super::cluster_groups::{self, is_consumer_group};
@@ -179,11 +178,9 @@ impl ConsumerGroups {
 }
 
 fn validate(regex: &str, out: &mut Output) {
-    match Regex::new(regex) {
-        Ok(_) => out.line(format!("The regular expression `{regex}` is valid.")),
-        Err(error) => {
-            let error = error.to_string();
-            let why = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
+    match kraftig_server::coordinator::regex_error(regex) {
+        None => out.line(format!("The regular expression `{regex}` is valid.")),
+        Some(why) => {
             out.line(format!("The regular expression `{regex}` is invalid: {why}."));
             out.set_failed();
         }

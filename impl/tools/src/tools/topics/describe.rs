@@ -1,6 +1,7 @@
 //! `--describe`: prints the partitions and the configuration of topics.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use clap::Args;
 use kraftig_client::{Client, To};
@@ -20,8 +21,11 @@ use kraftig_wire::messages::list_partition_reassignments_response::OngoingPartit
 use kraftig_wire::messages::metadata_response::MetadataResponseTopic;
 use kraftig_wire::{ErrorCode, Str, Uuid};
 use serde_json::{Value, json};
+use tokio::time::timeout;
 
 use super::{name, timeout_ms};
+
+const REASSIGNMENTS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The resource type of a topic in requests for configurations.
 const TOPIC: i8 = 2;
@@ -73,7 +77,12 @@ impl Report {
     ) -> Result<(), Failure> {
         let mut partitions = self.partitions(client, &topics).await?;
         let mut configs = configs(client, &topics).await?;
-        let mut reassignments = reassignments(client).await?;
+        // Only the active controller has them, and partitions matter most while there is none.
+        let listed = timeout(REASSIGNMENTS_TIMEOUT, reassignments(client)).await;
+        let mut reassignments = listed.unwrap_or_else(|_| {
+            out.warn("Warning: No controller responds. Reassignments are not shown, and leaders may be outdated.");
+            Ok(BTreeMap::new())
+        })?;
         let cluster = client.cluster().await?;
         let running = cluster.brokers.iter().map(|broker| broker.broker_id).collect();
         let mut objects = Vec::new();

@@ -1,0 +1,55 @@
+//! Finds the offsets of groups that are outside of their logs. Their lag means nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::GroupOffset;
+use super::brokers::Cluster;
+use super::groups::{Candidate, MARKER_LAG};
+use super::nodes::{Stage, join_all};
+use super::partitions::{self, EARLIEST, Key, LATEST};
+
+/// The first and the end offsets of partitions.
+#[derive(Default)]
+pub(super) struct Bounds {
+    starts: BTreeMap<Key, i64>,
+    ends: BTreeMap<Key, i64>,
+}
+
+fn key(offset: &GroupOffset) -> Key {
+    (offset.topic.as_str().into(), offset.partition)
+}
+
+/// Returns the partitions in which a group is not exactly at the end.
+pub(super) fn suspects(groups: &[Candidate], partitions: &partitions::Reading) -> BTreeSet<Key> {
+    let offsets = groups.iter().flat_map(|candidate| &candidate.group.offsets);
+    offsets.filter(|it| partitions.end(&key(it)) != Some(it.committed)).map(key).collect()
+}
+
+/// Queries the ends again, because a group may have passed those that were read beside its offsets.
+/// A partition whose leader does not respond has a finding of its own.
+pub(super) async fn query(
+    stage: Stage<'_>,
+    cluster: &Cluster,
+    partitions: &partitions::Reading,
+    keys: &BTreeSet<Key>,
+) -> Bounds {
+    let shares = partitions.by_leader(cluster, keys);
+    let all = async |timestamp| {
+        let queries =
+            shares.iter().map(|share| partitions::offsets(stage, share, timestamp, false));
+        let found = join_all(queries.collect()).await.into_iter().flatten().flatten();
+        found.filter_map(|(key, offset)| Some((key, offset.ok()?))).collect()
+    };
+    Bounds { starts: all(EARLIEST).await, ends: all(LATEST).await }
+}
+
+impl Bounds {
+    pub(super) fn mark(&self, groups: &mut [Candidate]) {
+        for offset in groups.iter_mut().flat_map(|candidate| &mut candidate.group.offsets) {
+            let key = key(offset);
+            offset.outside_log =
+                self.starts.get(&key).is_some_and(|start| offset.committed + MARKER_LAG < *start)
+                    || self.ends.get(&key).is_some_and(|end| offset.committed > *end);
+        }
+    }
+}
