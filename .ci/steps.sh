@@ -81,6 +81,8 @@ gate_models() {
     step 'model coordinator' model coordinator
     step 'mutants of coordinators' mutants coordinator
     step 'model client' model client
+    step 'model client, reused sequences' model client --records 0 --transactions 2 --crashes 0 --with reused-sequences
+    step 'a mutant of clients is found' "$KRAFTIG_CHECK" mutants client --mutant duplicate-across-marker
     step 'model cluster' model cluster
     step 'a mutant of clusters is found' "$KRAFTIG_CHECK" mutants cluster --mutant tells-before-it-acts
     step 'model transaction' model transaction --epochs 3
@@ -175,6 +177,8 @@ part_models() {
     step 'model client, two elections' model client --elections 2 --crashes 0
     step 'model client, snapshots' model client --records 0 --elections 3 --with power-loss,snapshots
     step 'model client, two transactions' model client --records 0 --transactions 2
+    step 'model client, same epoch' model client --records 0 --transactions 2 --elections 0 --with same-epoch,punctual
+    step 'unknown clients that reuse sequences break' fails 1 "$KRAFTIG_CHECK" check client --records 0 --transactions 2 --with same-epoch
     step 'model client, three brokers' model client --brokers 3 --min-insync 2 --transactions 0 --with power-loss
     step 'model sender, longer' model sender --records 5 --faults 4
     step 'model sender, a transaction' model sender --records 5 --faults 4 --transactional
@@ -230,7 +234,9 @@ part_models() {
 
 part_simulation() {
     binaries
-    step 'simulation of 1000 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 1000
+    step 'simulation of 1000 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 1000 --keep-going
+    local first=$((SRANDOM + 1000000)) # new at every run
+    always step "simulation of 500 clusters from seed $first" "$KRAFTIG_SIMULATE" --cluster --seeds 500 --first-seed "$first" --keep-going
     step 'simulation beyond the guarantees' "$KRAFTIG_SIMULATE" --cluster --seeds 300 --beyond-guarantees
     step 'simulation finds the known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --seeds 1000
     step 'histories find most known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --no-replay
