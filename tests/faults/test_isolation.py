@@ -50,8 +50,9 @@ def test_share_groups_share_the_descriptor_of_a_segment(tmp_path):
     node.start()
     topic = queue.name
     for group in range(4):
-        shares.configure_group(node, f"group-{group}", shares.EARLIEST | {"share.partition.max.record.locks": 100})
-        tool(node, "console-share-consumer", "--topic", topic, "--group", f"group-{group}", "--max-messages", 1, "--command-property", "max.poll.records=1")
+        shares.configure_group(node, f"group-{group}", shares.EARLIEST)
+        tool(node, "console-share-consumer", "--topic", topic, "--group", f"group-{group}", "--max-messages", 1, "--release")
+        shares.Member(queue).acquire(GroupId=f"group-{group}", MaxRecords=1, BatchSize=1)  # the group keeps its position in the segment
     opened = [os.path.realpath(link) for link in Path(f"/proc/{node.process.pid}/fd").iterdir()]
     assert opened.count(str(node.dirs[0] / f"{topic}-0" / f"{0:020}.log")) == 1
 
