@@ -33,6 +33,8 @@ from tests.harness.waiting import LIMIT_S, until
 pytestmark = pytest.mark.slow
 COMMITS = ["a96cf1c", "2934795", "b5c8e0d", "acff92a9"]  # the first commit whose files and commands must remain compatible, and later releases
 COMMITS_WITH_KAFKA_4_4 = COMMITS[COMMITS.index("acff92a9"):]  # they have its levels, share and streams groups, and controller traces of format 3
+# Defaults that were wrong, each with its former value and that of Kafka. Without this interval, many joins of a group stall its coordinator.
+CORRECTED_DEFAULTS = {"group.streams.assignment.interval.ms": ("0", "1000")}
 SMALL = ("--nodes", "2", "--epochs", "1", "--values", "1")
 MACHINE_OUTPUT = (
     ("check", "quorum", *SMALL, "--json"),
@@ -162,7 +164,8 @@ def same_apis(was, now):
 
 def same_configurations(was, now):
     assert len(was) > 100, f"only {len(was)} configurations were found"
-    eq({name: (value, now.get(name, "gone")) for name, value in was.items() if now.get(name, "gone") != value}, {}, "configurations (before, after)")
+    changed = {name: (value, now.get(name, "gone")) for name, value in was.items() if now.get(name, "gone") != value}
+    eq(dict(changed.items() - CORRECTED_DEFAULTS.items()), {}, "configurations (before, after)")
 
 
 # ---------- files
