@@ -82,6 +82,7 @@ gate_models() {
     step 'mutants of coordinators' mutants coordinator
     step 'model client' model client
     step 'model client, reused sequences' model client --records 0 --transactions 2 --crashes 0 --with reused-sequences
+    step 'model client, expired records' model client --records 3 --transactions 0 --with expiry
     step 'a mutant of clients is found' "$KRAFTIG_CHECK" mutants client --mutant duplicate-across-marker
     step 'model cluster' model cluster
     step 'a mutant of clusters is found' "$KRAFTIG_CHECK" mutants cluster --mutant tells-before-it-acts

@@ -86,6 +86,11 @@ impl Bounds {
         self.has(Switch::ReusedSequences) || self.has(Switch::SameEpoch)
     }
 
+    /// The number of records that the idempotent producer gives up. They are its first ones.
+    pub(super) fn expired_records(self) -> u8 {
+        u8::from(self.has(Switch::Expiry) && self.records > 1)
+    }
+
     /// The `transaction.version` by which the producer's transactions end.
     pub(super) fn transaction_version(self) -> i8 {
         if self.reuses_sequences() { 0 } else { EPOCH_PER_TRANSACTION }
@@ -114,4 +119,7 @@ switches! { u8;
     SameEpoch = "same-epoch",
     /// Writes arrive only at the elected leader, and before the next transaction begins.
     Punctual = "punctual",
+    /// The idempotent producer gives up the first of several records, whose outcome is unknown. The
+    /// next one has its sequence number: in a new epoch, unless `same-epoch` is set.
+    Expiry = "expiry",
 }

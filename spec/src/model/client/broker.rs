@@ -171,6 +171,9 @@ impl Broker {
             Ok(Turn::Duplicate(original)) => (Handling::Duplicate, original.first_offset() as u8),
             Err(_) => return Some(Handling::Refused),
         };
+        if write.expires(bounds) {
+            return Some(handling);
+        }
         let (acknowledgement, end) =
             (Acknowledgement { write, offset }, Offset(i64::from(offset) + 1));
         let log = View::new(&self.log, &self.epochs, &self.replica);

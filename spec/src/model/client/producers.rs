@@ -9,7 +9,7 @@ const IDEMPOTENT_ID: i64 = 0;
 /// A batch of one record, or a marker. Records and transactions are numbered from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Write {
-    /// The record of the idempotent producer with this sequence number.
+    /// A record of the idempotent producer.
     Idempotent(u8),
     /// A record of a transaction.
     Transactional {
@@ -49,6 +49,11 @@ impl Write {
         matches!(self, Self::Marker { .. })
     }
 
+    /// Whether the producer gives up this record, and receives no response for it.
+    pub(super) fn expires(self, bounds: Bounds) -> bool {
+        matches!(self, Self::Idempotent(record) if record < bounds.expired_records())
+    }
+
     /// Whether this is a marker of `transaction`.
     pub(super) fn ends(self, transaction: u8) -> bool {
         matches!(self, Self::Marker { transaction: ended, .. } if ended == transaction)
@@ -77,7 +82,14 @@ impl Write {
             })
         };
         match self {
-            Self::Idempotent(sequence) => batch((IDEMPOTENT_ID, 0), sequence, false),
+            Self::Idempotent(record) if self.expires(bounds) => {
+                batch((IDEMPOTENT_ID, 0), record, false)
+            }
+            Self::Idempotent(record) => {
+                let expired = bounds.expired_records();
+                let epoch = i16::from(expired > 0 && !bounds.has(Switch::SameEpoch));
+                batch((IDEMPOTENT_ID, epoch), record - expired, false)
+            }
             Self::Transactional { transaction, sequence } => {
                 batch(producer_of(transaction), sequence, true)
             }
@@ -124,8 +136,9 @@ impl Producers {
 
     /// Returns the writes that may arrive at a broker: the next ones, and all earlier ones.
     pub(super) fn writes(&self, bounds: Bounds) -> Vec<Write> {
-        let mut writes = Vec::new();
-        self.add_in_order(&mut writes, (0..bounds.records).map(Write::Idempotent));
+        let expired = bounds.expired_records();
+        let mut writes: Vec<Write> = (0..expired).map(Write::Idempotent).collect();
+        self.add_in_order(&mut writes, (expired..bounds.records).map(Write::Idempotent));
         let of_transactions = writes.len();
         for transaction in 0..bounds.transactions {
             if bounds.has(Switch::Punctual) {
