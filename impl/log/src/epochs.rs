@@ -69,10 +69,15 @@ impl Log {
             return Ok(());
         }
         let before = std::mem::take(&mut self.epochs);
-        self.write_epochs().map_err(|error| {
+        if let Err(error) = self.write_epochs() {
             self.epochs = before;
-            error.into()
-        })
+            return Err(error.into());
+        }
+        tracing::warn!(
+            "Removed the leader epochs of {}, because it receives messages of format 0 or 1",
+            self.directory.display()
+        );
+        Ok(())
     }
 
     /// Reads the epochs of the batches between the log start offset and the first known epoch. A

@@ -55,10 +55,14 @@ pub(crate) fn settle(directory: &Path) -> Result<Vec<i64>, LogError> {
     found.retain(|file| file.mark.is_empty());
     let logs = found.iter().filter(|file| file.is_log());
     let bases: Vec<i64> = logs.map(|file| file.base).collect();
-    for file in found {
-        if file.kind.ends_with("index") && bases.binary_search(&file.base).is_err() {
-            disk::remove(&file.path)?;
-        }
+    found.retain(|file| file.kind.ends_with("index") && bases.binary_search(&file.base).is_err());
+    remove_all(&found)?;
+    if let Some(first) = found.first() {
+        tracing::warn!(
+            "Removed index files without a segment, {} in total, such as {}",
+            found.len(),
+            first.path.display()
+        );
     }
     Ok(bases)
 }

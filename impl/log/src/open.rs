@@ -81,6 +81,7 @@ impl Log {
             end: bases.first().copied().unwrap_or_default(),
             rebuild_from: i64::MAX,
             gaps: Vec::new(),
+            reindexed: Vec::new(),
         };
         let mut segments = loader.open_segments(&bases, now)?;
         let Loader { mut epochs, mut recovery, mut end, rebuild_from, gaps, .. } = loader;
@@ -165,6 +166,8 @@ struct Loader<'a> {
     rebuild_from: i64,
     /// The ends of unflushed segments that do not reach up to the next one.
     gaps: Vec<i64>,
+    /// The flushed segments whose indexes were missing or damaged.
+    reindexed: Vec<i64>,
 }
 
 impl Loader<'_> {
@@ -202,6 +205,13 @@ impl Loader<'_> {
             }
             segments.push(segment);
         }
+        if let Some(first) = self.reindexed.first() {
+            tracing::warn!(
+                "Rebuilt the missing or damaged indexes of segments, {} in total, such as {}",
+                self.reindexed.len(),
+                log_path(directory, *first).display()
+            );
+        }
         Ok(segments)
     }
 
@@ -214,6 +224,9 @@ impl Loader<'_> {
         };
         if let Some(end) = loaded {
             return Ok(end);
+        }
+        if self.stored_epochs.is_some() {
+            self.reindexed.push(segment.base);
         }
         self.recovery.segments_read += 1;
         let found = segment.reindex(self.directory, self.config, |header| {
@@ -277,7 +290,10 @@ impl Loader<'_> {
 fn none_if_malformed<T>(read: Result<T, CheckpointError>) -> Result<Option<T>, LogError> {
     match read {
         Ok(found) => Ok(Some(found)),
-        Err(CheckpointError::Malformed { .. }) => Ok(None),
+        Err(error @ CheckpointError::Malformed { .. }) => {
+            tracing::warn!("{error}. Ignoring the damaged file");
+            Ok(None)
+        }
         Err(CheckpointError::Disk(error)) => Err(error.into()),
     }
 }

@@ -115,6 +115,10 @@ impl Log {
             if base < rebuild_from
                 && !self.transactions.load(&self.directory, base..end, is_active)?
             {
+                tracing::warn!(
+                    "{} is damaged. Rebuilding it from the log",
+                    transactions::path(&self.directory, base).display()
+                );
                 rebuild_from = base;
             }
         }
@@ -252,6 +256,10 @@ pub(crate) fn read_snapshot(path: &Path) -> Result<Option<Producers>, DiskError>
     let producers = parse_snapshot(&disk::read(path)?);
     if producers.is_none() {
         disk::remove(path)?;
+        tracing::warn!(
+            "Removed the damaged producer snapshot {}. Rebuilding the state of the producers from the log",
+            path.display()
+        );
     }
     Ok(producers)
 }

@@ -38,6 +38,8 @@ pub(super) struct Filter {
     pub(super) now: i64,
     /// A buffer that is reused for each batch.
     pub(super) kept: Vec<bool>,
+    /// The number of records that were removed because they have no key.
+    pub(super) keyless: u64,
 }
 
 /// The result for a batch.
@@ -139,6 +141,7 @@ impl Filter {
                         && self.keys.get(key).is_none_or(|last| record.offset >= last)
                 });
             begins_horizon |= stays && record.value.is_none() && horizon.is_none();
+            self.keyless += u64::from(!stays && record.key.is_none());
             self.kept.push(stays);
         }
         if !self.kept.contains(&true) {

@@ -118,6 +118,7 @@ impl Log {
                 max_record_bytes: usize::MAX,
                 now,
                 kept: Vec::new(),
+                keyless: 0,
             },
             has_keys: false,
             sources: sources.collect(),
@@ -147,6 +148,13 @@ impl Compaction {
         loop {
             let sources = self.next_group();
             let Some(first) = sources.first() else {
+                let keyless = std::mem::take(&mut self.filter.keyless);
+                if keyless > 0 {
+                    tracing::warn!(
+                        "Compaction has removed records without a key from {}, {keyless} in total",
+                        self.directory.display()
+                    );
+                }
                 return Ok(None);
             };
             let Some(last) = sources.iter().rposition(|source| source.size > 0) else {

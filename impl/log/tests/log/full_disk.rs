@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::common::{TOPIC, batch, content, small};
 use kraftig_log::disk::simulated::{Access, Disk};
@@ -102,6 +103,31 @@ fn a_failed_truncation_leaves_nothing_flushed_beyond_the_end() {
     });
     assert!(is_out_of_room(&log.truncate_to(29, 0)));
     assert!(log.flushed_offset() <= log.end_offset());
+}
+
+#[test]
+fn a_restart_leaves_no_earlier_epochs_even_if_it_fails() {
+    for failing in [None, Some("leader-epoch-checkpoint.tmp"), Some("00000000000000000050.log")] {
+        let disk = Disk::mount(Path::new("/simulated/full-restart"));
+        let directory = left_by_a_crash(&disk);
+        let mut log = open(&directory, Known::default());
+        let has_failed = AtomicBool::new(false);
+        disk.observe(move |access, path| {
+            let fails = access == Access::Create
+                && failing.is_some_and(|name| path.ends_with(name))
+                && !has_failed.swap(true, Ordering::Relaxed);
+            if fails { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+        });
+        assert_eq!(log.restart_at(50, 0).is_err(), failing.is_some());
+        if failing != Some("leader-epoch-checkpoint.tmp") {
+            assert_eq!(epochs_in_file(&directory), "0\n0\n", "{failing:?}");
+        }
+        log.append(&batch(50, 1, 3, 5), 0).unwrap();
+        log.close(0).unwrap();
+        assert_eq!(epochs_in_file(&directory), "0\n1\n3 50\n", "{failing:?}");
+        let log = open(&directory, Known { clean: true, ..Known::default() });
+        assert_eq!((log.start_offset(), log.end_offset()), (50, 51));
+    }
 }
 
 #[test]

@@ -4,6 +4,7 @@
 use std::fs;
 
 use crate::common::{Replica, TOPIC, batch, small};
+use crate::warnings::warnings_of;
 use kraftig_log::{
     Known, Log, LogConfig, LogError, Recovery, TimestampedOffset, before_later_epochs,
     end_of_batches,
@@ -89,6 +90,16 @@ fn nothing_is_lost_at_a_start() {
     log.close(0).unwrap();
     let mut log = replica.open_clean();
     assert_eq!((log.end_offset(), read(&mut log, 0).len()), (END + 2, 29));
+}
+
+#[test]
+fn the_removal_of_the_epochs_causes_one_warning() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    let warnings = warnings_of(|| {
+        log.append_as_follower(&lines()[..2].concat(), 0).unwrap();
+    });
+    assert!(matches!(&warnings[..], [one] if one.contains("leader epochs")), "{warnings:?}");
 }
 
 #[test]

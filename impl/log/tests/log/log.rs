@@ -1,7 +1,13 @@
 //! Tests the operations of a log: appends, reads, timestamps, flushes, truncation, retention,
 //! producers.
 
-use crate::common::{Replica, batch, content, small};
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use crate::common::{Replica, TOPIC, batch, content, small};
+use kraftig_log::disk::simulated::{Access, Disk};
 use kraftig_log::{
     Known, Log, LogConfig, LogError, ProducedBatch, TimestampedOffset, before_later_epochs,
 };
@@ -314,6 +320,26 @@ fn a_flush_covers_what_was_there_when_it_began() {
     log.advance_start_to(log.end_offset(), 0).unwrap();
     flush.sync().unwrap();
     assert_eq!(log.flushed(&flush, 0), log.end_offset());
+}
+
+/// Linux reports a failed write-back only once, although the records are not on the disk.
+#[test]
+fn no_flush_succeeds_after_a_failed_one() {
+    let disk = Disk::mount(Path::new("/simulated/failed-flush"));
+    let directory = disk.path().join("t-0");
+    let mut log = Log::create(&directory, TOPIC, Some(0), Arc::new(small()), 0).unwrap();
+    log.flush(0).unwrap();
+    log.append(&batch(0, 1, 0, 0), 0).unwrap();
+    let (first, concurrent) = (log.flush_handle().unwrap(), log.flush_handle().unwrap());
+    let has_failed = AtomicBool::new(false);
+    disk.observe(move |access, _| {
+        let fails = access == Access::Flush && !has_failed.swap(true, Ordering::Relaxed);
+        if fails { Err(io::Error::other("broken")) } else { Ok(()) }
+    });
+    first.sync().unwrap_err();
+    concurrent.sync().unwrap_err();
+    log.flush(0).unwrap_err();
+    assert_eq!(log.flushed_offset(), 0);
 }
 
 /// Other operations wait for this flush.

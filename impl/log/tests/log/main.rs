@@ -11,3 +11,4 @@ mod model;
 mod searches;
 mod snapshot_power_loss;
 mod transactions;
+mod warnings;

@@ -47,8 +47,9 @@ pub(super) struct Files {
     gone: Names,
 }
 
-/// Partitions by topic and index.
-type Names = BTreeSet<(Arc<str>, i32)>;
+/// A partition by topic and index.
+pub(super) type Name = (Arc<str>, i32);
+pub(super) type Names = BTreeSet<Name>;
 
 pub(super) type Entries = Vec<(Arc<str>, i32, i64)>;
 
@@ -193,54 +194,52 @@ impl LogDirectory {
     }
 }
 
-/// The entries of a partition that moves to another log directory. No other thread writes the files
+/// The entries of partitions that move to another log directory. No other thread writes the files
 /// of either directory while this exists.
 pub(super) struct Transfer<'a> {
-    name: (Arc<str>, i32),
     source: (&'a LogDirectory, MutexGuard<'a, Files>),
     target: (&'a LogDirectory, MutexGuard<'a, Files>),
 }
 
 impl<'a> Transfer<'a> {
-    /// Locks the files. Only one move at a time does this, so the order of the locks is free.
-    pub(super) fn begin(
-        partition: &Partition,
-        source: &'a LogDirectory,
-        target: &'a LogDirectory,
-    ) -> Self {
+    /// Locks the files. Only one thread at a time does this, so the order of the locks is free.
+    pub(super) fn begin(source: &'a LogDirectory, target: &'a LogDirectory) -> Self {
         Self {
-            name: (partition.topic.clone(), partition.index),
             source: (source, lock(&source.checkpoints)),
             target: (target, lock(&target.checkpoints)),
         }
     }
 
-    /// Writes the entries of the target, before the move. Returns `false` on failure.
-    pub(super) fn write_target(&mut self, offsets: &Offsets) -> bool {
+    /// Writes the entries of the target, before the moves. Returns `false` on failure.
+    pub(super) fn write_target(&mut self, partitions: &[(Name, Offsets)]) -> bool {
         let (source, files) = &self.source;
         let compacted = files.entries(&source.path.join(CLEANER)).unwrap_or_default();
-        let is_own =
-            |entry: &&(Arc<str>, i32, i64)| entry.0 == self.name.0 && entry.1 == self.name.1;
-        let compacted = compacted.iter().find(is_own).map(|entry| entry.2);
-        let entries = [
-            (RECOVERY_POINT, Some(offsets.flushed)),
-            (LOG_START, Some(offsets.start).filter(|start| *start > 0)),
-            (REPLICATION, Some(offsets.high_watermark)),
-            (CLEANER, compacted),
-        ];
+        let entry = |file: &str, name: &Name, offsets: &Offsets| match file {
+            RECOVERY_POINT => Some(offsets.flushed),
+            LOG_START => Some(offsets.start).filter(|start| *start > 0),
+            REPLICATION => Some(offsets.high_watermark),
+            _ => compacted.iter().find(|it| it.1 == name.1 && it.0 == name.0).map(|it| it.2),
+        };
         let (target, files) = &mut self.target;
-        entries.into_iter().all(|(file, offset)| match offset {
-            Some(offset) => files.set(file, target, [(self.name.clone(), offset)]),
-            None => files.forget(file, target, &Names::from([self.name.clone()])),
+        [RECOVERY_POINT, LOG_START, REPLICATION, CLEANER].into_iter().all(|file| {
+            let (mut present, mut absent) = (Vec::new(), Names::new());
+            for (name, offsets) in partitions {
+                if let Some(offset) = entry(file, name, offsets) {
+                    present.push((name.clone(), offset));
+                } else {
+                    absent.insert(name.clone());
+                }
+            }
+            (present.is_empty() || files.set(file, target, present))
+                && (absent.is_empty() || files.forget(file, target, &absent))
         })
     }
 
-    /// Removes the entries of the source, after the move. Entries that remain do no harm.
-    pub(super) fn forget_source(self) {
+    /// Removes the entries of the source, after the moves. Entries that remain do no harm.
+    pub(super) fn forget_source(self, moved: &Names) {
         let (source, mut files) = self.source;
-        let gone = Names::from([self.name]);
         for file in [RECOVERY_POINT, LOG_START, REPLICATION, CLEANER] {
-            files.forget(file, source, &gone);
+            files.forget(file, source, moved);
         }
     }
 }

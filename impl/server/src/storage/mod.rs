@@ -19,6 +19,7 @@ mod renames;
 mod roles;
 mod shared_replicas;
 mod shutdown_files;
+mod stored_offsets;
 mod throttle;
 mod topic_config;
 mod tracer;

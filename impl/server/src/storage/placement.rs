@@ -10,7 +10,7 @@ use kraftig_spec::types::DirectoryId;
 use super::apply::New;
 use super::checkpoints::ALL_UNUSED;
 use super::directory::LogDirectory;
-use super::{ReplicaManager, recovery};
+use super::{ReplicaManager, stored_offsets};
 use crate::config::Config;
 
 /// Applies `cordoned.log.dirs`.
@@ -47,7 +47,8 @@ impl ReplicaManager {
         // without records.
         let listed: Vec<_> = if is_first && offline.is_some() {
             let listed = |directory: &Arc<LogDirectory>| {
-                (!directory.is_offline()).then(|| recovery::offsets(directory, RECOVERY_POINT))
+                (!directory.is_offline())
+                    .then(|| stored_offsets::offsets(directory, RECOVERY_POINT))
             };
             self.directories.iter().map(listed).collect()
         } else {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use kraftig_host::hash::HashMap;
 use kraftig_host::{process, thread};
 use kraftig_log::checkpoint::{
-    self, CLEANER, CheckpointError, LOG_START, PARTITION_METADATA, RECOVERY_POINT, REPLICATION,
+    CLEANER, CheckpointError, LOG_START, PARTITION_METADATA, RECOVERY_POINT, REPLICATION,
 };
 use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::{self, PartitionDir};
@@ -21,13 +21,13 @@ use kraftig_spec::types::{NodeId, TopicId};
 
 use super::directory::{LogDirectory, is_out_of_descriptors};
 use super::renames::Mark;
+use super::stored_offsets::{
+    CHECKPOINTS, Ends, correct, offsets, or_offline, read_offsets, warn_of_short_logs,
+};
 use super::{FoundIn, in_parallel, now_ms};
-use crate::summary::Summary;
 
 /// The directory of the metadata log, which belongs to the quorum.
 const METADATA_DIR: &str = "__cluster_metadata-0";
-/// The files with an offset for each partition.
-const CHECKPOINTS: [&str; 4] = [RECOVERY_POINT, REPLICATION, LOG_START, CLEANER];
 
 /// The reason why the node cannot start with its log directories.
 #[derive(Debug, thiserror::Error)]
@@ -392,51 +392,6 @@ pub(super) fn open(
     (found, is_complete)
 }
 
-/// The log end offset of each open log, by topic and partition.
-type Ends<'a> = HashMap<(&'a str, i32), i64>;
-
-/// Corrects the offsets in a checkpoint that are beyond the log end offset. They would be wrong
-/// once the log has grown past them. Either the log was longer, or it is another copy. Recovery
-/// points and high watermarks are lowered to the end, because everything before it was flushed or
-/// committed. Log start offsets and compaction offsets are removed, because the correct ones are
-/// unknown.
-fn correct(directory: &LogDirectory, name: &str, ends: &Ends<'_>) -> Result<(), LogError> {
-    let path = directory.path.join(name);
-    let mut offsets = match checkpoint::read_offsets(&path).map_err(LogError::from) {
-        Err(error) if !concerns_only_files(&error) => return Err(error),
-        // A damaged checkpoint is ignored anyway.
-        read => read.unwrap_or_default(),
-    };
-    let there = offsets.clone();
-    offsets.retain(|(topic, index), offset| match ends.get(&(topic.as_str(), *index)) {
-        Some(end) if end < offset => {
-            *offset = *end;
-            [RECOVERY_POINT, REPLICATION].contains(&name)
-        }
-        _ => true,
-    });
-    let lines = offsets.iter().map(|((topic, index), offset)| (topic.as_str(), *index, *offset));
-    if offsets == there { Ok(()) } else { Ok(checkpoint::write_offsets(&path, lines)?) }
-}
-
-/// Logs the partitions that lack flushed records, which no crash explains.
-fn warn_of_short_logs(
-    directory: &LogDirectory,
-    recovery_points: &BTreeMap<(String, i32), i64>,
-    ends: &Ends<'_>,
-) {
-    let mut short = Summary::default();
-    for ((topic, index), flushed) in recovery_points {
-        if let Some(end) = ends.get(&(topic.as_str(), *index)).filter(|end| *end < flushed) {
-            short.add(&format!("{topic}-{index} (ends at {end}, was flushed up to {flushed})"));
-        }
-    }
-    if !short.is_empty() {
-        let path = directory.path.display();
-        tracing::warn!("Logs in {path} have lost records, or are older copies: {short}");
-    }
-}
-
 fn log_recovery(replica: &Replica, log: &Log, recovery: &kraftig_log::Recovery) {
     let Replica { topic, index, .. } = replica;
     if let Some(damage) = &recovery.damage_kept {
@@ -457,29 +412,6 @@ fn log_recovery(replica: &Replica, log: &Log, recovery: &kraftig_log::Recovery) 
             log.start_offset()
         );
     }
-}
-
-type Offsets = BTreeMap<(String, i32), i64>;
-
-/// Reads a checkpoint, or takes its directory offline.
-pub(super) fn offsets(directory: &LogDirectory, name: &str) -> Offsets {
-    or_offline(directory, read_offsets(directory, name))
-}
-
-/// A damaged checkpoint counts as empty: the logs are read from the beginning.
-fn read_offsets(directory: &LogDirectory, name: &str) -> Result<Offsets, LogError> {
-    match checkpoint::read_offsets(&directory.path.join(name)).map_err(LogError::from) {
-        Err(error) if concerns_only_files(&error) => {
-            tracing::warn!("{error}. Treating the file as empty");
-            Ok(Offsets::new())
-        }
-        read => read,
-    }
-}
-
-/// A directory with an unreadable checkpoint goes offline, or the next one would replace it.
-fn or_offline(directory: &LogDirectory, read: Result<Offsets, LogError>) -> Offsets {
-    read.inspect_err(|error| directory.take_offline(error)).unwrap_or_default()
 }
 
 /// Removes a replica from those found on the disk, if it belongs to this topic and not to an
@@ -636,6 +568,7 @@ pub(super) fn set_unusable_aside(directory: &LogDirectory, path: &Path) {
 
 #[cfg(test)]
 mod tests {
+    use kraftig_log::checkpoint;
     use kraftig_spec::types::{DirectoryId, Uuid};
     use rustix::io::Errno;
     use tokio::sync::Notify;

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use crate::common::{Replica, TOPIC, of_producer, small};
+use crate::warnings::warnings_of;
 use bytes::Bytes;
 use kraftig_log::disk::{self, simulated::Disk};
 use kraftig_log::{
@@ -113,6 +114,21 @@ fn fill(log: &mut Log, rounds: usize) {
         let batch = batch.recompressed(codecs[round % 3], None, 1 << 20).unwrap();
         log.append(&batch, round as i64).unwrap();
     }
+}
+
+#[test]
+fn removed_records_without_a_key_cause_one_warning() {
+    let replica = Replica::new(small());
+    let mut log = replica.create();
+    for base in 0..20 {
+        log.append(&crate::common::batch(base, 1, 5, 0), 0).unwrap();
+    }
+    fill(&mut log, 50);
+    let warnings = warnings_of(|| assert!(compact(&mut log, None, 1000) > 20));
+    let is_expected = |one: &str| one.contains("without a key") && one.ends_with(", 20 in total");
+    assert!(matches!(&warnings[..], [one] if is_expected(one)), "{warnings:?}");
+    let warnings = warnings_of(|| assert!(compact(&mut log, None, 1000) > 20));
+    assert!(warnings.is_empty(), "{warnings:?}");
 }
 
 #[test]

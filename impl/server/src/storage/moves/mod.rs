@@ -2,7 +2,7 @@
 //!
 //! 1. The log is [copied](kraftig_log::copy) to a `-future` directory while the replica serves.
 //! 2. When the copy has caught up, the target is reported to the controller.
-//! 3. When the metadata has the target, the partition switches to the copy.
+//! 3. When the metadata has the target, the partition [switches](switch) to the copy.
 //!
 //! A move that ends between 2 and 3 reports the source again. After a crash there, the next start
 //! [uses the source](resume), which may have more records than the copy. If the source is offline
@@ -11,6 +11,9 @@
 
 mod request;
 mod resume;
+mod switch;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -20,13 +23,12 @@ use std::time::Duration;
 
 use kraftig_host::task::spawn_blocking;
 use kraftig_log::LogError;
-use kraftig_log::copy::{LogCopy, MoveError};
+use kraftig_log::copy::LogCopy;
 use kraftig_log::disk::DiskError;
 use kraftig_log::partition_dir::replica_name;
 use tokio::sync::{Notify, Semaphore};
 
 use super::directory::LogDirectory;
-use super::partition::Switch;
 use super::{Key, Partition, ReplicaManager, lock, recovery};
 
 /// Interval at which a move that waits for the controller checks the metadata.
@@ -77,9 +79,12 @@ struct Move {
 }
 
 /// The result of a step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
     Copied,
     Waits,
+    /// The partition can switch to its copy.
+    Ready,
     Moved,
     Failed,
 }
@@ -132,17 +137,31 @@ impl ReplicaManager {
         active.last = Some(key);
         let count = u32::try_from(active.moves.len()).unwrap_or(u32::MAX);
         let mut one = active.moves.remove(&key)?;
-        let step = self.step(&mut one, is_queued).unwrap_or_else(|error| {
-            Self::fail_move(&one, error);
+        let step = self.step_or_fail(&mut one, is_queued);
+        if step == Step::Ready {
+            self.switch_with_others(&mut active, one);
+        } else {
+            self.conclude(&mut active, one, step);
+        }
+        Some(if step == Step::Waits { POLL_INTERVAL / count } else { delay })
+    }
+
+    fn step_or_fail(&self, one: &mut Move, is_queued: bool) -> Step {
+        self.step(one, is_queued).unwrap_or_else(|error| {
+            Self::fail_move(one, error);
             Step::Failed
-        });
-        let delay = if matches!(step, Step::Waits) { POLL_INTERVAL / count } else { delay };
+        })
+    }
+
+    /// Puts a move back after its step, or ends it. The checkpoints must not be locked.
+    fn conclude(&self, active: &mut Active, one: Move, step: Step) {
         match step {
-            Step::Copied | Step::Waits => drop(active.moves.insert(key, one)),
+            Step::Copied | Step::Waits | Step::Ready => {
+                active.moves.insert(one.partition.key(), one);
+            }
             Step::Moved => tracing::info!("Moved {}", one.description()),
             Step::Failed => self.cancel(one),
         }
-        Some(delay)
     }
 
     /// A queued move copies nothing until it has been the first one.
@@ -181,19 +200,7 @@ impl ReplicaManager {
                 return Ok(Step::Waits);
             }
         }
-        match partition.switch_to(copy, target) {
-            Ok(Switch::Done(old)) => {
-                target.awaited.fetch_sub(usize::from(*is_reported), Ordering::AcqRel);
-                let delay = Duration::from_millis(partition.config().file_delete_delay_ms);
-                if let Some(path) = old {
-                    self.remove_later(path, delay);
-                }
-                Ok(Step::Moved)
-            }
-            Ok(Switch::NotYet) => Ok(Step::Copied),
-            Ok(Switch::NoCheckpoints) => Ok(Step::Failed),
-            Err(MoveError::NotMoved(error) | MoveError::Interrupted(error)) => Err(error),
-        }
+        Ok(Step::Ready)
     }
 
     fn create_copy(&self, one: &mut Move) -> Result<(), DiskError> {

@@ -9,7 +9,6 @@ use kraftig_log::disk::DiskError;
 use kraftig_spec::partition::Event;
 
 use super::{LazyLog, Offsets, Partition};
-use crate::storage::checkpoints::Transfer;
 use crate::storage::directory::LogDirectory;
 
 /// The result of an attempt to switch to a copy.
@@ -19,8 +18,6 @@ pub(in crate::storage) enum Switch {
     Done(Option<PathBuf>),
     /// The log has changed too much since the last step, or is gone.
     NotYet,
-    /// The checkpoints of the target cannot be written.
-    NoCheckpoints,
 }
 
 impl Partition {
@@ -52,23 +49,23 @@ impl Partition {
         self.lock().log.as_ref().map(LazyLog::truncations)
     }
 
-    /// Switches to `copy`, which is in `target`. Requests for the partition wait while the last
-    /// records are copied and the directories are renamed. Blocks.
+    /// Returns the number of truncations, and the offsets for the checkpoints of the target.
+    pub(in crate::storage) fn plan_switch(&self) -> Option<(u64, Offsets)> {
+        self.with_log(|log, high_watermark| {
+            let (start, flushed) = (log.start_offset(), log.end_offset());
+            (log.truncations(), Offsets { start, high_watermark, flushed })
+        })
+    }
+
+    /// Switches to `copy`, which is in `target`. The checkpoints of `target` must have the offsets
+    /// of the [plan](Self::plan_switch) with these `truncations`. Requests for the partition wait
+    /// while the last records are copied and the directories are renamed. Blocks.
     pub(in crate::storage) fn switch_to(
         &self,
         copy: &mut LogCopy,
         target: &Arc<LogDirectory>,
+        truncations: u64,
     ) -> Result<Switch, MoveError> {
-        let source = Arc::clone(&self.directory);
-        let mut checkpoints = Transfer::begin(self, &source, target);
-        let before = self.with_log(|log, high_watermark| {
-            let (start, flushed) = (log.start_offset(), log.end_offset());
-            (log.truncations(), Offsets { start, high_watermark, flushed })
-        });
-        let Some((truncations, offsets)) = before else { return Ok(Switch::NotYet) };
-        if !checkpoints.write_target(&offsets) {
-            return Ok(Switch::NoCheckpoints);
-        }
         let mut guard = self.lock();
         let state = &mut *guard;
         state.trace_log();
@@ -82,13 +79,11 @@ impl Partition {
         }
         if let Err(MoveError::Interrupted(error)) = &moved {
             // Under the lock, so that no record is appended that the copy lacks.
-            source.take_offline(error);
+            self.directory.take_offline(error);
         }
         let old = moved?;
         self.directory.set(target);
         state.take(self, Event::Grown);
-        drop(guard);
-        checkpoints.forget_source();
         Ok(Switch::Done(old))
     }
 }
