@@ -28,6 +28,7 @@ pub mod sync_group;
 mod tests;
 mod transactional;
 pub mod txn_offset_commit;
+mod warnings;
 
 use std::future::pending;
 use std::sync::Arc;

@@ -22,9 +22,9 @@ use kraftig_wire::batch::BatchHeader;
 use tokio::sync::watch;
 use tracing::Level;
 
-use super::Shared;
 use super::list_groups::listed;
 use super::search::{Searcher, search};
+use super::{Shared, warnings};
 use crate::coordinator::runtime::{
     EndedTransaction, LoadError, Output, Reply, SharedStep, StateMachine,
 };
@@ -81,6 +81,7 @@ impl StateMachine for Groups {
     fn update(shared: &Shared, image: &Arc<Image>) -> Option<Arc<SharedStep<Self>>> {
         let before = shared.image.load_full();
         shared.image.store(Arc::new(before.after(image.clone())));
+        warnings::capped_configs(shared, &before.metadata, image);
         let deleted =
             before.metadata.topics.diff(&image.topics).filter_map(|change| match change {
                 DiffItem::Remove(id, topic) => {
@@ -217,6 +218,7 @@ impl Groups {
         let state_before = if is_logged { state(self.store.groups()) } else { None };
         let input = output.trace.is_enabled().then(|| Input::Event(event.clone()));
         let is_read_only = output.lacks_replicas();
+        let joins = matches!(&event, Event::ConsumerHeartbeat(_, it) if it.epoch == 0);
         let decision = self.decide(id, input, output, |store, context| {
             if is_read_only {
                 store.step_read_only(id, context, &event)
@@ -225,6 +227,7 @@ impl Groups {
             }
         });
         let Some(decision) = decision else { return };
+        warnings::refused_migration(self.store.groups(), id, joins, &decision.effects);
         if is_logged
             && let state = state(self.store.groups())
             && state != state_before
@@ -244,7 +247,13 @@ impl Groups {
         step: impl FnOnce(&mut Store, Context<'_>) -> T,
     ) -> T {
         let (now, max_bytes) = (output.now_ms, output.journal.max_step_bytes());
-        let fits = |records: &[Record]| records::size_of_all(id, records) <= max_bytes;
+        let fits = |records: &[Record]| {
+            let bytes = records::size_of_all(id, records);
+            if bytes > max_bytes {
+                warnings::too_large(id, bytes, max_bytes);
+            }
+            bytes <= max_bytes
+        };
         let image = self.shared.image.load();
         let is_share = self.store.groups().get(id).is_none_or(|group| group.share().is_ok());
         let context = image.context(id, now, &fits);

@@ -10,6 +10,7 @@ use kraftig_wire::{ErrorCode, Str};
 use super::request::optional;
 use super::{Coordinator, errors};
 use crate::net::ConnectionContext;
+use crate::warnings::warn_occasionally;
 
 /// The first version in which a member must name the protocol.
 const PROTOCOL_SINCE: i16 = 5;
@@ -35,8 +36,13 @@ pub async fn handle(
     let group = request.group_id.detach();
     let sync = sync(&request);
     drop(request);
+    let member = sync.member.clone();
     let sync = |caller| Event::Sync(caller, sync);
-    match coordinator.request(Some(connection), &group, sync).await {
+    let answer = coordinator.request(Some(connection), &group, sync).await;
+    if matches!(&answer, Ok(Answer::Sync(it)) if it.error.is_none() && it.assignment.is_empty()) {
+        warn_occasionally!("Group {group}: the leader has sent no assignment for member {member}");
+    }
+    match answer {
         Ok(Answer::Sync(answer)) => SyncGroupResponse {
             error_code: answer.error.as_ref().map_or(ErrorCode::NONE, errors::code).0,
             protocol_type: answer.protocol_type.as_deref().map(Str::from),

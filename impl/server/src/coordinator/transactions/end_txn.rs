@@ -2,13 +2,14 @@
 
 use kraftig_mutable::mutable;
 use kraftig_spec::producer::reuses_sequences;
-use kraftig_spec::transaction::{Answer, End, Event, Producer};
+use kraftig_spec::transaction::{Answer, End, Error, Event, Producer};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::end_txn_request::EndTxnRequest;
 use kraftig_wire::messages::end_txn_response::EndTxnResponse;
 
 use super::errors::Known;
 use super::{CALLER, Coordinator, MAX_HOLD};
+use crate::warnings::warn_occasionally;
 
 /// The first version that supports `PRODUCER_FENCED`.
 const FENCED_SINCE: i16 = 2;
@@ -22,6 +23,15 @@ pub(crate) fn client_version(software: Option<(&str, &str)>, version: i16) -> i1
         Some((name, version)) if reuses_sequences(name, version) => End::REUSES_SEQUENCES,
         _ => 0,
     }
+}
+
+fn warn_of_contradiction(request: &EndTxnRequest) {
+    warn_occasionally!(
+        "Transactional id {}: refused to {}, because its transaction has the opposite outcome, or \
+         has not begun",
+        request.transactional_id,
+        if request.committed { "commit" } else { "abort" }
+    );
 }
 
 /// Returns the response when the outcome is committed. The markers are written afterwards.
@@ -42,7 +52,12 @@ pub async fn handle(
         .request(&request.transactional_id, MAX_HOLD, Event::End(CALLER, end))
         .await
     {
-        Ok(Answer::End(answer)) => answer.map_err(|error| known.code(error)),
+        Ok(Answer::End(answer)) => {
+            if answer == Err(Error::InvalidTxnState) {
+                warn_of_contradiction(request);
+            }
+            answer.map_err(|error| known.code(error))
+        }
         Ok(_) => Err(ErrorCode::UNKNOWN_SERVER_ERROR),
         Err(error) => Err(error),
     };

@@ -19,6 +19,7 @@ use super::held::HeldRequests;
 use super::markers::Delivery;
 use super::records;
 use crate::coordinator::runtime::{LoadError, Output, Reply, StateMachine};
+use crate::warnings::warn_occasionally;
 
 /// Maximum number of ids that are checked for expiration between two batches of requests.
 const MAX_EXPIRATION_CHECKS: usize = 256;
@@ -190,7 +191,15 @@ impl Transactions {
         let max_batch_bytes = output.journal.max_batch_bytes();
         let fits = |value: &Value| {
             let (key, value) = records::encode(id, Some(value), version);
-            records::size(&key, value.as_ref()) <= max_batch_bytes
+            let bytes = records::size(&key, value.as_ref());
+            if bytes > max_batch_bytes {
+                warn_occasionally!(
+                    "Transactional id {id}: cannot add partitions, because its record would have \
+                     {bytes} bytes. The limit is {max_batch_bytes} bytes, and depends on \
+                     max.message.bytes and segment.bytes of {TRANSACTIONS_TOPIC}"
+                );
+            }
+            bytes <= max_batch_bytes
         };
         let mut events = VecDeque::from([(event, request)]);
         while let Some((event, request)) = events.pop_front() {

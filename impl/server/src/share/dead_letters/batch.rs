@@ -211,6 +211,16 @@ mod tests {
     }
 
     #[test]
+    fn a_decompressed_batch_is_not_used_for_another_one() {
+        let compressed = |bytes: Bytes| {
+            let batch = Batch::parse(&bytes).unwrap();
+            batch.recompressed(Compression::Gzip, None, 1000).unwrap().freeze()
+        };
+        let log = [compressed(stored(0, &[1])), compressed(stored(1, &[2])), stored(2, &[3])];
+        assert_eq!(letters(0, 2, 10_000, &log), [(0, Some(1)), (1, Some(2)), (2, Some(3))]);
+    }
+
+    #[test]
     fn a_control_record_is_not_copied() {
         let mut control = BatchBuilder::new_control(0, 0, 0);
         control.push(Some(&[0; 4]), Some(&[0; 6]));

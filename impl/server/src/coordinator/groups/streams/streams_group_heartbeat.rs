@@ -23,6 +23,7 @@ use super::super::Coordinator;
 use super::super::request::{client, optional};
 use super::texts;
 use crate::net::RequestContext;
+use crate::warnings::warn_occasionally;
 
 pub use super::texts::message;
 
@@ -53,6 +54,7 @@ pub async fn handle(
     let event = |caller| Event::StreamsHeartbeat(caller, Box::new(heartbeat));
     match coordinator.request(None, &request.group_id, event).await {
         Ok(Answer::StreamsHeartbeat(Ok(answer))) => {
+            warn_if_not_ready(&request.group_id, &answer);
             let mut response = accepted(request.member_id.clone(), version, &answer);
             if request.member_epoch >= 0 && version >= TASK_OFFSETS_SINCE {
                 response.task_offset_interval_ms = task_offset_interval_ms;
@@ -178,6 +180,20 @@ fn endpoint(entry: &EndpointPartitions) -> response::EndpointToPartitions {
         user_endpoint: response::Endpoint { host: Str::from(&**host), port: *port },
         active_partitions: topics(&entry.active),
         standby_partitions: topics(&entry.standby),
+    }
+}
+
+/// Missing internal topics need no warning: they are created after the heartbeat.
+fn warn_if_not_ready(group: &str, answer: &HeartbeatAnswer) {
+    for status in &answer.statuses {
+        if let Status::NotReady(NotReady::MissingSources(_) | NotReady::IncorrectlyPartitioned(_)) =
+            status
+        {
+            warn_occasionally!(
+                "Streams group {group} gets no tasks: {}",
+                texts::status(status).status_detail
+            );
+        }
     }
 }
 
