@@ -34,20 +34,22 @@ class Certificates:
     def read(self, file):
         return (self.dir / file).read_text()
 
-    def sign(self, name, subject, ca="ca", key="rsa:2048", is_ca=False, extensions="subjectAltName=DNS:localhost,IP:127.0.0.1", string_mask="utf8only"):
+    def sign(self, name, subject, ca="ca", key="rsa:2048", is_ca=False, extensions="subjectAltName=DNS:localhost,IP:127.0.0.1", string_mask="utf8only",
+             sections=""):
         """Creates NAME.key (PKCS8), NAME.crt, and NAME.chain, which includes the authorities."""
         self._write("settings", f"[req]\ndistinguished_name=names\nstring_mask={string_mask}\n[names]\n")
         self._run(f"openssl req -config settings -new -newkey {key} -nodes -subj '{subject}' -utf8 -keyout {name}.key -out request")
         usage = CA_USAGE if is_ca else "extendedKeyUsage=serverAuth,clientAuth"
         self._write("extensions", f"{extensions}\nbasicConstraints=critical,CA:{str(is_ca).lower()}\n"
-                                  f"subjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n{usage}\n")
+                                  f"subjectKeyIdentifier=hash\nauthorityKeyIdentifier=keyid\n{usage}\n{sections}")
         self._run(f"openssl x509 -req -in request -CA {ca}.crt -CAkey {ca}.key -CAcreateserial -days 30 -extfile extensions -out {name}.crt")
         self._write(f"{name}.chain", self.read(f"{name}.crt") + self.read(f"{ca}.chain"))
 
-    def revocation_list(self, ca, *revoked, flags=""):
-        """Returns a list in PEM format."""
+    def revocation_list(self, ca, *revoked, flags="", sections=""):
+        """Returns a list in PEM format. `sections` are added to the configuration of OpenSSL."""
         self._write("index", "")
-        self._write("settings", f"[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=30\ncertificate={ca}.crt\nprivate_key={ca}.key\n")
+        self._write("settings", f"[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=30\ncertificate={ca}.crt\nprivate_key={ca}.key\n"
+                                + sections)
         for name in revoked:
             self._run(f"openssl ca -config settings -revoke {name}.crt")
         return self._run(f"openssl ca -config settings -gencrl {flags}")

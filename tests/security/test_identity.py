@@ -4,6 +4,7 @@ import ssl
 
 import pytest
 
+from tests.harness import clocks
 from tests.harness.assertions import has
 from tests.harness.connection import Connection
 from tests.harness.node import Node
@@ -66,12 +67,60 @@ def test_revocation_lists_are_applied_and_reloaded(tmp_path, files):
         until(f"only {expected} are accepted", lambda expected=expected: listener.accepted("alice", "bob", "member") == expected)
 
 
+@pytest.mark.skipif(bool(clocks.MISSING), reason=str(clocks.MISSING))
+def test_an_expired_list_of_the_listener_between_brokers_can_be_replaced(tmp_path, files):
+    lists = tmp_path / "lists.pem"
+    lists.write_text(files.revocation_list("ca", flags="-crldays 1"))
+    listener = Listener(tmp_path / "node", files, ssl_crl_location=lists)
+    node = listener.node
+    node.configure(inter_broker_listener_name="SSL", advertised_listeners=f"PLAINTEXT://{node.bootstrap},SSL://localhost:{listener.port}")
+    clock = clocks.Clock(tmp_path / "clock")
+    node.env |= dict(variable.split("=", 1) for variable in clock.command[1:])
+    node.start()
+    assert listener.accepted("alice") == ["alice"]
+    clock.set(2 * 24 * 3600)
+    assert listener.accepted("alice") == []
+    until("a warning is logged", lambda: any("WARN" in line and "list of CN=ca" in line and "nextUpdate" in line for line in node.output().splitlines()))
+
+    def replace(text):
+        lists.write_text(text)
+        return run(KRAFTIG, "configs", "-b", node.bootstrap, "--alter", "--broker", 1, "--add-config", f"listener.name.ssl.ssl.crl.location={lists}", ok=False)
+    assert replace(files.revocation_list("ca", "bob")).returncode == 0
+    until("the new list applies", lambda: listener.accepted("alice", "bob") == ["alice"])
+    # Now the brokers accept each other, and a change must preserve that.
+    has(replace(files.revocation_list("ca", "server")).stderr, "is revoked")
+    assert listener.accepted("alice", "bob") == ["alice"]
+
+
+def test_a_list_covers_the_certificates_with_its_directory_name_as_distribution_point(tmp_path, files):
+    def point(name):
+        return f"[point]\nfullname=dirName:name\n[name]\nO=Example\nCN={name}\n"
+    for name, part in [("covered", "CRL1"), ("revoked", "CRL1"), ("elsewhere", "CRL2")]:
+        files.sign(name, f"/CN={name}", key=EC, extensions="crlDistributionPoints=point", sections=point(part))
+    scope = "[scope]\nissuingDistributionPoint=critical,@point\n" + point("CRL1")
+    (tmp_path / "lists.pem").write_text(files.revocation_list("ca", "revoked", flags="-crlexts scope", sections=scope))
+    listener = Listener(tmp_path / "node", files, ssl_crl_location=tmp_path / "lists.pem")
+    listener.node.start()
+    assert listener.accepted("covered", "revoked", "elsewhere", "alice") == ["covered"]
+
+
 def test_a_revoked_ca_is_rejected_although_the_trust_store_has_it(tmp_path, files):
     (tmp_path / "lists.pem").write_text(files.revocation_list("ca", "team") + files.revocation_list("team"))
     (tmp_path / "cas.pem").write_text(files.read("ca.crt") + files.read("team.crt"))
     listener = Listener(tmp_path / "node", files, **{"ssl.truststore.location": tmp_path / "cas.pem", "ssl.crl.location": tmp_path / "lists.pem"})
     listener.node.start()
     assert listener.accepted("alice", "member") == ["alice"]
+
+
+def test_a_revoked_client_receives_the_reason(tmp_path, files):
+    (tmp_path / "lists.pem").write_text(files.revocation_list("ca", "bob", "team") + files.revocation_list("team"))
+    listener = Listener(tmp_path / "node", files, ssl_crl_location=tmp_path / "lists.pem")
+    listener.node.start()
+    for name in ("bob", "member"):
+        (tmp_path / "client").write_text(f"security.protocol=SSL\nssl.keystore.type=PEM\nssl.keystore.location={files.pem(name)}\n"
+                                         f"ssl.truststore.type=PEM\nssl.truststore.location={files.path('ca.crt')}\n")
+        result = run(KRAFTIG, "topics", "-b", f"localhost:{listener.port}", "--command-config", tmp_path / "client", "--list", ok=False)
+        has(result.stdout + result.stderr, "it is revoked")
 
 
 def test_the_java_option_for_revocations_needs_lists_for_all_cas(tmp_path, files):

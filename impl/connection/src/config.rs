@@ -65,7 +65,8 @@ impl ConfigError {
         let is_hidden = HIDDEN_KEYS.iter().any(|hidden| name.ends_with(hidden));
         let is_of_mechanism = name.contains(".sasl.");
         // Java's options and the variables that contain them, such as `KAFKA_OPTS`.
-        let is_of_java = name.starts_with("java") || name.contains(char::is_uppercase);
+        let is_of_java = (name.starts_with("java") || name.contains(char::is_uppercase))
+            && !key.starts_with("jdk.tls.");
         let paths = [FILE_PROPERTY, "javax.net.ssl.trustStore", "javax.net.ssl.keyStore"];
         is_hidden || is_of_mechanism || is_of_java && !paths.contains(&key)
     }

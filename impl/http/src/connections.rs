@@ -187,4 +187,34 @@ mod tests {
             () = request => {}
         }
     }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_connection_that_is_being_answered_is_not_replaced() {
+        let (backlog, accepted) = mpsc::unbounded_channel();
+        let accepted = Mutex::new(accepted);
+        let accept = || async { Ok((accepted.lock().await.recv().await.unwrap(), ())) };
+        let handle = |mut exchange: Exchange| async move {
+            sleep(Duration::from_secs(2)).await;
+            exchange.respond(Head::plain(Status::Ok), "slow").await?;
+            exchange.finish().await
+        };
+        let connect = || {
+            let (client, server) = duplex(1024);
+            backlog.send(server).unwrap();
+            client
+        };
+        let request = async {
+            let (mut oldest, mut response) = (connect(), String::new());
+            oldest.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+            sleep(Duration::from_secs(1)).await;
+            let _idle = [(); 20].map(|()| connect());
+            oldest.read_to_string(&mut response).await.unwrap();
+            assert!(response.ends_with("\r\n\r\nslow"), "{response}");
+        };
+        let limits = Limits { connections: 4, timeout: Duration::from_mins(1) };
+        tokio::select! {
+            never = serve(limits, accept, handle) => match never {},
+            () = request => {}
+        }
+    }
 }

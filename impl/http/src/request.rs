@@ -16,11 +16,13 @@ const MAX_HEADERS: usize = 100;
 pub struct Request {
     /// Such as `GET`.
     pub method: String,
-    /// The target before its `?`.
+    /// The target before its `?`, without the scheme and host of an absolute one.
     pub path: String,
     /// The target after its `?`.
     pub query: String,
     headers: Vec<(String, String)>,
+    /// The host and port of an absolute target.
+    authority: Option<String>,
 }
 
 impl Request {
@@ -47,7 +49,8 @@ impl Request {
             return if head.len() >= MAX_HEAD_BYTES { Err(why()) } else { Ok(None) };
         }
         let target = request.path.unwrap_or_default();
-        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        let (target, query) = target.split_once('?').unwrap_or((target, ""));
+        let (authority, path) = split_authority(target);
         let header = |header: &httparse::Header<'_>| {
             (header.name.to_owned(), String::from_utf8_lossy(header.value).into_owned())
         };
@@ -56,13 +59,21 @@ impl Request {
             path: path.to_owned(),
             query: query.to_owned(),
             headers: request.headers.iter().map(header).collect(),
+            authority: authority.map(str::to_owned),
         }))
     }
 
-    /// Returns the values of the headers with this name.
+    /// Returns the values of the headers with this name. The host of an absolute target follows
+    /// those of `Host`, so that a check of hosts covers both.
     pub fn headers<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
         let named = self.headers.iter().filter(|(one, _)| one.eq_ignore_ascii_case(name));
-        named.map(|(_, value)| value.as_str())
+        let authority = self.authority.as_deref().filter(|_| name.eq_ignore_ascii_case("Host"));
+        named.map(|(_, value)| value.as_str()).chain(authority)
+    }
+
+    /// Returns whether the head has exactly one `Host` header.
+    pub fn has_one_host_header(&self) -> bool {
+        self.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("Host")).count() == 1
     }
 
     /// Returns whether the method is `GET` or `HEAD`.
@@ -80,6 +91,16 @@ impl Request {
             origin.split_once("://").map(|(_, host)| host) != self.headers("Host").next()
         })
     }
+}
+
+/// Splits a target without a query into its authority, if it is absolute, and its path.
+fn split_authority(target: &str) -> (Option<&str>, &str) {
+    let is_http = |scheme: &str| ["http", "https"].iter().any(|it| scheme.eq_ignore_ascii_case(it));
+    let Some((_, rest)) = target.split_once("://").filter(|(scheme, _)| is_http(scheme)) else {
+        return (None, target);
+    };
+    let (authority, path) = rest.find('/').map_or((rest, "/"), |at| rest.split_at(at));
+    (Some(authority), path)
 }
 
 #[cfg(test)]
@@ -100,6 +121,21 @@ mod tests {
             let head = format!("POST /a?b HTTP/1.1\r\nHost: 192.0.2.1:80\r\n{headers}\r\n");
             let request = Request::parse(head.as_bytes()).unwrap().unwrap();
             assert_eq!(request.is_cross_origin(), expected, "{headers}");
+        }
+    }
+
+    #[test]
+    fn an_absolute_target_has_a_path_and_a_further_host() {
+        for (target, path, query, hosts) in [
+            ("http://a:1/ready?b", "/ready", "b", "own a:1"),
+            ("HTTP://a?b/c", "/", "b/c", "own a"),
+            ("/http://a/b?http://c", "/http://a/b", "http://c", "own"),
+        ] {
+            let head = format!("GET {target} HTTP/1.1\r\nHost: own\r\n\r\n");
+            let request = Request::parse(head.as_bytes()).unwrap().unwrap();
+            assert_eq!((request.path.as_str(), request.query.as_str()), (path, query));
+            assert_eq!(request.headers("Host").collect::<Vec<_>>().join(" "), hosts);
+            assert!(request.has_one_host_header());
         }
     }
 }

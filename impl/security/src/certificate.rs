@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::ops::Deref;
+use std::sync::Arc;
 
-use rustls::CertificateError;
 use rustls::pki_types::{CertificateDer, DnsName, ServerName};
+use rustls::{CertificateError, OtherError};
 use x509_parser::asn1_rs::Tag;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::{GeneralName, X509Extension};
@@ -37,12 +38,12 @@ impl<'a> Certificate<'a> {
         &self.subject
     }
 
-    /// Returns whether it names its issuer and its holder (RFC 5280, sections 4.1.2.4 and 4.1.2.6).
-    fn has_names(&self) -> bool {
+    /// Returns whether it names its holder (RFC 5280, section 4.1.2.6).
+    fn has_holder(&self) -> bool {
         let alternatives = self.subject_alternative_name().ok().flatten();
         let replaces_subject =
             alternatives.is_some_and(|one| one.critical && !one.value.general_names.is_empty());
-        !self.issuer.is_empty() && (replaces_subject || !self.subject.is_empty())
+        replaces_subject || !self.subject.is_empty()
     }
 }
 
@@ -60,7 +61,29 @@ pub(crate) fn parse<'a>(der: &'a CertificateDer<'_>) -> Result<Certificate<'a>, 
         let (issuer, subject) = read_names(der)?;
         Some(Certificate { fields, issuer, subject })
     });
-    certificate.filter(Certificate::has_names).ok_or(CertificateError::BadEncoding)
+    let certificate =
+        certificate.filter(|one| !one.issuer.is_empty()).ok_or(CertificateError::BadEncoding)?;
+    if !certificate.has_holder() {
+        let reason =
+            "has an empty subject, which requires a subjectAltName that is marked critical";
+        return Err(rejection(reason.to_owned()));
+    }
+    Ok(certificate)
+}
+
+/// Describes an error of [`parse`]. The text completes "The certificate".
+pub(crate) fn describe_defect(error: &CertificateError) -> String {
+    match error {
+        CertificateError::Other(reason) => reason.0.to_string(),
+        _ => "is damaged".to_owned(),
+    }
+}
+
+/// Returns an error whose text completes "The certificate".
+pub(crate) fn rejection(reason: String) -> CertificateError {
+    CertificateError::Other(OtherError(Arc::from(
+        Box::<dyn std::error::Error + Send + Sync>::from(reason),
+    )))
 }
 
 /// Returns the issuer and the subject, or `None` if the certificate has an unknown field.
@@ -230,7 +253,7 @@ fn matches_label(pattern: &str, label: &str) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use rustls::pki_types::pem::PemObject;
 
     use super::*;
@@ -251,7 +274,7 @@ mod tests {
     }
 
     /// Returns a certificate with these fields. Its signature is not valid.
-    fn certificate(
+    pub(crate) fn certificate(
         version: u8,
         subject: &[u8],
         more: &[u8],
@@ -268,7 +291,7 @@ mod tests {
         encode(0x30, &[&signed, outer.0, after]).into()
     }
 
-    fn subject(tag: u8, common_name: &[u8], rest: &[u8]) -> Vec<u8> {
+    pub(crate) fn subject(tag: u8, common_name: &[u8], rest: &[u8]) -> Vec<u8> {
         let attribute = encode(0x30, &[&[6, 3, 0x55, 4, 3], &encode(tag, &[common_name])]);
         encode(0x30, &[&encode(0x31, &[&attribute]), rest])
     }
@@ -303,6 +326,14 @@ mod tests {
         }
         let der = certificate(3, &subject(12, b"admin", &[0x31, 0]), none, none);
         assert_eq!(parse(&der).unwrap().subject().to_string(), ",CN=admin");
+    }
+
+    #[test]
+    fn an_empty_subject_needs_critical_alternative_names() {
+        let extension = encode(0x30, &[&[6, 3, 0x55, 0x1D, 0x11], b"\x04\x05\x30\x03\x82\x01a"]);
+        let der = certificate(3, &[0x30, 0], &encode(0xA3, &[&encode(0x30, &[&extension])]), &[]);
+        let reason = describe_defect(&parse(&der).err().unwrap());
+        assert!(reason.contains("empty subject"), "{reason}");
     }
 
     #[test]

@@ -117,7 +117,10 @@ fn module(
         let module = jaas::parse_module(text)
             .map_err(|error| settings.error(MODULE, error.to_string(), error.way_out))?;
         let rule = format!("The login module in {MODULE} is not that of {name}.");
-        return select(&[module]).ok_or_else(|| settings.error(MODULE, rule, example(mechanism)));
+        let module =
+            select(&[module]).ok_or_else(|| settings.error(MODULE, rule, example(mechanism)))?;
+        java.check_login_module(&module.class)?;
+        return Ok(module);
     }
     let text = match settings.get(JAAS_FILE) {
         Some(text) => jaas::expand(text, java)
@@ -129,6 +132,9 @@ fn module(
     };
     let blocks = jaas::parse_file(&text)
         .map_err(|error| settings.error(JAAS_FILE, error.to_string(), error.way_out))?;
+    for module in blocks.get(BLOCK).into_iter().flatten() {
+        java.check_login_module(&module.class)?;
+    }
     blocks.get(BLOCK).and_then(|modules| select(modules)).ok_or_else(|| {
         let rule = format!("The JAAS file has no login module for {name} in a block {BLOCK}.");
         settings.error(MODULE, rule, format!("Add {BLOCK} {{ {class} required ...; }}; to it."))
@@ -179,6 +185,23 @@ mod tests {
             assert_eq!(security.login, expected);
         }
         assert!(client("").unwrap().login.is_none());
+    }
+
+    #[test]
+    fn java_options_restrict_the_login_module() {
+        let module = format!("{PLAIN} username=a password=b;");
+        let java =
+            || JavaOptions::of(&[("KAFKA_OPTS", "-Dorg.apache.kafka.allowed.login.modules=a")]);
+        for (key, text) in
+            [(MODULE, module.clone()), (JAAS_FILE, format!("{BLOCK} {{ {module} }};"))]
+        {
+            let mut settings = Settings::default();
+            settings.set(PROTOCOL, PROTOCOL, "sasl_plaintext");
+            settings.set(MECHANISM, MECHANISM, "PLAIN");
+            settings.set(key, key, &text);
+            let error = ClientSecurity::load(&settings, &java).err().unwrap();
+            assert!(error.rule.contains("PlainLoginModule is not allowed"), "{error}");
+        }
     }
 
     #[test]

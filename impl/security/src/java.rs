@@ -9,6 +9,11 @@ use crate::{SettingError, Settings};
 
 /// The system property with the OAuth addresses that Kafka may access.
 pub(crate) const ALLOWED_URLS: &str = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
+/// The system property with the files that OAuth may read.
+pub(crate) const ALLOWED_FILES: &str = "org.apache.kafka.sasl.oauthbearer.allowed.files";
+const ALLOWED_MODULES: &str = "org.apache.kafka.allowed.login.modules";
+const DISALLOWED_MODULES: &str = "org.apache.kafka.disallowed.login.modules";
+const ALLOWED_PROVIDERS: &str = "org.apache.kafka.automatic.config.providers";
 
 /// The program that splits a variable into options.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -89,6 +94,43 @@ impl JavaOptions {
         self.properties.get(name).map(String::as_str)
     }
 
+    /// Checks that the options allow the class of a login module. As in Kafka, a list of allowed
+    /// classes overrides that of disallowed ones.
+    pub fn check_login_module(&self, class: &str) -> Result<(), SettingError> {
+        if self.get(ALLOWED_MODULES).is_none() && self.lists(DISALLOWED_MODULES, class) {
+            return Err(self.forbidden(DISALLOWED_MODULES, class, "remove it from"));
+        }
+        self.check_allowed(ALLOWED_MODULES, class)
+    }
+
+    /// Checks that the options allow the class of a config provider.
+    pub fn check_config_provider(&self, class: &str) -> Result<(), SettingError> {
+        self.check_allowed(ALLOWED_PROVIDERS, class)
+    }
+
+    /// Checks that an option lists a class, if the option is set.
+    fn check_allowed(&self, option: &str, class: &str) -> Result<(), SettingError> {
+        if self.get(option).is_none() || self.lists(option, class) {
+            return Ok(());
+        }
+        Err(self.forbidden(option, class, "add it to"))
+    }
+
+    fn lists(&self, option: &str, class: &str) -> bool {
+        self.get(option).is_some_and(|list| list.split(',').any(|one| one.trim() == class.trim()))
+    }
+
+    fn forbidden(&self, option: &str, class: &str, change: &str) -> SettingError {
+        SettingError {
+            key: option.to_owned(),
+            value: self.get(option).map(str::to_owned),
+            rule: format!("{class} is not allowed by a Java option"),
+            way_out: format!(
+                "Do not use this class, or {change} the option in KAFKA_OPTS or a similar variable."
+            ),
+        }
+    }
+
     /// Replaces each `${NAME}` by its system property. The error is the first name without one.
     pub(crate) fn expand<'a>(&self, text: &'a str) -> Result<String, &'a str> {
         let mut expanded = String::new();
@@ -130,14 +172,17 @@ impl JavaOptions {
         settings
     }
 
-    /// Returns the settings of OAUTHBEARER with the allowed addresses, and with the stores of
-    /// `javax.net.ssl.*` as the defaults for connections to the OAuth server.
+    /// Returns the settings of OAUTHBEARER with the allowed addresses and files, and with the
+    /// stores of `javax.net.ssl.*` as the defaults for connections to the OAuth server.
     #[must_use]
     pub fn for_oauth(&self, settings: &Settings) -> Settings {
         let mut settings = self.restrict(settings);
         self.add_store(&mut settings, "jaas.ssl.truststore", "javax.net.ssl.trustStore");
         self.add_store(&mut settings, "jaas.ssl.keystore", "javax.net.ssl.keyStore");
         settings.set(ALLOWED_URLS, ALLOWED_URLS, self.get(ALLOWED_URLS).unwrap_or_default());
+        if let Some(files) = self.get(ALLOWED_FILES) {
+            settings.set(ALLOWED_FILES, ALLOWED_FILES, files);
+        }
         settings
     }
 
@@ -297,5 +342,27 @@ mod tests {
         assert_eq!(options.for_oauth(&settings).get("jaas.ssl.truststore.location"), Some("/java"));
         settings.set("ssl.truststore.location", "", "/own");
         assert_eq!(options.for_tls(&settings), settings);
+    }
+
+    #[test]
+    fn options_restrict_login_modules_and_config_providers() {
+        for (text, modules, providers) in [
+            (String::new(), [true, true], [true, true]),
+            (format!("-D{ALLOWED_MODULES}=x,a"), [true, false], [true, true]),
+            (format!("-D{ALLOWED_MODULES}"), [false, false], [true, true]),
+            (format!("-D{DISALLOWED_MODULES}=a"), [false, true], [true, true]),
+            (
+                format!("-D{DISALLOWED_MODULES}=a -D{ALLOWED_MODULES}=a"),
+                [true, false],
+                [true, true],
+            ),
+            (format!("-D{ALLOWED_PROVIDERS}=ab"), [true, true], [false, true]),
+            (format!("-D{ALLOWED_PROVIDERS}=none"), [true, true], [false, false]),
+        ] {
+            let java = JavaOptions::of(&[("KAFKA_OPTS", &text)]).unwrap();
+            let classes = ["a", "ab"];
+            assert_eq!(classes.map(|it| java.check_login_module(it).is_ok()), modules, "{text}");
+            assert_eq!(classes.map(|it| java.check_config_provider(it).is_ok()), providers);
+        }
     }
 }

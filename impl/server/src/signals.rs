@@ -30,6 +30,9 @@ impl Signals {
         let kinds = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()];
         let [terminate, interrupt, hangup] = kinds.map(listen);
         os::mark_signals_handled();
+        // As in a JVM, a write beyond `ulimit -f` fails with EFBIG instead of ending the process.
+        // The handler remains after its stream is dropped.
+        drop(signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
         Ok(Self {
             stop: [terminate?, interrupt?, hangup?],
             quit: signal(SignalKind::quit())?,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use ureq::Agent;
 
 use super::https;
-use crate::java::{ALLOWED_URLS, file_path};
+use crate::java::{ALLOWED_FILES, ALLOWED_URLS, file_path};
 use crate::{SettingError, Settings};
 
 /// Maximum time for one request.
@@ -33,14 +33,20 @@ impl Location {
         let Some(url) = settings.get(key).map(str::trim).filter(|url| !url.is_empty()) else {
             return Ok(None);
         };
+        let is_allowed = entries(settings, ALLOWED_URLS).any(|one| one == url);
         if let Some(path) = file_path(url) {
+            let is_listed = entries(settings, ALLOWED_FILES).any(|one| Path::new(one) == path);
+            if settings.get(ALLOWED_FILES).is_some() && !is_listed && !is_allowed {
+                let rule = format!("The Java option {ALLOWED_FILES} does not allow this file");
+                let way_out = format!("Add {} to that option in KAFKA_OPTS.", path.display());
+                return Err(settings.error(key, rule, way_out));
+            }
             return Ok(Some(Self::File(path)));
         }
         let scheme = url.split_once("://").unwrap_or_default().0.to_ascii_lowercase();
-        let mut allowed = settings.get(ALLOWED_URLS).unwrap_or_default().split(',');
         match scheme.as_str() {
             "https" => {}
-            "http" if allowed.any(|one| one.trim() == url) => tracing::warn!(
+            "http" if is_allowed => tracing::warn!(
                 "{} has no TLS, so an attacker on the network can read and replace what is sent. Use https://",
                 settings.source(key)
             ),
@@ -64,6 +70,11 @@ impl Location {
         let agent = https::agent(config.build(), settings)?;
         Ok(Some(Self::Web(Web { agent, url: url.to_owned() })))
     }
+}
+
+/// Returns the entries of a Java option.
+fn entries<'a>(settings: &'a Settings, option: &str) -> impl Iterator<Item = &'a str> {
+    settings.get(option).unwrap_or_default().split(',').map(str::trim)
 }
 
 /// Reads a file with keys or a token. The error names the file.
@@ -108,4 +119,27 @@ pub(super) fn serve(
     settings.set(key, key, &url);
     settings.set(ALLOWED_URLS, "", &format!("file:///a, {url}"));
     (settings, requests)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::JavaOptions;
+
+    #[test]
+    fn a_java_option_restricts_the_files() {
+        let mut settings = Settings::default();
+        settings.set("url", "url", "file:///keys");
+        for (options, is_allowed) in [
+            (String::new(), true),
+            (format!("-D{ALLOWED_FILES}=/other,/keys"), true),
+            (format!("-D{ALLOWED_FILES}=/other -D{ALLOWED_URLS}=file:///keys"), true),
+            (format!("-D{ALLOWED_FILES}=/other"), false),
+            (format!("-D{ALLOWED_FILES}="), false),
+        ] {
+            let java = JavaOptions::of(&[("KAFKA_OPTS", &options)]).unwrap();
+            let location = Location::new(&java.for_oauth(&settings), "url");
+            assert_eq!(location.is_ok(), is_allowed, "{options}");
+        }
+    }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustls::pki_types::CertificateDer;
 
 use super::KeyEntry;
-use crate::certificate::{Certificate, parse, public_key, verify_signature};
+use crate::certificate::{Certificate, describe_defect, parse, public_key, verify_signature};
 use crate::crypto::{CryptoError, PrivateKey, PublicKey};
 
 /// A private key with its certificates.
@@ -25,7 +25,9 @@ pub(super) fn certify(entry: &KeyEntry) -> Result<Identity, String> {
     let mut unused = Vec::new();
     for (at, der) in entry.certificates.iter().enumerate() {
         if !entry.certificates[..at].contains(der) {
-            unused.push(parse(der).map_err(|_| "A certificate of the key store is damaged")?);
+            unused.push(parse(der).map_err(|error| {
+                format!("A certificate of the key store {}", describe_defect(&error))
+            })?);
         }
     }
     let own = unused.iter().enumerate().find_map(|(at, certificate)| {

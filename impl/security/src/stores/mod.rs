@@ -14,7 +14,7 @@ pub(crate) use self::chain::Identity;
 pub(crate) use self::content::read_file;
 use self::content::{Content, value};
 use self::errors::{StoreError, key_error, store_error};
-use crate::{SettingError, Settings};
+use crate::{SettingError, Settings, certificate};
 
 /// The key of the file with revocation lists. It has this name in librdkafka; Kafka has none.
 pub(crate) const REVOCATION_LISTS: &str = "ssl.crl.location";
@@ -147,9 +147,20 @@ pub(crate) fn load_revocation_lists(
         )
     };
     let bytes = read_file(location.as_ref()).map_err(|reason| error(reason.to_string()))?;
-    let lists = pem::revocation_lists(&String::from_utf8_lossy(&bytes));
+    let text = String::from_utf8_lossy(&bytes);
+    if text.trim().is_empty() {
+        return Err(error("the file is empty".to_owned()));
+    }
+    let lists = pem::revocation_lists(&text);
     let lists = lists.map_err(|_| error("a section in PEM format is damaged".to_owned()))?;
-    Ok(Some(if lists.is_empty() { vec![bytes] } else { lists }))
+    if !lists.is_empty() {
+        return Ok(Some(lists));
+    }
+    let der = CertificateDer::from(bytes.as_slice());
+    if pem::certificates(&text).is_ok() || certificate::parse(&der).is_ok() {
+        return Err(error("the file contains a certificate, but no list".to_owned()));
+    }
+    Ok(Some(vec![bytes]))
 }
 
 /// Parses arbitrary bytes as a store of each format.
@@ -186,5 +197,26 @@ fn parse(
         Err(StoreError::format("it is a PEM file"))
     } else {
         pkcs12::parse(bytes, password, key_password)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_without_revocation_lists_is_described() {
+        let pem = include_str!("../../tests/data/ca.crt");
+        let der = pem::certificates(pem).unwrap().remove(0);
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut settings = Settings::default();
+        settings.set(REVOCATION_LISTS, REVOCATION_LISTS, file.path().to_str().unwrap());
+        for (bytes, expected) in
+            [(&b""[..], "is empty"), (pem.as_bytes(), "a certificate"), (&der[..], "a certificate")]
+        {
+            std::fs::write(&file, bytes).unwrap();
+            let error = load_revocation_lists(&settings).unwrap_err();
+            assert!(error.rule.contains(expected), "{error}");
+        }
     }
 }

@@ -77,6 +77,7 @@ fn describe_certificate(error: &CertificateError, peer: Role) -> String {
             "has an invalid signature. The trust store may have another CA with the same name"
                 .to_owned()
         }
+        CertificateError::Revoked => "is revoked, or depends on a revoked CA".to_owned(),
         CertificateError::Other(reason) => reason.0.to_string(),
         CertificateError::BadEncoding => "is damaged".to_owned(),
         CertificateError::InvalidPurpose => {
@@ -100,6 +101,7 @@ fn describe_alert(alert: AlertDescription, peer: Role) -> String {
     let reason = match alert {
         AlertDescription::UnknownCA => "its CA is not in the trust store of the other side",
         AlertDescription::CertificateExpired => "it has expired",
+        AlertDescription::CertificateRevoked => "it is revoked, or depends on a revoked CA",
         AlertDescription::CertificateRequired => {
             return format!("The {name} requires a certificate. Set ssl.keystore.location");
         }

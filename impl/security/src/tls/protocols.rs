@@ -41,6 +41,18 @@ impl Protocols {
         }
         Ok(Self { provider: Arc::new(provider(suites)), versions })
     }
+
+    /// Returns Java's names of the versions and cipher suites that can be negotiated.
+    pub(super) fn names(&self) -> Vec<String> {
+        let mut names = Vec::new();
+        for suite in &self.provider.cipher_suites {
+            if self.versions.contains(&suite.version()) {
+                let version = if suite.tls13().is_some() { "TLSv1.3" } else { "TLSv1.2" };
+                names.extend([version.to_owned(), java_name(suite)]);
+            }
+        }
+        names
+    }
 }
 
 /// Returns ring's cryptography with X25519 as the first key exchange.

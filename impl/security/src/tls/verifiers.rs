@@ -11,8 +11,8 @@ use rustls::{
 };
 
 use super::schemes;
-use super::trust::{Role, Trust, rejection};
-use crate::certificate::{check_host, parse, public_key};
+use super::trust::{Role, Trust};
+use crate::certificate::{check_host, parse, public_key, rejection};
 use crate::crypto::{Algorithm, CryptoError, PublicKey};
 
 /// Verifies the certificates of clients.

@@ -96,6 +96,7 @@ pub fn read_client(
     let mut properties =
         path.map(|path| read_file(path, warnings)).transpose()?.unwrap_or_default();
     properties.extend(overrides.iter().cloned());
+    providers::check_classes(&properties, &JavaOptions::of_client)?;
     providers::resolve(&mut properties, &providers::environment, warnings)?;
     Ok(properties)
 }
@@ -117,6 +118,7 @@ fn read_file(path: &Path, warnings: &mut Vec<String>) -> Result<Properties, Load
 /// Replaces variables by the values of config providers, and adds the JAAS file that the Java
 /// options name. [`Config::from_properties`] does not do that.
 pub fn resolve(properties: &mut Properties, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
+    providers::check_classes(properties, &JavaOptions::of_node)?;
     providers::check_passwords(properties)?;
     providers::resolve(properties, &providers::environment, warnings)?;
     security::read_jaas_file(properties, &JavaOptions::of_node)

@@ -10,7 +10,7 @@ use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
 use kraftig_log::properties::{self, Encoding};
-use kraftig_security::JavaPattern;
+use kraftig_security::{JavaOptions, JavaPattern, SettingError};
 use kraftig_spec::collect::CollectTree as _;
 
 use super::error::{config_error, is_secret};
@@ -92,6 +92,19 @@ pub(super) fn resolve(
     Ok(())
 }
 
+/// Checks that the Java options allow the classes of all providers.
+pub(super) fn check_classes(
+    properties: &Properties,
+    java: &dyn Fn() -> Result<JavaOptions, SettingError>,
+) -> Result<(), ConfigError> {
+    for name in entries(properties.get(PROVIDERS).map_or("", String::as_str)) {
+        if let Some(class) = properties.get(&format!("{PREFIX}{name}.class")) {
+            java()?.check_config_provider(class)?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns the value of an environment variable of this process.
 pub(super) fn environment(name: &str) -> Option<String> {
     std::env::var(name).ok()
@@ -124,6 +137,7 @@ pub(super) fn resolve_dynamic(
         sources.iter().filter_map(|one| Some(one.get(PROVIDERS)?.as_str())).collect();
     properties.insert(PROVIDERS.to_owned(), names.join(","));
     properties.insert(key.to_owned(), value.to_owned());
+    check_classes(&properties, &JavaOptions::of_node)?;
     check_passwords(&properties)?;
     let mut warnings = Vec::new();
     resolve(&mut properties, &environment, &mut warnings)?;

@@ -16,6 +16,7 @@ use tokio::task::JoinHandle;
 
 use crate::api::Services;
 use crate::config::{Config, ConfigError};
+use crate::net::is_ipv4_only;
 use crate::storage::COUNTS;
 
 /// HOST:PORT. Kafka does not have this key.
@@ -36,10 +37,10 @@ pub(crate) fn bind(config: &Config) -> Result<Option<StdTcpListener>, ConfigErro
     };
     // These forms mean every interface, as in `listeners`. The second address is for machines
     // without IPv6.
-    let written = if let Some(port) = value.strip_prefix(':').or(value.strip_prefix("0.0.0.0:")) {
-        vec![format!("[::]:{port}"), format!("0.0.0.0:{port}")]
-    } else {
-        vec![value.to_owned()]
+    let written = match value.strip_prefix(':').or(value.strip_prefix("0.0.0.0:")) {
+        Some(port) if is_ipv4_only() => vec![format!("0.0.0.0:{port}")],
+        Some(port) => vec![format!("[::]:{port}"), format!("0.0.0.0:{port}")],
+        None => vec![value.to_owned()],
     };
     let addresses: Result<Vec<_>, _> = written.iter().map(|text| net::resolve_text(text)).collect();
     let addresses: Vec<SocketAddr> = match addresses {

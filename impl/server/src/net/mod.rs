@@ -35,6 +35,7 @@ use std::time::Duration;
 use kraftig_host::clock::Instant;
 use kraftig_host::net::{self, ListenOptions, StdTcpListener, TcpListener};
 use kraftig_host::task::{spawn, spawn_in};
+use kraftig_security::JavaOptions;
 use tokio::task::{JoinHandle, JoinSet};
 
 use crate::config::{Listener, SocketConfig};
@@ -52,6 +53,8 @@ pub(crate) use service::{produce_alone, produce_group};
 
 /// Delay after a failed `accept`, for example because too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// The Java option that turns IPv6 off.
+const PREFER_IPV4: &str = "java.net.preferIPv4Stack";
 
 /// A bound listener. Clients can connect, and wait until it is served.
 #[derive(Debug)]
@@ -165,12 +168,26 @@ fn resolve(host: &str, port: u16) -> io::Result<SocketAddr> {
     first.copied().ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, "the host has no address"))
 }
 
-/// As in Java, 0.0.0.0 includes the addresses of IPv6.
+/// Returns whether the Java options restrict listeners to IPv4. Unreadable options may do so.
+pub(crate) fn is_ipv4_only() -> bool {
+    match JavaOptions::of_node() {
+        Ok(java) => java.get(PREFER_IPV4).is_some_and(|value| value.eq_ignore_ascii_case("true")),
+        Err(error) => {
+            tracing::warn!("Listening only on IPv4, because {} is invalid: {error}", error.key);
+            true
+        }
+    }
+}
+
+/// As in Java, 0.0.0.0 includes the addresses of IPv6, unless an option turns IPv6 off.
 fn listen(address: SocketAddr, config: &SocketConfig) -> io::Result<StdTcpListener> {
     let receive_buffer_bytes = buffer_size(config.receive_buffer_bytes);
     let backlog = config.listen_backlog_size;
     let options = ListenOptions { backlog, receive_buffer_bytes };
-    if address.ip() == Ipv4Addr::UNSPECIFIED {
+    if address.is_ipv6() && is_ipv4_only() {
+        return Err(io::Error::other(format!("the Java option {PREFER_IPV4} excludes IPv6")));
+    }
+    if address.ip() == Ipv4Addr::UNSPECIFIED && !is_ipv4_only() {
         // The machine may have no IPv6, or another listener may have that side of the port.
         let both = net::listen((Ipv6Addr::UNSPECIFIED, address.port()).into(), options);
         return both.or_else(|_| net::listen(address, options));

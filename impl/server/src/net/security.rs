@@ -82,6 +82,9 @@ impl Security {
         let mut protocols = config.security.listeners.values().map(|listener| listener.protocol);
         let is_secured = protocols.any(|protocol| protocol != SecurityProtocol::Plaintext);
         let java = is_secured.then(JavaOptions::of_node).transpose()?.unwrap_or_default();
+        for class in &config.security.login_module_classes {
+            java.check_login_module(class)?;
+        }
         let mut security = Self { listeners: BTreeMap::new(), brokers, controllers, java };
         for (name, listener) in &config.security.listeners {
             let Loaded { server, client } = load(config, name, &security.java)?;

@@ -97,6 +97,21 @@ mod tests {
     }
 
     #[test]
+    fn only_the_addresses_of_this_machine_are_local() {
+        use kraftig_host::net::is_local;
+
+        let interfaces = if_addrs::get_if_addrs().unwrap();
+        // An address of IPv6 is unusable until the check for duplicates has ended.
+        let own = interfaces.iter().map(if_addrs::Interface::ip).filter(IpAddr::is_ipv4);
+        let always = ["127.0.0.1", "::1", "0.0.0.0", "::"].map(|it| it.parse::<IpAddr>().unwrap());
+        for address in own.chain(always) {
+            assert!(is_local(address), "{address}");
+        }
+        // No host has this reserved address.
+        assert!(!is_local(IpAddr::from([255, 255, 255, 254])));
+    }
+
+    #[test]
     fn address_is_used_without_a_host_name() {
         let interfaces = || {
             let all = ["127.0.0.1", "169.254.0.9", "::1", "fe80::1", "2001:db8::7", "192.0.2.7"];

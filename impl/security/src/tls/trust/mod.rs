@@ -6,15 +6,14 @@ mod policies;
 mod revocation;
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
 
 use rustls::pki_types::{CertificateDer, UnixTime};
-use rustls::{CertificateError, DistinguishedName, OtherError};
+use rustls::{CertificateError, DistinguishedName};
 
 pub(super) use self::path::{MAX_CERTIFICATES, is_self_issued};
 use self::path::{Search, check_purpose};
 use self::revocation::Revocations;
-use crate::certificate::{can_issue, parse, public_key};
+use crate::certificate::{can_issue, describe_defect, parse, public_key};
 use crate::name::CanonicalName;
 use crate::{SettingError, Settings, stores};
 
@@ -47,8 +46,8 @@ impl Trust {
         let Some(certificates) = stores::load_trusted(settings)? else { return Ok(None) };
         let mut trust = Self::default();
         for certificate in certificates {
-            trust.add(&certificate).map_err(|_| {
-                let rule = "A certificate of the trust store is damaged";
+            trust.add(&certificate).map_err(|error| {
+                let rule = format!("A certificate of the trust store {}", describe_defect(&error));
                 settings.error(LOCATION, rule, "Remove this certificate, or replace it.")
             })?;
             warn_of_unusable_key(&certificate, settings.source(LOCATION));
@@ -111,7 +110,7 @@ impl Trust {
         let peer = parse(der)?;
         if self.certificates.contains(der.as_ref()) {
             let is_revoked = self.revocations.as_ref().is_some_and(|lists| lists.contains(&peer));
-            return if is_revoked { Err(rejection("is revoked".to_owned())) } else { Ok(()) };
+            return if is_revoked { Err(CertificateError::Revoked) } else { Ok(()) };
         }
         let mut certificates = vec![peer];
         let intermediates = intermediates.iter().take(MAX_CERTIFICATES - 1);
@@ -128,13 +127,6 @@ fn warn_of_unusable_key(der: &CertificateDer<'_>, source: &str) {
         let subject = certificate.subject();
         tracing::warn!("The certificate {subject} in {source} is not used. It has {error}");
     }
-}
-
-/// Returns an error whose text completes "The certificate".
-pub(super) fn rejection(reason: String) -> CertificateError {
-    CertificateError::Other(OtherError(Arc::from(
-        Box::<dyn std::error::Error + Send + Sync>::from(reason),
-    )))
 }
 
 /// Passes arbitrary bytes to all checks of a chain, also to those that follow that of a signature.

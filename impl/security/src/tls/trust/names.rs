@@ -187,6 +187,8 @@ mod tests {
     use GeneralName::{DNSName, IPAddress, RFC822Name, URI};
 
     use super::*;
+    use crate::certificate::parse;
+    use crate::certificate::tests::{certificate, subject};
 
     #[test]
     fn subtrees_with_a_distance_are_not_counted() {
@@ -222,6 +224,27 @@ mod tests {
             let trees = [GeneralSubtree { base }];
             assert_eq!(is_allowed(&name, &trees, &[]), if_permitted, "{name} in {trees:?}");
             assert_eq!(is_allowed(&name, &[], &trees), if_excluded, "{name} not in {trees:?}");
+        }
+    }
+
+    #[test]
+    fn a_wildcard_in_the_common_name_of_a_server_is_constrained() {
+        let trees = [GeneralSubtree { base: DNSName("team.test") }];
+        for (name, if_permitted, if_excluded) in
+            [("*.team.test", true, false), ("*.other.test", false, true), ("*.test", false, false)]
+        {
+            let der = certificate(3, &subject(12, name.as_bytes(), &[]), &[], &[]);
+            let (server, role) = (parse(&der).unwrap(), CommonName::Checked(Role::Server));
+            assert_eq!(
+                check_certificate(&server, &trees, &[], role).is_ok(),
+                if_permitted,
+                "{name}"
+            );
+            assert_eq!(
+                check_certificate(&server, &[], &trees, role).is_ok(),
+                if_excluded,
+                "{name}"
+            );
         }
     }
 }

@@ -5,9 +5,9 @@ use rustls::pki_types::{CertificateDer, UnixTime};
 use x509_parser::extensions::ParsedExtension;
 use x509_parser::x509::X509Version;
 
-use super::revocation::Revocations;
-use super::{Role, Trust, names, policies, rejection};
-use crate::certificate::{Certificate, can_issue, parse, public_key, verify_signature};
+use super::revocation::{Refusal, Revocations};
+use super::{Role, Trust, names, policies};
+use crate::certificate::{Certificate, can_issue, parse, public_key, rejection, verify_signature};
 use crate::crypto::CryptoError;
 use crate::name::CanonicalName;
 
@@ -98,7 +98,7 @@ fn validate(
     let anchor = parse(anchor)?;
     // Trust stores often contain intermediate CAs.
     if revocations.is_some_and(|lists| lists.contains(&anchor)) {
-        return Err(reject_ca(&anchor, "is revoked"));
+        return Err(CertificateError::Revoked);
     }
     let mut issuer = &anchor;
     for (at, certificate) in path.iter().enumerate() {
@@ -124,7 +124,12 @@ fn validate(
             check_ca(certificate, below, role).map_err(reject)?;
         }
         if let Some(lists) = revocations {
-            lists.check(certificate, issuer, below.is_empty(), now).map_err(reject)?;
+            lists.check(certificate, issuer, below.is_empty(), now).map_err(
+                |refusal| match refusal {
+                    Refusal::Revoked => CertificateError::Revoked,
+                    Refusal::Uncovered(reason) => reject(reason),
+                },
+            )?;
         }
         issuer = certificate;
     }

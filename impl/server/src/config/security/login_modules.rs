@@ -1,8 +1,8 @@
 //! The login modules of listeners: `listener.name.NAME.MECHANISM.sasl.jaas.config`, or the blocks
 //! of a JAAS file.
 
-use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::cell::{OnceCell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 
 use kraftig_security::jaas::{self, FILE_PROPERTY, LoginModule};
 use kraftig_security::{JavaOptions, SettingError};
@@ -48,6 +48,8 @@ pub(super) struct LoginModules {
     blocks: BTreeMap<String, Vec<LoginModule>>,
     /// The error about the first missing login module.
     pub(super) missing: OnceCell<ConfigError>,
+    /// The classes in the keys and blocks that listeners use.
+    pub(super) classes: RefCell<BTreeSet<String>>,
 }
 
 impl LoginModules {
@@ -56,7 +58,7 @@ impl LoginModules {
         let blocks = jaas::parse_file(text).map_err(|error| {
             config_error(JAAS_FILE, Some(text), error.to_string(), error.way_out)
         })?;
-        Ok(Self { blocks, missing: OnceCell::new() })
+        Ok(Self { blocks, missing: OnceCell::new(), classes: RefCell::default() })
     }
 
     /// Returns the login module of a mechanism, whose keys are in `scope`, or `None` if it is
@@ -80,6 +82,7 @@ impl LoginModules {
                 let way_out = format!("Write {example}");
                 return Err(config_error(&key, Some(text), rule, way_out));
             }
+            self.classes.borrow_mut().insert(class.to_owned());
             return Ok(Some(module));
         }
         let block = format!("{}.{COMMON_BLOCK}", listener.to_lowercase());
@@ -100,6 +103,7 @@ impl LoginModules {
             self.missing.get_or_init(|| config_error(&key, None, rule, way_out));
             return Ok(None);
         };
+        self.classes.borrow_mut().extend(modules.iter().map(|module| module.class.clone()));
         let mut options = BTreeMap::new();
         // The first value of an option counts.
         for module in modules.iter().filter(|module| module.class == class).rev() {

@@ -36,6 +36,8 @@ pub struct SecurityConfig {
     /// login modules, and the variable `KAFKA_OPTS`, which can name a file with them, may be set
     /// only for the server.
     pub missing_login_module: Option<ConfigError>,
+    /// The classes of the listeners' login modules, which Java options can restrict.
+    pub login_module_classes: BTreeSet<String>,
     /// The configuration of the authorizer, or `None` if every client may perform every operation.
     pub authorizer: Option<Rules>,
     /// `delegation.token.*`.
@@ -142,6 +144,7 @@ impl SecurityConfig {
             early_start_listeners: early_start_listeners.iter().cloned().collect_tree(),
             listeners: listener::all(properties, values, listeners, &modules, warnings)?,
             missing_login_module: modules.missing.into_inner(),
+            login_module_classes: modules.classes.into_inner(),
             authorizer: authorizer::rules(properties, values, warnings)?,
             tokens: TokenConfig {
                 secret_key: values.text("delegation.token.secret.key").map(str::to_owned),
