@@ -194,8 +194,10 @@ def test_token(node, browser):
     create_topic(node.bootstrap, "guarded")
     console = Console.of(browser, node.bootstrap, "--require-token")
     for path in ("/", "/api/health"):
-        refused = [console.request(path), console.request(f"{path}?token="), console.request(path, Authorization=f"Bearer {console.token[:-1]}")]
-        assert [status for status, _ in refused] == [401] * 3
+        assert [console.request(path)[0], console.request(path, Authorization=f"Basic {console.token}")[0]] == [401, 401]
+        for wrong in ("", console.token[:-1], console.token + "0"):
+            assert [console.request(f"{path}?token={wrong}")[0], console.request(path, Authorization=f"Bearer {wrong}")[0]] == [401, 401]
+        assert [console.request(path, Authorization=f"{scheme} {console.token}")[0] for scheme in ("Bearer", "bearer", "BEARER")] == [200] * 3
     console.open()
     console.click("header a", "Topics")
     console.shows("td.name", "guarded")
@@ -218,6 +220,7 @@ def test_requests():
     console = Console.of(None, f"127.0.0.1:{broker}", "--allow-host", "proxy.example")
     for host, status in [("localhost", 200), (f"localhost:{console.port}", 200), ("proxy.example", 200), ("other.example", 403), ("localhost.other.example", 403)]:
         assert [console.request(path, Host=host)[0] for path in ("/", "/api/health")] == [status, status], host
+        assert [console.request(f"http://{host}/api/health", Host="localhost")[0], console.request("http://localhost/", Host=host)[0]] == [status, status], host
     assert console.request("/api/health", Sec_Fetch_Site="cross-site")[0] == 403
     assert [console.request("/api/topics", method)[0] for method in ("POST", "PUT", "DELETE")] == [405] * 3
     assert [console.request(path)[0] for path in ("/../Cargo.toml", "/api/other", "/api/records", "/api/topics")] == [404, 404, 400, 502]

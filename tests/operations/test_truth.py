@@ -43,6 +43,16 @@ def test_groups_that_clients_ask_for_must_work(tmp_path):
     has(reports(node.bootstrap, ["internal-topic-missing"])["problems"][0]["sentence"], "offsets.topic.replication.factor")
 
 
+def test_transactions_that_clients_ask_for_must_work(tmp_path):
+    node = started(tmp_path, transaction_state_log_replication_factor=3)
+    reports(node.bootstrap, [])
+    with node.connect() as client:
+        client.send("FindCoordinator", 4, KeyType=1, CoordinatorKeys=["t"])
+    problem, = reports(node.bootstrap, ["internal-topic-missing"])["problems"]
+    has(problem["sentence"], "__transaction_state", "set transaction.state.log.replication.factor=1")
+    has(run("sh", "-c", problem["command"].replace("kraftig", str(KRAFTIG), 1)).stdout, "transaction.state.log.replication.factor=3")
+
+
 def test_a_lag_says_what_it_lacks(node):
     tool(node, "topics", "--create", "--topic", "t", "--partitions", 2)
     for partition in (0, 1):

@@ -14,11 +14,11 @@ pub(super) struct Access {
 impl Access {
     /// Checks what every request needs.
     pub(super) fn check(&self, request: &Request) -> Result<(), HttpError> {
-        let [host] = request.headers("Host").collect::<Vec<_>>()[..] else {
+        if !request.has_one_host_header() {
             let why = "Invalid HTTP request: it needs exactly one Host header.";
             return Err(HttpError::new(Status::BadRequest, why));
-        };
-        if !self.hosts.allow(host) {
+        }
+        if !request.headers("Host").all(|host| self.hosts.allow(host)) {
             let why = "The console is not served under this host name. Open it as localhost, or \
                        run `kraftig console` with --allow-host NAME.";
             return Err(HttpError::new(Status::Forbidden, why));
@@ -34,8 +34,10 @@ impl Access {
     pub(super) fn check_token(&self, request: &Request) -> Result<(), HttpError> {
         let Some(token) = &self.token else { return Ok(()) };
         let in_url = request.query.split('&').filter_map(|pair| pair.strip_prefix("token="));
-        let in_header =
-            request.headers("Authorization").filter_map(|it| it.strip_prefix("Bearer "));
+        let in_header = request.headers("Authorization").filter_map(|value| {
+            let (scheme, given) = value.split_once(' ')?;
+            scheme.eq_ignore_ascii_case("Bearer").then_some(given.trim_start())
+        });
         if in_url.chain(in_header).any(|given| given.as_bytes().ct_eq(token.as_bytes()).into()) {
             return Ok(());
         }

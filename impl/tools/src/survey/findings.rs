@@ -289,6 +289,10 @@ impl Findings<'_> {
     }
 
     fn internal_topics(&mut self) {
+        let online: Vec<&Broker> =
+            self.survey.brokers.iter().filter(|it| it.state == BrokerState::Online).collect();
+        let Some(broker) = online.first().copied().or(self.survey.brokers.first()) else { return };
+        let replicas = online.len().max(1);
         for topic in &self.survey.uncreatable_topics {
             let (what, prefix) = match topic.as_str() {
                 GROUPS_TOPIC => ("Groups", "offsets.topic"),
@@ -297,9 +301,11 @@ impl Findings<'_> {
                 _ => continue,
             };
             let sentence = format!(
-                "{what} do not work: {topic} needs more brokers. Add some, or lower {prefix}.replication.factor and restart."
+                "{what} do not work: {topic} needs more brokers. Add some, or set {prefix}.replication.factor={replicas} in each broker's file and restart."
             );
-            self.problem("internal-topic-missing", sentence, START_COMMAND.to_owned());
+            let arguments = format!("--describe --broker {} --all | grep {prefix}", broker.id);
+            let command = self.commands.tool("configs", &arguments);
+            self.problem("internal-topic-missing", sentence, command);
         }
     }
 

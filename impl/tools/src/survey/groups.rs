@@ -224,6 +224,8 @@ pub(super) struct Candidate {
     pub(super) lagging: Vec<Lagging>,
     /// Those of them that have had lag at the same offset in all surveys within the maximum lag.
     pub(super) stalled: BTreeSet<Key>,
+    /// The partitions of its topics that have received records, but have no offset.
+    pub(super) without_offset: Vec<Key>,
 }
 
 pub(super) struct Lagging {
@@ -298,19 +300,20 @@ impl Reading {
         committed
     }
 
-    /// Counts the partitions that have received records, but have no position, in the topics that
+    /// Returns the partitions that have received records, but have no position, in the topics that
     /// the group reads or has read.
-    fn count_without_offset<T>(
+    fn without_offset<T>(
         &self,
         positions: &BTreeMap<Key, T>,
         partitions: &partitions::Reading,
-    ) -> usize {
+    ) -> Vec<Key> {
         let topics: BTreeSet<&Str> =
             positions.keys().chain(&self.assigned).map(|key| &key.0).collect();
         let of_topic =
             |topic: &Str| partitions.leaders.range((topic.clone(), 0)..=(topic.clone(), i32::MAX));
         let keys = topics.into_iter().flat_map(of_topic).map(|(key, _)| key);
-        keys.filter(|key| !positions.contains_key(key) && partitions.end(key) > Some(0)).count()
+        let keys = keys.filter(|key| !positions.contains_key(key) && partitions.end(key) > Some(0));
+        keys.cloned().collect()
     }
 
     fn candidate(&self, coordinator: i32, partitions: &partitions::Reading) -> Candidate {
@@ -320,7 +323,7 @@ impl Reading {
         let has_members = self.members.is_some_and(|count| count > 0);
         let (mut offsets, mut lagging) = (Vec::new(), Vec::new());
         let positions = self.positions(partitions);
-        let partitions_without_offset = self.count_without_offset(&positions, partitions);
+        let without_offset = self.without_offset(&positions, partitions);
         for (key, (committed, lag)) in positions {
             offsets.push(GroupOffset {
                 topic: key.0.to_string(),
@@ -347,13 +350,13 @@ impl Reading {
             coordinator,
             members: self.members,
             lag: lag.filter(|_| is_complete && !offsets.is_empty()),
-            partitions_without_offset,
+            partitions_without_offset: without_offset.len(),
             behind: false,
             stuck: false,
             records_per_second: None,
             offsets,
         };
-        Candidate { group, lagging, stalled: BTreeSet::new() }
+        Candidate { group, lagging, stalled: BTreeSet::new(), without_offset }
     }
 }
 

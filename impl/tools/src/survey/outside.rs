@@ -1,4 +1,5 @@
-//! Finds the offsets of groups that are outside of their logs. Their lag means nothing.
+//! Finds the offsets of groups that are outside of their logs. Their lag means nothing. Also finds
+//! the empty logs, in which a group needs no offset.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,10 +20,12 @@ fn key(offset: &GroupOffset) -> Key {
     (offset.topic.as_str().into(), offset.partition)
 }
 
-/// Returns the partitions in which a group is not exactly at the end.
+/// Returns the partitions in which a group is not exactly at the end, or has no offset.
 pub(super) fn suspects(groups: &[Candidate], partitions: &partitions::Reading) -> BTreeSet<Key> {
     let offsets = groups.iter().flat_map(|candidate| &candidate.group.offsets);
-    offsets.filter(|it| partitions.end(&key(it)) != Some(it.committed)).map(key).collect()
+    let elsewhere = offsets.filter(|it| partitions.end(&key(it)) != Some(it.committed)).map(key);
+    let without_offset = groups.iter().flat_map(|candidate| &candidate.without_offset);
+    elsewhere.chain(without_offset.cloned()).collect()
 }
 
 /// Queries the ends again, because a group may have passed those that were read beside its offsets.
@@ -51,5 +54,14 @@ impl Bounds {
                 self.starts.get(&key).is_some_and(|start| offset.committed + MARKER_LAG < *start)
                     || self.ends.get(&key).is_some_and(|end| offset.committed > *end);
         }
+        for Candidate { group, without_offset, .. } in groups {
+            group.partitions_without_offset =
+                without_offset.iter().filter(|key| !self.is_emptied(key)).count();
+        }
+    }
+
+    /// Whether all records of a partition are known to be deleted.
+    fn is_emptied(&self, key: &Key) -> bool {
+        self.starts.get(key).zip(self.ends.get(key)).is_some_and(|(start, end)| start >= end)
     }
 }

@@ -26,7 +26,7 @@ impl Stalls {
     /// Sets the partitions in which the groups have not advanced for `max_lag`.
     pub(super) fn update(&mut self, candidates: &mut [Candidate], now: Instant, max_lag: Duration) {
         let previous = mem::take(&mut self.0);
-        for Candidate { group, lagging, stalled } in candidates {
+        for Candidate { group, lagging, stalled, .. } in candidates {
             for Lagging { key, committed, .. } in &*lagging {
                 let position = (group.id.clone(), key.clone(), *committed);
                 let since = previous.get(&position).copied().unwrap_or(now);
@@ -66,7 +66,7 @@ pub(super) async fn mark(
             Err(why) => failures.push((share.leader, why)),
         }
     }
-    for Candidate { group, lagging, stalled } in candidates {
+    for Candidate { group, lagging, stalled, .. } in candidates {
         // A group that starts writes its first record at the end of its rebalance. The
         // progress of a share group is in other logs.
         let commits = group.state == "Stable" && !group.is_share();
