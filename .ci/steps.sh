@@ -68,6 +68,11 @@ gate_models() {
     step 'the models follow the proofs' python spec/prove --link
     step 'model quorum 3 2 1' quorum_model 3 2 1
     step 'a mutant is found' "$KRAFTIG_CHECK" mutants quorum --mutant grants-twice
+    local accident
+    for accident in none blank standalone other-voters damaged lost-vote restored; do
+        step "model quorum-accidents, $accident" model quorum-accidents --accident "$accident"
+    done
+    step 'a mutant of accidents is found' "$KRAFTIG_CHECK" mutants quorum-accidents --mutant follows-strangers
     step 'model group' model group --protocol eager
     step 'a mutant of groups is found' "$KRAFTIG_CHECK" mutants group --mutant late-members-stay
     step 'model partition' model partition
@@ -77,6 +82,7 @@ gate_models() {
     step 'model broker' model broker --brokers 3
     step 'a mutant of brokers is found' "$KRAFTIG_CHECK" mutants broker --mutant stops-before-others-know
     step 'model lifecycle' model lifecycle
+    step 'model lifecycle, self-fencing' model lifecycle --with self-fencing,contradictions
     step 'mutants of the lifecycle' mutants lifecycle
     step 'model coordinator' model coordinator
     step 'mutants of coordinators' mutants coordinator
@@ -106,6 +112,7 @@ gate_models() {
     step 'model streams-group, two members' model streams-group --members 2
     step 'a mutant of streams groups is found' "$KRAFTIG_CHECK" mutants streams-group --mutant silence-revokes
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
+    step 'simulation of 100 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 100
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }
 
@@ -152,6 +159,11 @@ part_models() {
         # shellcheck disable=SC2086
         step "model quorum ${bounds// --/ }" quorum_model $bounds
     done
+    for bounds in {blank,damaged,lost-vote,restored}' --voters 3' {blank,standalone,other-voters,damaged,lost-vote,restored}' --epochs 2 --values 0' \
+        'none --exact-marks' {blank,damaged,restored}' --values 0 --exact-marks'; do
+        # shellcheck disable=SC2086
+        step "model quorum-accidents, ${bounds// --/ }" model quorum-accidents --accident $bounds
+    done
     step 'model group, cooperative' model group --protocol cooperative
     step 'model group, static' model group --protocol eager --static --partitions 1
     step 'model group, consumer' model group --protocol consumer --generations 4
@@ -173,6 +185,7 @@ part_models() {
     step 'model broker, late requests' model broker --brokers 3 --with late
     step 'model broker, one id twice' model broker --with rival,late,unregister
     step 'model broker, five' model broker --brokers 5
+    step 'model lifecycle, self-fencing, three faults' model lifecycle --brokers 1 --faults 3 --with self-fencing,contradictions
     step 'model lifecycle, three brokers' model lifecycle --brokers 3
     step 'model lifecycle, five brokers' model lifecycle --brokers 5 --starts 0 --faults 0
     step 'model client, two elections' model client --elections 2 --crashes 0
@@ -196,6 +209,7 @@ part_models() {
     step 'model streams-group, a static member' model streams-group --members 2 --with static,delays
     step 'model streams-group, compaction' model streams-group --members 2 --with compaction
     step 'mutants' mutants quorum
+    step 'mutants of accidents' mutants quorum-accidents
     step 'mutants of groups' mutants group
     step 'mutants of partitions' mutants partition
     step 'mutants of brokers' mutants broker
@@ -229,6 +243,10 @@ part_models() {
     step 'crosscheck of the lifecycle' lifecycle_crosscheck
     step 'model reaches the core' checker/coverage
     step 'simulation of 1000 seeds' "$KRAFTIG_SIMULATE" --seeds 1000
+    step 'simulation of 1000 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 1000
+    step 'simulation finds follows-strangers' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault follows-strangers
+    step 'simulation finds damaged-voter-forgets' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault damaged-voter-forgets
+    step 'simulation finds blank-voter-votes' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault blank-voter-votes
     step 'a seed is one run' replays_to_the_byte
     step 'simulation can fail' simulation_can_fail
 }

@@ -20,7 +20,7 @@ CORES = {
     "quorum": ["quorum"],
     "group": ["group"],
     "partition": ["partition", "controller/alter_partition.rs", "controller/election.rs", "controller/reassignments.rs"],
-    "lifecycle": ["broker/mod.rs", "broker/state.rs", "broker/start.rs", "broker/heartbeat.rs", "broker/shutdown.rs"],
+    "lifecycle": ["broker/mod.rs", "broker/state.rs", "broker/start.rs", "broker/heartbeat.rs", "broker/self_fencing.rs", "broker/shutdown.rs"],
     "broker": ["controller/election.rs", "controller/heartbeat.rs", "controller/registration.rs", "controller/unregister_broker.rs"],
     "cluster": ["partition", "controller/election.rs", "controller/heartbeat.rs", "controller/registration.rs"],
     "transaction": ["transaction", "producer"],

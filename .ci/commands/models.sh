@@ -91,6 +91,7 @@ partition_liveness() {
 broker_liveness() {
     "$KRAFTIG_CHECK" live lifecycle --mutants
     "$KRAFTIG_CHECK" live lifecycle
+    "$KRAFTIG_CHECK" live lifecycle --brokers 1 --faults 2 --with self-fencing,contradictions
     "$KRAFTIG_CHECK" live broker --mutants
     "$KRAFTIG_CHECK" live broker --with unregister
 }

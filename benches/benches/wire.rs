@@ -157,6 +157,7 @@ fn messages(c: &mut Criterion) {
             topic_name: Str::from("__cluster_metadata"),
             partitions: vec![partition],
         }],
+        ..Default::default()
     };
     message(c, "one partition", &request);
     let partition = vote_response::PartitionData {

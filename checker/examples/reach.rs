@@ -5,14 +5,15 @@
 
 use std::collections::HashSet;
 
-use kraftig_spec::model::Explorable;
 use kraftig_spec::model::broker::{self, BrokerModel};
 use kraftig_spec::model::cluster::{self, ClusterModel};
 use kraftig_spec::model::group::{self, GroupModel};
 use kraftig_spec::model::lifecycle::{self, LifecycleModel};
 use kraftig_spec::model::partition::{self, Faults, PartitionModel};
+use kraftig_spec::model::quorum::accidents::{self, Accident, Accidents};
 use kraftig_spec::model::quorum::{self, Changes, QuorumModel, Snapshots};
 use kraftig_spec::model::transaction::{self, Protocol, TransactionModel};
+use kraftig_spec::model::{Checked, Explorable};
 
 /// Returns the number of states, and how many of them break a property.
 fn explore<M: Explorable>(model: &M) -> (usize, usize) {
@@ -64,6 +65,10 @@ fn quorum() {
     ] {
         report(&format!("{bounds:?}"), QuorumModel::new(bounds));
     }
+    for accident in Accident::ALL {
+        let bounds = accidents::Bounds::of(accident, 1, 0);
+        report(&format!("{bounds:?}"), Checked::<Accidents>::new(bounds));
+    }
 }
 
 fn group() {
@@ -111,8 +116,11 @@ fn partition() {
 }
 
 fn lifecycle() {
-    for (brokers, stops, faults) in [(1, 2, 2), (2, 1, 1)] {
-        let with = lifecycle::Switches::NONE;
+    use lifecycle::Switch::{Contradictions, SelfFencing};
+    let rows: [(u8, u8, u8, &[lifecycle::Switch]); 3] =
+        [(1, 2, 2, &[]), (2, 1, 1, &[]), (1, 1, 1, &[SelfFencing, Contradictions])];
+    for (brokers, stops, faults, with) in rows {
+        let with = lifecycle::Switches::of(with);
         let bounds = lifecycle::Bounds { brokers, stops, starts: stops, faults, with };
         report(&format!("{bounds:?}"), LifecycleModel::new(bounds));
     }

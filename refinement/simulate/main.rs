@@ -35,6 +35,11 @@ struct Cli {
     /// Simulate whole clusters, and not only the quorum.
     #[arg(long)]
     cluster: bool,
+    /// Add accidents to the faults of a quorum, one at a time: damaged files, a blank disk, an
+    /// older copy of a disk, or a voter that is configured as the only one. Each must be resolved,
+    /// and the history of the other nodes must remain. Needs at least 3 nodes.
+    #[arg(long)]
+    accidents: bool,
     /// Number of seeds to run.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
@@ -71,6 +76,7 @@ const EXAMPLES: &str = "Examples of a quorum, with their time on 2 cores:
   kraftig-simulate --seeds 1000                                         # 80 s
   kraftig-simulate --seeds 1 --first-seed 42 --traces traces && kraftig-check replay traces/*
   kraftig-simulate --fault flush-does-nothing                           # until the fault shows
+  kraftig-simulate --accidents                                          # also damaged disks
 
 Examples of a cluster:
   kraftig-simulate --cluster --seeds 1000 --json
@@ -100,6 +106,11 @@ fn main() -> ExitCode {
 fn simulate(cli: &Cli) -> Result<ExitCode, String> {
     let needs_cluster = cli.fault.as_deref().is_some_and(|name| quorum::fault(name).is_none());
     if cli.cluster || needs_cluster || cli.of_cluster.imply_cluster() {
+        if cli.accidents {
+            return Err("--accidents is for the simulation of the quorum. It cannot be used with \
+                        --cluster, or with a flag or a fault that implies it"
+                .to_owned());
+        }
         return batch::simulate(cli);
     }
     match cli.of_cluster.first_given() {

@@ -15,6 +15,7 @@ STEPS = 2
 # Each model with a short counterexample. Only kraft-tla has no known bugs.
 MODELS = {
     "quorum": "--mutant grants-twice --epochs 1 --values 0 --crashes 0",
+    "quorum-accidents": "--mutant follows-strangers --accident standalone --values 0",
     "group": "--mutant assigns-what-others-read --protocol consumer --generations 3",
     "partition": "--mutant counts-what-was-sent",
     "lifecycle": "--mutant stops-at-first-response --faults 0",

@@ -12,7 +12,8 @@ import pytest
 
 from tests.harness.assertions import eq, has
 from tests.harness.cleanup import kill_at_end
-from tests.harness.cluster import Member
+from tests.harness.cluster import Member, new_id
+from tests.harness.ports import free_ports
 from tests.harness.programs import ROOT, run
 from tests.harness.waiting import LIMIT_S
 
@@ -59,21 +60,100 @@ def test_rootfs(tmp_path):
     has((root / "tmp" / "kraft-combined-logs" / "meta.properties").read_text(), CLUSTER_ID)
 
 
-def test_deb(tmp_path):
-    package = run(ROOT / "packaging" / "deb", tmp_path, limit=BUILD_S).stdout.strip()
-    root, node = tmp_path / "deb", Packaged("kraftig", tmp_path / "package")
-    run("dpkg-deb", "-x", package, root)
-    run("dpkg-deb", "-e", package, root / "DEBIAN")
-    unit = (root / "lib" / "systemd" / "system" / "kraftig.service").read_text()
-    command = next(line for line in unit.splitlines() if line.startswith("ExecStart=")).removeprefix("ExecStart=").split()
-    overrides = (f"--override={key}={node.properties[key]}" for key in ("listeners", "advertised.listeners", "controller.quorum.voters"))
-    node.start_command = chroot(root, *command, *overrides)
+class Installed(Packaged):
+    """The node of a package that is unpacked in a directory. Each start runs the commands of the unit, as systemd does."""
+
+    def __init__(self, package, base):
+        super().__init__("kraftig", base / "node")
+        self.root = base / "root"
+        self.data = self.root / "var" / "lib" / "kraftig"
+        run("dpkg-deb", "-x", package, self.root)
+        run("dpkg-deb", "-e", package, self.root / "DEBIAN")
+        self.edit(**{key: self.properties[key] for key in ("listeners", "advertised.listeners", "controller.quorum.voters")})
+        (command,) = self.unit("ExecStart")
+        self.start_command = chroot(self.root, *command)
+        self.script("postinst", "configure", "")
+
+    def unit(self, key):
+        lines = (self.root / "lib" / "systemd" / "system" / "kraftig.service").read_text().splitlines()
+        return [line.removeprefix(f"{key}=").split() for line in lines if line.startswith(f"{key}=")]
+
+    def edit(self, **keys):
+        file = self.root / "etc" / "kraftig" / "server.properties"
+        kept = [line for line in file.read_text().splitlines() if line.partition("=")[0] not in keys]
+        file.write_text("\n".join([*kept, *(f"{key}={value}" for key, value in keys.items()), ""]))
+
+    def script(self, name, *args):
+        """Runs a script of the package. The commands for users and services have no effect."""
+        stubs = self.base / "stubs"
+        stubs.mkdir(exist_ok=True)
+        for command in ("getent", "useradd", "systemctl"):
+            (stubs / command).write_text("#!/bin/sh\n")
+            (stubs / command).chmod(0o755)
+        run("env", f"DPKG_ROOT={self.root}", f"PATH={stubs}:{os.environ['PATH']}", self.root / "DEBIAN" / name, *args)
+
+    def prepare(self):
+        """Runs the commands before the start, up to the first that fails. Returns its error, if any."""
+        for program, *args in self.unit("ExecStartPre"):
+            if program == "+/bin/rm":
+                run("rm", *(f"{self.root}{arg}" if arg.startswith("/") else arg for arg in args))
+                continue
+            result = run("env", *(f"{key}={value}" for key, value in self.env.items()), *chroot(self.root, program, *args), ok=False)
+            if result.returncode:
+                return result.stderr
+        return None
+
+    def spawn(self, *args):
+        eq(self.prepare(), None, "the error before the start")
+        return super().spawn(*args)
+
+    def refuses_blank_directory(self):
+        status, output = self.refused()
+        eq(status, 1, "the exit status")
+        has(output, "No readable meta.properties files found")
+        assert not (self.data / "meta.properties").exists(), "the directory was formatted again"
+
+
+@pytest.fixture(scope="module")
+def package(tmp_path_factory):
+    return run(ROOT / "packaging" / "deb", tmp_path_factory.mktemp("package"), limit=BUILD_S).stdout.strip()
+
+
+def test_deb(package, tmp_path):
+    node = Installed(package, tmp_path)
     serves(node)
     node.start()
-    topics = run(*chroot(root, "/usr/share/kraftig/bin/kafka-topics.sh", "--bootstrap-server", node.bootstrap, "--list"))
+    topics = run(*chroot(node.root, "/usr/share/kraftig/bin/kafka-topics.sh", "--bootstrap-server", node.bootstrap, "--list"))
     eq(topics.stdout, "hello\n", "topics that a health check lists")
     node.stop()
-    assert (root / "var" / "lib" / "kraftig" / "meta.properties").exists(), "the data is not in the unit's directory"
+    assert (node.data / "meta.properties").exists(), "the data is not in the unit's directory"
+
+
+def test_deb_formats_once(package, tmp_path):
+    """The directory is blank after the first start, as if its disk were not mounted."""
+    node = Installed(package, tmp_path)
+    node.start().stop()
+    node.data.rename(tmp_path / "unmounted")
+    node.data.mkdir()
+    node.refuses_blank_directory()
+    node.script("postinst", "configure", "0.0.1")
+    node.refuses_blank_directory()
+    marker = node.root / "etc" / "kraftig" / "first-start"
+    marker.touch()
+    node.start().stop()
+    assert not marker.exists(), "a later start could format again"
+
+
+def test_deb_formats_for_the_configured_cluster(package, tmp_path):
+    """A start that fails for lack of the cluster id does not count as the first one."""
+    node = Installed(package, tmp_path)
+    node.edit(**{"controller.quorum.voters": ",".join(f"{i}@127.0.0.1:{port}" for i, port in enumerate((node.controller_port, *free_ports(2)), 1))})
+    has(node.prepare(), "set CLUSTER_ID")
+    node.env["CLUSTER_ID"] = CLUSTER_ID
+    eq(node.prepare(), None, "the error with a cluster id")
+    eq(node.meta_properties(node.data)["cluster.id"], CLUSTER_ID, "the cluster id")
+    node.env["CLUSTER_ID"] = new_id()
+    has(node.prepare(), "Invalid cluster.id")
 
 
 def test_cargo_install(tmp_path):

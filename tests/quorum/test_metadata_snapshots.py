@@ -19,6 +19,7 @@ from confluent_kafka.admin import ConfigResource, NewTopic
 
 from tests.harness.assertions import eq, has, in_time
 from tests.harness.cluster import HARMLESS, KINDS, Cluster, Member
+from tests.harness.programs import KRAFTIG, run
 from tests.harness.topic_creations import admin, create
 from tests.harness.waiting import LIMIT_S, until
 from tests.quorum.tools import dump
@@ -90,11 +91,18 @@ def decoded(node):
 
 
 def delete_the_log(node):
-    """Deletes everything except for the latest snapshot, so that a start must load it. Returns the snapshot's end offset."""
+    """Deletes everything except for the latest snapshot, so that a start must load it. Returns the snapshot's end offset. If that loses flushed records,
+    kraftig must not start before the loss is accepted."""
     *old, (latest, _) = node.snapshots().items()
+    loses_records = any(offset >= latest[0] for offset in node.batches())
     directory = node.metadata_log.parent
     for file in [*directory.glob("*.log"), *directory.glob("*.index"), *directory.glob("*.timeindex"), *(file for _, file in old)]:
         file.unlink()
+    if node.kind == "kraftig" and loses_records:
+        status, output = node.refused()
+        eq(status, 1, "status")
+        has(output, f"ends at offset {latest[0]}, but it was flushed up to offset ", "--accept-loss")
+        run(KRAFTIG, "quorum", "reset", "--config", node.file, "--accept-loss")
     return latest[0]
 
 

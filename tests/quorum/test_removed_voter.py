@@ -45,6 +45,8 @@ def lose_the_removal(cluster):
     for node, has_record in ((cluster[REMOVED], True), (cluster[OTHER], False)):
         removal = voter_batches(node)[2]
         os.truncate(node.metadata_log, removal.position + len(removal.data) * has_record)
+        # With its marks, a node would detect that flushed records are missing.
+        node.metadata_log.with_name("kraftig-history").unlink(missing_ok=True)
         assert not node.snapshots(), "the committed records are already in a snapshot"
         assert len(voter_batches(node)) == 2 + has_record
     return epoch

@@ -168,6 +168,11 @@ const GUIDE: Guide = Guide {
             "no heartbeat session",
             "the controller does not count the broker as running, so another process may register with its id",
         ),
+        (
+            "self-fenced",
+            "the session has expired by the broker's own clock, and it closes the connections of clients",
+        ),
+        ("contradicted", "the quorum has another history of metadata than the broker's node"),
         ("in flight", "the messages that are sent, and have not arrived"),
     ],
 };

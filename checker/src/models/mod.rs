@@ -37,6 +37,7 @@ use crate::report::Subject;
 /// All models, in the order of `list` and `--help`.
 pub(crate) static ALL: &[Model] = &[
     quorum::MODEL,
+    quorum::accidents::MODEL,
     group::MODEL,
     partition::MODEL,
     lifecycle::MODEL,

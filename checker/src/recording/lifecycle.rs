@@ -67,7 +67,8 @@ fn apply(state: &mut State, event: &Event, effects: &[Effect]) -> NodeStep {
                 request("Heartbeat: wants to shut down")
             }
             Effect::SendHeartbeat(_) => request("Heartbeat"),
-            Effect::Serve => drawing.note(broker, "serves clients"),
+            Effect::Serve | Effect::ResumeClients => drawing.note(broker, "serves clients"),
+            Effect::SuspendClients => drawing.note(broker, "fences itself"),
             Effect::StopServing(reason) => {
                 drawing.note(broker, format!("stops serving: {}", variant(reason)))
             }
@@ -116,7 +117,9 @@ fn event_text(event: &Event) -> (String, bool) {
             return (format!("replays metadata up to {}", metadata.end), false);
         }
         Event::Timeout(timer) => return (format!("times out ({})", variant(timer)), false),
+        Event::EnableSelfFencing => "enables self-fencing",
         Event::Start => "starts",
+        Event::Contradicted => "finds its metadata contradicted",
         Event::CleanShutdownTaken { .. } => "reads its directories",
         Event::Join => "joins the cluster",
         Event::LogsRecovered => "has recovered its logs",

@@ -5,7 +5,8 @@ use kraftig_replay::quorum::parse_line;
 use kraftig_spec::model::Drawing;
 use kraftig_spec::quorum::trace::TraceRecord;
 use kraftig_spec::quorum::{
-    Answer, Effect, Error, Event, Request, Response, Role, State, requests, start, step,
+    Answer, Effect, Error, Event, Request, Response, Role, State, requests, start, start_after,
+    step,
 };
 use kraftig_spec::types::NodeId;
 
@@ -24,14 +25,22 @@ const ELECTION_FIELDS: usize = 4;
 /// Returns the function that reads the lines of the traces. It repeats their events with the core.
 pub(super) fn reader() -> impl FnMut(&[u8], &mut Recording) {
     let mut running: Option<State> = None;
+    let mut started = None;
     move |text, recording| match (parse_line(text), &mut running) {
         (Ok(TraceRecord::Start { config, restored }), running) => {
             let node = config.local.id;
             recording.start(node);
+            started = Some((config.clone(), restored.clone()));
             *running = start::<u32>(config, restored).ok().map(|(state, _)| state);
             if let Some(state) = running {
                 let drawing = Drawing::default().crash(lane(node), "restarts");
                 recording.push(after(state, format!("{node} restarts"), drawing, FAILURE));
+            }
+        }
+        (Ok(TraceRecord::Loss(loss)), running) => {
+            if let Some((config, restored)) = started.take() {
+                let again = start_after::<u32>(config.into(), restored, Some(loss));
+                *running = again.ok().map(|(state, _)| state);
             }
         }
         // The replay refuses this, and the core relies on that.
@@ -185,6 +194,10 @@ fn local_text(event: &Event<u32>) -> (String, i64) {
         Event::ChangeVoters { .. } | Event::UpgradeVoters { .. } => {
             ("changes the voters".to_owned(), LOCAL)
         }
+        Event::Rejected { .. } => ("rejects a node of another history".to_owned(), FAILURE),
+        Event::Forgot => ("learns that it has lost records".to_owned(), FAILURE),
+        Event::Surveyed { node, .. } => (format!("learns what {node} has"), LOCAL),
+        Event::Contradicted => ("gives up its history".to_owned(), FAILURE),
         _ => ("appends records".to_owned(), LOCAL),
     }
 }

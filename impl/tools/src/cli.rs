@@ -88,7 +88,7 @@ Examples:
 Example:
   kraftig completions bash")]
     Completions(completions::Completions),
-    /// Explain why the metadata quorum has no leader, and recover it after the loss of a majority
+    /// Explain why the metadata quorum has no leader, recover it, or reset a node's metadata log
     #[command(subcommand)]
     Quorum(quorum::Quorum),
     /// Move a running cluster from Apache Kafka to kraftig and back: check it, and wait for nodes

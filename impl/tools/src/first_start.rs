@@ -1,9 +1,14 @@
 //! Formats the log directories on the first start of a node.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use kraftig_log::meta_properties::{DirState, Ensemble, random_uuid};
+use kraftig_log::disk;
+use kraftig_log::meta_properties::{
+    DirState, Ensemble, FILE_NAME, METADATA_DIR_NAME, MetaProperties, random_uuid,
+};
 use kraftig_server::config::Config;
+use kraftig_server::quorum::mark_blank;
+use kraftig_spec::types::{DirectoryId, ReplicaKey};
 use kraftig_tools_common::output::{Failure, Output, fail};
 
 use crate::storage::{NewNode, scram};
@@ -22,13 +27,16 @@ pub(crate) fn format_new(
 ) -> Result<(), Failure> {
     config.check_served()?;
     let metadata = &config.metadata_log_dir;
-    let mut directories: Vec<PathBuf> = config.log_dirs.clone();
-    if !directories.contains(metadata) {
-        directories.push(metadata.clone());
+    let directories = unformatted(config, cluster_id)?;
+    if directories.is_empty() {
+        return Ok(());
     }
-    let ensemble = Ensemble::load(&directories, metadata);
-    if ensemble.dirs.iter().any(|(_, state)| !matches!(state, DirState::Unformatted)) {
-        return Ok(ensemble.verify(cluster_id, config.node_id)?);
+    let log = metadata.join(METADATA_DIR_NAME);
+    if has_segments(&log)? {
+        return fail(format!(
+            "No `{FILE_NAME}` found in {}, although it has a metadata log. This node has run before, so it is not formatted again. Restore the file, or delete the log directories to start as a new node.",
+            metadata.display()
+        ));
     }
     if config.roles.controller && config.voters.is_empty() {
         return fail(
@@ -46,7 +54,46 @@ pub(crate) fn format_new(
     };
     let mut node = NewNode::latest(cluster_id, config.node_id)?;
     node.credentials = scram::records(scram_users, node.version)?;
-    node.format(&directories, metadata, false, out)
+    tracing::info!(
+        "No log directory is formatted, so node {} starts as a new node of cluster {}. If it has run before, stop it: its disk may not be mounted",
+        config.node_id,
+        node.cluster_id
+    );
+    node.format(&directories, metadata, false, out)?;
+    if is_one_of_many_voters(config) {
+        let directory = MetaProperties::read(metadata)?.directory_id.unwrap_or(DirectoryId::ABSENT);
+        mark_blank(&log, ReplicaKey { id: config.node_id, directory })?;
+        tracing::info!(
+            "This voter may replace one that has lost its disk, so it votes only after all other voters have responded. A new cluster elects its first leader when all of its voters run"
+        );
+    }
+    Ok(())
+}
+
+/// Returns all log directories if none is formatted or damaged. Otherwise returns none, and checks
+/// that they belong to this node and to `cluster_id`.
+pub(crate) fn unformatted(
+    config: &Config,
+    cluster_id: Option<&str>,
+) -> Result<Vec<PathBuf>, Failure> {
+    let ensemble = Ensemble::load(&config.log_dirs, &config.metadata_log_dir);
+    if ensemble.dirs.iter().all(|(_, state)| matches!(state, DirState::Unformatted)) {
+        return Ok(ensemble.dirs.into_iter().map(|(directory, _)| directory).collect());
+    }
+    ensemble.verify(cluster_id, config.node_id)?;
+    Ok(Vec::new())
+}
+
+/// Returns whether a node has ever opened this metadata log.
+fn has_segments(log: &Path) -> Result<bool, Failure> {
+    let is_segment = |name: &String| Path::new(name).extension().is_some_and(|end| end == "log");
+    Ok(disk::exists(log)? && disk::list(log)?.iter().any(is_segment))
+}
+
+/// Returns whether this node is a voter of a quorum in which a majority can elect a leader without
+/// the other voters.
+fn is_one_of_many_voters(config: &Config) -> bool {
+    config.voters.len() > 2 && config.voters.iter().any(|voter| voter.id == config.node_id)
 }
 
 /// Returns whether the node can be a cluster by itself. A controller without a broker needs brokers
@@ -64,6 +111,41 @@ mod tests {
     use super::*;
 
     const ID: Option<&str> = Some("4L6g3nShT-eMCtK--X86sw");
+
+    fn controller(directory: &Path, voters: &str) -> Config {
+        let text = format!(
+            "process.roles=controller\nnode.id=1\nlisteners=C://:2\ncontroller.listener.names=C\n\
+             listener.security.protocol.map=C:PLAINTEXT\ncontroller.quorum.voters={voters}\n\
+             log.dirs={}",
+            directory.display()
+        );
+        Config::from_properties(parse_properties(text.as_bytes()).unwrap()).unwrap()
+    }
+
+    #[test]
+    fn only_one_of_three_or_more_voters_is_marked_as_blank() {
+        for (voters, is_marked) in
+            [("1@a:2", false), ("1@a:2,2@b:2", false), ("1@a:2,2@b:2,3@c:2", true)]
+        {
+            let base = tempfile::tempdir().unwrap();
+            let config = controller(base.path(), voters);
+            assert!(format_new(&config, ID, None, &[], &mut Output::new()).is_ok());
+            let marks = base.path().join(METADATA_DIR_NAME).join("kraftig-history");
+            assert_eq!(marks.exists(), is_marked, "{voters}");
+        }
+    }
+
+    #[test]
+    fn a_directory_with_a_metadata_log_is_not_formatted() {
+        let base = tempfile::tempdir().unwrap();
+        let log = base.path().join(METADATA_DIR_NAME);
+        fs::create_dir(&log).unwrap();
+        fs::write(log.join("00000000000000000000.log"), "").unwrap();
+        let config = controller(base.path(), "1@a:2");
+        let Failure(why) = format_new(&config, ID, None, &[], &mut Output::new()).unwrap_err();
+        assert!(why.contains("has run before"), "{why}");
+        assert!(!base.path().join(FILE_NAME).exists());
+    }
 
     /// Formats the directories `a` and `b` of a node. Returns which of them are formatted.
     fn formatted(lines: &str, id: Option<&str>, damaged: bool) -> Result<[bool; 2], String> {

@@ -8,12 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use kraftig_log::disk::simulated;
 use kraftig_server::quorum::{Driver, QuorumError, QuorumEvent};
-use kraftig_spec::quorum::{Request, Response};
+use kraftig_spec::quorum::{Claim, Request, Response};
 use kraftig_spec::types::NodeId;
 
+use super::accidents::Accidents;
 use super::invariants::CommittedLog;
 use super::network::{self, Network};
-use super::node::{Caller, Node, Settings, SimulatedEnvironment, id, index};
+use super::node::{Caller, Node, Settings, SharedClaim, SimulatedEnvironment, id, index};
 use super::random::Random;
 use super::{Counts, Failure, Fault, Options};
 
@@ -22,12 +23,21 @@ const FAULT_PERIOD: Duration = Duration::from_secs(20);
 /// Maximum time for the quorum to recover afterwards. An election takes up to two election
 /// timeouts, and a few may fail.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+/// The same with accidents. The operator may have to act first, and a stranger is remembered for
+/// 10 s.
+const ACCIDENT_TIMEOUT: Duration = Duration::from_mins(1);
 
 enum ScheduledEvent {
     /// A request arrives at a node.
-    Request { caller_id: Caller, to: usize, request: Request },
+    Request { caller_id: Caller, to: usize, request: Request, claim: SharedClaim },
     /// A response arrives at a node.
-    Answer { caller_id: Caller, from: usize, response: Response<Bytes>, chunk: Bytes },
+    Answer {
+        caller_id: Caller,
+        from: usize,
+        response: Response<Bytes>,
+        chunk: Bytes,
+        claim: SharedClaim,
+    },
     /// A node has processed its input and flushes.
     Settle { node: usize, incarnation: u64 },
     /// The timer of a node expires.
@@ -40,13 +50,16 @@ enum ScheduledEvent {
     Snapshot,
     /// A fault is injected.
     InjectFault,
+    /// An accident may happen, or the operator attends to one.
+    Operate,
     /// All faults end.
     EndFaults,
 }
 
 pub(super) struct Cluster {
     settings: Settings,
-    fault: Option<Fault>,
+    pub(super) fault: Option<Fault>,
+    pub(super) accidents: Accidents,
     pub(super) random: Random,
     pub(super) now: Duration,
     /// The scheduled events by time. A sequence number orders events with the same time.
@@ -57,7 +70,7 @@ pub(super) struct Cluster {
     pub(super) log: CommittedLog,
     pub(super) counts: Counts,
     values: u64,
-    faults_ended: bool,
+    pub(super) faults_ended: bool,
     /// The number of batches that every node must deliver: those that were committed when the first
     /// append after the faults was acknowledged.
     goal: Option<usize>,
@@ -83,6 +96,7 @@ impl Cluster {
         Self {
             settings,
             fault: options.fault,
+            accidents: Accidents::new(seed, options.has_accidents),
             random,
             now: Duration::ZERO,
             schedule: BTreeMap::new(),
@@ -105,8 +119,13 @@ impl Cluster {
         }
     }
 
-    pub(super) fn traces(&self) -> Vec<(NodeId, Vec<u8>)> {
-        self.nodes.iter().map(|node| (id(node.index), node.trace.take())).collect()
+    pub(super) fn traces(&mut self) -> Vec<(NodeId, Vec<u8>)> {
+        let mut traces = Vec::new();
+        for node in &mut self.nodes {
+            let all = std::mem::take(&mut node.earlier_traces).into_iter();
+            traces.extend(all.chain([node.trace.take()]).map(|trace| (id(node.index), trace)));
+        }
+        traces
     }
 
     pub(super) fn directory(&self, id: NodeId) -> PathBuf {
@@ -122,17 +141,24 @@ impl Cluster {
         self.after(Duration::from_secs(1), ScheduledEvent::Snapshot);
         self.after(Duration::from_secs(3), ScheduledEvent::InjectFault);
         self.after(FAULT_PERIOD, ScheduledEvent::EndFaults);
+        if self.accidents.is_enabled {
+            self.after(Duration::from_secs(2), ScheduledEvent::Operate);
+        }
+        let timeout = if self.accidents.is_enabled { ACCIDENT_TIMEOUT } else { RECOVERY_TIMEOUT };
         while let Some(((at, _), scheduled_event)) = self.schedule.pop_first() {
             self.now = at;
             self.process_event(scheduled_event)?;
             if self.is_together() {
                 return self.stop_all();
             }
-            if self.now > FAULT_PERIOD + RECOVERY_TIMEOUT {
+            if self.now > FAULT_PERIOD + timeout {
                 break;
             }
         }
-        Err(Failure::NoProgress(RECOVERY_TIMEOUT))
+        Err(match self.accidents.current {
+            Some(accident) if self.goal.is_some() => Failure::Unresolved(id(accident.victim)),
+            _ => Failure::NoProgress(timeout),
+        })
     }
 
     fn after(&mut self, delay: Duration, scheduled_event: ScheduledEvent) {
@@ -140,8 +166,17 @@ impl Cluster {
         self.schedule.insert((self.now + delay, self.sequence_number), scheduled_event);
     }
 
+    /// Drops the requests on their way to a node whose claims match.
+    pub(super) fn drop_requests(&mut self, node: usize, matches: impl Fn(Option<&Claim>) -> bool) {
+        self.schedule.retain(|_, event| match event {
+            ScheduledEvent::Request { to, claim, .. } => *to != node || !matches(claim.as_deref()),
+            _ => true,
+        });
+    }
+
     fn is_together(&self) -> bool {
-        self.goal.is_some_and(|goal| self.nodes.iter().all(|node| node.delivered >= goal))
+        self.accidents.current.is_none()
+            && self.goal.is_some_and(|goal| self.nodes.iter().all(|node| node.delivered >= goal))
     }
 
     fn stop_all(&mut self) -> Result<(), Failure> {
@@ -156,10 +191,14 @@ impl Cluster {
 
     fn process_event(&mut self, scheduled_event: ScheduledEvent) -> Result<(), Failure> {
         match scheduled_event {
-            ScheduledEvent::Request { caller_id, to, request } => {
+            ScheduledEvent::Request { caller_id, to, request, claim } => {
                 let passes = self.network.passes(caller_id.node, to);
                 if passes && self.nodes[to].driver.is_some() {
-                    self.drive(to, |driver| driver.request(request, Duration::MAX, caller_id))?;
+                    self.counts.messages += 1;
+                    let limits = (Duration::MAX, usize::MAX);
+                    self.drive(to, |driver| {
+                        driver.request_with(claim.as_deref(), request, limits, caller_id)
+                    })?;
                 } else if !passes && self.random.percent(50) {
                     // The request is lost without an error.
                 } else if self.nodes[caller_id.node].incarnation == caller_id.incarnation {
@@ -171,11 +210,13 @@ impl Cluster {
                     })?;
                 }
             }
-            ScheduledEvent::Answer { caller_id, from, response, chunk } => {
-                let Caller { node, incarnation, correlation } = caller_id;
+            ScheduledEvent::Answer { caller_id, from, response, chunk, claim } => {
+                let Caller { node, incarnation, correlation, .. } = caller_id;
                 if self.network.passes(from, node) && self.nodes[node].incarnation == incarnation {
+                    self.counts.messages += u64::from(self.nodes[node].driver.is_some());
+                    let claim = claim.as_deref();
                     self.drive(node, |driver| {
-                        driver.answered(id(from), correlation, &response, chunk)
+                        driver.answered_with(claim, id(from), correlation, &response, chunk)
                     })?;
                 }
             }
@@ -197,7 +238,13 @@ impl Cluster {
             ScheduledEvent::Snapshot => {
                 let delay = self.random.millis(100..=2_000);
                 self.after(delay, ScheduledEvent::Snapshot);
-                self.take_snapshot()?;
+                let node = self.random.below(self.nodes.len() as u64) as usize;
+                self.take_snapshot(node)?;
+            }
+            ScheduledEvent::Operate => {
+                let delay = self.random.millis(100..=1_000);
+                self.after(delay, ScheduledEvent::Operate);
+                self.operate()?;
             }
             ScheduledEvent::InjectFault => self.inject_fault()?,
             ScheduledEvent::EndFaults => self.end_faults(),
@@ -225,17 +272,36 @@ impl Cluster {
     }
 
     /// Handles a node that stopped because of an error. This is only allowed if its disk has no
-    /// power.
+    /// power, or if it has read damaged files. It then starts again.
     pub(super) fn handle_failure(
         &mut self,
         node: usize,
         error: QuorumError,
     ) -> Result<(), Failure> {
-        if self.nodes[node].disk.is_on() {
+        self.check_error(node, error)?;
+        self.crashed(node);
+        Ok(())
+    }
+
+    fn check_error(&mut self, node: usize, error: QuorumError) -> Result<(), Failure> {
+        let has_power = self.nodes[node].disk.is_on();
+        if has_power && !self.accidents.excuses(node, &error) {
             return Err(Failure::Ended(id(node), error));
         }
-        self.counts.power_losses += 1;
-        self.crashed(node);
+        self.counts.power_losses += u64::from(!has_power);
+        Ok(())
+    }
+
+    /// Kills or stops a running node, and schedules its start.
+    pub(super) fn restart(&mut self, node: usize) -> Result<(), Failure> {
+        if self.random.percent(50) {
+            self.counts.kills += 1;
+            self.crashed(node);
+        } else {
+            self.counts.stops += 1;
+            self.stop(node)?;
+            self.after(Duration::from_millis(500), ScheduledEvent::Start { node });
+        }
         Ok(())
     }
 
@@ -250,6 +316,7 @@ impl Cluster {
         if self.nodes[node].driver.is_some() {
             return Ok(());
         }
+        self.end_latent_damage(node)?;
         if !self.nodes[node].disk.is_on() {
             let seed = self.random.next();
             self.nodes[node].disk.power_on(seed);
@@ -271,10 +338,7 @@ impl Cluster {
         driver.env().now = self.now;
         match driver.close() {
             Ok(()) => self.counts.leaders_lost += u64::from(led),
-            Err(error) if self.nodes[node].disk.is_on() => {
-                return Err(Failure::Ended(id(node), error));
-            }
-            Err(_) => self.counts.power_losses += 1,
+            Err(error) => self.check_error(node, error)?,
         }
         Ok(())
     }
@@ -312,7 +376,8 @@ impl Cluster {
     }
 
     fn process_outputs(&mut self, node: usize) -> Result<(), Failure> {
-        let Node { driver: Some(driver), incarnation, .. } = &mut self.nodes[node] else {
+        let Node { driver: Some(driver), incarnation, status, claim, .. } = &mut self.nodes[node]
+        else {
             return Ok(());
         };
         let incarnation = *incarnation;
@@ -320,16 +385,25 @@ impl Cluster {
         let requests = std::mem::take(&mut env.requests);
         let answers = std::mem::take(&mut env.answers);
         let delivered = std::mem::take(&mut env.delivered);
-        for (to, correlation, request) in requests {
-            let (caller_id, to) = (Caller { node, incarnation, correlation }, index(to));
+        let alarms = std::mem::take(&mut env.alarms);
+        *status = env.status;
+        claim.clone_from(&env.claim);
+        for (trouble, description) in alarms {
+            self.check_alarm(node, trouble, description)?;
+        }
+        for (to, correlation, request, claim) in requests {
+            let log = claim.as_ref().map(|claim| claim.log).unwrap_or_default();
+            let (caller_id, to) = (Caller { node, incarnation, correlation, log }, index(to));
             for delay in self.network.delays(&mut self.random, node, to) {
                 let forge = self.fault == Some(Fault::ForgedMessages) && self.random.percent(2);
                 let request = request.clone();
                 let request = if forge { network::forged(request) } else { request };
-                self.after(delay, ScheduledEvent::Request { caller_id, to, request });
+                let claim = claim.clone();
+                self.after(delay, ScheduledEvent::Request { caller_id, to, request, claim });
             }
         }
-        for (caller_id, response, chunk) in answers {
+        for (caller_id, response, chunk, claim) in answers {
+            self.check_response(node, caller_id, &response)?;
             for delay in self.network.delays(&mut self.random, node, caller_id.node) {
                 let sent = self.network.damage_some(&mut self.random, response.clone());
                 self.counts.damaged += u64::from(sent != response);
@@ -340,6 +414,7 @@ impl Cluster {
                         from: node,
                         response: sent,
                         chunk: chunk.clone(),
+                        claim: claim.clone(),
                     },
                 );
             }
@@ -353,6 +428,12 @@ impl Cluster {
             QuorumEvent::LostLeader { .. } => {
                 self.counts.leaders_lost += 1;
                 self.nodes[node].leads = None;
+                self.nodes[node].pending.clear();
+            }
+            // What this node commits alone is not part of the quorum's history.
+            QuorumEvent::Committed(_) | QuorumEvent::Snapshot { .. }
+                if self.nodes[node].is_misconfigured =>
+            {
                 self.nodes[node].pending.clear();
             }
             QuorumEvent::Committed(batches) => {
@@ -371,6 +452,8 @@ impl Cluster {
             QuorumEvent::Snapshot { id: snapshot, file, .. } => {
                 self.begin_with(node, snapshot, &file)?;
             }
+            // The status shows it, too.
+            QuorumEvent::Damaged => {}
             // Only the thread of a real node sends this event.
             QuorumEvent::Stopped(error) => return Err(Failure::Ended(id(node), error)),
         }
@@ -416,7 +499,7 @@ impl Cluster {
     }
 
     /// Returns the leader in most cases, otherwise a random node.
-    fn pick_node(&mut self) -> usize {
+    pub(super) fn pick_node(&mut self) -> usize {
         let leader = self.nodes.iter().position(|node| node.leads.is_some());
         match leader {
             Some(leader) if self.random.percent(60) => leader,
@@ -449,6 +532,7 @@ impl Cluster {
                 self.counts.heals += u64::from(self.network.is_cut());
                 self.network.reconnect();
             }
+            7 | 8 if self.accidents.is_latent_on(node) => {}
             7 | 8 => {
                 let changes = self.random.pick(&[3, 10, 50]);
                 self.nodes[node].disk.power_off_after(self.random.below(changes));
@@ -457,7 +541,9 @@ impl Cluster {
                 // Either all nodes or a random subset.
                 let percent = self.random.pick(&[50, 100]);
                 for node in 0..nodes {
-                    if self.random.percent(percent) && self.nodes[node].driver.is_some() {
+                    let may_lose_power =
+                        self.nodes[node].driver.is_some() && !self.accidents.is_latent_on(node);
+                    if self.random.percent(percent) && may_lose_power {
                         self.nodes[node].disk.power_off();
                         self.counts.power_losses += 1;
                         self.crashed(node);
@@ -488,7 +574,7 @@ impl Cluster {
         for node in 0..self.nodes.len() {
             self.nodes[node].pending.clear();
             if self.nodes[node].disk.is_on() {
-                self.nodes[node].disk.power_off_after(u64::MAX);
+                self.nodes[node].keep_power();
             }
             self.after(Duration::ZERO, ScheduledEvent::Start { node });
         }

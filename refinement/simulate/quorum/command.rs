@@ -1,18 +1,19 @@
 //! Runs the seeds of a command line, and reports the result.
 
 use std::fmt::Write as _;
-use std::path::Path;
 use std::process::ExitCode;
 use std::time::Instant;
 
 use kraftig_spec::quorum::mutant::Mutant;
 use serde_json::json;
 
-use super::{Fault, Options, Outcome, Run, seeds, trace_name};
+use super::{Fault, Options, Outcome, Run, seeds, traces};
 use crate::Cli;
 use crate::output::{self, Progress, Verdict};
 
 const DEFAULT_NODES: u64 = 3;
+/// With fewer voters, the victim of an accident is part of every majority.
+const MIN_NODES_FOR_ACCIDENTS: u64 = 3;
 
 const FAULTS: [(&str, Fault); 3] = [
     ("flush-does-nothing", Fault::FlushDoesNothing),
@@ -31,9 +32,17 @@ fn nodes(cli: &Cli) -> u64 {
 }
 
 pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
+    if cli.accidents && nodes(cli) < MIN_NODES_FOR_ACCIDENTS {
+        return Err(format!(
+            "--accidents needs at least {MIN_NODES_FOR_ACCIDENTS} nodes, so that the others are a majority"
+        ));
+    }
     let started = Instant::now();
-    let options =
-        Options { nodes: nodes(cli) as usize, fault: cli.fault.as_deref().and_then(fault) };
+    let options = Options {
+        nodes: nodes(cli) as usize,
+        fault: cli.fault.as_deref().and_then(fault),
+        has_accidents: cli.accidents,
+    };
     let progress = Progress::new(cli.seeds, "seeds");
     let threads = cli.threads as usize;
     let mut outcome =
@@ -41,7 +50,9 @@ pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
     drop(progress);
     let wanted = outcome.failed.as_ref().or(outcome.only.as_ref());
     if let (Some(directory), Some((_, run))) = (&cli.traces, wanted) {
-        write_traces(directory, run)?;
+        traces::write(directory, &run.traces).map_err(|error| {
+            format!("cannot write the traces to {}: {error}", directory.display())
+        })?;
     }
     let never: Vec<&str> = never(&outcome, cli);
     let verdict = Verdict::new(outcome.failed.is_some(), &never);
@@ -50,7 +61,7 @@ pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
     if cli.json {
         let counts: serde_json::Map<String, serde_json::Value> = outcome
             .counts
-            .all()
+            .all(cli.accidents)
             .into_iter()
             .map(|(name, count)| (name.to_owned(), json!(count)))
             .collect();
@@ -76,7 +87,7 @@ pub(crate) fn simulate(cli: &Cli) -> Result<ExitCode, String> {
 fn never(outcome: &Outcome, cli: &Cli) -> Vec<&'static str> {
     // These events require more than one node.
     let needs_others = ["truncations", "loaded", "damaged", "messages"];
-    let counts = outcome.counts.all().into_iter();
+    let counts = outcome.counts.all(cli.accidents).into_iter();
     counts
         .filter(|(name, count)| *count == 0 && (nodes(cli) > 1 || !needs_others.contains(name)))
         .map(|(name, _)| name)
@@ -89,11 +100,15 @@ fn report(cli: &Cli, outcome: &Outcome, verdict: Verdict, never: &[&str], second
         let _ = writeln!(text, "{name:<13} {value}");
     };
     let (first, last) = (cli.first_seed, cli.first_seed.saturating_add(cli.seeds - 1));
-    line("simulation", format!("quorum of {} nodes, seeds {first} to {last}", nodes(cli)));
+    let with = if cli.accidents { " with accidents" } else { "" };
+    line("simulation", format!("quorum of {} nodes{with}, seeds {first} to {last}", nodes(cli)));
     if let Some(fault) = &cli.fault {
         line("fault", format!("{fault}, on purpose"));
     }
     let meaning = match verdict {
+        Verdict::Clean if cli.accidents => {
+            "what was committed stays, every accident was resolved, no alarm was false".to_owned()
+        }
         Verdict::Clean => {
             "what was committed stays, each quorum came together, every trace is the model's"
                 .to_owned()
@@ -104,27 +119,23 @@ fn report(cli: &Cli, outcome: &Outcome, verdict: Verdict, never: &[&str], second
     line("verdict", format!("{}: {meaning}", verdict.name()));
     line("time", format!("{seconds:.1} s on {} threads", cli.threads));
     line("clean seeds", outcome.seeds.to_string());
-    for (name, count) in outcome.counts.all() {
+    for (name, count) in outcome.counts.all(cli.accidents) {
         line(&name.replace('_', " "), count.to_string());
     }
-    if let Some((seed, Run { failure: Some(failure), .. })) = &outcome.failed {
+    if let Some((seed, Run { failure: Some(failure), timeline, .. })) = &outcome.failed {
         let nodes = cli.nodes.filter(|nodes| *nodes != DEFAULT_NODES);
         let nodes = nodes.map_or(String::new(), |nodes| format!(" --nodes {nodes}"));
         let fault = cli.fault.as_ref().map_or(String::new(), |fault| format!(" --fault {fault}"));
+        let accidents = if cli.accidents { " --accidents" } else { "" };
+        let _ = writeln!(text, "\nseed {seed}: {failure}");
+        for event in timeline {
+            let _ = writeln!(text, "{event}");
+        }
         let _ = write!(
             text,
-            "\nseed {seed}: {failure}\n\nThe same run again, with its traces:\n  \
-             kraftig-simulate --seeds 1 --first-seed {seed}{nodes}{fault} --traces DIR\n"
+            "\nThe same run again, with its traces:\n  \
+             kraftig-simulate --seeds 1 --first-seed {seed}{nodes}{accidents}{fault} --traces DIR\n"
         );
     }
     text
-}
-
-fn write_traces(directory: &Path, run: &Run) -> Result<(), String> {
-    let failed = |error| format!("cannot write the traces to {}: {error}", directory.display());
-    std::fs::create_dir_all(directory).map_err(failed)?;
-    for (id, trace) in &run.traces {
-        std::fs::write(directory.join(trace_name(*id)), trace).map_err(failed)?;
-    }
-    Ok(())
 }

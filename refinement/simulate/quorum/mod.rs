@@ -7,13 +7,16 @@
 //! commit a value on all nodes. Everything that a node has reported as committed to its controller
 //! or a client must be the same on all nodes and must remain. At the end the files must match the
 //! traces, and the traces of all nodes, replayed together, must match the model
-//! ([`replay_together`]).
+//! ([`traces`]). No node may report trouble with its history, unless the run has [`accidents`].
 //!
 //! There is a single thread and only a simulated clock, so the same seed results in exactly the
 //! same run.
 
+mod accidents;
+mod checks;
 mod cluster;
 mod command;
+mod disks;
 mod invariants;
 mod network;
 mod node;
@@ -22,15 +25,16 @@ mod seeds;
 mod snapshots;
 #[cfg(test)]
 mod tests;
+mod traces;
 
 use std::io;
-use std::path::Path;
 use std::time::Duration;
 
-use kraftig_log::disk;
-use kraftig_replay::directory::{self, DirectoryError, Files};
-use kraftig_replay::quorum::{ReplayError, Trace, replay_together};
-use kraftig_server::quorum::{CommittedBatch, QuorumError};
+use kraftig_log::disk::DiskError;
+use kraftig_replay::directory::DirectoryError;
+use kraftig_replay::quorum::ReplayError;
+use kraftig_server::quorum::{CommittedBatch, QuorumError, Trouble};
+use kraftig_spec::quorum::Position;
 use kraftig_spec::quorum::mutant::{Mutant, Mutants, within};
 use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 
@@ -58,66 +62,109 @@ struct Options {
     nodes: usize,
     /// The intentional fault.
     fault: Option<Fault>,
+    /// Whether there are [`accidents`].
+    has_accidents: bool,
 }
 
 macro_rules! counts {
-    ($($(#[doc = $doc:literal])* $name:ident,)*) => {
+    (
+        always { $($(#[doc = $doc:literal])* $name:ident,)* }
+        with_accidents { $($(#[doc = $rare_doc:literal])* $rare:ident,)* }
+    ) => {
         /// The number of events in one or several runs.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         struct Counts {
             $($(#[doc = $doc])* $name: u64,)*
+            $($(#[doc = $rare_doc])* $rare: u64,)*
         }
 
         impl Counts {
             /// Adds the counts of another run.
             fn add(&mut self, other: &Self) {
                 $(self.$name += other.$name;)*
+                $(self.$rare += other.$rare;)*
             }
 
-            /// Returns the counts with their names.
-            fn all(&self) -> Vec<(&'static str, u64)> {
-                vec![$((stringify!($name), self.$name),)*]
+            /// Returns the counts that apply to a run, with their names.
+            fn all(&self, has_accidents: bool) -> Vec<(&'static str, u64)> {
+                let mut all = vec![$((stringify!($name), self.$name),)*];
+                if has_accidents {
+                    all.extend([$((stringify!($rare), self.$rare),)*]);
+                }
+                all
             }
         }
     };
 }
 
 counts! {
-    /// A node became leader.
-    elections,
-    /// A leader crashed or resigned.
-    leaders_lost,
-    /// A follower truncated records that its leader did not have.
-    truncations,
-    /// A controller took a snapshot.
-    snapshots,
-    /// A node deleted the beginning of its log, which a snapshot contains.
-    cleaned,
-    /// A node loaded a snapshot from its leader.
-    loaded,
-    /// A batch was committed.
-    committed,
-    /// An append was acknowledged to a client.
-    acknowledged,
-    /// The network was partitioned.
-    cuts,
-    /// All partitions ended before the end of the faults.
-    heals,
-    /// A node lost its power.
-    power_losses,
-    /// A node was killed. Its page cache remained.
-    kills,
-    /// A node was stopped cleanly.
-    stops,
-    /// A node received a notification that another node is unreachable, which may be wrong.
-    hints,
-    /// Records were damaged in transit.
-    damaged,
-    /// A node processed a request or a response that another node had sent. A queued request counts
-    /// again when it is processed.
-    messages,
-    /// A line of a trace.
-    lines,
+    always {
+        /// A node became leader.
+        elections,
+        /// A leader crashed or resigned.
+        leaders_lost,
+        /// A follower truncated records that its leader did not have.
+        truncations,
+        /// A controller took a snapshot.
+        snapshots,
+        /// A node deleted the beginning of its log, which a snapshot contains.
+        cleaned,
+        /// A node loaded a snapshot from its leader.
+        loaded,
+        /// A batch was committed.
+        committed,
+        /// An append was acknowledged to a client.
+        acknowledged,
+        /// The network was partitioned.
+        cuts,
+        /// All partitions ended before the end of the faults.
+        heals,
+        /// A node lost its power.
+        power_losses,
+        /// A node was killed. Its page cache remained.
+        kills,
+        /// A node was stopped cleanly.
+        stops,
+        /// A node received a notification that another node is unreachable, which may be wrong.
+        hints,
+        /// Records were damaged in transit.
+        damaged,
+        /// A node processed a request or a response that another node had sent. A queued request
+        /// counts again when it is processed, unless the run had an accident.
+        messages,
+        /// A line of a trace.
+        lines,
+    }
+    with_accidents {
+        /// A bit of a segment flipped.
+        flipped_bits,
+        /// A sector of a segment was overwritten with zeros.
+        zero_sectors,
+        /// The end of a segment was cut off.
+        cut_segments,
+        /// A segment was removed.
+        lost_segments,
+        /// A snapshot was damaged.
+        bad_snapshots,
+        /// One of the above happened to a running node.
+        while_running,
+        /// A `quorum-state` was emptied.
+        empty_states,
+        /// A `quorum-state` was removed.
+        lost_states,
+        /// A voter started with a blank disk.
+        blank_disks,
+        /// A voter started with an older copy of its disk.
+        old_copies,
+        /// A voter was configured as the only one.
+        lone_voters,
+        /// A node reported that it has lost records or votes.
+        repairs,
+        /// A node reported that the others have another history.
+        contradicted,
+        /// The victim of an accident caught up, and no node had trouble.
+        resolved,
+    }
 }
 
 /// Why a run failed.
@@ -168,6 +215,50 @@ enum Failure {
     /// The quorum did not recover.
     #[error("{} s after the last fault, no leader has committed a value that all nodes know", .0.as_secs())]
     NoProgress(Duration),
+    /// The victim of an accident did not recover.
+    #[error("node {0} has not recovered from its accident, or another node still reports trouble")]
+    Unresolved(NodeId),
+    /// A node reported trouble that no accident explains.
+    #[error("node {node} raised the false alarm {trouble:?}: {description}")]
+    FalseAlarm {
+        /// The node.
+        node: NodeId,
+        /// The trouble.
+        trouble: Trouble,
+        /// The node's description of it.
+        description: String,
+    },
+    /// The victim of an accident voted as if it had never had its records.
+    #[error(
+        "node {node} had committed records up to {held:?}, but voted for node {candidate}, whose log ends at {log:?}"
+    )]
+    ForgetfulVote {
+        /// The victim.
+        node: NodeId,
+        /// The node that received the vote or the pre-vote.
+        candidate: NodeId,
+        /// The end of the candidate's log.
+        log: Position,
+        /// The end of the committed records that the victim had flushed.
+        held: Position,
+    },
+    /// A response had a damaged batch before it entered the network.
+    #[error("node {node} sent a damaged batch in response to a fetch at offset {offset}")]
+    SentDamage {
+        /// The node.
+        node: NodeId,
+        /// The offset of the fetch.
+        offset: Offset,
+    },
+    /// The way out of an accident failed.
+    #[error("cannot reset node {0}: {1}")]
+    Reset(NodeId, QuorumError),
+    /// The files of a node cannot be copied, flushed or damaged.
+    #[error("cannot simulate an accident: {0}")]
+    Accident(#[from] DiskError),
+    /// The temporary files for a replay cannot be written.
+    #[error("cannot write the traces for their replay: {0}")]
+    Traces(io::Error),
     /// The traces do not match the model.
     #[error(transparent)]
     Replay(#[from] ReplayError),
@@ -180,8 +271,10 @@ enum Failure {
 struct Run {
     /// The number of events.
     counts: Counts,
-    /// The trace of each node.
+    /// The trace of each node. After an accident, its victim begins another one.
     traces: Vec<(NodeId, Vec<u8>)>,
+    /// The accidents and the actions of the operator, one line for each.
+    timeline: Vec<String>,
     /// The failure, if any.
     failure: Option<Failure>,
 }
@@ -197,48 +290,8 @@ fn run(seed: u64, options: Options) -> Run {
         let ran = cluster.run();
         let mut counts = cluster.counts();
         let traces = cluster.traces();
-        let checked = ran.and_then(|()| check_traces(&cluster, &traces, &mut counts));
-        Run { counts, traces, failure: checked.err() }
+        let checked = ran.and_then(|()| traces::check(&cluster, &traces, &mut counts));
+        let timeline = std::mem::take(&mut cluster.accidents.timeline);
+        Run { counts, traces, timeline, failure: checked.err() }
     })
-}
-
-/// Compares the traces with the model, and the disks with the traces.
-fn check_traces(
-    cluster: &Cluster,
-    traces: &[(NodeId, Vec<u8>)],
-    counts: &mut Counts,
-) -> Result<(), Failure> {
-    let named = |(id, trace): &(NodeId, Vec<u8>)| {
-        vec![Trace::new(trace_name(*id), std::io::Cursor::new(trace.clone()))]
-    };
-    let together = replay_together(traces.iter().map(named).collect())?;
-    counts.messages = together.messages;
-    for (id, replayed) in &together.nodes {
-        counts.elections += replayed.elections;
-        counts.truncations += replayed.truncations;
-        counts.cleaned += replayed.cleaned;
-        counts.loaded += replayed.loaded;
-        counts.lines += replayed.starts + replayed.events + replayed.effects;
-        directory::compare(&SimulatedFiles, &cluster.directory(*id), &replayed.disks)
-            .map_err(|error| Failure::Directory(*id, error))?;
-    }
-    Ok(())
-}
-
-/// The files of the simulated disks.
-struct SimulatedFiles;
-
-impl Files for SimulatedFiles {
-    fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
-        disk::list(directory).map_err(io::Error::other)
-    }
-
-    fn read(&self, file: &Path) -> io::Result<Vec<u8>> {
-        disk::read(file).map_err(io::Error::other)
-    }
-}
-
-/// Returns the name of a node's trace.
-fn trace_name(id: NodeId) -> String {
-    format!("node-{id}.trace")
 }

@@ -13,6 +13,8 @@ use super::random::Random;
 
 /// The position at which the data covered by a batch's checksum begins.
 const CHECKED: usize = 17;
+/// Maximum delay of a message.
+pub(super) const MAX_DELAY: Duration = Duration::from_secs(4);
 
 pub(super) struct Network {
     /// Disconnected pairs: sender and receiver.
@@ -74,8 +76,8 @@ impl Network {
         }
         let copies = if self.has_anomalies && random.percent(2) { 2 } else { 1 };
         let delay = |_| {
-            let most =
-                if self.has_anomalies && random.percent(1) { 4_000_000 } else { self.delay_us };
+            let is_late = self.has_anomalies && random.percent(1);
+            let most = if is_late { MAX_DELAY.as_micros() as u64 } else { self.delay_us };
             random.micros(100..=most)
         };
         (0..copies).map(delay).collect()

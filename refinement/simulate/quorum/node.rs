@@ -2,6 +2,7 @@
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -10,8 +11,9 @@ use kraftig_log::LogConfig;
 use kraftig_log::disk::simulated::Disk;
 use kraftig_server::quorum::{
     Driver, DriverOptions, Environment, QuorumError, QuorumEvent, QuorumStatus, Retention, Tracer,
+    Trouble,
 };
-use kraftig_spec::quorum::{Config, Request, Response, Timeouts};
+use kraftig_spec::quorum::{Claim, Config, Position, Request, Response, Timeouts};
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, Uuid};
 
 use super::random::Random;
@@ -22,15 +24,25 @@ pub(super) struct Caller {
     pub(super) node: usize,
     pub(super) incarnation: u64,
     pub(super) correlation: u32,
+    /// The end of the sender's log.
+    pub(super) log: Position,
 }
+
+/// The claim that a message carries.
+pub(super) type SharedClaim = Option<Rc<Claim>>;
 
 /// The environment of a node's driver. It collects the driver's outputs.
 pub(super) struct SimulatedEnvironment {
     pub(super) now: Duration,
     random: Random,
-    pub(super) requests: Vec<(NodeId, u32, Request)>,
-    pub(super) answers: Vec<(Caller, Response<Bytes>, Bytes)>,
+    pub(super) requests: Vec<(NodeId, u32, Request, SharedClaim)>,
+    pub(super) answers: Vec<(Caller, Response<Bytes>, Bytes, SharedClaim)>,
     pub(super) delivered: Vec<QuorumEvent>,
+    /// Each trouble that has begun, with its description.
+    pub(super) alarms: Vec<(Trouble, String)>,
+    pub(super) claim: SharedClaim,
+    pub(super) status: QuorumStatus,
+    description: Option<String>,
 }
 
 /// The start time of every simulation: 2026-01-01.
@@ -52,18 +64,33 @@ impl Environment for SimulatedEnvironment {
     }
 
     fn send(&mut self, to: NodeId, correlation: u32, request: Request) {
-        self.requests.push((to, correlation, request));
+        self.requests.push((to, correlation, request, self.claim.clone()));
     }
 
     fn answer(&mut self, reply: Caller, response: Response<Bytes>, chunk: Bytes) {
-        self.answers.push((reply, response, chunk));
+        self.answers.push((reply, response, chunk, self.claim.clone()));
     }
 
     fn notify_controller(&mut self, event: QuorumEvent) {
         self.delivered.push(event);
     }
 
-    fn status(&mut self, _status: QuorumStatus) {}
+    fn status(&mut self, status: QuorumStatus) {
+        if let Some(trouble) = status.trouble
+            && status.trouble != self.status.trouble
+        {
+            self.alarms.push((trouble, self.description.clone().unwrap_or_default()));
+        }
+        self.status = status;
+    }
+
+    fn claim(&mut self, claim: Claim) {
+        self.claim = Some(Rc::new(claim));
+    }
+
+    fn trouble(&mut self, description: Option<String>) {
+        self.description = description;
+    }
 }
 
 /// A trace in memory, which survives crashes of its node.
@@ -131,6 +158,14 @@ pub(super) struct Node {
     pub(super) index: usize,
     pub(super) disk: Disk,
     pub(super) trace: Sink,
+    /// The traces that an accident or a reset has ended.
+    pub(super) earlier_traces: Vec<Vec<u8>>,
+    /// Whether it is configured as the only one of several voters. Its history is then its own.
+    pub(super) is_misconfigured: bool,
+    /// Its last status since its start.
+    pub(super) status: QuorumStatus,
+    /// The claim of its last message since its start.
+    pub(super) claim: SharedClaim,
     /// The driver, or `None` while the node is down.
     pub(super) driver: Option<Driver<SimulatedEnvironment>>,
     /// The number of its starts.
@@ -153,6 +188,10 @@ impl Node {
             index,
             disk: Disk::mount(&root.join(id(index).to_string())),
             trace: Sink::default(),
+            earlier_traces: Vec::new(),
+            is_misconfigured: false,
+            status: QuorumStatus::default(),
+            claim: None,
             driver: None,
             incarnation: 0,
             flush_scheduled: false,
@@ -168,6 +207,31 @@ impl Node {
         self.disk.path().join("__cluster_metadata-0")
     }
 
+    pub(super) fn replica(&self) -> ReplicaKey {
+        let directory = DirectoryId(Uuid([self.index as u8 + 1; 16]));
+        ReplicaKey { id: id(self.index), directory }
+    }
+
+    /// Whether it runs, and its disk has power.
+    pub(super) fn is_up(&self) -> bool {
+        self.driver.is_some() && self.disk.is_on()
+    }
+
+    /// Whether it is up, and has flushed records.
+    pub(super) fn has_records(&self) -> bool {
+        self.is_up() && self.status.flushed > Offset::ZERO
+    }
+
+    /// Cancels a power loss that has not happened yet.
+    pub(super) fn keep_power(&self) {
+        self.disk.power_off_after(u64::MAX);
+    }
+
+    /// Makes the next start begin another trace. The node must be down.
+    pub(super) fn begin_trace(&mut self) {
+        self.earlier_traces.push(self.trace.take());
+    }
+
     /// Starts the node with the content of its disk. Its first effects are not executed yet.
     pub(super) fn start(
         &mut self,
@@ -175,11 +239,11 @@ impl Node {
         now: Duration,
         random: Random,
     ) -> Result<(), QuorumError> {
-        let directory = DirectoryId(Uuid([self.index as u8 + 1; 16]));
+        let is_voter = |index: &usize| !self.is_misconfigured || *index == self.index;
         let options = DriverOptions {
             config: Config {
-                local: ReplicaKey { id: id(self.index), directory },
-                voters: (0..settings.nodes).map(id).collect(),
+                local: self.replica(),
+                voters: (0..settings.nodes).filter(is_voter).map(id).collect(),
                 bootstrap: Vec::new(),
                 outside: Vec::new(),
                 timeouts: Timeouts::default(),
@@ -198,6 +262,10 @@ impl Node {
             requests: Vec::new(),
             answers: Vec::new(),
             delivered: Vec::new(),
+            alarms: Vec::new(),
+            claim: None,
+            status: QuorumStatus::default(),
+            description: None,
         };
         self.incarnation += 1;
         self.driver = Some(Driver::recover(options, env)?);
@@ -211,6 +279,8 @@ impl Node {
         self.leads = None;
         self.pending.clear();
         self.delivered = 0;
+        self.status = QuorumStatus::default();
+        self.claim = None;
         self.driver.take()
     }
 }

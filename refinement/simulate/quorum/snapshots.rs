@@ -15,10 +15,9 @@ use super::cluster::Cluster;
 use super::node::id;
 
 impl Cluster {
-    /// Takes a snapshot of the committed batches of a random controller, and possibly cleans its
+    /// Takes a snapshot of the committed batches of a node's controller, and possibly cleans its
     /// log.
-    pub(super) fn take_snapshot(&mut self) -> Result<(), Failure> {
-        let node = self.random.below(self.nodes.len() as u64) as usize;
+    pub(super) fn take_snapshot(&mut self, node: usize) -> Result<(), Failure> {
         let delivered = self.nodes[node].delivered;
         let Some((snapshot, content)) = self.log.before(delivered) else { return Ok(()) };
         if self.nodes[node].driver.is_none() {

@@ -7,10 +7,12 @@ use kraftig_spec::quorum::mutant::Mutant;
 use kraftig_spec::types::NodeId;
 use serde_json::Value;
 
-use super::{Counts, Failure, Fault, Options, run, seeds, trace_name};
+use super::traces::trace_name;
+use super::{Counts, Failure, Fault, Options, run, seeds};
 use crate::changed_lines::numbers;
 
-const THREE: Options = Options { nodes: 3, fault: None };
+const THREE: Options = Options { nodes: 3, fault: None, has_accidents: false };
+const ACCIDENTS: Options = Options { has_accidents: true, ..THREE };
 
 #[test]
 fn seeds_are_clean_and_everything_happens() {
@@ -21,15 +23,32 @@ fn seeds_are_clean_and_everything_happens() {
         outcome.failed.map(|(seed, run)| (seed, run.failure))
     );
     assert_eq!(outcome.seeds, 20);
-    for (name, count) in outcome.counts.all() {
+    for (name, count) in outcome.counts.all(false) {
         assert!(count > 0, "{name} never happened: {:?}", outcome.counts);
     }
 }
 
 #[test]
+fn every_kind_of_accident_is_resolved() {
+    let outcome = seeds(1, 30, ACCIDENTS, 2, |_| {});
+    let failed = outcome.failed.map(|(seed, run)| (seed, run.failure, run.timeline));
+    assert!(failed.is_none(), "{failed:?}");
+    for (name, count) in outcome.counts.all(true) {
+        assert!(count > 0, "{name} never happened: {:?}", outcome.counts);
+    }
+}
+
+#[test]
+fn a_seed_has_the_same_accidents_every_time() {
+    let (once, again) = (run(10, ACCIDENTS), run(10, ACCIDENTS));
+    assert_eq!(once.timeline, again.timeline);
+    assert!(once.traces == again.traces, "to the byte");
+}
+
+#[test]
 fn other_quorums_are_clean() {
     for nodes in [1, 2, 5] {
-        let outcome = seeds(1, 2, Options { nodes, fault: None }, 2, |_| {});
+        let outcome = seeds(1, 2, Options { nodes, ..THREE }, 2, |_| {});
         let failed = outcome.failed.map(|(seed, run)| (seed, run.failure));
         assert!(failed.is_none(), "{nodes} nodes: {failed:?}");
         assert!(outcome.counts.acknowledged > 0);

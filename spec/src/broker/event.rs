@@ -46,6 +46,11 @@ pub enum Event {
     },
     /// The cordoned log directories have changed. Each heartbeat reports them (KIP-1066).
     CordonChanged,
+    /// `broker.self.fencing.enable` is set. This event precedes [`Start`](Self::Start).
+    EnableSelfFencing,
+    /// The quorum has another history of metadata than this node, so the process stops serving for
+    /// good.
+    Contradicted,
 }
 
 /// A log directory at the start of a process.
@@ -105,6 +110,9 @@ pub enum Timer {
     HeartbeatPause,
     /// The maximum duration of a controlled shutdown.
     ControlledShutdown,
+    /// `broker.session.timeout.ms`, counted from the last [`Effect::SendHeartbeat`]. Only with
+    /// self-fencing. The driver must not pass a response that is read later than that.
+    Session,
 }
 
 /// The effects of a step. They run in their order.
@@ -153,6 +161,11 @@ pub enum Effect {
     },
     /// End the process.
     Exit,
+    /// Close all connections on the client listeners, and each new one at once. The listeners stay
+    /// open, so that the controller's probes still find a running process.
+    SuspendClients,
+    /// Undo `SuspendClients`.
+    ResumeClients,
 }
 
 /// The part of a `BrokerRegistration` request that does not come from the configuration.
@@ -183,4 +196,6 @@ pub enum Reason {
     NotRegistered,
     /// A part of the node has failed.
     Failure,
+    /// The quorum has another history of metadata.
+    Contradicted,
 }

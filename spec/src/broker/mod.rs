@@ -1,5 +1,5 @@
-//! The lifecycle of a broker process: recovery, registration, unfencing, serving, controlled
-//! shutdown and the file of a clean shutdown (KIP-631, 858, 966).
+//! The lifecycle of a broker process: recovery, registration, unfencing, serving, self-fencing,
+//! controlled shutdown and the file of a clean shutdown (KIP-631, 858, 966).
 //!
 //! [`step`] applies an [`Event`] to the [`State`] of a process, and returns the [`Effect`]s to run.
 //! The driver provides timers, connections and files. [`crate::controller`] decides on the requests
@@ -10,6 +10,7 @@ mod heartbeat;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 pub mod properties;
+mod self_fencing;
 mod shutdown;
 mod stage;
 mod start;
@@ -38,6 +39,7 @@ pub fn step(state: &mut State, event: Event) -> Effects {
     let mut all = Effects::new();
     let effects = &mut all;
     match (state.phase, event) {
+        (New, Event::EnableSelfFencing) => state.self_fencing_enable = true,
         (New, Event::Start) => state.start(effects),
         (Starting, Event::CleanShutdownTaken { directories, has_lost_replicas }) => {
             state.handle_clean_shutdown_taken(&directories, has_lost_replicas);
@@ -51,12 +53,15 @@ pub fn step(state: &mut State, event: Event) -> Effects {
                 _ => {}
             }
         }
-        (phase, Event::Heartbeat(result)) if state.heartbeat == Exchange::Pending => match phase {
-            Fenced | Unfenced => state.handle_joining_heartbeat(result, effects),
-            Serving => state.handle_serving_heartbeat(effects),
-            ControlledShutdown => state.handle_shutdown_heartbeat(result, effects),
-            _ => {}
-        },
+        (phase, Event::Heartbeat(result)) if state.heartbeat == Exchange::Pending => {
+            state.renew_session(result, effects);
+            match phase {
+                Fenced | Unfenced => state.handle_joining_heartbeat(result, effects),
+                Serving => state.handle_serving_heartbeat(effects),
+                ControlledShutdown => state.handle_shutdown_heartbeat(result, effects),
+                _ => {}
+            }
+        }
         (_, Event::Metadata(metadata)) => state.handle_metadata(metadata, effects),
         // A new controller does not know how far this broker has replayed the metadata, and no
         // controller knows a new cordon.
@@ -67,6 +72,7 @@ pub fn step(state: &mut State, event: Event) -> Effects {
         (_, Event::Timeout(timer)) => handle_timeout(state, timer, effects),
         (phase, Event::Stop) if phase < ControlledShutdown => state.handle_stop(effects),
         (phase, Event::Fail) if phase < Flushing => state.stop_serving(Reason::Failure, effects),
+        (phase, Event::Contradicted) if phase < Flushing => state.handle_contradiction(effects),
         (Flushing, Event::LogsFlushed { directories }) => {
             state.handle_logs_flushed(directories, effects);
         }
@@ -96,6 +102,11 @@ fn handle_timeout(state: &mut State, timer: Timer, effects: &mut Effects) {
         }
         (ControlledShutdown, Timer::ControlledShutdown) => {
             state.stop_serving(Reason::ControlledShutdownTimeout, effects);
+        }
+        (Unfenced | Serving | ControlledShutdown, Timer::Session)
+            if state.self_fencing_enable && !state.is_self_fenced =>
+        {
+            state.handle_session_timeout(effects);
         }
         _ => {}
     }

@@ -54,6 +54,12 @@ impl State {
         }
     }
 
+    /// There is no controlled shutdown: the active controller has another history, in which the
+    /// broker epoch and the offsets of this process mean something else.
+    pub(super) fn handle_contradiction(&mut self, effects: &mut Effects) {
+        self.stop_serving(Reason::Contradicted, effects);
+    }
+
     pub(super) fn stop_serving(&mut self, reason: Reason, effects: &mut Effects) {
         self.phase = Phase::Flushing;
         (self.registration, self.heartbeat) = (Exchange::Idle, Exchange::Idle);

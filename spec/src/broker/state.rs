@@ -40,6 +40,12 @@ pub struct State {
     pub heartbeat: Exchange,
     /// Whether the next heartbeat follows the pending one without a delay.
     pub is_heartbeat_due: bool,
+    /// `broker.self.fencing.enable`.
+    #[serde(default)]
+    pub self_fencing_enable: bool,
+    /// Whether the process serves no clients, because its session has expired by its own clock.
+    #[serde(default)]
+    pub is_self_fenced: bool,
 }
 
 /// The position of a process in its lifecycle, in the order in which it passes them.
@@ -60,7 +66,8 @@ pub enum Phase {
     /// The controller has unfenced the process, whose own metadata does not show that yet. If it is
     /// fenced before that, it returns to [`Fenced`](Self::Fenced).
     Unfenced,
-    /// The process serves clients. If it is fenced, its next heartbeat unfences it.
+    /// The process serves clients, unless it has [fenced itself](State::is_self_fenced). If it is
+    /// fenced, its next heartbeat unfences it.
     Serving,
     /// The process still serves clients, while the controller moves its leaderships.
     ControlledShutdown,
@@ -158,6 +165,8 @@ impl State {
             registration: Exchange::Idle,
             heartbeat: Exchange::Idle,
             is_heartbeat_due: false,
+            self_fencing_enable: false,
+            is_self_fenced: false,
         }
     }
 
@@ -165,7 +174,7 @@ impl State {
     pub fn status(&self) -> Status {
         match self.phase {
             Phase::New | Phase::Starting | Phase::Registering | Phase::Exited => Status::Offline,
-            Phase::Serving if self.is_shown_unfenced() => Status::Online,
+            Phase::Serving if self.is_shown_unfenced() && !self.is_self_fenced => Status::Online,
             Phase::CatchingUp | Phase::Fenced | Phase::Unfenced | Phase::Serving => Status::Fenced,
             Phase::ControlledShutdown | Phase::Flushing => Status::Stopping,
         }

@@ -74,7 +74,10 @@ fn registering(files: [Option<i64>; 2], has_lost_replicas: bool) -> State {
 
 /// Returns a process that serves, and waits for the time of its next heartbeat.
 fn serving() -> State {
-    let mut state = registering([Some(5); 2], false);
+    joined(registering([Some(5); 2], false))
+}
+
+fn joined(mut state: State) -> State {
     for event in [
         Event::LogsRecovered,
         Event::Registration(RegistrationResult::Registered(EPOCH)),
@@ -171,4 +174,104 @@ fn only_flushed_directories_get_the_file_of_a_clean_shutdown() {
     let write = Effect::WriteCleanShutdown { epoch: EPOCH, directories: vec![A] };
     let effects = step(&mut state, Event::LogsFlushed { directories: vec![A, B] });
     assert_eq!(effects, [write, Effect::Exit]);
+}
+
+const SESSION: Effect = Effect::SetTimer(Timer::Session);
+const EXPIRY: Event = Event::Timeout(Timer::Session);
+
+/// Returns a process with self-fencing that has sent its registration.
+fn self_fencing() -> State {
+    let mut state = State::new(ID, true);
+    for event in [Event::EnableSelfFencing, Event::Start, Event::Join] {
+        step(&mut state, event);
+    }
+    state
+}
+
+/// Sends the next heartbeat, and returns the effects of its result.
+fn exchange(state: &mut State, result: Event) -> Effects {
+    assert_eq!(heartbeats(&step(state, Event::Timeout(Timer::HeartbeatInterval))), 1);
+    step(state, result)
+}
+
+#[test]
+fn a_broker_does_not_fence_itself_by_default() {
+    let mut state = serving();
+    assert_eq!(step(&mut state, Event::EnableSelfFencing), []);
+    assert!(!exchange(&mut state, response(false, false)).contains(&SESSION));
+    assert_eq!(step(&mut state, EXPIRY), []);
+}
+
+#[test]
+fn a_self_fenced_broker_serves_again_when_it_is_unfenced_and_caught_up() {
+    let mut state = joined(self_fencing());
+    assert_eq!(exchange(&mut state, response(false, false))[0], SESSION);
+    assert_eq!(step(&mut state, EXPIRY), [Effect::SuspendClients]);
+    assert_eq!(state.status(), Status::Fenced);
+    for result in [
+        Event::Heartbeat(HeartbeatResult::NoResponse),
+        Event::Heartbeat(HeartbeatResult::OwnControllerIsSlow),
+        Event::Heartbeat(HeartbeatResult::Refused),
+        response(true, false),
+    ] {
+        let effects = exchange(&mut state, result);
+        assert!(!effects.contains(&SESSION) && !effects.contains(&Effect::ResumeClients));
+    }
+    let behind = HeartbeatReply { is_caught_up: false, is_fenced: false, should_shut_down: false };
+    let effects = exchange(&mut state, Event::Heartbeat(HeartbeatResult::Accepted(behind)));
+    assert!(!effects.contains(&Effect::ResumeClients));
+    assert_eq!(step(&mut state, EXPIRY), []);
+
+    let next = Effect::SendHeartbeat(state.heartbeat_request());
+    let effects = exchange(&mut state, response(false, false));
+    assert_eq!(effects, [SESSION, Effect::ResumeClients, next]);
+    assert_eq!(state.status(), Status::Online);
+}
+
+#[test]
+fn a_broker_does_not_begin_to_serve_after_its_session() {
+    let mut state = self_fencing();
+    step(&mut state, Event::LogsRecovered);
+    step(&mut state, Event::Registration(RegistrationResult::Registered(EPOCH)));
+    step(&mut state, Event::Metadata(metadata(10, true)));
+    assert!(step(&mut state, response(false, false)).contains(&SESSION));
+    assert_eq!(heartbeats(&step(&mut state, EXPIRY)), 1);
+    assert_eq!(step(&mut state, Event::Metadata(metadata(11, false))), []);
+    assert!(step(&mut state, response(false, false)).contains(&Effect::Serve));
+}
+
+#[test]
+fn a_broker_fences_itself_during_its_controlled_shutdown() {
+    let mut state = joined(self_fencing());
+    step(&mut state, Event::Stop);
+    assert_eq!(step(&mut state, EXPIRY), [Effect::SuspendClients]);
+    assert!(!step(&mut state, response(true, true)).contains(&Effect::ResumeClients));
+    assert_eq!(state.phase, Phase::Flushing);
+}
+
+#[test]
+fn a_contradicted_broker_stops_in_any_phase_and_sends_nothing() {
+    let (mut starting, mut stopping) = (State::new(ID, true), serving());
+    step(&mut starting, Event::Start);
+    step(&mut stopping, Event::Stop);
+    let registered = registering([None; 2], false);
+    for mut state in [starting, registered, serving(), joined(self_fencing()), stopping] {
+        let stop = Effect::StopServing(Reason::Contradicted);
+        assert_eq!(step(&mut state, Event::Contradicted), [stop, Effect::FlushLogs]);
+        for event in [
+            Event::Join,
+            Event::Registration(RegistrationResult::Registered(EPOCH)),
+            Event::Timeout(Timer::Registration),
+            Event::Timeout(Timer::HeartbeatInterval),
+            response(false, false),
+            Event::Metadata(metadata(12, false)),
+            Event::ControllerChanged,
+            Event::Contradicted,
+            Event::Stop,
+        ] {
+            assert_eq!(step(&mut state, event.clone()), [], "{event:?}");
+        }
+        let effects = step(&mut state, Event::LogsFlushed { directories: vec![A] });
+        assert_eq!(effects.last(), Some(&Effect::Exit));
+    }
 }

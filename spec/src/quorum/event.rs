@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::log_summary::Position;
 use super::state::ElectionState;
 use super::voters::{VoterChangeError, VoterSet};
 use crate::types::{Epoch, NodeId, Offset, ReplicaKey, SnapshotId};
@@ -86,6 +87,27 @@ pub enum Event<P> {
         /// Whether the controller cannot work.
         unfit: bool,
     },
+    /// A request arrived from a node of another history ([`super::Verdict::Ignore`]).
+    Rejected {
+        /// The request.
+        request: Request,
+    },
+    /// Another node knows that this one had more records ([`super::Verdict::Forgot`]).
+    Forgot,
+    /// A voter has responded while this node is unsure of what it had ([`super::surveyed`]).
+    Surveyed {
+        /// The voter.
+        node: NodeId,
+        /// Its epoch.
+        epoch: Epoch,
+        /// The end of its log.
+        log: Position,
+        /// Its voters.
+        voters: Vec<NodeId>,
+    },
+    /// The other voters have another history ([`super::Verdict::Stop`]). From now on the node sends
+    /// no requests, and rejects all that it receives.
+    Contradicted,
 }
 
 /// A change of one voter (KIP-853).
@@ -530,4 +552,6 @@ pub enum Refusal {
     UnfitChunk,
     /// The controller appended records for an epoch that this node does not lead.
     AppendWithoutLeadership,
+    /// The sender has another history, or this node has given up its own.
+    OtherHistory,
 }

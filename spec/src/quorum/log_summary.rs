@@ -17,6 +17,23 @@ pub struct EpochStart {
     pub start: Offset,
 }
 
+/// The end of a log, or of a part of it. Positions are ordered as votes compare logs.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct Position {
+    /// The epoch of the last record.
+    pub epoch: Epoch,
+    /// The offset after it.
+    pub end: Offset,
+}
+
+impl From<SnapshotId> for Position {
+    fn from(SnapshotId { end, epoch }: SnapshotId) -> Self {
+        Self { epoch, end }
+    }
+}
+
 /// Everything about a log that elections and replication depend on: three offsets, the snapshots,
 /// the voters, and Kafka's leader epoch cache.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -66,6 +83,22 @@ impl LogSummary {
     /// for a new log.
     pub fn last_epoch(&self) -> Epoch {
         self.epochs.last().map_or(self.start.epoch, |last| last.epoch)
+    }
+
+    /// Returns the end of the log.
+    pub fn position(&self) -> Position {
+        Position { epoch: self.last_epoch(), end: self.end }
+    }
+
+    /// Returns the position at `end`, which must not be before the start of the log.
+    pub(crate) fn position_at(&self, end: Offset) -> Position {
+        Position { epoch: self.epoch_before(end), end }
+    }
+
+    /// Returns the largest offset up to which this log can match that of a leader.
+    pub(super) fn agrees_until(&self, diverging: Diverging) -> Offset {
+        let own = self.end_of_epoch(diverging.epoch);
+        if own.epoch == diverging.epoch { own.end.min(diverging.end) } else { own.end }
     }
 
     /// Whether all records are flushed.

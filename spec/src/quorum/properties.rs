@@ -240,6 +240,8 @@ pub fn campaign_has_pre_votes<P>(before: &State, event: &Event<P>, after: &State
     let reported = match event {
         Event::Requested { request } => Some(request.epoch()),
         Event::Answered { response, .. } => Some(response.epoch),
+        // A node that has lost its votes leaves the latest epoch of the others.
+        Event::Surveyed { .. } if after.role == Role::Unattached => Some(new),
         _ => None,
     };
     if new == old || reported == Some(new) {

@@ -315,8 +315,7 @@ impl<P> Step<'_, P> {
     /// Truncates the log to the largest offset up to which it can match the leader's.
     fn handle_divergence(&mut self, diverging: Diverging) {
         let State { log, high_watermark, .. } = &mut *self.state;
-        let own = log.end_of_epoch(diverging.epoch);
-        let to = if own.epoch == diverging.epoch { own.end.min(diverging.end) } else { own.end };
+        let to = log.agrees_until(diverging);
         let committed = high_watermark.unwrap_or(Offset::ZERO).max(log.latest.end);
         // Committed records are never removed, whatever the leader says (KAFKA-12460).
         if to < committed {

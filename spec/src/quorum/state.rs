@@ -7,6 +7,7 @@ use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
 use super::log_summary::LogSummary;
+use super::loss::Loss;
 use super::voters::VoterSet;
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, SnapshotId};
 
@@ -215,6 +216,10 @@ pub struct State {
     pub(crate) disk_full: bool,
     /// Whether the node's controller cannot work with the committed metadata.
     pub(crate) unfit: bool,
+    /// What the disk has lost. On the heap, because that is rare, and searches copy many states.
+    pub(crate) loss: Option<Box<Loss>>,
+    /// Whether the other voters have another history.
+    pub(crate) is_contradicted: bool,
 }
 
 #[mutable]
@@ -297,7 +302,7 @@ impl State {
 
     /// Whether this node does not lead or campaign at present, even if it is a voter.
     pub(super) fn abstains(&self) -> bool {
-        self.disk_full || self.unfit
+        self.disk_full || self.unfit || self.loss.is_some() || self.is_contradicted
     }
 
     /// Whether this node is the leader.

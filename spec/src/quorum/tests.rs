@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::*;
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey};
 
+mod accidents;
 mod elections;
 mod lost_majority;
 mod replication;

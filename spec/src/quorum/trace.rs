@@ -9,6 +9,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::event::{Answer, Batch, Effect, Event, FetchAnswer, NewBatch, Payload, Response};
+use super::loss::Loss;
 use super::state::{Config, Restored};
 use crate::types::{Epoch, NodeId, Offset};
 
@@ -30,6 +31,8 @@ pub enum TraceRecord<D> {
     Effect(Effect<D>),
     /// A message is about to leave the node, and effects on the disk were due since the last one.
     Stored(Stored),
+    /// The disk has lost something. This line follows the start.
+    Loss(Loss),
 }
 
 /// What a node has stored, according to its files and its log instead of its state.
@@ -76,6 +79,12 @@ impl<P> Event<P> {
             Self::DiskFull { full } => Event::DiskFull { full: *full },
             Self::Unfit { unfit } => Event::Unfit { unfit: *unfit },
             Self::Unreachable { node } => Event::Unreachable { node: *node },
+            Self::Rejected { request } => Event::Rejected { request: request.clone() },
+            Self::Forgot => Event::Forgot,
+            Self::Surveyed { node, epoch, log, voters } => {
+                Event::Surveyed { node: *node, epoch: *epoch, log: *log, voters: voters.clone() }
+            }
+            Self::Contradicted => Event::Contradicted,
         }
     }
 }

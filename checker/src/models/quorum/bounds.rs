@@ -55,9 +55,9 @@ pub(super) struct BoundsFlags {
 }
 
 #[derive(Clone, Copy)]
-struct Crashes(Option<u8>);
+pub(super) struct Crashes(pub(super) Option<u8>);
 
-fn crashes(text: &str) -> Result<Crashes, String> {
+pub(super) fn crashes(text: &str) -> Result<Crashes, String> {
     match text {
         "any" => Ok(Crashes(None)),
         _ => text
@@ -96,7 +96,7 @@ impl From<BoundsFlags> for Bounds {
     }
 }
 
-fn crashes_text(crashes: Option<u8>) -> String {
+pub(super) fn crashes_text(crashes: Option<u8>) -> String {
     crashes.map_or("any".to_owned(), |count| count.to_string())
 }
 

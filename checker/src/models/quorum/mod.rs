@@ -1,5 +1,6 @@
 //! The model of the quorum.
 
+pub(super) mod accidents;
 mod bounds;
 mod crosscheck;
 mod live;
@@ -20,7 +21,7 @@ pub(super) const MODEL: Model = Model {
     title: "quorum (KIP-595, KIP-630, KIP-853)",
     guide: GUIDE,
     properties: || names(&Property::ALL),
-    known_bugs: Bug::all::<Mutant>,
+    known_bugs: || Bug::searched_in::<Mutant>("quorum"),
     bounds_heading: "n e v   c",
     live: Some(live::LIVE),
     crosscheck: Some(crosscheck::run),

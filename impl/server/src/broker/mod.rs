@@ -54,8 +54,8 @@ use crate::config::Config;
 use crate::controller::delegation_tokens::DelegationTokens;
 use crate::controller::voters::VoterChanges;
 use crate::controller::{ControllerChannel, ControllerHandle};
-use crate::net::RequestContext;
 use crate::net::client::ClientOptions;
+use crate::net::{RequestContext, Suspension};
 use crate::quorum::QuorumHandle;
 use crate::quorum::raft::Peers;
 use crate::storage::ReplicaManager;
@@ -125,8 +125,11 @@ pub struct Broker {
     /// The delegation tokens.
     pub tokens: DelegationTokens,
     pub(crate) trace: BrokerTrace,
+    /// Suspends the client listeners while the broker has fenced itself.
+    pub(crate) suspension: Suspension,
     epoch: AtomicI64,
     is_leaving: AtomicBool,
+    is_stalled: AtomicBool,
     /// The topics that are being created automatically.
     creating: Mutex<HashSet<String>>,
     /// For each internal topic, whether its creation has failed for lack of brokers.
@@ -187,8 +190,10 @@ impl Broker {
             metadata,
             replicas,
             producer_ids: ProducerIds::default(),
+            suspension: Suspension::default(),
             epoch: AtomicI64::new(-1),
             is_leaving: AtomicBool::new(false),
+            is_stalled: AtomicBool::new(false),
             creating: Mutex::default(),
             lacked_brokers: Default::default(),
             failed_creations: Mutex::default(),
@@ -216,6 +221,16 @@ impl Broker {
 
     pub(crate) fn begin_leaving(&self) {
         self.is_leaving.store(true, Ordering::Release);
+    }
+
+    /// Whether the broker has received no metadata for longer than its session, although the active
+    /// controller answers its heartbeats.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.is_stalled.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn set_stalled(&self, is_stalled: bool) {
+        self.is_stalled.store(is_stalled, Ordering::Release);
     }
 
     /// Returns the lookup of current leaders for a client.

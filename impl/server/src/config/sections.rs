@@ -110,6 +110,9 @@ pub struct BrokerConfig {
     /// `broker.session.timeout.ms`: the controller fences a broker after this time without a
     /// heartbeat.
     pub session_timeout_ms: i32,
+    /// `broker.self.fencing.enable`: whether a broker stops serving clients when its session
+    /// expires.
+    pub self_fencing_enable: bool,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval_ms: i32,
     /// `initial.broker.registration.timeout.ms`.
@@ -150,6 +153,7 @@ impl BrokerConfig {
     pub(super) fn new(values: &Values) -> Self {
         Self {
             session_timeout_ms: values.int("broker.session.timeout.ms"),
+            self_fencing_enable: values.boolean("broker.self.fencing.enable"),
             heartbeat_interval_ms: values.int("broker.heartbeat.interval.ms"),
             initial_registration_timeout_ms: values.int("initial.broker.registration.timeout.ms"),
             fetch_max_bytes: values.int("fetch.max.bytes"),

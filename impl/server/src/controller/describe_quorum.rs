@@ -147,6 +147,8 @@ fn standing(quorum: &QuorumHandle, config: &Config) -> Standing {
         high_watermark: offset(status.high_watermark),
         disk_full: status.disk_full,
         obstacle: quorum.obstacle().borrow().as_deref().map(Str::from),
+        trouble: status.trouble.map_or(0, |trouble| trouble as i8),
+        trouble_message: quorum.trouble().map(Str::from),
         voters: quorum.voters().voters.iter().map(voter).collect(),
     }
 }

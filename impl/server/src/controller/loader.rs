@@ -32,6 +32,8 @@ pub(super) struct Loader {
     begins: Begins,
     pub(super) publisher: Publisher,
     snapshots: Snapshots,
+    /// The position and the timestamp of the last replayed batch.
+    last: Option<(SnapshotId, i64)>,
     replayed: Arc<Replayed>,
 }
 
@@ -62,6 +64,7 @@ impl Loader {
             begins,
             publisher,
             snapshots,
+            last: None,
             replayed,
         }
     }
@@ -93,19 +96,32 @@ impl Loader {
                 self.voters = batch.voters;
             }
             self.snapshots.applied(batch.size);
-            // The records of an open transaction have no effect yet, so a snapshot cannot represent
-            // the state at this offset.
-            if self.is_loaded && self.committed.transaction_begin().is_none() {
-                let id = SnapshotId { end: self.end, epoch: batch.epoch };
-                let (image, time) = (self.committed.image(), batch.timestamp_ms);
-                let voters = self.voters.as_ref();
-                self.snapshots.take_if_due(Instant::now(), image, id, time, voters);
-            }
+            self.last =
+                Some((SnapshotId { end: self.end, epoch: batch.epoch }, batch.timestamp_ms));
+            self.take_snapshot_if_due();
         }
         if let Some(changes) = changes {
             changes.log();
         }
         Ok(())
+    }
+
+    /// Takes a snapshot as soon as possible, because it has to replace damaged files.
+    pub(super) fn demand_snapshot(&mut self) {
+        self.snapshots.demand();
+        self.take_snapshot_if_due();
+    }
+
+    fn take_snapshot_if_due(&mut self) {
+        // The records of an open transaction have no effect yet, so a snapshot cannot represent the
+        // state at this offset.
+        if let Some((id, time)) = self.last.filter(|(id, _)| id.end == self.end)
+            && self.is_loaded
+            && self.committed.transaction_begin().is_none()
+        {
+            let (image, voters) = (self.committed.image(), self.voters.as_ref());
+            self.snapshots.take_if_due(Instant::now(), image, id, time, voters);
+        }
     }
 
     /// Replaces the metadata by a snapshot. On an error, nothing changes.

@@ -80,6 +80,11 @@ impl Snapshots {
         self.bytes = self.bytes.saturating_add(bytes as u64);
     }
 
+    /// Makes a snapshot due, because it has to replace damaged files.
+    pub(super) fn demand(&mut self) {
+        self.bytes = self.bytes.max(self.options.between_bytes);
+    }
+
     /// Handles a loaded snapshot. It postpones the next one.
     pub(super) fn loaded(&mut self, now: Instant) {
         (self.bytes, self.last) = (0, now);

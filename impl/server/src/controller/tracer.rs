@@ -111,7 +111,7 @@ impl Tracer {
                     high_watermark,
                 }
             }
-            QuorumEvent::Stopped(_) => return,
+            QuorumEvent::Damaged | QuorumEvent::Stopped(_) => return,
         };
         trace.file.write([TraceRecord::Quorum(notification)]);
     }

@@ -23,6 +23,7 @@ pub(super) async fn serve(listener: TcpListener, observed: Arc<Observed>) {
 }
 
 async fn respond(mut exchange: Exchange, observed: &Observed) -> io::Result<()> {
+    let explanation;
     let (status, text) = match exchange.request.path.as_str() {
         _ if !exchange.request.only_reads() => {
             (Status::MethodNotAllowed, "There is nothing to change here: GET.\n")
@@ -36,8 +37,14 @@ async fn respond(mut exchange: Exchange, observed: &Observed) -> io::Result<()> 
             }
             (Status::ServiceUnavailable, "Other scrapes are still being answered: try later.\n")
         }
-        "/ready" if observed.is_ready() => (Status::Ok, "ready\n"),
-        "/ready" => (Status::ServiceUnavailable, "not ready\n"),
+        "/ready" => match observed.problem() {
+            Some(problem) => {
+                explanation = format!("not ready\n{problem}\n");
+                (Status::ServiceUnavailable, explanation.as_str())
+            }
+            None if observed.is_ready() => (Status::Ok, "ready\n"),
+            None => (Status::ServiceUnavailable, "not ready\n"),
+        },
         _ => (Status::NotFound, "There are /metrics and /ready.\n"),
     };
     exchange.respond(Head::plain(status), text).await?;

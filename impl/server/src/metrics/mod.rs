@@ -17,6 +17,7 @@ use tokio::task::JoinHandle;
 use crate::api::Services;
 use crate::config::{Config, ConfigError};
 use crate::net::is_ipv4_only;
+use crate::quorum::Trouble;
 use crate::storage::COUNTS;
 
 /// HOST:PORT. Kafka does not have this key.
@@ -122,6 +123,27 @@ impl Drop for Metrics {
 impl Observed {
     fn stage(&self) -> u8 {
         self.stage.load(Ordering::Acquire)
+    }
+
+    /// Returns why the node is not ready, if that is more than its start, its stop or its
+    /// registration.
+    fn problem(&self) -> Option<String> {
+        let broker = &self.services.broker;
+        let session_ms = broker.config.broker.session_timeout_ms;
+        if broker.quorum.status().trouble == Some(Trouble::Contradicted) {
+            Some(broker.quorum.trouble().unwrap_or_default())
+        } else if broker.suspension.is_suspended() {
+            Some(format!(
+                "This broker has fenced itself: the active controller has accepted no heartbeat for {session_ms} ms"
+            ))
+        } else if broker.is_stalled() {
+            Some(format!(
+                "The metadata of this broker has stalled: the active controller answers its heartbeats, but no fetch of the metadata \
+                 log has succeeded for {session_ms} ms"
+            ))
+        } else {
+            None
+        }
     }
 
     /// Returns whether the node is ready. A fenced broker is not.

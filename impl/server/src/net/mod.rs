@@ -26,6 +26,7 @@ mod security;
 mod service;
 mod slot;
 mod stream;
+mod suspension;
 
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -50,6 +51,8 @@ pub use security::{SecuredListener, Security};
 pub use service::{Appending, RequestError, Service, TokenAccount, WaitsFor};
 #[cfg(test)]
 pub(crate) use service::{produce_alone, produce_group};
+pub use suspension::Suspension;
+use suspension::close_connections;
 
 /// Delay after a failed `accept`, for example because too many files are open.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -141,19 +144,32 @@ impl Bound {
     }
 
     /// Serves connections from the end of `start` on, until the task is aborted, which closes all
-    /// of them.
+    /// of them. So does `suspension`, while it lasts.
     pub fn serve<S: Service>(
         self,
         start: impl Future<Output = ()> + Send + 'static,
         security: Arc<SecuredListener>,
         service: Arc<S>,
         limits: Arc<Limits>,
+        suspension: Suspension,
     ) -> io::Result<JoinHandle<()>> {
         let socket = self.socket.ok_or(io::ErrorKind::NotConnected)?;
         let socket = TcpListener::from_std(socket)?;
+        let context = self.context;
         Ok(spawn(async move {
             start.await;
-            accept(socket, self.context, security, service, limits).await;
+            loop {
+                tokio::select! {
+                    biased;
+                    () = suspension.until(true) => {}
+                    () = accept(&socket, &context, &security, &service, &limits) => {}
+                }
+                tokio::select! {
+                    biased;
+                    () = suspension.until(false) => {}
+                    () = close_connections(&socket) => {}
+                }
+            }
         }))
     }
 }
@@ -208,13 +224,13 @@ fn is_reset_in_backlog(error: &io::Error) -> bool {
 }
 
 async fn accept<S: Service>(
-    socket: TcpListener,
-    listener: Arc<ListenerContext>,
-    security: Arc<SecuredListener>,
-    service: Arc<S>,
-    limits: Arc<Limits>,
+    socket: &TcpListener,
+    listener: &Arc<ListenerContext>,
+    security: &Arc<SecuredListener>,
+    service: &Arc<S>,
+    limits: &Arc<Limits>,
 ) {
-    // Dropping this task closes all connections.
+    // Dropping this future closes all connections.
     let mut connections = JoinSet::new();
     let index = limits.listener(&listener.name);
     loop {

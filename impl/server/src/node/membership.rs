@@ -88,6 +88,8 @@ pub(super) async fn maintain(broker: Arc<Broker>, endpoints: Vec<Endpoint>) {
             }
             continue;
         };
+        // A clone must not take the voter's entry from the process that runs at its address.
+        quorum.own_check_passed().await;
         match request_change(&broker, &change).await {
             Ok(()) if now.kraft_version == 0 => notified_epoch = Some(epoch),
             Ok(()) => tracing::info!("{}", describe_completed(&change)),

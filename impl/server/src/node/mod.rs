@@ -2,6 +2,7 @@
 
 mod announced;
 mod bootstrap;
+mod contradiction;
 mod error;
 mod host_name;
 mod levels;
@@ -66,7 +67,8 @@ pub struct Node {
 
 impl Node {
     /// Starts a node and returns when it serves requests. Needs a runtime with several threads,
-    /// because recovery blocks.
+    /// because recovery blocks. Does not return if the other nodes contradict its metadata before
+    /// that: [`start_until`](Self::start_until) can stop such a node.
     pub async fn start(config: Config, options: ServerOptions) -> Result<Self, NodeError> {
         Self::start_boxed(config, options).await
     }

@@ -16,6 +16,7 @@ use kraftig_spec::controller::record::RegisterController;
 use kraftig_spec::types::Offset;
 use tokio::task::{JoinError, JoinHandle};
 
+use super::contradiction::{contradicted, is_contradicted};
 use super::lifecycle::{Lifecycle, Serving};
 use super::parts::Parts;
 use super::{NodeError, ServerOptions, levels, membership};
@@ -25,7 +26,7 @@ use crate::config::Config;
 use crate::controller::probes::{OwnNode, Prober};
 use crate::controller::{ControllerFailure, registration};
 use crate::metrics::{Metrics, Stage};
-use crate::net::Bound;
+use crate::net::{Bound, Suspension};
 
 /// A node without the lifecycle of its broker.
 pub(super) struct Running {
@@ -95,6 +96,7 @@ impl Running {
                 security,
                 self.services.clone(),
                 limits.clone(),
+                Suspension::default(),
             )?);
         }
         let config = &self.broker.config;
@@ -118,10 +120,10 @@ impl Running {
     }
 
     /// Waits until a single controller is active, and then until the broker serves, if the node is
-    /// one.
+    /// one. A contradicted node waits for `stop` instead, so that it can report the reason.
     async fn join<S>(
         &mut self,
-        lifecycle: Option<&mut Lifecycle>,
+        mut lifecycle: Option<&mut Lifecycle>,
         stop: impl Future<Output = S>,
     ) -> Result<ControlFlow<S>, NodeError> {
         let broker = self.broker.clone();
@@ -139,13 +141,24 @@ impl Running {
             tokio::select! {
                 // If the controller fails instead, the other branch reports its error.
                 true = broker.controller.wait_until_active() => {}
+                () = contradicted(&broker.quorum) => {}
                 outcome = &mut interrupted => return outcome,
             }
         }
-        match lifecycle {
-            Some(lifecycle) => lifecycle.join(interrupted).await,
-            None => Ok(ControlFlow::Continue(())),
+        if let Some(lifecycle) = &mut lifecycle {
+            let outcome = lifecycle.join(interrupted.as_mut()).await?;
+            if outcome.is_break() {
+                return Ok(outcome);
+            }
         }
+        if !is_contradicted(&broker.quorum) {
+            return Ok(ControlFlow::Continue(()));
+        }
+        // The lifecycle may have returned just before the contradiction.
+        if let Some(lifecycle) = lifecycle {
+            lifecycle.stop_serving(Event::Contradicted).await;
+        }
+        interrupted.await
     }
 
     fn report_ready(&mut self, begun: Instant) {

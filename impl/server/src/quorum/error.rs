@@ -9,6 +9,11 @@ use kraftig_spec::types::{DirectoryId, NodeId, Offset};
 
 use super::voters::VotersFault;
 
+/// The ways out for a node that cannot repair its log by itself.
+const REPAIR: &str = "Committed records may be missing, so the node does not start. If there are other voters, fetch the log from them: \
+    kraftig quorum reset --config FILE --fetch-again. Otherwise restore the directory from a backup, or continue without these records: \
+    kraftig quorum reset --config FILE --accept-loss";
+
 /// Why the quorum cannot start or had to stop.
 #[derive(Debug, thiserror::Error)]
 pub enum QuorumError {
@@ -53,6 +58,18 @@ pub enum QuorumError {
         /// The directory id of the other node.
         other: DirectoryId,
     },
+    /// Another process has the same id and directory id.
+    #[error(
+        "this node is a clone: another process with node.id={id} and the same directory.id {directory} runs at {address}, the address of this voter. The metadata directory of one is a copy of the other's. To add a controller, give this node another node.id, delete its directories and format them. To move the voter, stop the other process permanently, and then copy its directories again"
+    )]
+    Cloned {
+        /// The id.
+        id: NodeId,
+        /// The directory id.
+        directory: DirectoryId,
+        /// The address of the other process.
+        address: String,
+    },
     /// An error of the log.
     #[error(transparent)]
     Log(#[from] LogError),
@@ -66,13 +83,20 @@ pub enum QuorumError {
     #[error(transparent)]
     QuorumState(#[from] kraftig_log::quorum_state::QuorumStateError),
     /// A committed batch cannot be read.
-    #[error("the committed batch at offset {offset} of the metadata log is damaged: {source}")]
+    #[error(
+        "the committed batch at offset {offset} of the metadata log is damaged: {source}. Start this node again: it then fetches the records from the other voters"
+    )]
     Batch {
         /// Its base offset.
         offset: i64,
         /// The error.
         source: kraftig_wire::batch::BatchError,
     },
+    /// A batch that the controller has not received yet cannot be read.
+    #[error(
+        "the metadata log is damaged at offset {0}. Start this node again: it then fetches the records from the other voters"
+    )]
+    Unreadable(Offset),
     /// A batch of the log contains invalid voters.
     #[error("the batch at offset {offset} of the metadata log has invalid voters: {source}")]
     Voters {
@@ -97,11 +121,8 @@ pub enum QuorumError {
         /// The actual end offset.
         end: Offset,
     },
-    /// The log is damaged, and not by an incomplete write at its end.
-    #[error(
-        "{} is damaged at byte {position}, and intact batches follow. They may be committed, so the log is not truncated. Restore the file or the directory from a backup",
-        .file.display()
-    )]
+    /// Flushed records of the log are damaged, and no other voter is known to have them.
+    #[error("{} is damaged at byte {position}. {REPAIR}", .file.display())]
     Damaged {
         /// The segment file.
         file: PathBuf,
@@ -110,12 +131,28 @@ pub enum QuorumError {
     },
     /// The log begins neither at offset 0 nor at the end of a snapshot.
     #[error(
-        "the metadata log in {} does not start at offset 0, and there is no snapshot of the records before its start. Files are missing: restore the directory from a backup, or remove it to fetch the log again",
+        "the metadata log in {} does not start at offset 0, and there is no snapshot of the records before its start. {REPAIR}",
         .directory.display()
     )]
     NoBeginning {
         /// The directory of the log.
         directory: PathBuf,
+    },
+    /// A snapshot is damaged, and the log lacks its records.
+    #[error("{0}. {REPAIR}")]
+    DamagedSnapshot(SnapshotError),
+    /// The log of the only voter ends before its flushed records.
+    #[error(
+        "the metadata log in {} ends at offset {end}, but it was flushed up to offset {flushed}. {REPAIR}",
+        .directory.display()
+    )]
+    Short {
+        /// The directory of the log.
+        directory: PathBuf,
+        /// The end of the intact records.
+        end: Offset,
+        /// The end of the flushed records.
+        flushed: Offset,
     },
     /// `kraftig quorum recover` was interrupted after it wrote the lost voters, but before the log
     /// had the new voter set.
@@ -130,4 +167,12 @@ pub enum QuorumError {
     /// The operating system could not create the thread.
     #[error("cannot start the quorum's thread: {0}")]
     Thread(std::io::Error),
+}
+
+impl QuorumError {
+    /// Describes damage that the node repairs by itself.
+    pub(super) fn without_advice(&self) -> String {
+        let text = self.to_string();
+        text.strip_suffix(REPAIR).unwrap_or(&text).trim_end_matches(['.', ' ']).to_owned()
+    }
 }

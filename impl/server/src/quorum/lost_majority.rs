@@ -18,7 +18,7 @@ use super::lost_voters::{self, LostVotersError};
 use super::snapshots::Snapshots;
 use super::storage::Storage;
 use super::voters::{KRAFT_VERSIONS, Voter, Voters};
-use super::{QuorumError, QuorumOptions};
+use super::{QuorumError, QuorumOptions, marks};
 
 /// The changes of a recovery.
 pub type Plan = Recovery<Bytes>;
@@ -31,6 +31,8 @@ pub struct Found {
     pub voters: Arc<Voters>,
     /// Number of damaged bytes at the end of the log. A start would truncate them.
     pub bytes_lost: u64,
+    /// Whether the directory may lack records that it had flushed.
+    pub has_loss: bool,
     /// The voters that an earlier recovery has given up.
     pub lost: Vec<ReplicaKey>,
 }
@@ -89,6 +91,7 @@ pub fn look(
     let copy = Copied::of(directory)?;
     let opened = open(options, &copy.0, replica).and_then(|(mut storage, mut restored)| {
         let bytes_lost = storage.bytes_lost();
+        let has_loss = storage.marks.written().loss(&restored.log).is_some();
         if let Some(snapshot) = quorum::replaces_log(&restored) {
             storage.restart_after(snapshot, unix_ms())?;
             storage.close(unix_ms())?;
@@ -96,7 +99,7 @@ pub fn look(
         }
         let voters = storage.voters().clone();
         storage.close(unix_ms())?;
-        Ok(Found { restored, voters, bytes_lost, lost })
+        Ok(Found { restored, voters, bytes_lost, has_loss, lost })
     });
     let is_named = |found: &Found| found.voters.kraft_version > 0;
     match opened {
@@ -158,7 +161,9 @@ fn carry_out(
             other => unreachable!("a recovery has no {other:?}"),
         }
     }
-    storage.close(now)
+    storage.close(now)?;
+    // The recovery has given up whatever this directory had lost.
+    Ok(marks::remove(directory)?)
 }
 
 fn open(
@@ -347,9 +352,22 @@ mod tests {
     fn errors_name_the_directory_instead_of_its_copy() {
         let directory = tempfile::tempdir().unwrap();
         let options = options(directory.path());
-        std::fs::write(directory.path().join("quorum-state"), "{").unwrap();
-        let error = look(&options, directory.path(), options.config.local).err().unwrap();
         let file = directory.path().join("quorum-state");
+        std::fs::write(&file, r#"{"data_version":9}"#).unwrap();
+        let error = look(&options, directory.path(), options.config.local).err().unwrap();
         assert!(error.to_string().contains(file.to_str().unwrap()), "{error}");
+    }
+
+    #[test]
+    fn damaged_election_state_is_reported_as_a_loss() {
+        let directory = tempfile::tempdir().unwrap();
+        one_record(directory.path());
+        let options = options(directory.path());
+        let has_loss = || look(&options, directory.path(), options.config.local).unwrap().has_loss;
+        assert!(!has_loss());
+        std::fs::write(directory.path().join("quorum-state"), "{").unwrap();
+        let before = files(directory.path());
+        assert!(has_loss());
+        assert_eq!(files(directory.path()), before, "only the copy is repaired");
     }
 }

@@ -11,7 +11,7 @@ use kraftig_spec::types::{DirectoryId, NodeId, ReplicaKey, Uuid};
 
 /// The name of the file in the directory of the metadata log. Each line has the id of a node and
 /// that of its directory. The id of static voters is zero and matches all directories of the node.
-const FILE_NAME: &str = "kraftig-lost-voters";
+pub(super) const FILE_NAME: &str = "kraftig-lost-voters";
 
 /// The error for an unreadable file.
 #[derive(Debug, thiserror::Error)]
@@ -61,6 +61,7 @@ pub(super) fn refusal_text(refusal: Refusal) -> String {
         Refusal::LostVoter => {
             "the sender was given up in a recovery (kraftig quorum recover). Stop that node and format its directory again".to_owned()
         }
+        Refusal::OtherHistory => "the sender has another history of metadata".to_owned(),
         other => format!("{other:?}"),
     }
 }

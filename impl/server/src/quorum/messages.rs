@@ -16,6 +16,7 @@ use kraftig_wire::messages::{
 };
 use kraftig_wire::{ErrorCode, Str, Uuid};
 
+use super::claims::OwnClaim;
 use super::voters::Voters;
 
 /// The topic of the metadata log.
@@ -58,6 +59,7 @@ pub(super) struct Sender {
     /// The endpoints of this node's controller.
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) limits: FetchLimits,
+    pub(super) claim: OwnClaim,
 }
 
 impl Sender {
@@ -65,6 +67,7 @@ impl Sender {
         use vote_request::{PartitionData, TopicData, VoteRequest};
         VoteRequest {
             cluster_id: Some(self.cluster_id.clone()),
+            history: self.claim.get(),
             voter_id: vote.voter.id.0,
             topics: vec![TopicData {
                 topic_name: Str::from_static(TOPIC),
@@ -91,6 +94,7 @@ impl Sender {
         };
         BeginQuorumEpochRequest {
             cluster_id: Some(self.cluster_id.clone()),
+            history: self.claim.get(),
             voter_id: begin.voter.id.0,
             topics: vec![TopicData {
                 topic_name: Str::from_static(TOPIC),
@@ -119,6 +123,7 @@ impl Sender {
         };
         EndQuorumEpochRequest {
             cluster_id: Some(self.cluster_id.clone()),
+            history: self.claim.get(),
             topics: vec![TopicData {
                 topic_name: Str::from_static(TOPIC),
                 partitions: vec![PartitionData {
@@ -138,6 +143,7 @@ impl Sender {
         use fetch_request::{FetchPartition, FetchRequest, FetchTopic, ReplicaState};
         FetchRequest {
             cluster_id: Some(self.cluster_id.clone()),
+            history: self.claim.get(),
             replica_state: ReplicaState {
                 replica_id: fetch.replica.id.0,
                 ..ReplicaState::default()
@@ -172,6 +178,7 @@ impl Sender {
         };
         FetchSnapshotRequest {
             cluster_id: Some(self.cluster_id.clone()),
+            history: self.claim.get(),
             replica_id: fetch.replica.id.0,
             max_bytes: self.limits.snapshot_bytes,
             topics: vec![TopicSnapshot {
@@ -339,6 +346,7 @@ mod tests {
     #[test]
     fn requests_are_those_of_kafka() {
         let sender = |port| Sender {
+            claim: OwnClaim::default(),
             limits: FetchLimits { log_bytes: 8 << 20, snapshot_bytes: 8 << 20 },
             cluster_id: Str::from("4L6g3nShT-eMCtK--X86sw"),
             endpoints: vec![Endpoint {

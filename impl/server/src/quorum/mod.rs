@@ -6,18 +6,22 @@
 //! network are an [`Environment`]: a thread with channels in a node ([`start`]), and simulated in
 //! simulations.
 
+mod claims;
 mod driver;
 mod error;
 mod identity;
 mod links;
 pub mod lost_majority;
 pub(crate) mod lost_voters;
+mod marks;
 pub(crate) mod messages;
 mod once_voter;
 mod peers;
 pub(crate) mod raft;
 mod recovery;
+mod repair;
 mod replicas;
+mod set_aside;
 mod snapshots;
 mod storage;
 mod thread;
@@ -33,19 +37,24 @@ use kraftig_host::task::spawn_blocking;
 use kraftig_host::thread::{JoinHandle, channel};
 use kraftig_log::snapshot::{SealedSnapshot, SnapshotFile};
 use kraftig_spec::controller::record::Endpoint;
-use kraftig_spec::quorum::{Config, FetchSnapshot, Request, Response, Role, VoterChangeError};
+use kraftig_spec::quorum::{
+    Claim, Config, FetchSnapshot, Request, Response, Role, VoterChangeError,
+};
 use kraftig_spec::types::{Epoch, NodeId, Offset, ReplicaKey, SnapshotId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot, watch};
 
 use crate::net::client::SharedSecurity;
+use claims::OwnClaim;
 pub use driver::{Driver, DriverOptions, Environment};
 pub use error::QuorumError;
+use identity::OwnCheck;
 pub(crate) use identity::REACHED_ITSELF;
 pub use links::Peer;
 use links::{Addresses, Outcomes};
 pub use lost_voters::LostVotersError;
 pub use messages::FetchLimits;
 pub(crate) use recovery::is_segment;
+pub use repair::{accept_loss, fetch_again, mark_blank};
 pub use replicas::{QuorumDescription, ReplicaDescription};
 pub use snapshots::Retention;
 pub use thread::{Recovered, recover, start};
@@ -117,6 +126,8 @@ pub enum QuorumEvent {
     /// New committed batches. Each batch is sent once, in order, from the start of the log or the
     /// last snapshot.
     Committed(Vec<CommittedBatch>),
+    /// Committed records are damaged on disk. A snapshot has to replace them.
+    Damaged,
     /// The thread failed. The node has to stop.
     Stopped(QuorumError),
 }
@@ -172,6 +183,26 @@ pub struct QuorumStatus {
     pub disk_full: bool,
     /// Whether this replica has ever been a voter.
     pub was_voter: bool,
+    /// What is wrong with this node's history. [`QuorumHandle::trouble`] describes it.
+    pub trouble: Option<Trouble>,
+    /// Whether [`QuorumEvent::Damaged`] still waits for its snapshot.
+    pub needs_snapshot: bool,
+    /// Whether this node leads, or has accepted a response of the leader within the fetch timeout.
+    pub is_following: bool,
+}
+
+/// What is wrong with the history of a node. The numbers are those of `DescribeQuorum` and of the
+/// metric; 0 is none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Trouble {
+    /// Committed records are damaged on its disk, and a snapshot is about to replace them.
+    Damaged = 1,
+    /// It has lost records or votes, and does not count fully until it has caught up.
+    Repairing = 2,
+    /// It ignores nodes that have another history.
+    Strangers = 3,
+    /// The others have another history, and it has stopped serving.
+    Contradicted = 4,
 }
 
 /// The result of the last request to another controller.
@@ -203,18 +234,21 @@ enum Command {
         reply: oneshot::Sender<Result<Offset, NotLeader>>,
     },
     Request {
+        claim: Option<Box<Claim>>,
         request: Request,
         wait: Duration,
         reply: oneshot::Sender<Response<Bytes>>,
         place: OwnedSemaphorePermit,
     },
     FetchSnapshot {
+        claim: Option<Box<Claim>>,
         fetch: FetchSnapshot,
         max_bytes: usize,
         reply: oneshot::Sender<(Response<Bytes>, Bytes)>,
         place: OwnedSemaphorePermit,
     },
     Answered {
+        claim: Option<Box<Claim>>,
         from: NodeId,
         correlation: u32,
         response: Response<Bytes>,
@@ -267,12 +301,14 @@ enum Command {
 /// A handle to the quorum's thread. Cloning it is cheap.
 #[derive(Clone, Debug)]
 pub struct QuorumHandle {
-    local: ReplicaKey,
+    own_check: OwnCheck,
     commands: Arc<channel::Sender<Command>>,
     status: watch::Receiver<QuorumStatus>,
     voters: watch::Receiver<Arc<Voters>>,
     addresses: Addresses,
     outcomes: Outcomes,
+    claim: OwnClaim,
+    trouble: watch::Receiver<Option<String>>,
     /// Why this node cannot work with the committed metadata.
     obstacle: watch::Sender<Option<String>>,
     /// Limits the queue slots of requests from other nodes. A request holds its permit until the
@@ -289,9 +325,15 @@ const QUEUE: usize = 1024;
 const PLACES: usize = QUEUE - 256;
 
 impl QuorumHandle {
-    /// Whether a client is this node, which checks who listens at its address in the voter set.
+    /// Whether a client checks for this process, or for its directory, at its address in the voter
+    /// set.
     pub(crate) fn is_own_check(&self, client_id: &str) -> bool {
-        identity::is_own_check(client_id, self.local.directory)
+        self.own_check.is_named_by(client_id)
+    }
+
+    /// Waits until no other process with this node's id was found at its address in the voter set.
+    pub(crate) async fn own_check_passed(&self) {
+        self.own_check.passed().await;
     }
 
     /// Appends batches of framed metadata records as the leader of `epoch`. Returns the base offset
@@ -307,12 +349,24 @@ impl QuorumHandle {
         answer
     }
 
-    /// Submits a request of another node. A fetch can wait for new records up to `wait`, and
-    /// returns complete batches. There is no response if too many requests are queued.
+    /// Submits a request without a claim, as Kafka sends it.
     pub fn request(&self, request: Request, wait: Duration) -> oneshot::Receiver<Response<Bytes>> {
+        self.request_with(&[], request, wait)
+    }
+
+    /// Submits a request of another node, whose field `History` is `claim`. A fetch can wait for
+    /// new records up to `wait`, and returns complete batches. There is no response if too many
+    /// requests are queued.
+    pub fn request_with(
+        &self,
+        claim: &[u8],
+        request: Request,
+        wait: Duration,
+    ) -> oneshot::Receiver<Response<Bytes>> {
+        let claim = claims::decode(claim);
         let (reply, answer) = oneshot::channel();
         if let Ok(place) = Arc::clone(&self.places).try_acquire_owned() {
-            self.send(Command::Request { request, wait, reply, place });
+            self.send(Command::Request { claim, request, wait, reply, place });
         }
         answer
     }
@@ -321,12 +375,14 @@ impl QuorumHandle {
     /// `max_bytes` bytes. There is no response if too many requests are queued.
     pub fn fetch_snapshot(
         &self,
+        claim: &[u8],
         fetch: FetchSnapshot,
         max_bytes: usize,
     ) -> oneshot::Receiver<(Response<Bytes>, Bytes)> {
+        let claim = claims::decode(claim);
         let (reply, answer) = oneshot::channel();
         if let Ok(place) = Arc::clone(&self.places).try_acquire_owned() {
-            self.send(Command::FetchSnapshot { fetch, max_bytes, reply, place });
+            self.send(Command::FetchSnapshot { claim, fetch, max_bytes, reply, place });
         }
         answer
     }
@@ -437,6 +493,12 @@ impl QuorumHandle {
     /// Returns the status.
     pub fn status(&self) -> QuorumStatus {
         *self.status.borrow()
+    }
+
+    /// Describes [`QuorumStatus::trouble`]: what this node has, what the others have, and the way
+    /// out.
+    pub fn trouble(&self) -> Option<String> {
+        self.trouble.borrow().clone()
     }
 
     /// Returns a receiver that is notified when the status changes.

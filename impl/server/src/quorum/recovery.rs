@@ -1,18 +1,18 @@
-//! Distinguishes an incomplete write at the end of the metadata log from other damage.
+//! Finds the first damage in the metadata log, and whether an incomplete write can explain it.
 //!
 //! A crash can interrupt a write. The incomplete batch was never acknowledged, so it is truncated.
 //! After a power failure any sectors of unflushed batches may be missing, even in front of intact
 //! ones. Missing sectors contain zeros, and only the last segment has unflushed batches.
 //!
-//! Other damage in front of intact batches must not be truncated, as those batches were
-//! acknowledged.
+//! The bytes alone cannot show that a batch was not flushed. [`repair`](super::repair) asks the
+//! marks of the log.
 
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
-use kraftig_log::disk::{self, File};
-use kraftig_log::snapshot;
-use kraftig_spec::types::Offset;
+use kraftig_log::disk::{self, DiskError, File};
+use kraftig_spec::quorum::Position;
+use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::batch::{BatchHeader, HEADER_SIZE, batches, verify_crc};
 
 use super::QuorumError;
@@ -23,6 +23,8 @@ pub(super) const LARGEST_BATCH: usize = 64 << 20;
 const SECTOR: u64 = 512;
 /// Size of the range after damage that is searched for intact batches.
 const SEARCH_BYTES: usize = 64 << 20;
+/// Number of bytes that are searched at once for a batch.
+const WINDOW_BYTES: usize = 1 << 20;
 
 /// Returns whether a file of the metadata log is a segment. On some file systems and in archives,
 /// macOS stores the attributes of a file in another one, with the prefix `._`.
@@ -30,66 +32,120 @@ pub(crate) fn is_segment(name: &str) -> bool {
     Path::new(name).extension().is_some_and(|kind| kind == "log") && !name.starts_with("._")
 }
 
-/// Checks that truncating the log at its first damage loses no acknowledged batch, and that the
-/// beginning of the log exists.
-pub(super) fn check(directory: &Path) -> Result<(), QuorumError> {
-    let mut segments: Vec<PathBuf> = disk::list(directory)?
-        .iter()
-        .filter(|name| is_segment(name))
-        .map(|name| directory.join(name))
-        .collect();
-    segments.sort();
-    let first = segments.first().and_then(|path| path.file_stem()?.to_str()?.parse::<i64>().ok());
-    let snapshots = snapshot::list(directory)?;
-    let Some(start) = first.filter(|start| {
-        *start == 0 || snapshots.last().is_some_and(|latest| latest.end >= Offset(*start))
-    }) else {
-        return Err(QuorumError::NoBeginning { directory: directory.to_owned() });
-    };
-    let count = segments.len();
-    let (mut end, mut epoch) = (start, 0);
-    for (index, path) in segments.into_iter().enumerate() {
-        let file = disk::open(&path)?;
-        let position = end_of_intact_batches(&file, &mut end, &mut epoch)?;
+/// Returns the segments of the log, the oldest first.
+pub(super) fn segments(directory: &Path) -> Result<Vec<PathBuf>, DiskError> {
+    let names = disk::list(directory)?;
+    Ok(names.iter().filter(|name| is_segment(name)).map(|name| directory.join(name)).collect())
+}
+
+/// Returns the offset at which a segment begins.
+pub(super) fn base_of(segment: &Path) -> Option<Offset> {
+    segment.file_stem()?.to_str()?.parse().ok().map(Offset)
+}
+
+/// How far a log can be read.
+pub(super) struct Scan {
+    /// The end of the intact batches at its beginning.
+    pub(super) intact: Position,
+    /// What follows them, if anything.
+    pub(super) damage: Option<Damage>,
+}
+
+/// The first bytes of a log that are no intact batch.
+pub(super) struct Damage {
+    /// The index of their segment.
+    pub(super) segment: usize,
+    /// Their position in it.
+    pub(super) position: u64,
+    /// Whether an incomplete write can have left them.
+    pub(super) may_be_torn: bool,
+}
+
+/// Reads the segments of a log that begins at `start`, and was flushed up to `flushed`.
+pub(super) fn scan(
+    segments: &[PathBuf],
+    start: Offset,
+    flushed: Position,
+) -> Result<Scan, QuorumError> {
+    let mut intact = Position { epoch: Epoch(0), end: start };
+    for (segment, path) in segments.iter().enumerate() {
+        let file = disk::open(path)?;
+        let (position, has_wrong_epoch) = end_of_intact_batches(&file, &mut intact, flushed)?;
         if position == file.len()? {
             continue;
         }
-        let torn = index + 1 == count
+        let end = intact.end.0;
+        let may_be_torn = segment + 1 == segments.len()
+            && !has_wrong_epoch
             && (has_missing_sector(&file, position, end)?
                 || !is_followed_by_intact_batch(&file, position, end)?);
-        if !torn {
-            return Err(QuorumError::Damaged { file: path, position });
-        }
+        return Ok(Scan { intact, damage: Some(Damage { segment, position, may_be_torn }) });
     }
-    Ok(())
+    Ok(Scan { intact, damage: None })
 }
 
-/// Returns the position after the last intact batch, and advances `end` and `epoch` to it. The
-/// checksum covers neither offset nor epoch, so these are compared with the previous batch. A
-/// decreasing epoch is damage, not an incomplete write.
-fn end_of_intact_batches(file: &File, end: &mut i64, epoch: &mut i32) -> Result<u64, QuorumError> {
+/// Returns the position after the last intact batch, and whether a wrong epoch follows.
+/// Advances `intact` to it. The checksum covers neither offset nor epoch, so these are compared
+/// with the previous batch, and with `flushed`.
+fn end_of_intact_batches(
+    file: &File,
+    intact: &mut Position,
+    flushed: Position,
+) -> Result<(u64, bool), QuorumError> {
     let (length, mut position) = (file.len()?, 0);
+    let mut before_previous = (position, *intact);
     let mut buffer = Vec::new();
-    loop {
-        buffer.resize(HEADER_SIZE, 0);
-        let read = file.read_at(&mut buffer, position)?;
-        let Ok(header) = BatchHeader::parse(&buffer[..read]) else { break };
-        let fits = header.size() <= LARGEST_BATCH && header.size() as u64 <= length - position;
-        if !fits || header.base_offset != *end {
+    while let Some(header) = intact_batch_at(file, position, length, &mut buffer)? {
+        if header.base_offset != intact.end.0 {
             break;
         }
-        buffer.resize(header.size(), 0);
-        file.read_exact_at(&mut buffer, position)?;
-        if verify_crc(&buffer).is_err() {
-            break;
+        if header.leader_epoch < intact.epoch.0 {
+            // Either of the two epochs may be the damaged one.
+            (position, *intact) = before_previous;
+            return Ok((position, true));
         }
+        if header.next_offset() == flushed.end.0 && header.leader_epoch != flushed.epoch.0 {
+            return Ok((position, true));
+        }
+        before_previous = (position, *intact);
         position += header.size() as u64;
-        if header.leader_epoch < *epoch {
-            return Err(QuorumError::Damaged { file: file.path().to_path_buf(), position });
-        }
-        (*end, *epoch) = (header.next_offset(), header.leader_epoch);
+        *intact = Position { epoch: Epoch(header.leader_epoch), end: Offset(header.next_offset()) };
     }
-    Ok(position)
+    Ok((position, false))
+}
+
+/// Returns the header of the batch at `position` if its checksum is valid.
+fn intact_batch_at(
+    file: &File,
+    position: u64,
+    length: u64,
+    buffer: &mut Vec<u8>,
+) -> Result<Option<BatchHeader>, DiskError> {
+    buffer.resize(HEADER_SIZE, 0);
+    let read = file.read_at(buffer, position)?;
+    let Ok(header) = BatchHeader::parse(&buffer[..read]) else { return Ok(None) };
+    if header.size() > LARGEST_BATCH || header.size() as u64 > length - position {
+        return Ok(None);
+    }
+    buffer.resize(header.size(), 0);
+    file.read_exact_at(buffer, position)?;
+    Ok(verify_crc(buffer).is_ok().then_some(header))
+}
+
+/// Searches a damaged segment from `from` on for the intact batch that begins at `offset`, and
+/// returns its position.
+pub(super) fn find_batch(file: &File, from: u64, offset: Offset) -> Result<Option<u64>, DiskError> {
+    let (length, pattern) = (file.len()?, offset.0.to_be_bytes());
+    let (mut window, mut buffer) = (vec![0; WINDOW_BYTES + pattern.len() - 1], Vec::new());
+    for start in (from..length).step_by(WINDOW_BYTES) {
+        let read = file.read_at(&mut window, start)?;
+        for (bytes, position) in window[..read].windows(pattern.len()).zip(start..) {
+            if bytes == pattern && intact_batch_at(file, position, length, &mut buffer)?.is_some() {
+                return Ok(Some(position));
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// Whether a sector of the batch at `position` is missing, so that it contains only zeros.

@@ -4,12 +4,14 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use kraftig_log::disk;
 use kraftig_log::snapshot::{
     self, SealedSnapshot, SnapshotError, SnapshotFile, SnapshotHeader, SnapshotReceiver,
 };
 use kraftig_spec::types::SnapshotId;
 
 use super::QuorumError;
+use super::repair::snapshot_damage;
 
 /// The retention of the log and its snapshots (KIP-630). Beyond a limit the oldest snapshot is
 /// deleted, with the records before the next one. The latest snapshot always remains.
@@ -70,6 +72,12 @@ impl Snapshots {
             self.served = file.map(|file| (id, file));
         }
         Ok(self.served.as_ref().map(|(_, file)| file))
+    }
+
+    /// Reads a whole snapshot, and returns whether it exists and is damaged.
+    pub(super) fn is_damaged(&self, id: SnapshotId) -> Result<bool, QuorumError> {
+        let exists = disk::exists(&snapshot::path(&self.directory, id))?;
+        Ok(exists && snapshot_damage(&self.directory, id, true)?.is_some())
     }
 
     /// Appends bytes to the snapshot that is being received. Position 0 starts a new one. Bytes at

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use kraftig_log::quorum_state::{QuorumState, QuorumStateError, Version};
 use kraftig_log::snapshot::SnapshotFile;
-use kraftig_log::{Known, Log, LogConfig, disk, snapshot};
+use kraftig_log::{Known, Log, LogConfig, LogError, disk, snapshot};
 use kraftig_spec::quorum::trace::Stored;
 use kraftig_spec::quorum::{
-    Batch, Diverging, ElectionState, EpochStart, LogSummary, Payload, ReadFrom, Restored, VoterSet,
-    begins_after,
+    Batch, Diverging, ElectionState, EpochStart, LogSummary, Marks, Payload, ReadFrom, Restored,
+    Stamp, VoterSet, begins_after,
 };
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, SnapshotId, TopicId};
 use kraftig_wire::batch::{self, BatchBuilder, BatchError, set_base_offset_and_epoch};
@@ -18,12 +18,17 @@ use kraftig_wire::messages::ControlRecord;
 use kraftig_wire::messages::kraft_version_record::KRaftVersionRecord;
 use kraftig_wire::messages::leader_change_message::{self, LeaderChangeMessage};
 
+use super::marks::{self, MarksFile};
+use super::repair::{self, Sources};
 use super::voters::{MAX_VOTERS_BYTES, Named, Voter, Voters, named_by, named_in};
 use super::{CommittedBatch, QuorumError, once_voter, recovery};
 
 /// Maximum size of a batch's records after decompression. The batches of this program are far
 /// smaller.
 const MAX_RECORD_BYTES: usize = 16 << 20;
+
+/// The record type of a `LeaderChangeMessage`: the last two bytes of its key.
+const LEADER_CHANGE: [u8; 2] = [0, 2];
 
 pub(super) struct Storage {
     directory: PathBuf,
@@ -36,6 +41,9 @@ pub(super) struct Storage {
     config: Arc<LogConfig>,
     log: Log,
     bytes_lost: u64,
+    pub(super) marks: MarksFile,
+    /// The stamps of epochs that the driver has not taken yet.
+    pub(super) stamps: Vec<(Epoch, Stamp)>,
 }
 
 impl Storage {
@@ -48,11 +56,11 @@ impl Storage {
         now: i64,
     ) -> Result<(Self, Restored), QuorumError> {
         let config = Arc::new(config);
-        let is_log = |name: &String| super::is_segment(name);
-        let has_log = disk::exists(directory)? && disk::list(directory)?.iter().any(is_log);
+        let exists = disk::exists(directory)?;
+        let mut marks = if exists { repaired(directory, local, &fixed)? } else { Marks::default() };
+        let has_log = exists && !recovery::segments(directory)?.is_empty();
         let mut bytes_lost = 0;
         let mut log = if has_log {
-            recovery::check(directory)?;
             let known = Known { contiguous: true, ..Known::default() };
             let (mut log, recovery) = Log::open(directory, known, config.clone(), now)?;
             log.assign_topic_id(TopicId::METADATA)?;
@@ -77,7 +85,7 @@ impl Storage {
         }
         // Reserve disk space, so that the node can vote even with a full disk.
         QuorumState::prepare(directory)?;
-        let mut named = Named::new(fixed);
+        let (mut named, mut stamps) = (Named::new(fixed), Vec::new());
         let mut summary = summary(&mut log, &snapshots)?;
         if let Some(first) = snapshots.first().filter(|first| **first == summary.start) {
             // The bootstrap snapshot contains the voters for which the directory was formatted.
@@ -86,6 +94,7 @@ impl Storage {
         for batch in log.batches_from(log.start_offset())? {
             let batch = batch?;
             let header = batch.header();
+            stamps.extend(stamp(&batch));
             let found = named_in(&batch);
             let found = found
                 .map_err(|source| QuorumError::Voters { offset: header.base_offset, source })?;
@@ -100,10 +109,14 @@ impl Storage {
         } else {
             voters_of_snapshot(directory, latest)?.map(|voters| voters.set())
         };
+        let voters = &named.latest().voters[..];
+        marks.start_as(matches!(voters, [only] if only.replica.id == local.id));
+        let marks = MarksFile::open(directory, local, marks)?;
         let once_voter = (once_voter::is_remembered(directory, local)?, local);
         let directory = directory.to_owned();
         let changed = Vec::new();
-        let storage = Self { directory, named, changed, once_voter, config, log, bytes_lost };
+        let storage =
+            Self { directory, named, changed, once_voter, config, log, bytes_lost, marks, stamps };
         Ok((storage, Restored { election, snapshot_voters, log: summary }))
     }
 
@@ -172,6 +185,8 @@ impl Storage {
         let mut bytes = BytesMut::new();
         for batch in batches {
             let records = self.records_of(batch, now)?;
+            let stamp = batch::Batch::parse(&records).ok().as_ref().and_then(stamp);
+            self.stamps.extend(stamp.map(|(_, stamp)| (batch.epoch, stamp)));
             // A single write must fit into a segment.
             if bytes.len() + records.len() > self.config.segment_bytes as usize {
                 self.write(&bytes.split(), now)?;
@@ -314,21 +329,62 @@ impl Storage {
 
     pub(super) fn close(self, now: i64) -> Result<(), QuorumError> {
         self.log.close(now)?;
-        Ok(())
+        Ok(self.marks.close()?)
     }
 
-    /// Reads complete batches: approximately `bytes`, but at least one batch.
-    pub(super) fn read(&mut self, read: ReadFrom, bytes: usize) -> Result<Bytes, QuorumError> {
+    /// Reads complete batches: approximately `bytes`, but at least one batch. It stops before a
+    /// damaged one, and returns `None` if that is the first.
+    pub(super) fn read(
+        &mut self,
+        read: ReadFrom,
+        bytes: usize,
+    ) -> Result<Option<Bytes>, QuorumError> {
         let mut found = BytesMut::new();
-        for batch in self.log.batches_from(read.offset.0)? {
-            let batch = batch?;
-            let full = !found.is_empty() && found.len() + batch.bytes().len() > bytes;
-            if full || batch.header().base_offset >= read.end.0 {
+        for batch in self.intact_batches(read.offset, read.end, bytes)? {
+            if !found.is_empty() && found.len() + batch.bytes().len() > bytes {
                 break;
             }
             found.extend_from_slice(batch.bytes());
         }
-        Ok(found.freeze())
+        Ok((!found.is_empty()).then(|| found.freeze()))
+    }
+
+    /// Returns the batches from the one that contains `from` up to `to`, until they have `bytes`
+    /// bytes or one is damaged. The checksum covers neither offset nor epoch.
+    fn intact_batches(
+        &mut self,
+        from: Offset,
+        to: Offset,
+        bytes: usize,
+    ) -> Result<Vec<batch::Batch>, QuorumError> {
+        let mut batches = match self.log.batches_from(from.0) {
+            Err(error @ LogError::Disk(_)) => return Err(error.into()),
+            batches => batches.into_iter().flatten().peekable(),
+        };
+        let (mut found, mut next, mut size) = (Vec::new(), from.0, 0);
+        while next < to.0 && (size < bytes || found.is_empty()) {
+            let batch = match batches.next() {
+                Some(Ok(batch)) => batch,
+                Some(Err(error @ LogError::Disk(_))) => return Err(error.into()),
+                Some(Err(_)) | None => break,
+            };
+            let header = batch.header();
+            // A client may fetch from the middle of a batch. The next one then confirms its offset.
+            let mut is_confirmed = || match batches.peek() {
+                Some(Ok(following)) => following.header().base_offset == header.next_offset(),
+                _ => header.next_offset() == self.log.end_offset(),
+            };
+            let is_intact = (header.base_offset == next
+                || found.is_empty() && header.base_offset < next && is_confirmed())
+                && self.log.epoch_at(next).is_none_or(|epoch| epoch == header.leader_epoch)
+                && batch.verify_crc().is_ok();
+            if !is_intact {
+                break;
+            }
+            (next, size) = (header.next_offset(), size + header.size());
+            found.push(batch);
+        }
+        Ok(found)
     }
 
     /// Splits received bytes into batches. Returns `None` if there is no complete batch, or if one
@@ -366,7 +422,8 @@ impl Storage {
         recovery::LARGEST_BATCH.min(self.config.segment_bytes as usize)
     }
 
-    /// Returns the batches in a range: approximately `bytes`, but at least one batch.
+    /// Returns the batches in a range: approximately `bytes`, but at least one batch, unless that
+    /// is damaged.
     pub(super) fn committed(
         &mut self,
         from: Offset,
@@ -374,18 +431,12 @@ impl Storage {
         bytes: usize,
     ) -> Result<Vec<CommittedBatch>, QuorumError> {
         let mut found = Vec::new();
-        let mut size = 0;
-        for batch in self.log.batches_from(from.0)? {
-            let batch = batch?;
+        for batch in self.intact_batches(from, to, bytes)? {
             let header = batch.header();
-            if header.base_offset >= to.0 || size >= bytes {
-                break;
-            }
             let records = values(&batch)
                 .map_err(|source| QuorumError::Batch { offset: header.base_offset, source })?;
             let voters = named_in(&batch)
                 .map_err(|source| QuorumError::Voters { offset: header.base_offset, source })?;
-            size += header.size();
             found.push(CommittedBatch {
                 base_offset: Offset(header.base_offset),
                 last_offset: Offset(header.last_offset()),
@@ -398,6 +449,28 @@ impl Storage {
         }
         Ok(found)
     }
+}
+
+/// Repairs the directory, and returns its marks.
+fn repaired(directory: &Path, local: ReplicaKey, fixed: &Voters) -> Result<Marks, QuorumError> {
+    let stored = marks::read(directory, local)?;
+    // Without marks, a damaged log cannot show that there are other voters.
+    let has_others = stored.as_ref().map_or_else(
+        || fixed.voters.iter().any(|voter| voter.replica.id != local.id),
+        |marks| !marks.is_alone,
+    );
+    let sources = if has_others { Sources::Others } else { Sources::Nobody };
+    // A node whose configuration names only other voters is a broker.
+    let may_vote = fixed.voters.is_empty() || fixed.get(local.id).is_some();
+    repair::repair(directory, (local, may_vote), stored, sources)
+}
+
+/// Returns the epoch that a batch begins, and its stamp.
+fn stamp(batch: &batch::Batch) -> Option<(Epoch, Stamp)> {
+    let header = batch.header();
+    let records = header.is_control().then(|| batch.records(MAX_RECORD_BYTES).ok())??;
+    let key = records.iter().next()?.ok()?.key?;
+    (key.get(2..4) == Some(&LEADER_CHANGE)).then_some((Epoch(header.leader_epoch), header.crc))
 }
 
 /// Returns the summary of the log and the snapshots for the protocol. The snapshots are sorted by

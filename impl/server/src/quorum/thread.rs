@@ -9,12 +9,14 @@ use kraftig_host::clock::{self, Instant};
 use kraftig_host::thread::channel;
 use kraftig_host::{random, thread};
 use kraftig_log::snapshot::SnapshotFile;
-use kraftig_spec::quorum::{Request, Response};
+use kraftig_spec::quorum::{Claim, Request, Response};
 use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Semaphore, oneshot, watch};
 
+use super::claims::OwnClaim;
 use super::driver::{Driver, DriverOptions, Environment};
+use super::identity::OwnCheck;
 use super::links::{Addresses, Links, LinksOptions, Outcomes, Peer};
 use super::messages::Sender;
 use super::tracer::Tracer;
@@ -52,7 +54,10 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         ..
     } = options;
     let local = config.local;
+    let own_check = OwnCheck::new(local);
+    let claim = OwnClaim::default();
     let sender = Sender {
+        claim: claim.clone(),
         cluster_id: options.cluster_id.into(),
         endpoints: options.endpoints,
         limits: options.fetch_limits,
@@ -79,6 +84,7 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
     let links = Links::start(
         LinksOptions {
             local,
+            own_check: own_check.clone(),
             listener,
             sender,
             timeout: request_timeout,
@@ -89,17 +95,21 @@ pub fn recover(options: QuorumOptions) -> Result<Recovered, QuorumError> {
         },
         peers,
     );
-    let env = Node { began: Instant::now(), events, status, fixed, voters, links };
+    let (trouble, watched_trouble) = watch::channel(None);
+    let began = Instant::now();
+    let env = Node { began, events, status, claim: claim.clone(), trouble, fixed, voters, links };
     let mut driver = Driver::recover(options, env)?;
     driver.publish_voters();
     let handle = QuorumHandle {
         obstacle: watch::Sender::new(None),
-        local,
+        own_check,
         commands,
         status: watched,
         voters: watched_voters,
         addresses,
         outcomes,
+        claim,
+        trouble: watched_trouble,
         places: Arc::new(Semaphore::new(PLACES)),
         thread: Arc::default(),
     };
@@ -152,6 +162,8 @@ struct Node {
     began: Instant,
     events: channel::BlockingSender<QuorumEvent>,
     status: watch::Sender<QuorumStatus>,
+    claim: OwnClaim,
+    trouble: watch::Sender<Option<String>>,
     /// The static voters.
     fixed: Arc<Voters>,
     voters: watch::Sender<Arc<Voters>>,
@@ -209,6 +221,14 @@ impl Environment for Node {
         self.links.voters(voters);
         self.voters.send_replace(voters.clone());
     }
+
+    fn claim(&mut self, claim: Claim) {
+        self.claim.set(&claim);
+    }
+
+    fn trouble(&mut self, description: Option<String>) {
+        self.trouble.send_replace(description);
+    }
 }
 
 /// The body of the thread.
@@ -253,17 +273,28 @@ async fn serve(
                 Ok(Command::Append { epoch, batches, reply }) => {
                     let _ = reply.send(driver.append(epoch, &batches)?);
                 }
-                Ok(Command::Request { request, wait, reply, place }) => {
+                Ok(Command::Request { claim, request, wait, reply, place }) => {
                     drop(place);
-                    driver.request(request, wait, ReplySender::Plain(reply))?;
+                    let reply = ReplySender::Plain(reply);
+                    driver.request_with(claim.as_deref(), request, (wait, usize::MAX), reply)?;
                 }
-                Ok(Command::FetchSnapshot { fetch, max_bytes, reply, place }) => {
+                Ok(Command::FetchSnapshot { claim, fetch, max_bytes, reply, place }) => {
                     drop(place);
-                    driver.fetch_snapshot(fetch, max_bytes, ReplySender::Snapshot(reply))?;
+                    let (request, limits) =
+                        (Request::FetchSnapshot(fetch), (Duration::ZERO, max_bytes));
+                    driver.request_with(
+                        claim.as_deref(),
+                        request,
+                        limits,
+                        ReplySender::Snapshot(reply),
+                    )?;
                 }
                 Ok(Command::Snapshot(snapshot)) => driver.snapshot(snapshot)?,
-                Ok(Command::Answered { from, correlation, response, chunk }) => {
-                    driver.answered(from, correlation, &response, chunk)?;
+                Ok(Command::Answered { claim, from, correlation, response, chunk }) => {
+                    if let Some(claim) = &claim {
+                        driver.env().links.responded(from, claim.replica, response.error);
+                    }
+                    driver.answered_with(claim.as_deref(), from, correlation, &response, chunk)?;
                 }
                 Ok(Command::Failed { to, correlation }) => driver.failed(to, correlation),
                 Ok(Command::Unreachable { node }) => driver.unreachable(node)?,

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use kraftig_host::process;
 use kraftig_log::disk::DiskError;
 use kraftig_spec::quorum::trace::TraceRecord;
-use kraftig_spec::quorum::{Config, Effect, Event, Restored};
+use kraftig_spec::quorum::{Config, Effect, Event, Loss, Restored};
 use kraftig_wire::batch::BatchHeader;
 
 use super::QuorumError;
@@ -63,9 +63,12 @@ impl Tracer {
         Self { name, sink, lines: Vec::new(), is_file: false, has_changes: false }
     }
 
-    pub(super) fn start(&mut self, config: &Config, restored: &Restored) {
+    pub(super) fn start(&mut self, config: &Config, restored: &Restored, loss: Option<Loss>) {
         let (config, restored) = (config.clone(), restored.clone());
         self.line(&TraceRecord::Start { config, restored });
+        if let Some(loss) = loss {
+            self.line(&TraceRecord::Loss(loss));
+        }
     }
 
     pub(super) fn event(&mut self, event: &Event<Bytes>) {

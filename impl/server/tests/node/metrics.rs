@@ -108,6 +108,8 @@ async fn metrics_count_client_traffic() {
         ),
         ("kafka_network_requestchannel_requestqueuesize", 0.0),
         ("kafka_controller_kafkacontroller_metadataerrorcount", 0.0),
+        ("kraftig_metadata_trouble", 0.0),
+        ("kraftig_metadata_stalled", 0.0),
     ] {
         assert_eq!(samples.get(name), Some(&value), "{name} in {samples:#?}");
     }
@@ -242,7 +244,8 @@ async fn documentation_lists_every_metric() {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/metrics.md");
     let documentation = std::fs::read_to_string(file).unwrap();
     let rows = documentation.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next());
-    let is_name = |text: &&str| text.starts_with("kafka_") || text.starts_with("process_");
+    let prefixes = ["kafka_", "kraftig_", "process_"];
+    let is_name = |text: &&str| prefixes.iter().any(|prefix| text.starts_with(prefix));
     assert_eq!(rows.filter(is_name).collect::<BTreeSet<_>>(), found);
 }
 

@@ -21,6 +21,7 @@ fn vote_request(cluster: &str, partition: vote::PartitionData) -> VoteRequest {
         cluster_id: Some(Str::from(cluster)),
         voter_id: 1,
         topics: vec![vote::TopicData { topic_name: TOPIC, partitions: vec![partition] }],
+        ..VoteRequest::default()
     }
 }
 

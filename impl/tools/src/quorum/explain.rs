@@ -1,4 +1,4 @@
-//! `kraftig quorum explain`: prints a row for each controller, and an explanation in one sentence.
+//! `kraftig quorum explain`: prints a row for each controller, their troubles, and an explanation.
 
 use std::fmt::Write;
 use std::path::PathBuf;
@@ -46,6 +46,9 @@ impl Explain {
             for line in table(&survey.controllers) {
                 out.line(line);
             }
+            for remark in survey.controllers.iter().flat_map(remarks) {
+                out.line(format!("\n{}", escaped(&remark)));
+            }
             out.line(format!("\n{}", escaped(&finding.sentence)));
         }
         Ok(if finding.leader.is_some() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
@@ -75,6 +78,7 @@ fn object(controllers: &[Controller], finding: &Finding) -> Value {
         json!({
             "id": one.id.or(it.node_id),
             "address": one.address,
+            "listedAddress": one.listed_address,
             "voter": one.is_voter,
             "reachable": reachable(&one.outcome),
             "error": match &one.outcome {
@@ -94,6 +98,7 @@ fn object(controllers: &[Controller], finding: &Finding) -> Value {
             "highWatermark": it.high_watermark,
             "diskFull": it.disk_full,
             "obstacle": it.obstacle,
+            "trouble": it.trouble,
             "directoryId": it.directory.map(|id| id.to_string()),
         })
     };
@@ -103,6 +108,20 @@ fn object(controllers: &[Controller], finding: &Finding) -> Value {
         "reason": finding.sentence,
         "controllers": controllers.iter().map(controller).collect::<Vec<_>>(),
     })
+}
+
+/// Returns what does not fit into the row of a controller.
+fn remarks(one: &Controller) -> Vec<String> {
+    let (name, mut remarks) = (one.name(), Vec::new());
+    if let Some(listed) = &one.listed_address {
+        remarks.push(format!("Node {name} does not answer at {listed}, its address as a voter."));
+    }
+    if let Some(trouble) = one.answer().and_then(|it| it.trouble.as_ref()) {
+        let reported = trouble.message.as_ref().map(|message| format!(" It reports: {message}"));
+        let what = trouble.kind.predicate(1);
+        remarks.push(format!("Node {name} {what}.{}", reported.unwrap_or_default()));
+    }
+    remarks
 }
 
 const COLUMNS: [&str; 12] = [
@@ -194,6 +213,37 @@ fn absent() -> String {
 mod tests {
     use super::*;
     use crate::quorum::reason::{Survey, VoterSource};
+    use crate::quorum::{Trouble, TroubleKind};
+
+    fn controller(answer: Answer) -> Controller {
+        Controller {
+            id: Some(1),
+            address: "h:1".to_owned(),
+            listed_address: None,
+            is_voter: true,
+            directory: None,
+            outcome: Outcome::Answer(Box::new(answer)),
+        }
+    }
+
+    #[test]
+    fn troubles_and_other_addresses_are_shown() {
+        assert_eq!(remarks(&controller(Answer::default())), Vec::<String>::new());
+        let trouble = Some(Trouble { kind: TroubleKind::Repairing, message: Some("M".to_owned()) });
+        let one = controller(Answer { trouble, ..Answer::default() });
+        let one = Controller { listed_address: Some("old:1".to_owned()), ..one };
+        assert_eq!(
+            remarks(&one),
+            [
+                "Node 1 does not answer at old:1, its address as a voter.",
+                "Node 1 has lost metadata records or votes. It reports: M",
+            ]
+        );
+        let object = object(&[one], &Finding { leader: None, sentence: String::new() });
+        let one = &object["controllers"][0];
+        assert_eq!(one["trouble"], json!({ "kind": "repairing", "message": "M" }));
+        assert_eq!((&one["address"], &one["listedAddress"]), (&json!("h:1"), &json!("old:1")));
+    }
 
     #[test]
     fn control_characters_are_escaped() {
@@ -205,6 +255,7 @@ mod tests {
         let one = Controller {
             id: Some(1),
             address: "a\nb:9093".to_owned(),
+            listed_address: None,
             is_voter: true,
             directory: None,
             outcome: Outcome::Answer(Box::new(answer)),
@@ -230,9 +281,7 @@ mod tests {
     #[test]
     fn a_text_of_any_length() {
         let role = Some("r".repeat(100_000));
-        let outcome = Outcome::Answer(Box::new(Answer { role, ..Answer::default() }));
-        let address = "h:1".to_owned();
-        let one = Controller { id: Some(1), address, is_voter: true, directory: None, outcome };
+        let one = controller(Answer { role, ..Answer::default() });
         assert!(table(&[one])[0].len() < 400);
     }
 }

@@ -1,6 +1,7 @@
 //! `kraftig server`: Kafka's `kafka-server-start.sh` and `kafka-server-stop.sh`.
 
 mod daemon;
+mod prepare;
 mod stop;
 
 use std::path::PathBuf;
@@ -39,6 +40,16 @@ Examples:
   kraftig server stop
   kraftig server stop --node-id 1")]
     Stop(stop::Stop),
+    /// Format a new node once, before a service starts it
+    ///
+    /// If the marker exists, formats the log directories as `server start --format-new` does.
+    /// Otherwise blank directories stay blank, so the node does not start on a disk that is not
+    /// mounted. In both cases formatted directories must belong to the cluster in the variable
+    /// `CLUSTER_ID`, if that is set.
+    #[command(after_help = "\
+Example:
+  kraftig server prepare server.properties --if-exists first-start")]
+    Prepare(prepare::Prepare),
 }
 
 #[derive(Args)]
@@ -73,6 +84,7 @@ impl Server {
         let start = match self {
             Self::Start(start) => start,
             Self::Stop(stop) => return stop.run(out),
+            Self::Prepare(prepare) => return prepare.run(out),
         };
         start.logging.prepare();
         let config = Config::load(&start.file, &start.overrides)?;
@@ -83,12 +95,15 @@ impl Server {
         }
         start.logging.start("info", config.node_id);
         if start.format_new {
-            let cluster_id = std::env::var("CLUSTER_ID").ok().filter(|id| !id.is_empty());
-            format_new(&config, cluster_id.as_deref(), None, &[], out)?;
+            format_new(&config, cluster_id_variable().as_deref(), None, &[], out)?;
         }
         let options = ServerOptions { trace: start.trace, trace_dir: start.trace_dir };
         run(config, options, |_| {})
     }
+}
+
+fn cluster_id_variable() -> Option<String> {
+    std::env::var("CLUSTER_ID").ok().filter(|id| !id.is_empty())
 }
 
 /// Returns the error message for `kraftig server FILE`, which is the syntax of Kafka's script.

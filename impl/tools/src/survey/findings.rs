@@ -11,7 +11,8 @@ use super::groups::MARKER_LAG;
 use super::nodes::NoResult;
 use super::words::{bytes, choose, count, list, quoted, shortened, subject};
 use super::{
-    Broker, BrokerState, Finding, Group, Limits, PartitionState, Survey, VoterState, elections,
+    Broker, BrokerState, Finding, Group, Limits, PartitionState, Quorum, Survey, VoterState,
+    elections, histories,
 };
 
 /// The free space below which a disk counts as full. A node with less does not recover from a full
@@ -49,6 +50,17 @@ impl Commands<'_> {
 
     fn explain(&self, addresses: &str) -> String {
         self.with_flag("quorum explain", "--bootstrap-controller", addresses, "")
+    }
+
+    /// Returns the command that queries all voters.
+    pub(super) fn explain_quorum(&self, quorum: &Quorum) -> String {
+        let addresses: Vec<&str> =
+            quorum.voters.iter().filter_map(|voter| voter.address.as_deref()).collect();
+        if addresses.is_empty() {
+            self.explain(&self.broker.to_string())
+        } else {
+            self.explain(&addresses.join(","))
+        }
     }
 
     fn describe_group(&self, group: &Group) -> String {
@@ -98,6 +110,7 @@ pub(super) fn of(
 ) -> (Vec<Finding>, Vec<Finding>) {
     let mut findings = Findings { survey, commands, problems: Vec::new(), notes: Vec::new() };
     findings.quorum();
+    findings.histories();
     findings.brokers();
     for broker in &survey.brokers {
         findings.disks(broker, gaps);
@@ -142,13 +155,7 @@ impl Findings<'_> {
 
     fn quorum(&mut self) {
         let Some(quorum) = &self.survey.quorum else { return };
-        let addresses: Vec<&str> =
-            quorum.voters.iter().filter_map(|voter| voter.address.as_deref()).collect();
-        let command = if addresses.is_empty() {
-            self.commands.explain(&self.commands.broker.to_string())
-        } else {
-            self.commands.explain(&addresses.join(","))
-        };
+        let command = self.commands.explain_quorum(quorum);
         let named = |state: VoterState| -> Vec<String> {
             quorum.voters.iter().filter(|it| it.state == state).map(super::Voter::name).collect()
         };
@@ -176,6 +183,12 @@ impl Findings<'_> {
             let sentence = format!("{who} {verb} not fetch from the leader. {margin}.");
             self.problem("controller-down", sentence, command);
         }
+    }
+
+    fn histories(&mut self) {
+        let Some(quorum) = &self.survey.quorum else { return };
+        self.problems.extend(histories::of_controllers(quorum, self.commands));
+        self.problems.extend(histories::of_brokers(quorum, self.commands));
     }
 
     fn brokers(&mut self) {

@@ -5,13 +5,16 @@
 //!
 //! 1. Find a broker that responds.
 //! 2. Query the quorum, and every broker for its disks, offsets and groups.
-//! 3. Examine what looks wrong: voters, elections, `min.insync.replicas`, lag, open transactions.
+//! 3. Query the voters, and examine what looks wrong: elections, `min.insync.replicas`, lag, open
+//!    transactions.
 
 mod brokers;
+mod controllers;
 mod elections;
 mod findings;
 mod gaps;
 mod groups;
+mod histories;
 mod nodes;
 mod outside;
 mod partitions;
@@ -29,6 +32,7 @@ use kraftig_client::{Bootstrap, Client, ConnectionError, HostPort, Options};
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use brokers::{Cluster, discover};
+use controllers::Rejections;
 use findings::Commands;
 use gaps::{Gaps, Subject};
 use groups::Candidate;
@@ -40,6 +44,9 @@ pub(crate) use report::*;
 
 /// The ends of the three stages, in percent of the timeout.
 const STAGE_ENDS: [u32; 3] = [50, 80, 100];
+/// Maximum wait for the voters of a quorum with a leader, in percent of the timeout. Firewalls
+/// often drop the connections of clients to controllers.
+const VOTERS_WAIT: u32 = 20;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
@@ -81,6 +88,7 @@ struct History {
     cluster: Option<Cluster>,
     /// Only a leader reports the voters.
     voters: Vec<Voter>,
+    rejections: Rejections,
     rates: Rates,
     stalls: Stalls,
 }
@@ -124,7 +132,7 @@ impl Surveyor {
         survey.records_per_second = self.history.rates.measure_topics(&mut survey.topics, start);
         self.history.rates.measure_groups(&mut groups, start);
         self.history.stalls.update(&mut groups, start, limits.max_lag);
-        Box::pin(run.examine(third, partitions, groups, &self.history.voters)).await;
+        Box::pin(run.examine(third, partitions, groups, &mut self.history)).await;
         let Run { mut survey, gaps, .. } = run;
         let command_config = self.command_config.as_deref();
         let commands = Commands { broker: &cluster.contact, command_config };
@@ -132,7 +140,8 @@ impl Surveyor {
         survey.healthy = survey.problems.is_empty();
         survey.unchecked = gaps.unchecked(&survey.brokers);
         if let Some(quorum) = &survey.quorum {
-            self.history.voters.clone_from(&quorum.voters);
+            let without_trouble = |voter: &Voter| Voter { trouble: None, ..voter.clone() };
+            self.history.voters = quorum.voters.iter().map(without_trouble).collect();
         }
         self.history.cluster = Some(cluster);
         survey
@@ -170,9 +179,11 @@ impl Run<'_> {
     /// The second stage. The partitions are `None` if the metadata is unknown.
     async fn query(&mut self, stage: Stage<'_>) -> (Option<partitions::Reading>, Vec<Candidate>) {
         let (cluster, survey, gaps) = (self.cluster, &mut self.survey, &mut self.gaps);
+        let unfenced = cluster.brokers.iter().filter(|(_, broker)| !broker.is_fenced);
+        let unfenced: Vec<i32> = unfenced.map(|(id, _)| *id).collect();
         let (brokers, quorum, reassignments, partitions, groups) = tokio::join!(
             brokers::query(stage, cluster),
-            quorum::query(stage, &cluster.contact),
+            quorum::query_with_brokers(stage, &cluster.contact, &unfenced),
             partitions::reassignments(stage, &cluster.contact),
             partitions::query(stage, cluster),
             groups::query(stage, cluster),
@@ -184,6 +195,12 @@ impl Run<'_> {
             brokers.iter().flat_map(brokers::Reading::uncreatable_topics).collect();
         let mut brokers: Vec<Broker> = brokers.into_iter().map(|it| it.into_broker(gaps)).collect();
         brokers::mark_misadvertised(&mut brokers, &cluster.contact);
+        if let Some(quorum) = &mut survey.quorum {
+            // A broker that does not respond is a problem of its own.
+            let is_online =
+                |id: i32| brokers.iter().any(|it| it.id == id && it.state == BrokerState::Online);
+            quorum.stalled_brokers.retain(|broker| is_online(broker.id));
+        }
         let partitions = gaps.accept(Subject::Partitions, None, partitions);
         let unknown = partitions::Reading::default();
         let known = partitions.as_ref().unwrap_or(&unknown);
@@ -200,19 +217,26 @@ impl Run<'_> {
         stage: Stage<'_>,
         partitions: Option<partitions::Reading>,
         mut groups: Vec<Candidate>,
-        known_voters: &[Voter],
+        history: &mut History,
     ) {
         let (cluster, survey, gaps) = (self.cluster, &mut self.survey, &mut self.gaps);
         let has_metadata = partitions.is_some();
         let partitions = partitions.unwrap_or_default();
         let online = survey.brokers.iter().find(|broker| broker.state == BrokerState::Online);
         let online = online.and_then(|it| Some((it.id, &cluster.brokers.get(&it.id)?.address)));
-        let leaderless = survey.quorum.as_mut().filter(|quorum| quorum.leader_id.is_none());
-        let has_controller = leaderless.is_none();
+        let has_controller = survey.quorum.as_ref().is_none_or(|it| it.leader_id.is_some());
+        let quorum = survey.quorum.as_mut();
+        let deadline = stage.deadline.min(Instant::now() + self.limits.timeout * VOTERS_WAIT / 100);
         let voters = async {
-            let Some(quorum) = leaderless else { return };
-            let known = if quorum.voters.is_empty() { known_voters } else { &quorum.voters };
-            quorum.voters = quorum::probe_voters(stage, known.to_vec(), online).await;
+            let Some(quorum) = quorum else { return };
+            let voters = &mut quorum.voters;
+            if has_controller {
+                let (stage, rejections) = (Stage { deadline, ..stage }, &mut history.rejections);
+                controllers::add_troubles(stage, voters, &cluster.id, rejections).await;
+            } else {
+                let known = if voters.is_empty() { history.voters.clone() } else { voters.clone() };
+                *voters = quorum::probe_voters(stage, known, online, &cluster.id).await;
+            }
         };
         let is_administrator = !gaps.is_denied(Subject::Disks);
         let now_ms = survey.time_ms;

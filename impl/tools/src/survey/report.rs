@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use crate::quorum::Trouble;
+
 /// The state of a cluster, as far as one user can see it.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -70,6 +72,17 @@ pub(crate) struct Quorum {
     pub(crate) high_watermark: Option<i64>,
     /// Sorted by id. Without a leader, they may be unknown.
     pub(crate) voters: Vec<Voter>,
+    /// Sorted by id. Only a leader shows them.
+    pub(crate) stalled_brokers: Vec<StalledBroker>,
+}
+
+/// A broker that serves clients, but whose metadata has stopped advancing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct StalledBroker {
+    pub(crate) id: i32,
+    /// The time since it had the leader's whole log. `None` if it never had that of this leader.
+    pub(crate) behind_ms: Option<i64>,
 }
 
 /// A controller that votes.
@@ -82,6 +95,8 @@ pub(crate) struct Voter {
     pub(crate) state: VoterState,
     /// Number of metadata records that it lacks.
     pub(crate) lag: Option<i64>,
+    /// `None` also if the voter cannot be queried.
+    pub(crate) trouble: Option<Trouble>,
 }
 
 impl Voter {

@@ -16,6 +16,7 @@ mod quickstart;
 mod reassign_partitions;
 mod records;
 mod recover;
+mod reset;
 mod running;
 mod samples;
 mod share_groups;

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-const CLUSTER: &str = "4L6g3nShT-eMCtK--X86sw";
+pub(super) const CLUSTER: &str = "4L6g3nShT-eMCtK--X86sw";
 
 fn configured(base: &Path, roles: &str) -> PathBuf {
     let listener = if roles == "broker" { "PLAINTEXT" } else { "CONTROLLER" };
@@ -20,14 +20,14 @@ fn configured(base: &Path, roles: &str) -> PathBuf {
     file
 }
 
-fn kraftig(command: &[&str], file: &Path) -> (Option<i32>, String, String) {
+pub(super) fn kraftig(command: &[&str], file: &Path) -> (Option<i32>, String, String) {
     let mut kraftig = Command::new(env!("CARGO_BIN_EXE_kraftig"));
     let output = kraftig.args(command).arg("--config").arg(file).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     (output.status.code(), text(&output.stdout), text(&output.stderr))
 }
 
-fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+pub(super) fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();

@@ -21,7 +21,7 @@ fn kraftig() -> Command {
 }
 
 /// Stops a node cleanly. Returns the rest of its standard error.
-fn stop(mut node: Child, mut log: impl Read) -> String {
+pub(super) fn stop(mut node: Child, mut log: impl Read) -> String {
     let stopped = Command::new("kill").arg(node.id().to_string()).status().unwrap();
     assert!(stopped.success());
     let mut printed = String::new();

@@ -116,7 +116,10 @@ impl Process {
         for effect in effects {
             match effect {
                 Effect::SendRegistration(request) => self.registration.request(request, ms),
-                Effect::SendHeartbeat(request) => self.heartbeat.request(request, ms),
+                Effect::SendHeartbeat(request) => {
+                    self.heartbeat.request(request, ms);
+                    self.timers.heartbeat_requested(ms);
+                }
                 Effect::SetTimer(timer) => self.timers.set(timer, ms, &self.settings),
                 Effect::ApplyMetadata(_) => self.may_apply = true,
                 Effect::Serve => self.may_serve = true,
@@ -134,8 +137,8 @@ impl Process {
         Ok(())
     }
 
-    /// A failed directory is checked at the next wakeup. A start, a new controller and a failure of
-    /// the start need no cause.
+    /// A failed directory is checked at the next wakeup. A start, a new controller, a contradiction
+    /// and a failure of the start need no cause.
     fn check_cause(&mut self, ms: u64, event: &Event) -> Result<(), Deviation> {
         let cause = Rule::LifecycleEventHasCause;
         match event {
@@ -162,7 +165,12 @@ impl Process {
                 self.unreported_election = None;
                 Ok(())
             }
-            Event::Start | Event::Join | Event::DirectoryFailed(_) | Event::CordonChanged => Ok(()),
+            Event::EnableSelfFencing
+            | Event::Start
+            | Event::Join
+            | Event::DirectoryFailed(_)
+            | Event::CordonChanged
+            | Event::Contradicted => Ok(()),
         }
     }
 

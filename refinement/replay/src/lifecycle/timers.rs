@@ -21,19 +21,33 @@ pub(super) fn millis(ms: i32) -> u64 {
 }
 
 #[derive(Default)]
-pub(super) struct Timers(BTreeMap<Timer, Running>);
+pub(super) struct Timers {
+    running: BTreeMap<Timer, Running>,
+    /// The last heartbeat, from which [`Timer::Session`] counts.
+    heartbeat: Start,
+}
+
+/// The moment from which a timer counts.
+#[derive(Clone, Copy, Default)]
+struct Start {
+    /// The time of the step with the effect.
+    step_ms: u64,
+    /// The time of the next wakeup, before which the driver has executed it.
+    wakeup_ms: Option<u64>,
+}
 
 struct Running {
     duration_ms: RangeInclusive<u64>,
-    /// The time of the step that has set it.
-    set_ms: u64,
-    /// The time of the next wakeup, before which the driver has started it.
-    started_by_ms: Option<u64>,
+    start: Start,
     /// Whether it had expired at the last wakeup.
     is_due: bool,
 }
 
 impl Timers {
+    pub(super) fn heartbeat_requested(&mut self, ms: u64) {
+        self.heartbeat = Start { step_ms: ms, wakeup_ms: None };
+    }
+
     pub(super) fn set(&mut self, timer: Timer, ms: u64, settings: &Settings) {
         let exactly = |ms| millis(ms)..=millis(ms);
         let duration_ms = match timer {
@@ -42,27 +56,31 @@ impl Timers {
             Timer::HeartbeatInterval => exactly(settings.heartbeat_interval_ms.max(1)),
             Timer::HeartbeatPause => HEARTBEAT_PAUSE,
             Timer::ControlledShutdown => CONTROLLED_SHUTDOWN,
+            Timer::Session => exactly(settings.session_timeout_ms),
         };
-        self.0
-            .insert(timer, Running { duration_ms, set_ms: ms, started_by_ms: None, is_due: false });
+        let now = Start { step_ms: ms, wakeup_ms: None };
+        let start = if timer == Timer::Session { self.heartbeat } else { now };
+        self.running.insert(timer, Running { duration_ms, start, is_due: false });
     }
 
     pub(super) fn expire(&mut self, timer: Timer, ms: u64) -> Result<(), Deviation> {
-        let Some(running) = self.0.remove(&timer) else {
+        let Some(running) = self.running.remove(&timer) else {
             return Err(Rule::TimersExpireOnTime.broken(format!("the timer {timer:?} is not set")));
         };
-        let (elapsed, least) = (ms.saturating_sub(running.set_ms), *running.duration_ms.start());
+        let elapsed = ms.saturating_sub(running.start.step_ms);
+        let least = *running.duration_ms.start();
         Rule::TimersExpireOnTime.require(elapsed >= least, || {
             format!("the timer {timer:?} expires after {elapsed} ms instead of {least} ms")
         })
     }
 
     pub(super) fn wake_up(&mut self, ms: u64) -> Result<(), Deviation> {
-        for (timer, running) in &mut self.0 {
+        self.heartbeat.wakeup_ms.get_or_insert(ms);
+        for (timer, running) in &mut self.running {
             Rule::TimersExpireOnTime.require(!running.is_due, || {
                 format!("the timer {timer:?} was due at the last wakeup, and has not expired")
             })?;
-            let started_by_ms = *running.started_by_ms.get_or_insert(ms);
+            let started_by_ms = *running.start.wakeup_ms.get_or_insert(ms);
             // Both times are rounded down.
             running.is_due = ms.saturating_sub(started_by_ms) > *running.duration_ms.end();
         }

@@ -59,6 +59,12 @@ const UNKNOWN_NODE: NodeId = NodeId(-1);
 /// The replica id of a client that reads the log. It has no trace, and never counts as a voter.
 const CLIENT: NodeId = NodeId(-1);
 
+/// Returns the name under which `node` has sent a request. A node that is unsure of what it has lost
+/// fetches as a client.
+fn requester(node: NodeId, request: &Request) -> NodeId {
+    if sender(request) == CLIENT { CLIENT } else { node }
+}
+
 /// Returns the receiver of a request, or the placeholder if the sender knows only its address.
 fn known(to: NodeId) -> NodeId {
     if to < UNKNOWN_NODE { UNKNOWN_NODE } else { to }
@@ -151,7 +157,8 @@ impl Messages {
         // The node at an address is unknown. Responses from there are not removed, because another
         // node may have sent them.
         let sure = known(by) != UNKNOWN_NODE;
-        if sure && let Some(given) = self.given.get_mut(&(to, giver, as_sent(request))) {
+        let key = (requester(to, request), giver, as_sent(request));
+        if sure && let Some(given) = self.given.get_mut(&key) {
             given.remove(index);
         }
         let Answer::Fetch(FetchAnswer { records: Some(batches), .. }) = &response.answer else {
@@ -171,7 +178,7 @@ impl Messages {
         request: &Request,
         response: &Response<Vec<Batch<u32>>>,
     ) -> Option<(NodeId, usize)> {
-        let request = as_sent(request);
+        let (to, request) = (requester(to, request), as_sent(request));
         let is_of = |by: NodeId, given: &[SentResponse]| {
             given.iter().position(|given| self.is(given, response)).map(|index| (by, index))
         };

@@ -5,8 +5,8 @@ use std::collections::{BTreeSet, VecDeque};
 use kraftig_spec::quorum::properties::{self, NodeView, Property};
 use kraftig_spec::quorum::trace::{Stored, TraceRecord};
 use kraftig_spec::quorum::{
-    Config, Effect, ElectionState, Event, Request, Restored, State, Timer, VoterSet, requests,
-    start, step,
+    Config, Effect, ElectionState, Event, Loss, Request, Restored, State, Timer, VoterSet,
+    requests, start, start_after, step,
 };
 use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 
@@ -46,6 +46,8 @@ pub(super) struct Node {
 struct Running {
     config: Config,
     state: State,
+    /// What the node has found at its start, until the next line.
+    restored: Option<Restored>,
     disk: Disk,
     /// The previous state of the disk, because a crash may prevent the last effect.
     before: Option<Before>,
@@ -150,7 +152,7 @@ impl Node {
         let messages = shared.messages.as_ref()?;
         let local = self.running.as_ref()?.config.local.id;
         let why = match self.next.as_ref()?.as_ref().ok()? {
-            TraceRecord::Event(Event::Requested { request }) => {
+            TraceRecord::Event(Event::Requested { request } | Event::Rejected { request }) => {
                 messages.was_sent(local, request).err()
             }
             TraceRecord::Event(Event::Answered { from, request, response }) => {
@@ -164,7 +166,9 @@ impl Node {
     /// Returns the sender of the message in the next line.
     pub(super) fn next_sender(&self) -> Option<NodeId> {
         match self.next.as_ref()?.as_ref().ok()? {
-            TraceRecord::Event(Event::Requested { request }) => Some(sender(request)),
+            TraceRecord::Event(Event::Requested { request } | Event::Rejected { request }) => {
+                Some(sender(request))
+            }
             TraceRecord::Event(Event::Answered { from, .. }) => Some(*from),
             _ => None,
         }
@@ -209,7 +213,9 @@ impl Node {
             .running
             .as_mut()
             .ok_or_else(|| WellFormed.broken("the trace does not begin with a start"))?;
+        let restored = running.restored.take();
         match record {
+            TraceRecord::Loss(loss) => running.start_after(restored, loss).map(|()| true),
             TraceRecord::Event(event) => {
                 self.done.events += 1;
                 running.event(&event, shared)?;
@@ -263,11 +269,12 @@ impl Node {
                 .restart(&config, &restored)
                 .map_err(|why| Rule::MetadataSurvives.broken(why))?,
         };
-        let (state, effects) = start(config.clone(), restored)
+        let (state, effects) = start(config.clone(), restored.clone())
             .map_err(|error| Rule::QuorumStep.broken(format!("cannot start: {error}")))?;
         self.running = Some(Running {
             config,
             state,
+            restored: Some(restored),
             disk,
             before: None,
             expected: effects.into(),
@@ -292,6 +299,15 @@ impl Node {
 }
 
 impl Running {
+    /// Repeats the start, of which the trace now says that the disk has lost something.
+    fn start_after(&mut self, restored: Option<Restored>, loss: Loss) -> Result<(), Deviation> {
+        let restored = restored.ok_or_else(|| WellFormed.broken("a loss follows no start"))?;
+        let (state, effects) = start_after(self.config.clone().into(), restored, Some(loss))
+            .map_err(|error| Rule::QuorumStep.broken(format!("cannot start: {error}")))?;
+        (self.state, self.expected) = (state, effects.into());
+        Ok(())
+    }
+
     /// Returns the disk after the last effect, and those that a crash during it may leave.
     fn disks(self) -> Vec<Disk> {
         let incomplete = self.before.map(|before| before.incomplete(&self.disk));
@@ -370,7 +386,7 @@ impl Running {
                 self.is_flush_pending = false;
                 self.disk.flushed = self.disk.flushed.max(*end);
             }
-            Event::Requested { request } => {
+            Event::Requested { request } | Event::Rejected { request } => {
                 if let Some(messages) = &mut shared.messages {
                     messages.received += 1;
                     self.received = Some(request.clone());

@@ -126,6 +126,8 @@ fn wrong_usage_is_explained() {
     for (flags, expected) in [
         ("--fault nothing", "--list-known-bugs"),
         ("--cluster --fault forged-messages", "is for the simulation of the quorum"),
+        ("--cluster --accidents", "is for the simulation of the quorum"),
+        ("--accidents --nodes 2", "at least 3 nodes"),
         ("--cluster --nodes 2", "3 to 5 nodes"),
         ("--cluster --workloads nothing", "possible values: records"),
         ("--cluster --first-seed 18446744073709551615 --seeds 2", "exceed the last seed"),

@@ -57,6 +57,8 @@ pub enum Action {
     Unregister(u8),
     /// The active controller fails. The next one has the metadata, but no sessions.
     Failover,
+    /// The node of a process finds that the quorum has another history of metadata.
+    Contradict(u8),
 }
 
 /// How a request arrives at the controller.
@@ -77,7 +79,7 @@ impl Action {
     pub fn is_fault(self) -> bool {
         matches!(
             self,
-            Self::Timeout(_, Timer::Registration | Timer::ControlledShutdown)
+            Self::Timeout(_, Timer::Registration | Timer::ControlledShutdown | Timer::Session)
                 | Self::Request(_, _, Delivery::Repeated | Delivery::LateAfterSession)
                 | Self::Lose(..)
                 | Self::Duplicate(..)
@@ -88,6 +90,7 @@ impl Action {
                 | Self::Isolate(_)
                 | Self::Probe(_, Finding::Refused)
                 | Self::Failover
+                | Self::Contradict(_)
         )
     }
 
@@ -112,7 +115,8 @@ impl Action {
             | Self::Isolate(id)
             | Self::Probe(id, _)
             | Self::JoinIsr(id)
-            | Self::Unregister(id) => Some(id),
+            | Self::Unregister(id)
+            | Self::Contradict(id) => Some(id),
             Self::Failover => None,
         }
     }
@@ -143,9 +147,9 @@ struct Successors<'a> {
 impl Successors<'_> {
     /// The actions on the machine of a broker.
     fn machine(&mut self, id: u8) {
-        let broker = self.state.broker(id);
+        let (broker, bounds) = (self.state.broker(id), self.model.bounds);
         match &broker.process {
-            None => self.change(Action::Start(id), Broker::start),
+            None => self.change(Action::Start(id), |broker| broker.start(bounds)),
             // The driver passes no event to the core until its effects have run.
             Some(process) => match process.work.first() {
                 Some(work) => self.work(id, *work),
@@ -191,6 +195,14 @@ impl Successors<'_> {
         for timer in [Timer::Registration, Timer::ControlledShutdown] {
             self.change(Action::Timeout(id, timer), |broker| broker.expire(timer));
         }
+        // It may expire long before the session at the controller.
+        if process.has_session_timer {
+            let timer = Timer::Session;
+            self.change(Action::Timeout(id, timer), |broker| broker.expire(timer));
+        }
+        if self.model.bounds.has(Switch::Contradictions) {
+            self.change(Action::Contradict(id), Broker::contradict);
+        }
         self.change(Action::Stop(id), Broker::signal);
         self.change(Action::Fail(id), |broker| broker.step(Event::Fail));
     }
@@ -218,6 +230,7 @@ impl Successors<'_> {
         if !self.is_within_bounds(action) {
             return;
         }
+        let is_self_fencing = self.has_self_fencing_process(id);
         for silence in silences(self.state, id, request, delivery) {
             let input = self.state.input(id, request, *silence);
             for (mut next, answer) in self.model.decide(self.state, input) {
@@ -226,6 +239,9 @@ impl Successors<'_> {
                     Delivery::Normal => next.broker_mut(id).message = Some(response),
                     Delivery::Repeated => {}
                     Delivery::Late | Delivery::LateAfterSession => next.broker_mut(id).late = None,
+                }
+                if delivery == Delivery::LateAfterSession && is_self_fencing {
+                    next.broker_mut(id).miss_session();
                 }
                 self.push(action, next);
             }
@@ -239,7 +255,12 @@ impl Successors<'_> {
         let is_running = state.registered_process(id).is_some();
         if !registered.is_fenced {
             let action = if is_running { Action::Isolate(id) } else { Action::Expire(id) };
-            self.decide(action, Input::Expire(id), |_| {});
+            let is_self_fencing = self.has_self_fencing_process(id);
+            self.decide(action, Input::Expire(id), |next| {
+                if is_self_fencing {
+                    next.broker_mut(id).miss_session();
+                }
+            });
         }
         if !registered.is_fenced && is_running && bounds.has(Switch::Probes) {
             for finding in Finding::ALL {
@@ -259,6 +280,11 @@ impl Successors<'_> {
         if bounds.has(Switch::Unregister) {
             self.decide(Action::Unregister(id), Input::Unregister(id), |_| {});
         }
+    }
+
+    /// Whether the registered process runs, and fences itself when its session expires.
+    fn has_self_fencing_process(&self, id: u8) -> bool {
+        self.model.bounds.has(Switch::SelfFencing) && self.state.registered_process(id).is_some()
     }
 
     /// Pending requests are sent to the new controller. Late copies were on connections to the old
@@ -310,6 +336,9 @@ impl Successors<'_> {
         let (before, bounds) = (self.state, self.model.bounds);
         if !bounds.has(Switch::Timers) {
             next.forget_timers();
+        }
+        if bounds.has(Switch::SelfFencing) {
+            next.end_expiries();
         }
         let of_controller = check_brokers(&next.for_properties(), bounds.for_properties());
         next.violations |= Property::of_controller(of_controller);

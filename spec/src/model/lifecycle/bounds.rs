@@ -30,6 +30,10 @@ switches! { u8;
     /// The short timers expire only if they are set, and brokers keep their names. For liveness
     /// properties.
     Timers = "timers",
+    /// Brokers have `broker.self.fencing.enable=true`.
+    SelfFencing = "self-fencing",
+    /// The node of a broker finds that the quorum has another history of metadata.
+    Contradictions = "contradictions",
 }
 
 /// Bounds that the model does not support.

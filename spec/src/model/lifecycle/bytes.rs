@@ -23,7 +23,11 @@ fields!(Process {
     has_closed_listeners,
     is_serving,
     is_signalled,
-    has_flushed
+    has_flushed,
+    has_session_timer,
+    is_suspended,
+    is_expired,
+    is_contradicted
 });
 fields!(Disk { clean_shutdown, writer_epoch, has_unflushed_records, has_lost_records });
 fields!(Offsets { epoch, registration, handover });
@@ -75,7 +79,7 @@ impl Bytes for broker::State {
         self.metadata.put(to);
         self.has_unreported_metadata.put(to);
         [self.registration, self.heartbeat].put(to);
-        self.is_heartbeat_due.put(to);
+        [self.is_heartbeat_due, self.self_fencing_enable, self.is_self_fenced].put(to);
     }
 
     fn take(from: &mut &[u8]) -> Self {
@@ -93,6 +97,8 @@ impl Bytes for broker::State {
             registration: Bytes::take(from),
             heartbeat: Bytes::take(from),
             is_heartbeat_due: Bytes::take(from),
+            self_fencing_enable: Bytes::take(from),
+            is_self_fenced: Bytes::take(from),
         }
     }
 }

@@ -88,6 +88,16 @@ impl State {
         Metadata { end: Offset(self.log_end.into()), registered, is_waited_for }
     }
 
+    /// The expiry of a session ends when the controller unfences the broker.
+    pub(super) fn end_expiries(&mut self) {
+        for id in self.ids() {
+            let is_fenced = self.is_fenced(id);
+            if let Some(process) = &mut self.broker_mut(id).process {
+                process.is_expired &= is_fenced;
+            }
+        }
+    }
+
     fn commit(&mut self, outcome: &Outcome) {
         let before = std::mem::replace(&mut self.controller, outcome.next);
         if let Some(id) = outcome.is_registered {

@@ -70,7 +70,10 @@ fn broker_fields(broker: &Broker) -> Fields {
         Status::Online => "online",
         Status::Stopping => "stopping",
     };
+    let is_suspended = process.is_some_and(|process| process.is_suspended);
     let phase = match process.map(|process| process.core.phase) {
+        _ if process.is_some_and(|process| process.is_contradicted) => "contradicted",
+        Some(Phase::Serving | Phase::ControlledShutdown) if is_suspended => "self-fenced",
         Some(Phase::New | Phase::Starting) => "starting",
         Some(Phase::Registering) => "registering",
         Some(Phase::CatchingUp) => "catching up",
@@ -145,6 +148,7 @@ pub(super) fn action_text(action: Action) -> String {
         Action::JoinIsr(_) => format!("{id} joins the ISR"),
         Action::Unregister(_) => format!("an operator unregisters {id}"),
         Action::Failover => "another controller becomes active".to_owned(),
+        Action::Contradict(_) => format!("{id} finds its metadata contradicted"),
     }
 }
 
@@ -165,6 +169,7 @@ pub(super) fn timeout_text(timer: Timer) -> &'static str {
         Timer::HeartbeatInterval => "ends its heartbeat interval",
         Timer::HeartbeatPause => "ends its pause between heartbeats",
         Timer::ControlledShutdown => "gives up its controlled shutdown",
+        Timer::Session => "counts its session as expired",
     }
 }
 

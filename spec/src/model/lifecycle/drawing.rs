@@ -75,5 +75,6 @@ pub(super) fn step(action: Action, after: &State) -> Drawing {
         }
         Action::Unregister(_) => drawing.note(controller, format!("unregisters {}", broker + 1)),
         Action::Failover => drawing.crash(controller, "fails, another takes over"),
+        Action::Contradict(_) => drawing.note(broker, "finds its metadata contradicted"),
     }
 }

@@ -7,7 +7,7 @@ use crate::model::set::{Set, waits_for_leader};
 
 properties! {
     /// A property of the process of a broker.
-    pub enum Property: u8;
+    pub enum Property: u16;
 
     checks {
         /// Checks a broker after a step.
@@ -108,6 +108,23 @@ properties! {
         },
         violation: "which waits for a later offset now",
     }
+
+    /// With self-fencing, a broker serves no clients from the expiry of its session until the
+    /// controller unfences it, if its clock is no slower than the controller's.
+    ExpiredServesNoClients {
+        broker: |broker| {
+            broker.process.as_ref().is_none_or(|it| !(it.is_expired && it.serves_clients()))
+        },
+        violation: "which serves clients after its session has expired",
+    }
+
+    /// A process whose metadata is contradicted never serves clients or sends a request again.
+    ContradictedIsSilent {
+        step: |it| it.after.process(it.id).is_none_or(|after| {
+            !(after.is_contradicted && (after.serves_clients() || it.sends_request()))
+        }),
+        violation: "which continues although its metadata is contradicted",
+    }
 }
 
 /// A step, as it affects one process.
@@ -124,6 +141,12 @@ impl Step<'_> {
     fn begins_to_stop(&self) -> bool {
         let stops = |process: &Process| process.work.contains(&Work::StopServing);
         !stops(self.process) && self.after.process(self.id).is_some_and(stops)
+    }
+
+    fn sends_request(&self) -> bool {
+        let message = self.after.broker(self.id).message;
+        let is_new = message != self.before.broker(self.id).message;
+        is_new && matches!(message, Some(Message::Request(_)))
     }
 
     /// A partition without other replicas keeps its leader. A process whose registration was

@@ -14,7 +14,7 @@ pub type LiveLifecycle = LivenessModel<Lifecycle>;
 liveness_properties! {
     for LiveLifecycle;
     /// Every process eventually serves clients and is online, unless it receives a signal to stop,
-    /// or its registration was replaced or removed.
+    /// or its registration was replaced or removed. So does one that has fenced itself.
     BrokersServe: EventuallyAlways(|_, state| state.ids().all(|id| serves(state, id))),
     /// Every process that has received a signal eventually exits, and needs no timeout for that.
     StopsEnd: EventuallyAlways(|_, state| {
@@ -31,7 +31,8 @@ fn serves(state: &State, id: u8) -> bool {
     let Some(process) = state.process(id) else { return true };
     let is_replaced = process.epoch.is_some_and(|epoch| !state.is_current(id, epoch));
     let is_online = state.controller.registered(id).is_some_and(Registered::is_online);
-    process.is_signalled || is_replaced || process.is_serving && is_online
+    let serves = process.is_serving && !process.is_suspended;
+    process.is_signalled || is_replaced || serves && is_online
 }
 
 impl Liveness for Lifecycle {

@@ -59,7 +59,7 @@ impl System for Lifecycle {
         for id in state.ids() {
             let metadata = state.metadata(id);
             let broker = state.broker_mut(id);
-            broker.start();
+            broker.start(self.bounds);
             broker.complete_work();
             broker.complete_recovery();
             broker.receive(Response::Registered(0));

@@ -1,5 +1,6 @@
 //! The driver of a process in the model: passes events to [`broker::step`], and runs its effects.
 
+use super::bounds::{Bounds, Switch};
 use super::state::{Broker, Message, Process, Recovery, Request, Response, Work};
 use crate::broker::{
     self, Directory, Effect, Event, HeartbeatResult, Metadata, RegistrationResult, Timer,
@@ -55,6 +56,7 @@ impl Broker {
             // records to fetch.
             Effect::SetTimer(Timer::Registration | Timer::ControlledShutdown)
             | Effect::StopFetching => {}
+            Effect::SetTimer(Timer::Session) => process.has_session_timer = true,
             Effect::SetTimer(timer) => process.timers |= bit(timer),
             Effect::RecoverLogs => process.recovery = Recovery::Running,
             Effect::CloseListeners => process.has_closed_listeners = true,
@@ -66,6 +68,8 @@ impl Broker {
                 self.disk.has_unflushed_records = true;
                 self.disk.writer_epoch = process.epoch.unwrap_or(-1);
             }
+            Effect::SuspendClients => process.is_suspended = true,
+            Effect::ResumeClients => process.is_suspended = false,
             Effect::TakeCleanShutdown => process.work.push(Work::TakeCleanShutdown),
             Effect::StopServing(_) => process.work.push(Work::StopServing),
             Effect::FlushLogs => process.work.push(Work::FlushLogs),
@@ -79,7 +83,7 @@ impl Broker {
     }
 
     /// Starts the next process.
-    pub(super) fn start(&mut self) {
+    pub(super) fn start(&mut self, bounds: Bounds) {
         self.incarnation += 1;
         self.process = Some(Process {
             core: broker::State::new(ID, true),
@@ -94,7 +98,14 @@ impl Broker {
             is_serving: false,
             is_signalled: false,
             has_flushed: false,
+            has_session_timer: false,
+            is_suspended: false,
+            is_expired: false,
+            is_contradicted: false,
         });
+        if bounds.has(Switch::SelfFencing) {
+            self.step(Event::EnableSelfFencing);
+        }
         self.step(Event::Start);
     }
 
@@ -141,8 +152,30 @@ impl Broker {
     }
 
     pub(super) fn expire(&mut self, timer: Timer) {
-        self.running().timers &= !bit(timer);
+        let process = self.running();
+        process.timers &= !bit(timer);
+        process.has_session_timer &= timer != Timer::Session;
         self.step(Event::Timeout(timer));
+    }
+
+    /// A session has passed at the controller since the last heartbeat arrived. The clock of the
+    /// process is assumed to be no slower: that heartbeat has timed out, and so has the session.
+    pub(super) fn miss_session(&mut self) {
+        self.running().is_expired = true;
+        if let Some(message @ Message::Response(_)) = self.message
+            && !message.is_registration()
+            && self.running().work.is_empty()
+        {
+            self.lose(message);
+        }
+        if self.running().has_session_timer && self.running().work.is_empty() {
+            self.expire(Timer::Session);
+        }
+    }
+
+    pub(super) fn contradict(&mut self) {
+        self.running().is_contradicted = true;
+        self.step(Event::Contradicted);
     }
 
     pub(super) fn signal(&mut self) {

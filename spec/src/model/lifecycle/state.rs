@@ -59,6 +59,21 @@ pub(super) struct Process {
     pub(super) is_serving: bool,
     pub(super) is_signalled: bool,
     pub(super) has_flushed: bool,
+    /// Whether [`Timer::Session`](broker::Timer::Session) is set.
+    pub(super) has_session_timer: bool,
+    /// Whether the process closes the connections of clients.
+    pub(super) is_suspended: bool,
+    /// Whether the session has expired at the controller, which has not unfenced the broker since.
+    /// Only with [`Switch::SelfFencing`](super::Switch).
+    pub(super) is_expired: bool,
+    pub(super) is_contradicted: bool,
+}
+
+impl Process {
+    /// Whether clients are served, and the core has not requested the end of that.
+    pub(super) fn serves_clients(&self) -> bool {
+        self.is_serving && !self.is_suspended && !self.work.contains(&Work::StopServing)
+    }
 }
 
 /// An effect that takes time, so that it is a step of its own.

@@ -1,7 +1,7 @@
 //! Witnesses: situations that a search must reach for its result to be meaningful.
 
 use super::actions::{Action, Delivery};
-use super::bounds::Bounds;
+use super::bounds::{Bounds, Switch};
 use super::state::{Request, Response, State, Work};
 
 witnesses! {
@@ -57,6 +57,26 @@ witnesses! {
             action,
             Action::Request(id, Request::Heartbeat { epoch, .. }, Delivery::Late) if !before.is_current(id, epoch)
         ),
+    /// The controller fences a broker that has stopped serving clients by itself.
+    SelfFenced = "self-fenced broker fenced by the controller"
+        if bounds.has(Switch::SelfFencing) && bounds.faults > 0
+        => matches!(action, Action::Isolate(id) if is_suspended(after, id)),
+    /// A broker that has fenced itself serves clients again.
+    Resumes = "self-fenced broker serves again"
+        if bounds.has(Switch::SelfFencing) && bounds.faults > 0
+        => matches!(action, Action::Response(id, _) if is_suspended(before, id) && !is_suspended(after, id)),
+    /// The metadata of a broker that serves is contradicted.
+    Contradicted = "serving broker contradicted"
+        if bounds.has(Switch::Contradictions) && bounds.faults > 0
+        => matches!(action, Action::Contradict(id) if serves(before, id)),
+    /// The metadata of a broker is contradicted before it serves.
+    ContradictedAtStart = "starting broker contradicted"
+        if bounds.has(Switch::Contradictions) && bounds.stops > 0 && bounds.starts > 0 && bounds.faults > 0
+        => matches!(action, Action::Contradict(id) if !serves(before, id)),
+}
+
+fn is_suspended(state: &State, id: u8) -> bool {
+    state.process(id).is_some_and(|process| process.is_suspended)
 }
 
 fn serves(state: &State, id: u8) -> bool {

@@ -16,8 +16,10 @@
 //!
 //! `state.rs` has the state, `actions.rs` the actions and successors, `invariants.rs` the checks of
 //! the properties, and `model.rs` the implementation of [`stateright::Model`]. `liveness` is a
-//! second model of the same nodes, with timers and links. `packing` only makes the search fast.
+//! second model of the same nodes, with timers and links, and [`accidents`] a third one, with disks
+//! that lose what they have flushed. `packing` only makes the search fast.
 
+pub mod accidents;
 mod actions;
 mod bounds;
 mod directory;

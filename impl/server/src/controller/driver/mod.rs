@@ -287,8 +287,12 @@ impl Controller {
             }
             QuorumEvent::Committed(batches) => {
                 self.loader.replay(batches, self.active.is_some())?;
+                if self.quorum.status().needs_snapshot {
+                    self.loader.demand_snapshot();
+                }
                 self.publish();
             }
+            QuorumEvent::Damaged => self.loader.demand_snapshot(),
             QuorumEvent::Stopped(error) => return Err(ControllerFailure::Quorum(error)),
         }
         if self.core.epoch().is_some() {

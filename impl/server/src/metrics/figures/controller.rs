@@ -54,6 +54,16 @@ pub(super) fn quorum(services: &Services, page: &mut Page<'_>) {
             "Voters of the quorum",
             voters.voters.len() as i64,
         ),
+        (
+            "kraftig_metadata_trouble",
+            "Trouble with the metadata log: 0 none, 1 damaged, 2 repairing, 3 strangers, 4 contradicted",
+            status.trouble.map_or(0, |trouble| trouble as i64),
+        ),
+        (
+            "kraftig_metadata_stalled",
+            "1 on a broker that receives no metadata although its heartbeats are answered",
+            services.broker.is_stalled().into(),
+        ),
     ] {
         page.metric(name, help).sample(&[], value);
     }

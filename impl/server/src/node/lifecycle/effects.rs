@@ -9,7 +9,7 @@ use kraftig_spec::broker::{Effect, Phase, Reason, Registration, Timer};
 use kraftig_spec::controller::Heartbeat;
 use kraftig_spec::types::Offset;
 
-use super::{Lifecycle, clean_shutdown, requests};
+use super::{Lifecycle, clean_shutdown, reports, requests};
 use crate::broker::{directories, log_reports};
 use crate::net::Bound;
 use crate::node::NodeError;
@@ -34,6 +34,8 @@ impl Lifecycle {
             Effect::SendHeartbeat(heartbeat) => self.send_heartbeat(heartbeat),
             Effect::SetTimer(timer) => self.timers.set(timer, phase),
             Effect::Serve => self.serve()?,
+            Effect::SuspendClients => self.suspend_clients(true),
+            Effect::ResumeClients => self.suspend_clients(false),
             Effect::StopFetching => self.broker.begin_leaving(),
             Effect::StopServing(reason) => self.end_tasks(reason).await,
             Effect::FlushLogs => self.flush_logs(),
@@ -77,6 +79,7 @@ impl Lifecycle {
     }
 
     fn send_heartbeat(&mut self, heartbeat: Heartbeat) {
+        self.timers.heartbeat_sent();
         let broker = self.broker.clone();
         let result = async move { requests::heartbeat(&broker, heartbeat).await };
         self.heartbeat = Some(Box::pin(result));
@@ -102,10 +105,23 @@ impl Lifecycle {
             let security = self.broker.dynamic.security.listener(listener.name());
             // The broker has joined the cluster, so it has the ACLs.
             let start = ready(());
-            let services = self.services.clone();
-            self.tasks.push(listener.serve(start, security, services, limits.clone())?);
+            let (services, suspension) = (self.services.clone(), self.broker.suspension.clone());
+            self.tasks.push(listener.serve(
+                start,
+                security,
+                services,
+                limits.clone(),
+                suspension,
+            )?);
         }
         Ok(())
+    }
+
+    /// The listener between brokers is included: it often serves clients too, and followers must
+    /// not fetch from a leader that may have been replaced.
+    fn suspend_clients(&self, is_suspended: bool) {
+        self.broker.suspension.set(is_suspended);
+        reports::self_fencing(&self.broker, is_suspended);
     }
 
     async fn end_tasks(&mut self, reason: Reason) {

@@ -7,6 +7,7 @@ mod clean_shutdown;
 mod effects;
 mod reports;
 mod requests;
+mod stall;
 mod timers;
 mod tracer;
 
@@ -28,6 +29,7 @@ use tokio::task::JoinHandle;
 use tokio::time::sleep;
 
 use super::NodeError;
+use super::contradiction::{contradicted, is_contradicted};
 use crate::api::Services;
 use crate::broker::Broker;
 use crate::config::Config;
@@ -38,6 +40,7 @@ use crate::trace::BrokerTrace;
 pub(super) use reports::RegistrationError;
 use reports::Reports;
 use requests::Failure;
+use stall::Stall;
 use timers::Timers;
 use tracer::Core;
 
@@ -55,6 +58,9 @@ pub(super) fn start(config: &Config, log_dirs: &mut [LogDir], trace: &BrokerTrac
     let mut core = Core::new(state, config, trace.clone());
     let readable = log_dirs.iter().filter_map(|dir| Some((dir.id?, dir.path.as_path())));
     trace_shutdown_files(trace, Moment::Start, readable);
+    if config.broker.self_fencing_enable {
+        core.step(Event::EnableSelfFencing);
+    }
     if core.step(Event::Start).contains(&Effect::TakeCleanShutdown) {
         core.step(clean_shutdown::take(log_dirs));
     }
@@ -83,6 +89,7 @@ pub(super) struct Lifecycle {
     /// The cordoned directories at the last wakeup.
     cordon: Option<Vec<Uuid>>,
     reports: Reports,
+    stall: Stall,
     /// Why the start has failed.
     error: Option<NodeError>,
 }
@@ -126,6 +133,7 @@ impl Lifecycle {
             leadership: broker.to_controller_alone.leadership(),
             cordon: None,
             reports: Reports::default(),
+            stall: Stall::default(),
             error: None,
             broker,
         }
@@ -136,7 +144,7 @@ impl Lifecycle {
         &self.listeners
     }
 
-    /// Runs until the broker serves, or returns the result of `interrupt`.
+    /// Runs until the broker serves or is contradicted, or returns the result of `interrupt`.
     pub(super) async fn join<S>(
         &mut self,
         interrupt: impl Future<Output = Result<ControlFlow<S>, NodeError>>,
@@ -220,6 +228,7 @@ impl Lifecycle {
             biased;
             result = completed(&mut self.heartbeat) => {
                 self.reports.heartbeat_ended(phase, result.err());
+                self.stall.heartbeat_ended(&broker, !matches!(result, Err(Failure::NoAnswer(_))));
                 Some(Event::Heartbeat(requests::heartbeat_result(&broker, result)))
             }
             result = completed(&mut self.registration) => {
@@ -233,6 +242,7 @@ impl Lifecycle {
             () = broker.to_controller_alone.moved(&mut self.leadership) => {
                 Some(Event::ControllerChanged)
             }
+            () = contradicted(&broker.quorum), if phase < Phase::Flushing => None,
             () = self.timers.expired() => None,
             () = directory_failed => None,
             // An error means that the node is shutting down.
@@ -244,6 +254,10 @@ impl Lifecycle {
     /// passes the event, and the timeouts.
     async fn wake_up(&mut self, event: Option<Event>) {
         self.core.trace_wakeup(&self.broker);
+        // First, so that nothing else causes a request, or ends the start with an error.
+        if self.phase() < Phase::Flushing && is_contradicted(&self.broker.quorum) {
+            self.handle(Event::Contradicted).await;
+        }
         for directory in self.unreported_directories() {
             self.handle(Event::DirectoryFailed(directory)).await;
         }

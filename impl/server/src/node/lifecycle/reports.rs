@@ -116,3 +116,16 @@ impl Reports {
         }
     }
 }
+
+/// Logs that the broker has fenced itself, or serves again.
+pub(super) fn self_fencing(broker: &Broker, is_fenced: bool) {
+    if is_fenced {
+        tracing::warn!(
+            "This broker has fenced itself: the active controller has accepted no heartbeat for {} ms (broker.session.timeout.ms). \
+             It closes the connections of clients until one is accepted (broker.self.fencing.enable)",
+            broker.config.broker.session_timeout_ms
+        );
+    } else {
+        tracing::info!("This broker serves clients again: the active controller has unfenced it");
+    }
+}

@@ -3,12 +3,14 @@
 use std::pin::pin;
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
 use kraftig_mutable::mutable;
 use kraftig_spec::broker::{HeartbeatResult, Registration, RegistrationResult};
 use kraftig_spec::controller::{Heartbeat, HeartbeatReply, MetadataVersion};
 use kraftig_spec::types::{NodeId, Uuid};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::broker_heartbeat_request::BrokerHeartbeatRequest;
+use kraftig_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use kraftig_wire::messages::broker_registration_request::BrokerRegistrationRequest;
 
 use super::timers::millis;
@@ -161,6 +163,19 @@ pub(super) async fn heartbeat(
         }),
         error => Err(Failure::Refused(error)),
     }
+}
+
+/// Returns the response to a heartbeat. After a pause of the process, it may be read later than
+/// `within`. With self-fencing that is a timeout, because its session is over.
+pub(super) async fn timely_response(
+    broker: &Broker,
+    request: &BrokerHeartbeatRequest,
+    within: Duration,
+) -> Result<BrokerHeartbeatResponse, NoAnswer> {
+    let sent = Instant::now();
+    let response = broker.to_controller_alone.send_request(request, within).await?;
+    let is_late = broker.config.broker.self_fencing_enable && sent.elapsed() >= within;
+    if is_late { Err(NoAnswer(within)) } else { Ok(response) }
 }
 
 pub(super) fn heartbeat_result(

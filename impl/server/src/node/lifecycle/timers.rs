@@ -30,6 +30,9 @@ pub(super) struct Timers {
     registration_timeout: Duration,
     heartbeat_interval: Duration,
     registration_retry: Duration,
+    session_timeout: Duration,
+    /// When the last heartbeat was sent. [`Timer::Session`] counts from then.
+    last_heartbeat: Instant,
 }
 
 #[mutable]
@@ -40,7 +43,13 @@ impl Timers {
             registration_timeout: millis(config.broker.initial_registration_timeout_ms),
             heartbeat_interval: millis(config.broker.heartbeat_interval_ms.max(1)),
             registration_retry: REGISTRATION_RETRY,
+            session_timeout: millis(config.broker.session_timeout_ms),
+            last_heartbeat: Instant::now(),
         }
+    }
+
+    pub(super) fn heartbeat_sent(&mut self) {
+        self.last_heartbeat = Instant::now();
     }
 
     pub(super) fn set(&mut self, timer: Timer, phase: Phase) {
@@ -50,11 +59,13 @@ impl Timers {
             Timer::HeartbeatInterval => self.heartbeat_interval,
             Timer::HeartbeatPause => HEARTBEAT_PAUSE,
             Timer::ControlledShutdown => MAX_SHUTDOWN,
+            Timer::Session => self.session_timeout,
         };
         if (timer, phase) == (Timer::RegistrationRetry, Phase::Serving) {
             self.registration_retry = (2 * duration).min(MAX_REGISTRATION_RETRY);
         }
-        self.deadlines.insert(timer, Instant::now() + duration);
+        let start = if timer == Timer::Session { self.last_heartbeat } else { Instant::now() };
+        self.deadlines.insert(timer, start + duration);
     }
 
     /// Returns the time until a timer expires.

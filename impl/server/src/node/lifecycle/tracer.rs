@@ -15,6 +15,7 @@ use kraftig_wire::messages::broker_heartbeat_response::BrokerHeartbeatResponse;
 use kraftig_wire::messages::broker_registration_request::BrokerRegistrationRequest;
 use kraftig_wire::messages::broker_registration_response::BrokerRegistrationResponse;
 
+use super::requests::timely_response;
 use crate::broker::Broker;
 use crate::config::Config;
 use crate::controller::NoAnswer;
@@ -121,7 +122,7 @@ pub(super) async fn send_heartbeat(
             offline_log_dirs: request.offline_log_dirs.iter().copied().map(DirectoryId).collect(),
         })
     });
-    let result = broker.to_controller_alone.send_request(request, within).await;
+    let result = timely_response(broker, request, within).await;
     let traced = |response: &BrokerHeartbeatResponse| HeartbeatResponse {
         error: response.error_code,
         reply: HeartbeatReply {

@@ -1,6 +1,7 @@
 //! The protocol's state machine with its log, timers and pending requests, without the thread.
 
 mod disk_space;
+mod history;
 mod notifications;
 mod requests;
 mod snapshots;
@@ -15,8 +16,8 @@ use bytes::Bytes;
 use kraftig_log::LogConfig;
 use kraftig_mutable::mutable;
 use kraftig_spec::quorum::{
-    self, Answer, Batch, Config, Effect, Error, Event, Fetch, FetchAnswer, NewBatch, ReadFrom,
-    Request, Response, Role, State, Timer, VoterChangeError,
+    self, Answer, Batch, Claim, Config, Effect, Error, Event, Fetch, FetchAnswer, History,
+    NewBatch, ReadFrom, Request, Response, Role, State, Timer, VoterChangeError,
 };
 use kraftig_spec::types::{Epoch, NodeId, Offset};
 
@@ -25,7 +26,7 @@ use super::replicas::Replicas;
 use super::snapshots::{Retention, Snapshots};
 use super::storage::{Storage, data_batch};
 use super::tracer::Tracer;
-use super::{NotLeader, QuorumError, QuorumEvent, QuorumStatus, Voters, lost_voters};
+use super::{NotLeader, QuorumError, QuorumEvent, QuorumStatus, Trouble, Voters, lost_voters};
 use disk_space::DiskSpace;
 use requests::Parked;
 use voters::Change;
@@ -60,6 +61,12 @@ pub trait Environment {
 
     /// Publishes the voters. Needed only if their addresses are used.
     fn voters(&mut self, _voters: &Arc<Voters>) {}
+
+    /// Sets the claim that the next requests and responses carry.
+    fn claim(&mut self, _claim: Claim) {}
+
+    /// Publishes the description of [`QuorumStatus::trouble`], before that status.
+    fn trouble(&mut self, _description: Option<String>) {}
 }
 
 /// The options of a [`Driver`]. See [`QuorumOptions`](super::QuorumOptions).
@@ -90,6 +97,13 @@ pub struct DriverOptions {
 pub struct Driver<E: Environment> {
     env: E,
     state: State,
+    history: History,
+    /// The time of each stranger's last message.
+    strangers_seen: BTreeMap<NodeId, Duration>,
+    /// The trouble that was logged last.
+    reported: Option<Trouble>,
+    /// Set if the log or a snapshot is damaged before this offset, until a snapshot replaces them.
+    damaged_before: Option<Offset>,
     /// Effects of the start, which [`begin`](Self::begin) carries out.
     first: Vec<Effect<Bytes>>,
     storage: Storage,
@@ -113,6 +127,8 @@ pub struct Driver<E: Environment> {
     /// Start offset of the next [`QuorumEvent::Committed`].
     delivered: Offset,
     refused: u64,
+    /// Whether the last response of the leader was refused.
+    refuses_leader: bool,
 }
 
 /// The result of a step.
@@ -134,11 +150,13 @@ impl<E: Environment> Driver<E> {
         let fixed = Voters::fixed(&config.voters);
         let voters = (config.local, fixed);
         let (storage, restored) = Storage::open(&directory, log, voters, env.unix_ms())?;
+        let history = History::new(storage.marks.written().clone());
+        let loss = history.marks().loss(&restored.log);
         let mut tracer = trace;
         if let Some(tracer) = &mut tracer {
-            tracer.start(&config, &restored);
+            tracer.start(&config, &restored, loss.clone());
         }
-        let (state, first) = quorum::start(config, restored)?;
+        let (state, first) = quorum::start_after(config.into(), restored, loss)?;
         if quorum::is_interrupted(&state) {
             return Err(QuorumError::Interrupted(directory));
         }
@@ -146,6 +164,10 @@ impl<E: Environment> Driver<E> {
         Ok(Self {
             env,
             state,
+            history,
+            strangers_seen: BTreeMap::new(),
+            reported: None,
+            damaged_before: None,
             first,
             storage,
             snapshots: Snapshots::new(&directory),
@@ -164,6 +186,7 @@ impl<E: Environment> Driver<E> {
             flush: false,
             delivered: Offset::ZERO,
             refused: 0,
+            refuses_leader: false,
         })
     }
 
@@ -173,6 +196,7 @@ impl<E: Environment> Driver<E> {
         if !latest.is_none() {
             self.send_snapshot(latest, true)?;
         }
+        self.take_stamps();
         let effects = std::mem::take(&mut self.first);
         self.carry_out(effects)?;
         self.has_space_for(0)?;
@@ -203,8 +227,7 @@ impl<E: Environment> Driver<E> {
         Ok(self.step(event)?.appended.ok_or(NotLeader))
     }
 
-    /// Handles the response of another voter, with the bytes of a snapshot, if any. Ignores it if
-    /// the request is no longer pending.
+    /// Handles a response without a claim, as Kafka sends it.
     pub fn answered(
         &mut self,
         from: NodeId,
@@ -212,7 +235,25 @@ impl<E: Environment> Driver<E> {
         response: &Response<Bytes>,
         chunk: Bytes,
     ) -> Result<(), QuorumError> {
+        self.answered_with(None, from, correlation, response, chunk)
+    }
+
+    /// Handles the response of another voter, with the bytes of a snapshot, if any. Ignores it if
+    /// the request is no longer pending.
+    pub fn answered_with(
+        &mut self,
+        claim: Option<&Claim>,
+        from: NodeId,
+        correlation: u32,
+        response: &Response<Bytes>,
+        chunk: Bytes,
+    ) -> Result<(), QuorumError> {
         let Some(request) = self.peers.answered(from, correlation) else { return Ok(()) };
+        let verdict = self.history.judge_response(&self.state, (from, claim), &request, response);
+        if !self.admits(verdict, claim.map_or(from, |claim| claim.replica.id))? {
+            self.peers.back_off_until(from, self.env.now() + history::STRANGER_BACKOFF);
+            return Ok(());
+        }
         let received_bytes = match &response.answer {
             Answer::Fetch(FetchAnswer { records: Some(records), .. }) => records.len(),
             _ => chunk.len(),
@@ -225,13 +266,18 @@ impl<E: Environment> Driver<E> {
             is_damaged = self.is_damaged_end(from, &request, &mut response, &chunk)?;
             self.chunk = chunk;
             let event = Event::Answered { from, request, response };
-            failed |= self.step(event)?.refused;
+            let is_refused = self.step(event)?.refused;
+            self.note_response(from, is_refused);
+            failed |= is_refused;
             self.chunk = Bytes::new();
         } else {
             tracing::warn!("Rejected an impossible part of the log from node {from}");
             self.refused += 1;
             failed = true;
             self.publish_status();
+        }
+        if let Some(event) = quorum::surveyed(&self.state, (from, claim), response.epoch) {
+            self.step(event)?;
         }
         if is_damaged {
             self.back_off_after_damaged_end(from);
@@ -282,7 +328,7 @@ impl<E: Environment> Driver<E> {
         let now = self.env.now();
         let requests = self.peers.send(now, quorum::requests(&self.state));
         if !requests.is_empty() {
-            self.trace_before_message()?;
+            self.before_message()?;
         }
         for (to, correlation, request) in requests {
             self.env.send(to, correlation, request);
@@ -321,6 +367,7 @@ impl<E: Environment> Driver<E> {
             }
         }
         self.peers.expire(now);
+        self.forget_silent_strangers();
         if self.disk_space.deadline() <= now {
             self.has_space_for(0)?;
         }
@@ -346,12 +393,13 @@ impl<E: Environment> Driver<E> {
         response: Response<Bytes>,
         chunk: Bytes,
     ) -> Result<(), QuorumError> {
-        self.trace_before_message()?;
+        self.before_message()?;
         self.env.answer(reply, response, chunk);
         Ok(())
     }
 
-    fn trace_before_message(&mut self) -> Result<(), QuorumError> {
+    fn before_message(&mut self) -> Result<(), QuorumError> {
+        self.env.claim(self.history.claim(&self.state));
         self.tracer.as_mut().map_or(Ok(()), |tracer| tracer.before_message(&self.storage))
     }
 
@@ -395,6 +443,7 @@ impl<E: Environment> Driver<E> {
 
     fn carry_out(&mut self, effects: Vec<Effect<Bytes>>) -> Result<Outcome, QuorumError> {
         let mut outcome = Outcome::default();
+        self.mark_before_effects()?;
         for effect in effects {
             if let Some(tracer) = &mut self.tracer {
                 tracer.effect(&effect);
@@ -445,6 +494,8 @@ impl<E: Environment> Driver<E> {
                     self.env.notify_controller(QuorumEvent::LostLeader { epoch });
                 }
                 Effect::AdvanceHighWatermark { to } => {
+                    // The marks know of a commit before any client does.
+                    self.mark_after_effects()?;
                     self.storage.mark_former_voter(to)?;
                     self.answer_changes(to);
                     self.send_committed(to)?;
@@ -467,6 +518,7 @@ impl<E: Environment> Driver<E> {
                 }
             }
         }
+        self.mark_after_effects()?;
         let download = match self.state.role() {
             Role::Follower { download: Some(download), .. } => Some(download.snapshot),
             _ => None,

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use kraftig_log::snapshot::SnapshotFile;
-use kraftig_spec::quorum::{Effect, LogSummary};
-use kraftig_spec::types::{Offset, SnapshotId};
+use kraftig_spec::quorum::{Contact, Effect, LogSummary, Role};
+use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 
 use super::super::replicas::{QuorumDescription, ReplicaDescription};
 use super::super::{CommittedBatch, role_name};
@@ -81,7 +81,7 @@ impl<E: Environment> Driver<E> {
         }
         while self.delivered < to {
             let batches = self.storage.committed(self.delivered, to, COMMITTED_BYTES)?;
-            let Some(last) = batches.last() else { break };
+            let last = batches.last().ok_or(QuorumError::Unreadable(self.delivered))?;
             self.delivered = last.last_offset.plus(1);
             self.env.notify_controller(QuorumEvent::Committed(batches));
         }
@@ -98,12 +98,23 @@ impl<E: Environment> Driver<E> {
         }
     }
 
+    /// Notes whether a response was refused. The core counts such a response as contact, too.
+    pub(super) fn note_response(&mut self, from: NodeId, is_refused: bool) {
+        if self.state.election().leader == Some(from) && self.refuses_leader != is_refused {
+            self.refuses_leader = is_refused;
+            self.publish_status();
+        }
+    }
+
     /// Publishes the status.
     pub(super) fn publish_status(&mut self) {
+        let trouble = self.trouble();
+        self.report(trouble);
         let state = &self.state;
+        let has_contact = matches!(state.role(), Role::Follower { contact: Contact::Fetched, .. });
         self.env.status(QuorumStatus {
             epoch: state.election().epoch,
-            leader: state.election().leader,
+            leader: state.election().leader.filter(|_| !state.is_contradicted()),
             high_watermark: state.high_watermark(),
             start: state.log().start.end,
             end: state.log().end,
@@ -114,6 +125,9 @@ impl<E: Environment> Driver<E> {
             flushed: state.log().flushed,
             disk_full: state.is_disk_full(),
             was_voter: self.storage.was_voter(),
+            trouble,
+            needs_snapshot: self.damaged_before.is_some(),
+            is_following: state.is_leader() || has_contact && !self.refuses_leader,
         });
     }
 }

@@ -6,8 +6,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use kraftig_mutable::mutable;
 use kraftig_spec::quorum::{
-    self, Answer, Error, Event, Fetch, FetchAnswer, ReadFrom, Request, Response,
+    self, Answer, Claim, Error, Event, Fetch, FetchAnswer, ReadFrom, Request, Response,
 };
+use kraftig_spec::types::NodeId;
 
 use super::{Driver, Environment, QuorumError};
 
@@ -25,16 +26,38 @@ pub(super) struct Parked<R> {
 
 #[mutable]
 impl<E: Environment> Driver<E> {
-    /// Handles a request of another node. The response to a fetch can be delayed by up to half a
-    /// second.
+    /// Handles a request without a claim, as Kafka sends it.
     pub fn request(
         &mut self,
         request: Request,
         wait: Duration,
         reply: E::Reply,
     ) -> Result<(), QuorumError> {
+        self.request_with(None, request, (wait, usize::MAX), reply)
+    }
+
+    /// Handles a request of another node. The response to a fetch can be delayed by up to `wait`,
+    /// but at most half a second. A chunk of a snapshot has at most `max_bytes` bytes.
+    pub fn request_with(
+        &mut self,
+        claim: Option<&Claim>,
+        request: Request,
+        (wait, max_bytes): (Duration, usize),
+        reply: E::Reply,
+    ) -> Result<(), QuorumError> {
+        let verdict = self.history.judge(&self.state, claim);
+        if !self.admits(verdict, claim.map_or(NodeId(-1), |claim| claim.replica.id))? {
+            // A new node of Kafka would end at a rejection. It gets the error of a stopped node.
+            if claim.is_none() {
+                return Ok(());
+            }
+            let Some(response) = self.step(Event::Rejected { request })?.response else {
+                return Ok(());
+            };
+            return self.respond(reply, response.map(|_| Bytes::new()), Bytes::new());
+        }
         match request {
-            Request::FetchSnapshot(fetch) => self.fetch_snapshot(fetch, usize::MAX, reply),
+            Request::FetchSnapshot(fetch) => self.fetch_snapshot(fetch, max_bytes, reply),
             request => self.step_request(request, wait.min(MAX_FETCH_WAIT), reply),
         }
     }
@@ -60,8 +83,10 @@ impl<E: Environment> Driver<E> {
         }
         match (outcome.response, request) {
             (Some(response), _) => {
-                let response = self.with_records(&response)?;
-                self.respond(reply, response, Bytes::new())?;
+                // Without a response, the sender gets an error and repeats its request.
+                if let Some(response) = self.with_records(&response)? {
+                    self.respond(reply, response, Bytes::new())?;
+                }
             }
             (None, Request::Fetch(fetch)) if outcome.parked => {
                 let until = self.env.now() + wait;
@@ -74,18 +99,23 @@ impl<E: Environment> Driver<E> {
         if outcome.wake { self.wake() } else { Ok(()) }
     }
 
-    /// Reads the records for a response.
-    pub(super) fn with_records(
+    /// Reads the records for a response. Returns `None` if they are damaged.
+    fn with_records(
         &mut self,
         response: &Response<ReadFrom>,
-    ) -> Result<Response<Bytes>, QuorumError> {
-        let read = match &response.answer {
-            Answer::Fetch(FetchAnswer { records: Some(read), .. }) => {
-                self.storage.read(*read, self.fetch_bytes)?
-            }
-            _ => Bytes::new(),
+    ) -> Result<Option<Response<Bytes>>, QuorumError> {
+        let Answer::Fetch(FetchAnswer { records: Some(read), .. }) = response.answer else {
+            return Ok(Some(response.map(|_| Bytes::new())));
         };
-        Ok(response.map(|_| read))
+        let records = self.storage.read(read, self.fetch_bytes)?;
+        if records.is_none() {
+            // The controller has no copy of later records. The next start fetches them.
+            if read.offset >= self.delivered {
+                return Err(QuorumError::Unreadable(read.offset));
+            }
+            self.replace_damaged(read.offset.plus(1))?;
+        }
+        Ok(records.map(|records| response.map(|_| records)))
     }
 
     pub(super) fn wake(&mut self) -> Result<(), QuorumError> {

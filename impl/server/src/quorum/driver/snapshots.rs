@@ -9,10 +9,10 @@ use kraftig_spec::quorum::{
     self, Answer, Batch, Chunk, Error, Event, FetchSnapshot, ReadFrom, Request, Response, Role,
     SnapshotAnswer,
 };
-use kraftig_spec::types::NodeId;
+use kraftig_spec::types::{NodeId, Offset};
 
 use super::super::voters::named_by;
-use super::{Driver, Environment, QuorumError, Retention};
+use super::{Driver, Environment, QuorumError, QuorumEvent, Retention};
 
 impl<E: Environment> Driver<E> {
     /// Handles the request of another node for a chunk of a snapshot. The response contains at most
@@ -38,6 +38,28 @@ impl<E: Environment> Driver<E> {
         if quorum::snapshot_id(&self.state, id.end) == Some(id) {
             snapshot.publish()?;
             self.step(Event::SnapshotTaken { snapshot: id })?;
+        }
+        self.damaged_before.map_or(Ok(()), |end| self.replace_damaged(end))
+    }
+
+    /// Handles damage before `end`, in committed records. The log then starts after a snapshot that
+    /// has them. If there is none yet, the controller writes one from its memory.
+    pub(super) fn replace_damaged(&mut self, end: Offset) -> Result<(), QuorumError> {
+        let end = self.damaged_before.map_or(end, |known| known.max(end));
+        if self.damaged_before.replace(end) != Some(end) {
+            self.publish_status();
+            self.env.notify_controller(QuorumEvent::Damaged);
+        }
+        let (start, latest) = (self.state.log().start, self.state.log().latest);
+        if start.end < end && latest.end >= end && self.has_space_for(0)? {
+            if self.snapshots.is_damaged(latest)? {
+                return self.replace_damaged(latest.end.plus(1));
+            }
+            self.step(Event::Clean { to: latest })?;
+        }
+        if self.state.log().start.end >= end {
+            self.damaged_before = None;
+            self.publish_status();
         }
         Ok(())
     }
@@ -87,6 +109,13 @@ impl<E: Environment> Driver<E> {
             return Ok(Bytes::new());
         }
         let position = answer.position.unsigned_abs();
+        // A download begins with a check, so that no damaged bytes are sent.
+        let is_known = self.damaged_before.is_some_and(|end| answer.snapshot.end.plus(1) == end);
+        if position == 0 && (is_known || self.snapshots.is_damaged(answer.snapshot)?) {
+            response.error = Error::SnapshotNotFound;
+            self.replace_damaged(answer.snapshot.end.plus(1))?;
+            return Ok(Bytes::new());
+        }
         match self.snapshots.serve(answer.snapshot)? {
             None => response.error = Error::SnapshotNotFound,
             Some(file) if position >= file.len() => response.error = Error::PositionOutOfRange,

@@ -1,7 +1,8 @@
-//! Tests of the detection of a second node with the same id. A script determines the responses.
+//! Tests of the detection of a second process with the same id. A script determines the responses.
 
 use std::sync::Arc;
 
+use kraftig_host::thread::channel;
 use kraftig_spec::types::Uuid;
 use kraftig_wire::messages::api_versions_request::ApiVersionsRequest;
 use kraftig_wire::messages::api_versions_response::{ApiVersion, ApiVersionsResponse};
@@ -14,7 +15,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
-use crate::net::client::SharedSecurity;
+use crate::net::client::{ClientOptions, SharedSecurity};
+use crate::quorum::{Command, Peer, QuorumError};
 
 const OWN: u8 = 1;
 const CLUSTER_ID: &str = "4L6g3nShT-eMCtK--X86sw";
@@ -23,8 +25,42 @@ fn directory(id: u8) -> DirectoryId {
     DirectoryId(Uuid([id; 16]))
 }
 
-/// Responds as node 1 with the given directory until the connection is closed.
-async fn answer_all(mut stream: TcpStream, met: u8, cluster_id: &str) {
+fn replica(id: i32, directory_id: u8) -> ReplicaKey {
+    ReplicaKey { id: NodeId(id), directory: directory(directory_id) }
+}
+
+/// The process that responds to one attempt of the check.
+#[derive(Clone, Copy, Debug)]
+enum Met {
+    Itself,
+    /// The checking process behind a proxy that responds to `ApiVersions`.
+    Proxy,
+    /// Another process, with its node id and its directory.
+    Other(i32, u8),
+    /// Another process with the same node id and directory, which denies `DescribeQuorum`.
+    Secured,
+}
+
+impl Met {
+    fn replica(self) -> ReplicaKey {
+        match self {
+            Self::Other(id, directory_id) => replica(id, directory_id),
+            Self::Itself | Self::Proxy | Self::Secured => replica(1, OWN),
+        }
+    }
+
+    /// Returns the number of connections of an attempt. Only a process that may have the same
+    /// directory gets a second one.
+    fn connections(self, cluster_id: &str) -> usize {
+        match self {
+            Self::Proxy | Self::Secured | Self::Other(1, 0 | OWN) if cluster_id == CLUSTER_ID => 2,
+            _ => 1,
+        }
+    }
+}
+
+/// Responds until the connection is closed. `process` recognizes the client ids of the check.
+async fn answer_all(mut stream: TcpStream, met: Met, process: &OwnCheck, cluster_id: &str) {
     while let Ok(size) = stream.read_u32().await {
         let mut frame = vec![0; size as usize];
         stream.read_exact(&mut frame).await.unwrap();
@@ -32,6 +68,14 @@ async fn answer_all(mut stream: TcpStream, met: u8, cluster_id: &str) {
         let (id, key, version) =
             (header.correlation_id, header.request_api_key, header.request_api_version);
         let answer = match key {
+            ApiVersionsRequest::KEY
+                if !matches!(met, Met::Proxy)
+                    && header.client_id.as_ref().is_some_and(|id| process.is_named_by(id)) =>
+            {
+                let error_code = REACHED_ITSELF.0;
+                let response = ApiVersionsResponse { error_code, ..ApiVersionsResponse::default() };
+                encode_response_frame(id, key, version, &response)
+            }
             ApiVersionsRequest::KEY => {
                 let served = [DescribeQuorumRequest::KEY, DescribeClusterRequest::KEY];
                 let api_keys = served.map(|key| {
@@ -48,11 +92,14 @@ async fn answer_all(mut stream: TcpStream, met: u8, cluster_id: &str) {
                 };
                 encode_response_frame(id, key, version, &response)
             }
+            DescribeQuorumRequest::KEY if matches!(met, Met::Secured) => {
+                encode_response_frame(id, key, version, &DescribeQuorumResponse::default())
+            }
             DescribeQuorumRequest::KEY => {
                 let standing = Standing {
                     role: Str::from_static("Follower"),
-                    node_id: 1,
-                    directory_id: directory(met).0,
+                    node_id: met.replica().id.0,
+                    directory_id: met.replica().directory.0,
                     ..Standing::default()
                 };
                 let partitions = vec![PartitionData { standing, ..PartitionData::default() }];
@@ -72,9 +119,9 @@ async fn answer_all(mut stream: TcpStream, met: u8, cluster_id: &str) {
     }
 }
 
-/// Returns the directory for which this node stops, after it finds the given directories in order,
-/// and then itself.
-async fn stops_for(directories: &[u8], cluster_id: &str) -> Option<DirectoryId> {
+/// Returns the error with which this node stops, after it finds the given processes in order, and
+/// then itself.
+async fn stops_for(script: &[Met], cluster_id: &str) -> Option<QuorumError> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).await.unwrap();
     let host = "127.0.0.1".to_owned();
     let own = Peer { id: NodeId(1), host, port: listener.local_addr().unwrap().port() };
@@ -87,36 +134,67 @@ async fn stops_for(directories: &[u8], cluster_id: &str) -> Option<DirectoryId> 
     };
     let (commands, mut received) = channel::to_thread(1);
     let commands = Arc::new(commands);
-    let local = ReplicaKey { id: NodeId(1), directory: directory(OWN) };
+    let check = OwnCheck::new(replica(1, OWN));
+    assert!(check.set_address(&own) && check.is_blocking());
     let retry = Duration::from_millis(1);
     let known = Str::from_static(CLUSTER_ID);
-    let watch = watch(own, local, known, options, retry, Arc::downgrade(&commands));
+    let run = check.clone().run(own, known, options, retry, Arc::downgrade(&commands));
     let answer = async {
-        for met in directories.iter().copied().chain([OWN]) {
-            let (stream, _) = listener.accept().await.unwrap();
-            answer_all(stream, met, cluster_id).await;
+        for met in script.iter().copied().chain([Met::Itself]) {
+            let is_itself = matches!(met, Met::Itself);
+            let process = if is_itself { check.clone() } else { OwnCheck::new(met.replica()) };
+            for _ in 0..met.connections(cluster_id) {
+                let (stream, _) = listener.accept().await.unwrap();
+                answer_all(stream, met, &process, cluster_id).await;
+            }
         }
         std::future::pending::<()>().await;
     };
     tokio::select! {
-        () = watch => {}
+        () = run => {}
         () = answer => {}
     }
-    match received.try_recv().ok()? {
-        Command::Fail(QuorumError::SameNodeId { id, directory: own, other, .. }) => {
-            assert_eq!((id, own), (local.id, local.directory));
+    let Ok(command) = received.try_recv() else {
+        check.passed().await;
+        return None;
+    };
+    assert!(check.is_blocking());
+    let Command::Fail(error) = command else { panic!("another command") };
+    Some(error)
+}
+
+/// Returns the directory of the node for which this one stops, after it finds nodes with its id and
+/// these directories.
+async fn namesake(directories: &[u8], cluster_id: &str) -> Option<DirectoryId> {
+    let script: Vec<Met> = directories.iter().map(|id| Met::Other(1, *id)).collect();
+    match stops_for(&script, cluster_id).await? {
+        QuorumError::SameNodeId { id, directory, other, .. } => {
+            assert_eq!(ReplicaKey { id, directory }, replica(1, OWN));
             Some(other)
         }
-        _ => panic!("it says something else"),
+        error => panic!("{error}"),
     }
 }
 
 #[tokio::test]
 async fn only_a_node_of_the_same_cluster_that_is_met_twice_is_a_second_one() {
-    assert_eq!(stops_for(&[2, 2], CLUSTER_ID).await, Some(directory(2)));
-    assert_eq!(stops_for(&[2, 3, 3], CLUSTER_ID).await, Some(directory(3)));
+    assert_eq!(namesake(&[2, 2], CLUSTER_ID).await, Some(directory(2)));
+    assert_eq!(namesake(&[2, 3, 3], CLUSTER_ID).await, Some(directory(3)));
     for once in [&[][..], &[2], &[2, 3, 2], &[2, 0, 2]] {
-        assert_eq!(stops_for(once, CLUSTER_ID).await, None, "{once:?}");
+        assert_eq!(namesake(once, CLUSTER_ID).await, None, "{once:?}");
     }
-    assert_eq!(stops_for(&[2, 2, 2], "another").await, None);
+    assert_eq!(namesake(&[2, 2, 2], "another").await, None);
+}
+
+#[tokio::test]
+async fn a_clone_stops_when_it_first_finds_the_original() {
+    let original = Met::Other(1, OWN);
+    for script in [&[original][..], &[Met::Secured], &[Met::Other(2, 2), original]] {
+        let error = stops_for(script, CLUSTER_ID).await;
+        assert!(matches!(error, Some(QuorumError::Cloned { .. })), "{script:?}: {error:?}");
+    }
+    for script in [&[Met::Proxy][..], &[Met::Other(2, OWN); 2]] {
+        assert!(stops_for(script, CLUSTER_ID).await.is_none(), "{script:?}");
+    }
+    assert!(stops_for(&[original; 2], "another").await.is_none());
 }

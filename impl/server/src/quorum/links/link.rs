@@ -14,7 +14,7 @@ use bytes::Bytes;
 use kraftig_host::clock::Instant;
 use kraftig_host::thread::channel;
 use kraftig_spec::collect::CollectTree as _;
-use kraftig_spec::quorum::{Error, Request, Response};
+use kraftig_spec::quorum::{Claim, Error, Request, Response};
 use kraftig_spec::types::{DirectoryId, NodeId};
 use kraftig_wire::ErrorCode;
 use tokio::sync::watch;
@@ -23,7 +23,7 @@ use super::{Outcomes, Peer};
 use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::quorum::messages::{self, AnswerError, Sender};
 use crate::quorum::voters::Voters;
-use crate::quorum::{Command, QuorumError, identity};
+use crate::quorum::{Command, QuorumError, claims, identity};
 
 /// An unreachable controller is logged as a warning after this time. A restart takes less.
 const UNREACHABLE_WARNING_DELAY: Duration = Duration::from_secs(5);
@@ -49,7 +49,7 @@ pub(super) struct Shared {
     pub(super) foreign: Mutex<BTreeSet<NodeId>>,
     /// The voters at whose addresses another node responds.
     pub(super) misplaced: Mutex<Misplaced>,
-    /// The unreachable controllers with the addresses that were tried.
+    /// The controllers that have not responded since a failure, with the address of that failure.
     pub(super) lost: Mutex<BTreeMap<NodeId, Peer>>,
     /// The results of the last requests.
     pub(super) outcomes: Outcomes,
@@ -130,7 +130,9 @@ impl Link {
 
     /// Serves requests until the quorum's thread ends.
     pub(super) async fn run(mut self) {
-        while let Ok((correlation, request)) = self.next().await {
+        while let Ok((correlation, request)) = self.next().await
+            && !self.is_closed()
+        {
             if self.connection.is_none() && !self.connect().await {
                 self.notify_driver(Command::Failed { to: self.peer.id, correlation });
                 continue;
@@ -151,7 +153,7 @@ impl Link {
                 }
             };
             match answer {
-                Ok(Answered { response, chunk, leader }) => {
+                Ok(Answered { claim, response, chunk, leader }) => {
                     self.proven = true;
                     self.ended(None);
                     if let Some(peer) = leader {
@@ -163,16 +165,25 @@ impl Link {
                         && !matches!(request, Request::EndQuorumEpoch(_))
                     {
                         self.forget_misplaced();
-                        lock(&self.shared.lost).remove(&self.peer.id);
+                    }
+                    match is_from(self.peer.id, claim.as_deref(), &request, response.error) {
+                        Some(true) => drop(lock(&self.shared.lost).remove(&self.peer.id)),
+                        Some(false) => self.is_lost(),
+                        None => {}
                     }
                     if response.error == Error::InvalidVoterKey {
-                        self.is_lost();
                         self.misplaced().await;
                     } else if !self.is_misplaced() {
                         self.well();
                     }
                     let from = self.peer.id;
-                    self.notify_driver(Command::Answered { from, correlation, response, chunk });
+                    self.notify_driver(Command::Answered {
+                        claim,
+                        from,
+                        correlation,
+                        response,
+                        chunk,
+                    });
                 }
                 Err(error) => {
                     self.failed(error).await;
@@ -207,6 +218,8 @@ impl Link {
                 self.connection = Some(connection);
                 true
             }
+            // The peer has another address by now, and may be reachable there.
+            Err(_) if self.is_closed() => false,
             Err(error) => {
                 self.ended(Some(in_short(&error)));
                 self.forget_misplaced();
@@ -230,10 +243,14 @@ impl Link {
         }
         match error {
             LinkError::Answer(AnswerError::Code(ErrorCode::INCONSISTENT_CLUSTER_ID)) => {
+                self.is_lost();
                 self.foreign().await;
             }
+            // The address may belong to a broker by now.
             LinkError::Answer(_)
-            | LinkError::Client(ClientError::Encode(_) | ClientError::NotServed(_)) => {}
+            | LinkError::Client(ClientError::Encode(_) | ClientError::NotServed(_)) => {
+                self.is_lost();
+            }
             LinkError::Client(_) => {
                 self.connection = None;
                 // The next connection may reach another node.
@@ -280,6 +297,7 @@ impl Link {
             Some(connection) => identity::node(connection, self.limit()).await,
             None => None,
         };
+        let has_other_id = found.is_some_and(|found| found.id != self.peer.id);
         let found = found.map_or_else(
             || "another node".to_owned(),
             |found| format!("node {} with directory.id {}", found.id, found.directory),
@@ -287,7 +305,11 @@ impl Link {
         let Peer { id, host, port } = &self.peer;
         let (node, address) = (*id, format!("{host}:{port}"));
         let voters = lock(&self.shared.voters).clone();
-        if voters.kraft_version > 0 {
+        if voters.kraft_version > 0 && has_other_id {
+            self.complain(&format!(
+                "{found} answers there. If node {node} has moved, controller.quorum.bootstrap.servers needs its new address"
+            ));
+        } else if voters.kraft_version > 0 {
             let directory = voters.get(node).map(|voter| voter.replica.directory);
             let directory = directory.unwrap_or(DirectoryId::ABSENT);
             self.complain(&format!(
@@ -303,6 +325,11 @@ impl Link {
             }
         }
         self.connection = None;
+    }
+
+    /// Whether this link was closed, or replaced by one to another address.
+    fn is_closed(&self) -> bool {
+        self.pending.has_changed().is_err()
     }
 
     fn is_misplaced(&self) -> bool {
@@ -375,6 +402,17 @@ pub(super) fn lock<T>(voters: &Mutex<T>) -> MutexGuard<'_, T> {
     voters.lock().expect("not poisoned")
 }
 
+/// Whether a response is from the node `id` with this node's history, if the response shows that.
+fn is_from(id: NodeId, claim: Option<&Claim>, request: &Request, error: Error) -> Option<bool> {
+    match (error, claim) {
+        (Error::InvalidVoterKey, _) | (Error::InvalidRequest, Some(_)) => Some(false),
+        // The id of a bootstrap server is unknown.
+        (_, Some(claim)) => Some(id.0 < 0 || claim.replica.id == id),
+        (Error::None, None) if !matches!(request, Request::EndQuorumEpoch(_)) => Some(true),
+        (_, None) => None,
+    }
+}
+
 /// Returns a short form of the error without the address, which is logged next to it.
 fn in_short(error: &ClientError) -> String {
     match error {
@@ -397,6 +435,7 @@ async fn closed(connection: Option<&Connection>) -> ClientError {
 
 /// The content of a response.
 struct Answered {
+    claim: Option<Box<Claim>>,
     response: Response<Bytes>,
     /// The bytes of a snapshot, if any.
     chunk: Bytes,
@@ -411,7 +450,7 @@ async fn exchange(
     request: &Request,
 ) -> Result<Answered, LinkError> {
     let sender = &shared.sender;
-    // All responses have the field `node_endpoints`.
+    // All responses have the fields `node_endpoints` and `history`.
     macro_rules! exchange {
         ($request:expr, $read:expr) => {{
             let answer = connection.send(&$request).await?;
@@ -420,11 +459,12 @@ async fn exchange(
                 (id, host, port)
             });
             let first: Option<(NodeId, String, i64)> = at.next();
-            ($read(answer)?, first)
+            let claim = claims::decode(&answer.history);
+            ($read(answer)?, first, claim)
         }};
     }
     let without_chunk = |response: Response<Bytes>| (response, Bytes::new());
-    let ((response, chunk), at) = match request {
+    let ((response, chunk), at, claim) = match request {
         Request::Vote(vote) => {
             exchange!(sender.vote(vote), |it| messages::vote_answer(it).map(without_chunk))
         }
@@ -445,7 +485,7 @@ async fn exchange(
     let leader = at.filter(|(id, ..)| response.leader == Some(*id)).and_then(|(id, host, port)| {
         Some(Peer { id, host, port: u16::try_from(port).ok().filter(|port| *port > 0)? })
     });
-    Ok(Answered { response, chunk, leader })
+    Ok(Answered { claim, response, chunk, leader })
 }
 
 #[cfg(test)]

@@ -1,5 +1,9 @@
 //! Connections to the other controllers. Each controller has a [`link`] with a task and a
 //! connection. The set of links follows the voters and the leader.
+//!
+//! A link to a dynamic voter begins with its address in the log. If that fails, the link changes to
+//! a bootstrap server that is this voter, or to the address that other nodes report for the leader.
+//! If that fails too, it returns to the address in the log.
 
 mod link;
 
@@ -10,14 +14,15 @@ use std::time::Duration;
 
 use kraftig_host::task::spawn_on;
 use kraftig_host::thread::channel;
-use kraftig_spec::quorum::Request;
+use kraftig_spec::quorum::{Error, Request};
 use kraftig_spec::types::{NodeId, ReplicaKey};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
 
+use super::identity::OwnCheck;
 use super::messages::Sender;
 use super::recovery::LARGEST_BATCH;
-use super::voters::{Voter, Voters};
+use super::voters::Voters;
 use super::{Command, identity};
 use crate::net::client::{ClientOptions, SharedSecurity};
 use link::{Link, PendingRequest, Shared, lock};
@@ -52,6 +57,8 @@ pub(super) type Outcomes = Arc<Mutex<BTreeMap<NodeId, Option<String>>>>;
 /// The options of the links.
 pub(super) struct LinksOptions {
     pub(super) local: ReplicaKey,
+    /// Shared with the handle.
+    pub(super) own_check: OwnCheck,
     /// The name of the listener between controllers.
     pub(super) listener: String,
     pub(super) sender: Sender,
@@ -79,8 +86,7 @@ pub(super) struct Links {
     leader: Option<NodeId>,
     /// A leader that is no voter in this node's log. Its address comes from other controllers.
     unlisted_leader: Option<NodeId>,
-    /// Whether the check of this node's own address has started.
-    checks_own_address: bool,
+    own_check: OwnCheck,
 }
 
 impl Links {
@@ -88,6 +94,7 @@ impl Links {
     pub(super) fn start(options: LinksOptions, peers: Vec<Peer>) -> Self {
         let LinksOptions {
             local,
+            own_check,
             listener,
             sender,
             timeout,
@@ -125,7 +132,7 @@ impl Links {
             pending: BTreeMap::new(),
             leader: None,
             unlisted_leader: None,
-            checks_own_address: false,
+            own_check,
         };
         for peer in peers {
             links.reach(peer);
@@ -133,12 +140,18 @@ impl Links {
         links
     }
 
-    /// Updates the voters.
+    /// Updates the voters. The links of unchanged voters keep their addresses: after a move, the
+    /// log receives the new addresses one at a time, and each commit needs those links.
     pub(super) fn voters(&mut self, voters: &Arc<Voters>) {
-        *lock(&self.shared.voters) = voters.clone();
-        let here = |voter: &Voter| voters.address(voter.replica.id, &self.listener);
-        for peer in voters.voters.iter().filter_map(here).collect::<Vec<_>>() {
-            self.reach(peer);
+        let before = std::mem::replace(&mut *lock(&self.shared.voters), voters.clone());
+        for voter in &voters.voters {
+            let id = voter.replica.id;
+            let Some(logged) = voters.address(id, &self.listener) else { continue };
+            let is_unchanged = before.get(id).is_some_and(|known| known.replica == voter.replica)
+                && before.address(id, &self.listener).as_ref() == Some(&logged);
+            if !is_unchanged {
+                self.reach(logged);
+            }
         }
         self.close_useless();
     }
@@ -195,12 +208,11 @@ impl Links {
             return;
         }
         if let Some(logged) = logged.clone().filter(|_| !itself) {
-            let tried = lock(&self.addresses).get(&leader.id).cloned();
-            if tried.is_some() && lock(&self.shared.lost).get(&leader.id) == tried.as_ref() {
+            if let Some(failed) = self.failed_address(leader.id) {
                 // The other node may know less than the log, so the two addresses are tried
                 // alternately.
-                let next = if tried.as_ref() == Some(&leader) { logged } else { leader };
-                self.reach(next);
+                let next = if failed == leader { logged } else { leader };
+                self.try_instead(failed, next);
             }
             return;
         }
@@ -213,6 +225,43 @@ impl Links {
             self.close(other);
         }
         self.reach(leader);
+    }
+
+    /// Handles a response of `replica` on the link `from`. If a bootstrap server is a voter whose
+    /// link has failed, that voter has moved there.
+    pub(super) fn responded(&mut self, from: NodeId, replica: ReplicaKey, error: Error) {
+        // A node with another history rejects all requests with this error.
+        if from.0 >= 0 || error == Error::InvalidRequest {
+            return;
+        }
+        let Some(failed) = lock(&self.shared.lost).get(&replica.id).cloned() else { return };
+        let Some(server) = lock(&self.addresses).get(&from).cloned() else { return };
+        let moved = Peer { id: replica.id, ..server };
+        let voters = lock(&self.shared.voters).clone();
+        let is_voter = voters.kraft_version > 0
+            && voters.get(replica.id).is_some_and(|voter| voter.replica == replica);
+        let is_linked = lock(&self.addresses).get(&replica.id) == Some(&moved);
+        // A load balancer may lead one connection to the voter, and the next one elsewhere.
+        if is_voter && !is_linked && moved != failed {
+            tracing::info!("quorum: cannot reach {failed}. Using {moved}, a bootstrap server");
+            self.reach(moved);
+        }
+    }
+
+    /// Returns the address of a link if its last request has failed there.
+    fn failed_address(&self, id: NodeId) -> Option<Peer> {
+        let failed = lock(&self.shared.lost).get(&id).cloned()?;
+        let is_current = lock(&self.addresses).get(&id) == Some(&failed);
+        is_current.then_some(failed)
+    }
+
+    /// Changes a link to an address that may be outdated as well. The voter counts as lost until it
+    /// responds, so a bootstrap server can still replace that address.
+    fn try_instead(&mut self, failed: Peer, next: Peer) {
+        if next != failed {
+            self.reach(next);
+            lock(&self.shared.lost).insert(failed.id, failed);
+        }
     }
 
     /// Opens a link to a peer, unless there is one to the same address.
@@ -236,23 +285,30 @@ impl Links {
         }
     }
 
-    /// Checks once whether another node listens at this node's address in the voter set.
-    fn check_own_address(&mut self, own: Peer) {
-        if !std::mem::replace(&mut self.checks_own_address, true) {
+    /// Checks whether another process listens at this node's address in the voter set.
+    fn check_own_address(&self, own: Peer) {
+        if self.own_check.set_address(&own) {
             let Shared { sender, options, commands, .. } = &*self.shared;
             let (cluster_id, options) = (sender.cluster_id.clone(), options.clone());
             let (retry, commands) = (identity::RETRY, commands.clone());
-            let watch = identity::watch(own, self.local, cluster_id, options, retry, commands);
-            spawn_on(&self.runtime, watch);
+            let check = self.own_check.clone().run(own, cluster_id, options, retry, commands);
+            spawn_on(&self.runtime, check);
         }
     }
 
     /// Sends a request. It replaces a pending one to the same node.
-    pub(super) fn send(&self, to: NodeId, correlation: u32, request: Request) {
-        if let Some(pending) = self.pending.get(&to) {
+    pub(super) fn send(&mut self, to: NodeId, correlation: u32, request: Request) {
+        if let Some(failed) = self.failed_address(to) {
+            let logged = lock(&self.shared.voters).address(to, &self.listener);
+            if let Some(logged) = logged {
+                self.try_instead(failed, logged);
+            }
+        }
+        if let Some(pending) = self.pending.get(&to).filter(|_| !self.own_check.is_blocking()) {
             pending.send_replace(Some((correlation, request)));
         } else if let Some(commands) = self.shared.commands.upgrade() {
-            // The address is unknown. With a full queue, the request ends by its timeout.
+            // The address is unknown, or this node may be a clone. With a full queue, the request
+            // ends by its timeout.
             let _ = commands.try_send(Command::Failed { to, correlation });
         }
     }
@@ -265,7 +321,7 @@ mod tests {
     use kraftig_spec::types::{DirectoryId, Epoch, Offset};
 
     use super::*;
-    use crate::quorum::KRAFT_VERSIONS;
+    use crate::quorum::{KRAFT_VERSIONS, Voter};
 
     const LISTENER: &str = "CONTROLLER";
 
@@ -298,10 +354,12 @@ mod tests {
     fn links(commands: &Arc<channel::Sender<Command>>) -> Links {
         let options = LinksOptions {
             local: LOCAL,
+            own_check: OwnCheck::new(LOCAL),
             listener: LISTENER.to_owned(),
             sender: Sender {
                 cluster_id: "cluster".into(),
                 endpoints: Vec::new(),
+                claim: crate::quorum::OwnClaim::default(),
                 limits: crate::quorum::FetchLimits::default(),
             },
             timeout: Duration::from_secs(2),
@@ -359,6 +417,71 @@ mod tests {
         assert_eq!(at(), 9004);
         links.voters(&logged([(2, 9005)]));
         assert_eq!(at(), 9005);
+    }
+
+    fn port(links: &Links) -> u16 {
+        lock(&links.addresses)[&NodeId(2)].port
+    }
+
+    /// Marks the current address of node 2 as failed.
+    fn fail(links: &Links) {
+        let failed = peer(port(links));
+        lock(&links.shared.lost).insert(NodeId(2), failed);
+    }
+
+    /// The tasks of the links never run, because the test does not yield.
+    #[tokio::test]
+    async fn a_voter_that_moved_is_found_among_the_bootstrap_servers() {
+        let (commands, _received) = channel::to_thread(16);
+        let commands = Arc::new(commands);
+        let mut links = links(&commands);
+        let server = NodeId(-2);
+        links.reach(Peer { id: server, ..peer(9102) });
+        let voters = logged([(2, 9002), (3, 9003)]);
+        let voter = voters.voters[0].replica;
+        links.voters(&voters);
+        links.responded(server, voter, Error::NotLeaderOrFollower);
+        assert_eq!(port(&links), 9002, "the link has not failed");
+
+        fail(&links);
+        let reformatted =
+            ReplicaKey { directory: DirectoryId(kraftig_wire::Uuid([3; 16])), ..voter };
+        links.responded(server, reformatted, Error::NotLeaderOrFollower);
+        links.responded(server, voter, Error::InvalidRequest);
+        links.responded(NodeId(3), voter, Error::NotLeaderOrFollower);
+        assert_eq!(port(&links), 9002, "another directory, another history, no bootstrap server");
+        // An outdated address of the leader does not hide the failure.
+        links.located(peer(8002), false);
+        assert_eq!(port(&links), 8002);
+        links.responded(server, voter, Error::NotLeaderOrFollower);
+        assert_eq!(port(&links), 9102);
+        links.located(peer(9002), false);
+        links.voters(&logged([(2, 9002), (3, 9103)]));
+        links.send(NodeId(2), 7, Request::Fetch(fetch()));
+        assert_eq!(port(&links), 9102, "the link has not failed there");
+
+        fail(&links);
+        links.send(NodeId(2), 8, Request::Fetch(fetch()));
+        links.responded(server, voter, Error::NotLeaderOrFollower);
+        assert_eq!(port(&links), 9002, "the address in the log is tried first");
+        fail(&links);
+        links.responded(server, voter, Error::NotLeaderOrFollower);
+        assert_eq!(port(&links), 9102);
+        links.voters(&logged([(2, 9202), (3, 9103)]));
+        assert_eq!(port(&links), 9202);
+    }
+
+    /// The check never runs, because the test does not yield.
+    #[tokio::test]
+    async fn a_voter_sends_no_request_before_the_check_of_its_address() {
+        let (commands, mut received) = channel::to_thread(16);
+        let commands = Arc::new(commands);
+        let mut links = links(&commands);
+        links.voters(&logged([(1, 9001), (2, 9002)]));
+        links.send(NodeId(2), 7, Request::Fetch(fetch()));
+        let ended = received.try_recv().unwrap();
+        assert!(matches!(ended, Command::Failed { to: NodeId(2), correlation: 7 }));
+        assert!(links.pending[&NodeId(2)].borrow().is_none());
     }
 
     #[tokio::test]

@@ -29,9 +29,9 @@ macro_rules! requested {
 }
 
 /// Converts the core's response to a request of an election. Further arguments are fields of the
-/// partition: `respond!(vote_response::VoteResponse, version, response, endpoint, vote_granted)`.
+/// partition: `respond!(self, vote_response::VoteResponse, version, response, endpoint, granted)`.
 macro_rules! respond {
-    ($module:ident::$name:ident, $version:ident, $response:ident, $endpoint:ident $(, $field:ident)*) => {{
+    ($peers:ident, $module:ident::$name:ident, $version:ident, $response:ident, $endpoint:ident $(, $field:ident)*) => {{
         let partition = $module::PartitionData {
             partition_index: PARTITION,
             error_code: code($response.error).0,
@@ -45,6 +45,7 @@ macro_rules! respond {
         $module::$name {
             topics: vec![$module::TopicData { topic_name, partitions: vec![partition] }],
             node_endpoints: leader.into_iter().collect(),
+            history: $peers.quorum.claim.get(),
             ..$module::$name::default()
         }
     }};
@@ -130,9 +131,12 @@ impl Peers {
             last_epoch: Epoch(requested.last_offset_epoch),
             last_end: Offset(requested.last_offset),
         };
-        let response = or_refuse!(VoteResponse, self.send_to_driver(Request::Vote(vote)).await);
+        let response = or_refuse!(
+            VoteResponse,
+            self.send_to_driver(&request.history, Request::Vote(vote)).await
+        );
         let vote_granted = matches!(response.answer, Answer::Vote(answer) if answer.granted);
-        respond!(vote_response::VoteResponse, version, response, endpoint, vote_granted)
+        respond!(self, vote_response::VoteResponse, version, response, endpoint, vote_granted)
     }
 
     /// Handles `BeginQuorumEpoch`. `endpoint` returns the address of a node for the sender.
@@ -148,7 +152,7 @@ impl Peers {
         let begin = BeginQuorumEpoch { epoch, leader, voter };
         let response = or_refuse!(
             BeginQuorumEpochResponse,
-            self.send_to_driver(Request::BeginQuorumEpoch(begin)).await
+            self.send_to_driver(&request.history, Request::BeginQuorumEpoch(begin)).await
         );
         // Use the address that the leader announces for itself.
         let is_leader = response.error == Error::None
@@ -158,7 +162,13 @@ impl Peers {
         if let Some(at) = at.filter(|at| is_leader && at.port > 0 && !at.host.is_empty()) {
             self.quorum.located(Peer { id: leader, host: at.host.to_string(), port: at.port });
         }
-        respond!(begin_quorum_epoch_response::BeginQuorumEpochResponse, version, response, endpoint)
+        respond!(
+            self,
+            begin_quorum_epoch_response::BeginQuorumEpochResponse,
+            version,
+            response,
+            endpoint
+        )
     }
 
     /// Handles `EndQuorumEpoch`. `endpoint` returns the address of a node for the sender.
@@ -181,9 +191,15 @@ impl Peers {
         };
         let response = or_refuse!(
             EndQuorumEpochResponse,
-            self.send_to_driver(Request::EndQuorumEpoch(end)).await
+            self.send_to_driver(&request.history, Request::EndQuorumEpoch(end)).await
         );
-        respond!(end_quorum_epoch_response::EndQuorumEpochResponse, version, response, endpoint)
+        respond!(
+            self,
+            end_quorum_epoch_response::EndQuorumEpochResponse,
+            version,
+            response,
+            endpoint
+        )
     }
 
     /// Handles Fetch of the metadata log. The size of the response is limited by the request and by
@@ -219,9 +235,9 @@ impl Peers {
         let response = if request.max_wait_ms < 0 {
             Ok(self.refused_fetch())
         } else if permit.is_some() {
-            self.quorum.request(fetch, wait).await.or(Err(STOPPED))
+            self.quorum.request_with(&request.history, fetch, wait).await.or(Err(STOPPED))
         } else {
-            self.send_to_driver(fetch).await
+            self.send_to_driver(&request.history, fetch).await
         };
         let response = or_refuse!(FetchResponse, response);
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default();
@@ -241,6 +257,7 @@ impl Peers {
                 ..fetch_response::FetchableTopicResponse::default()
             }],
             node_endpoints: leader.into_iter().collect(),
+            history: self.quorum.claim.get(),
             ..FetchResponse::default()
         }
     }
@@ -277,9 +294,13 @@ impl Peers {
     }
 
     /// Submits a request. Fails if the quorum has stopped.
-    async fn send_to_driver(&self, request: Request) -> Result<Response<Bytes>, ErrorCode> {
+    async fn send_to_driver(
+        &self,
+        claim: &[u8],
+        request: Request,
+    ) -> Result<Response<Bytes>, ErrorCode> {
         let _permit = self.request_permits.acquire().await.or(Err(STOPPED))?;
-        self.quorum.request(request, Duration::ZERO).await.or(Err(STOPPED))
+        self.quorum.request_with(claim, request, Duration::ZERO).await.or(Err(STOPPED))
     }
 }
 

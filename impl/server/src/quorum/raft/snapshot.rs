@@ -43,23 +43,25 @@ impl Peers {
             position: requested.position,
         };
         let max_bytes = usize::try_from(request.max_bytes).unwrap_or_default();
-        let read = self.read_snapshot(fetch, max_bytes).await;
+        let read = self.read_snapshot(&request.history, fetch, max_bytes).await;
         let (response, bytes) = or_refuse!(FetchSnapshotResponse, read.ok_or(STOPPED));
         let leader = leader_address(version, &response, endpoint)
             .map(|(node_id, host, port)| response::NodeEndpoint { node_id, host, port });
         let node_endpoints = leader.into_iter().collect();
         let part = partition(requested, &response, bytes);
-        FetchSnapshotResponse { node_endpoints, ..about(Str::from_static(TOPIC), part) }
+        let history = self.quorum.claim.get();
+        FetchSnapshotResponse { node_endpoints, history, ..about(Str::from_static(TOPIC), part) }
     }
 
     /// Submits a request. Returns `None` if the quorum has stopped.
     async fn read_snapshot(
         &self,
+        claim: &[u8],
         fetch: FetchSnapshot,
         max_bytes: usize,
     ) -> Option<(Response<Bytes>, Bytes)> {
         let _permit = self.request_permits.acquire().await.ok()?;
-        self.quorum.fetch_snapshot(fetch, max_bytes).await.ok()
+        self.quorum.fetch_snapshot(claim, fetch, max_bytes).await.ok()
     }
 }
 

@@ -3,6 +3,7 @@
 mod driver;
 mod network;
 mod recorder;
+mod repair;
 mod snapshots;
 mod voters;
 
@@ -175,17 +176,26 @@ async fn all_queued_commands_are_handled() {
     handle.stop().await;
 }
 
-/// Truncates and damages a log with three data batches. An incomplete write at the end is removed;
-/// other damage is an error and changes nothing.
+/// Returns the file that says how far the log is flushed.
+fn marks_file(directory: &Path) -> std::path::PathBuf {
+    directory.join("__cluster_metadata-0/kraftig-history")
+}
+
+/// Truncates and damages a log with three data batches. An incomplete write at the end is removed,
+/// unless the marks cover it; other damage is an error and changes nothing.
 #[tokio::test]
 async fn only_a_torn_tail_is_cut_off() {
     let directory = tempfile::tempdir().unwrap();
     let (handle, mut events) = start(options(directory.path())).unwrap();
     let (epoch, _) = lead(&mut events).await;
-    for value in ["a", "b", "c"] {
+    for value in ["a", "b"] {
         commit(&handle, &mut events, epoch, value).await;
     }
+    let marks = marks_file(directory.path());
+    let before_last = std::fs::read(&marks).unwrap();
+    commit(&handle, &mut events, epoch, "c").await;
     handle.stop().await;
+    let after_last = std::fs::read(&marks).unwrap();
     let file = directory.path().join("__cluster_metadata-0/00000000000000000000.log");
     let whole = std::fs::read(&file).unwrap();
     let batch = 61 + 8;
@@ -203,6 +213,10 @@ async fn only_a_torn_tail_is_cut_off() {
         let mut bytes = whole.clone();
         bytes[position] ^= 1;
         std::fs::write(&file, &bytes).unwrap();
+        std::fs::write(&marks, &after_last).unwrap();
+        let flushed = start(options(directory.path()));
+        assert!(matches!(flushed, Err(QuorumError::Damaged { .. })), "byte {position}");
+        std::fs::write(&marks, &before_last).unwrap();
         match start(options(directory.path())) {
             Err(QuorumError::Damaged { .. }) => {
                 assert!(refused, "byte {position}");
@@ -228,11 +242,15 @@ async fn missing_sector_is_truncated_with_the_following_batches() {
     let directory = tempfile::tempdir().unwrap();
     let (handle, mut events) = start(options(directory.path())).unwrap();
     let (epoch, _) = lead(&mut events).await;
-    let long = "x".repeat(600).leak();
-    for value in ["short", long, long, long, long, long] {
+    let long: &str = "x".repeat(600).leak();
+    commit(&handle, &mut events, epoch, "short").await;
+    let marks = marks_file(directory.path());
+    let before_long = std::fs::read(&marks).unwrap();
+    for value in [long; 5] {
         commit(&handle, &mut events, epoch, value).await;
     }
     handle.stop().await;
+    let after_long = std::fs::read(&marks).unwrap();
     let file = directory.path().join("__cluster_metadata-0/00000000000000000000.log");
     let whole = std::fs::read(&file).unwrap();
     for (sector, kept) in [(1, 1), (2, 2), (3, 3)] {
@@ -240,11 +258,17 @@ async fn missing_sector_is_truncated_with_the_following_batches() {
         let mut bytes = whole.clone();
         // This damage cannot be the result of a crash.
         bytes[lost.clone()].fill(7);
+        std::fs::write(&marks, &before_long).unwrap();
         std::fs::write(&file, &bytes).unwrap();
         let refused = start(options(directory.path()));
         assert!(matches!(refused, Err(QuorumError::Damaged { .. })), "sector {sector}");
         bytes[lost].fill(0);
         std::fs::write(&file, &bytes).unwrap();
+        // A crash cannot remove flushed sectors either.
+        std::fs::write(&marks, &after_long).unwrap();
+        let refused = start(options(directory.path()));
+        assert!(matches!(refused, Err(QuorumError::Damaged { .. })), "sector {sector}");
+        std::fs::write(&marks, &before_long).unwrap();
         let (handle, mut events) = start(options(directory.path())).unwrap();
         let (_, committed) = lead(&mut events).await;
         let values = committed.iter().filter(|batch| batch.records.is_some()).count();

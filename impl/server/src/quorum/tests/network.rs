@@ -91,6 +91,7 @@ impl Quorum {
                     QuorumEvent::Committed(batches) => committed.extend(batches),
                     QuorumEvent::Stopped(error) => return (committed, Some(error)),
                     QuorumEvent::BecameLeader { .. }
+                    | QuorumEvent::Damaged
                     | QuorumEvent::LostLeader { .. }
                     | QuorumEvent::Snapshot { .. } => {}
                 }

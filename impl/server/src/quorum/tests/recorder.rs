@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use kraftig_log::LogConfig;
-use kraftig_spec::quorum::{Config, Request, Response};
+use kraftig_spec::quorum::{Claim, Config, Request, Response};
 use kraftig_spec::types::NodeId;
 
 use crate::quorum::{
@@ -23,6 +23,8 @@ pub(super) struct Recorder {
     pub(super) committed: Vec<CommittedBatch>,
     pub(super) status: QuorumStatus,
     pub(super) voters: Arc<Voters>,
+    pub(super) claim: Option<Claim>,
+    pub(super) trouble: Option<String>,
 }
 
 impl Environment for Recorder {
@@ -61,10 +63,18 @@ impl Environment for Recorder {
     fn voters(&mut self, voters: &Arc<Voters>) {
         self.voters = voters.clone();
     }
+
+    fn claim(&mut self, claim: Claim) {
+        self.claim = Some(claim);
+    }
+
+    fn trouble(&mut self, description: Option<String>) {
+        self.trouble = description;
+    }
 }
 
-pub(super) fn start(directory: &Path, config: Config) -> Driver<Recorder> {
-    let options = DriverOptions {
+pub(super) fn options(directory: &Path, config: Config) -> DriverOptions {
+    DriverOptions {
         config,
         directory: directory.join("__cluster_metadata-0"),
         log: LogConfig::metadata(1 << 20, i64::MAX),
@@ -73,8 +83,11 @@ pub(super) fn start(directory: &Path, config: Config) -> Driver<Recorder> {
         retry_backoff: Duration::from_millis(20),
         fetch_bytes: 1 << 20,
         trace: None,
-    };
-    let mut driver = Driver::recover(options, Recorder::default()).unwrap();
+    }
+}
+
+pub(super) fn start(directory: &Path, config: Config) -> Driver<Recorder> {
+    let mut driver = Driver::recover(options(directory, config), Recorder::default()).unwrap();
     driver.begin().unwrap();
     driver
 }

@@ -23,6 +23,7 @@ use super::broker;
 use super::reason::{
     Answer, Controller, Follower, Outcome, Survey, Vote, Voter, VoterSource, reason,
 };
+use super::trouble::Trouble;
 
 /// Timeout for all requests to one controller.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -104,7 +105,12 @@ pub(super) async fn all(named: &[HostPort], security: &SharedSecurity) -> (Surve
     for _ in 0..2 {
         let (_, known) = voters(&places);
         let at = |voter: &Voter| HostPort { host: voter.host.clone(), port: voter.port };
-        query_new(&mut places, known.iter().map(at).collect(), security).await;
+        // The leader of another history need not be among these voters.
+        let answers = places.iter().filter_map(|place| place.answer_of(cluster(&places)));
+        let leaders =
+            answers.filter_map(|it| it.voters.iter().find(|voter| Some(voter.id) == it.leader));
+        let addresses: Vec<HostPort> = known.iter().chain(leaders).map(at).collect();
+        query_new(&mut places, addresses, security).await;
     }
     (with_sure_majority(places, security).await, notes)
 }
@@ -188,13 +194,16 @@ fn cluster(places: &[Place]) -> Option<&str> {
 }
 
 /// Returns the voters from the most reliable source: the leader of the latest epoch, or another
-/// controller in it. If no controller reports voters, returns the registered controllers.
+/// controller in it. A controller with another history is the last resort. If no controller reports
+/// voters, returns the registered controllers.
 fn voters(places: &[Place]) -> (VoterSource, Vec<Voter>) {
     let cluster = cluster(places);
     let answers = || places.iter().filter_map(|place| place.answer_of(cluster));
     let best = |listed: fn(&Answer) -> &Vec<Voter>| {
         let answers = answers().filter(|it| !listed(it).is_empty()).rev();
-        let best = answers.max_by_key(|it| (it.epoch, it.role.as_deref() == Some("Leader")));
+        let best = answers.max_by_key(|it| {
+            (!it.is_apart(), it.epoch, it.role.as_deref() == Some("Leader"), !it.is_impaired())
+        });
         best.map(|it| listed(it).clone())
     };
     if let Some(voters) = best(|it| &it.voters) {
@@ -232,12 +241,18 @@ fn survey(places: Vec<Place>) -> Survey {
             .or_else(|| others.iter().find(|place| identifies_as_voter(place)))
             .or(home);
         let outcome = found.map_or(Outcome::Silent, |place| place.outcome.clone());
+        let listed = format!("{}:{}", voter.host, voter.port);
+        let (address, listed_address) = match found.filter(|place| !place.is_at(&voter)) {
+            Some(Place { at, .. }) => (format!("{}:{}", at.host, at.port), Some(listed)),
+            None => (listed, None),
+        };
         others.retain(|place| {
             !identifies_as_voter(place) && !home.is_some_and(|home| home.is_also(place))
         });
         controllers.push(Controller {
             id: Some(voter.id),
-            address: format!("{}:{}", voter.host, voter.port),
+            address,
+            listed_address,
             is_voter: true,
             directory: voter.directory,
             outcome,
@@ -257,6 +272,7 @@ fn survey(places: Vec<Place>) -> Survey {
             // The ids of another cluster's nodes are not comparable.
             id: place.answer_of(cluster).and_then(|it| it.node_id),
             address: format!("{}:{}", place.at.host, place.at.port),
+            listed_address: None,
             is_voter: voter_source == VoterSource::Neither && !foreign,
             directory: None,
             outcome: place.outcome,
@@ -375,6 +391,7 @@ fn of_itself(standing: Standing, answer: Answer) -> Answer {
         flushed: some(standing.flushed_offset),
         high_watermark: some(standing.high_watermark),
         disk_full: standing.disk_full,
+        trouble: Trouble::of(&standing),
         obstacle: standing.obstacle.map(String::from),
         voters: standing.voters.into_iter().map(voter).collect(),
         ..answer

@@ -4,6 +4,7 @@ use kraftig_wire::messages::describe_quorum_response::ReplicaState;
 
 use super::broker::Broker;
 use super::*;
+use crate::quorum::TroubleKind;
 
 fn vote(id: i32) -> Voter {
     Voter { id, directory: None, host: format!("host{id}"), port: 9093 }
@@ -181,4 +182,37 @@ fn no_controller_responds() {
         vec![place(2, Outcome::Refused), place(1, Outcome::Silent), place(2, Outcome::Refused)],
         "No leader can be seen: no controller responds (host1:9093 does not answer, host2:9093 refuses connections).",
     );
+}
+
+#[test]
+fn voters_that_have_moved() {
+    let voters: Vec<Voter> =
+        (1..=3).map(|id| Voter { directory: Some(Uuid([id as u8; 16])), ..vote(id) }).collect();
+    let moved = |id: u8| {
+        let answer = Answer { voters: voters.clone(), ..answer("X", id.into(), 4) };
+        [says(id + 10, answer), place(id, Outcome::Refused)]
+    };
+    let places: Vec<Place> = (1..=3).flat_map(moved).collect();
+    let found = survey(places.clone()).controllers;
+    assert_eq!(found.len(), 3);
+    let addresses = (found[0].address.as_str(), found[0].listed_address.as_deref());
+    assert_eq!(addresses, ("host11:9093", Some("host1:9093")));
+    sentence(
+        places,
+        "No leader: the voters listen at other addresses than their metadata log has (1 at host11:9093 instead of host1:9093, 2 at host12:9093 instead of host2:9093, 3 at host13:9093 instead of host3:9093). If they have moved, list all new addresses in controller.quorum.bootstrap.servers of every node, and restart it. See docs/accidents.md.",
+    );
+    // The other two are a majority.
+    let mut places = vec![says(2, answer("X", 2, 4)), says(3, answer("X", 3, 4))];
+    places.extend(moved(1));
+    assert!(reason(&survey(places)).sentence.contains("no majority of pre-votes"));
+}
+
+#[test]
+fn the_voters_of_a_contradicted_controller_are_the_last_resort() {
+    let trouble = Some(Trouble { kind: TroubleKind::Contradicted, message: None });
+    let stopped = || {
+        says(1, Answer { voters: vec![vote(1)], trouble: trouble.clone(), ..answer("X", 1, 90) })
+    };
+    assert_eq!(voters(&[stopped(), says(2, answer("X", 2, 4))]).1.len(), 3);
+    assert_eq!(voters(&[stopped()]).1, [vote(1)]);
 }

@@ -1,11 +1,15 @@
 //! Determines the leader of the metadata quorum, or why there is none: a pure function of the
 //! controllers' responses.
 
+mod histories;
+
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use kraftig_wire::Uuid;
 
 use super::broker::Broker;
+use super::trouble::{ACCIDENTS_PAGE, Trouble};
 
 /// How long a follower may lack records of the leader's log before it is reported as lagging.
 const BEHIND_MS: i64 = 2000;
@@ -43,6 +47,8 @@ pub(super) struct Controller {
     pub(super) id: Option<i32>,
     /// `HOST:PORT`.
     pub(super) address: String,
+    /// Its address in the voter set, if it responds only at another one.
+    pub(super) listed_address: Option<String>,
     /// Whether it is a voter, or may be one: see [`VoterSource`].
     pub(super) is_voter: bool,
     /// The directory id of the voter in a dynamic quorum.
@@ -87,6 +93,8 @@ pub(super) struct Answer {
     pub(super) disk_full: bool,
     /// Why it cannot work with the metadata, and so does not campaign.
     pub(super) obstacle: Option<String>,
+    /// What is wrong with its history of metadata.
+    pub(super) trouble: Option<Trouble>,
     /// The voters, or empty if it does not report them.
     pub(super) voters: Vec<Voter>,
     /// The registered controllers, if it does not report the voters.
@@ -174,17 +182,6 @@ impl Controller {
         None
     }
 
-    /// Returns whether it leads a quorum of this cluster that contains none of these voters.
-    fn leads_other_voters(&self, cluster_id: &str, voters: &[&Controller]) -> bool {
-        let is_one = |it: &Voter| {
-            voters.iter().any(|one| one.id == Some(it.id) && one.directory == it.directory)
-        };
-        self.answer().is_some_and(|it| {
-            let is_leader = it.cluster_id == cluster_id && it.role.as_deref() == Some("Leader");
-            is_leader && !it.voters.is_empty() && !it.voters.iter().any(is_one)
-        })
-    }
-
     fn is_leading(&self, answer: &Answer) -> bool {
         match (&answer.role, answer.leader) {
             (Some(role), _) => role == "Leader",
@@ -204,28 +201,15 @@ pub(super) fn reason(survey: &Survey) -> Finding {
             troubles.join(", ")
         ));
     };
+    if let Some(sentence) = histories::rival_leaders(&survey.controllers, cluster_id) {
+        return none(sentence);
+    }
     let finding = of_voters(&voters, survey.voter_source, cluster_id);
     let others = || survey.controllers.iter().filter(|one| !one.is_voter);
-    let leads_others = |one: &&Controller| one.leads_other_voters(cluster_id, &voters);
-    let place = |one: &Controller| format!("{} at {}", one.name(), one.address);
-    let leaders: Vec<String> = others().filter(leads_others).map(place).collect();
-    if let (Some((leader, _)), false) = (finding.leader, leaders.is_empty()) {
-        return none(format!(
-            "Cluster {cluster_id} has {} quorums, where it must have one: node {leader} and node {} lead voters of their own, as if each was formatted with --standalone. Keep one quorum, format the controllers of the others again with --no-initial-controllers, and add them with `kraftig metadata-quorum add-controller`.",
-            leaders.len() + 1,
-            leaders.join(", node ")
-        ));
-    }
     let foreign =
         others().filter(|one| one.answer().is_some_and(|it| it.cluster_id != *cluster_id));
     let foreign: Vec<String> = foreign.filter_map(|one| named(one, cluster_id)).collect();
-    if foreign.is_empty() {
-        return finding;
-    }
-    Finding {
-        sentence: format!("{} In addition, {}.", finding.sentence, foreign.join(", ")),
-        ..finding
-    }
+    Finding { sentence: with_addition(finding.sentence, &foreign), leader: finding.leader }
 }
 
 fn of_voters(voters: &[&Controller], voter_source: VoterSource, cluster_id: &str) -> Finding {
@@ -249,52 +233,92 @@ fn of_voters(voters: &[&Controller], voter_source: VoterSource, cluster_id: &str
     }
     let leading = present.iter().filter(|(voter, answer)| voter.is_leading(answer));
     if let Some((leader, answer)) = leading.max_by_key(|(_, answer)| answer.epoch) {
-        return led(voters, &present, &troubles, (leader, answer), epoch);
+        return led(voters, &present, &troubles, (leader, answer));
     }
-    if let Some(sets) = disagreement(&present) {
-        return none(format!("No leader: the voters report different voter sets ({sets})."));
-    }
-    if present.len() < majority {
+    let sentence = if let Some(sets) = disagreement(&present) {
+        format!("No leader: the voters report different voter sets ({sets}).")
+    } else if present.len() < majority {
         let foreign =
             voters.iter().filter(|voter| voter.answer().is_some()).count() > present.len();
         let cannot = if foreign { "cannot take part" } else { "cannot be reached" };
-        return none(format!(
+        format!(
             "No leader: {} of {} voters {cannot} ({}), so there is no majority.",
             voters.len() - present.len(),
             voters.len(),
             troubles.join(", ")
-        ));
+        )
+    } else if let Some(sentence) = moved(&present, majority) {
+        sentence
+    } else if let Some(sentence) = histories::no_majority(&present, &troubles, voters.len()) {
+        return none(sentence);
+    } else {
+        with_majority(voters, &present, troubles, (cluster_id, epoch))
+    };
+    none(with_addition(sentence, &histories::notes(&present)))
+}
+
+fn with_addition(sentence: String, notes: &[String]) -> String {
+    if notes.is_empty() {
+        return sentence;
     }
+    format!("{sentence} In addition, {}.", notes.join(", "))
+}
+
+/// Explains why there is no leader, if no majority responds at the addresses in the voter set.
+fn moved(present: &[(&Controller, &Answer)], majority: usize) -> Option<String> {
+    let describe = |voter: &Controller| {
+        let listed = voter.listed_address.as_ref()?;
+        Some(format!("{} at {} instead of {listed}", voter.name(), voter.address))
+    };
+    let moved: Vec<String> = present.iter().filter_map(|(voter, _)| describe(voter)).collect();
+    if present.len() - moved.len() >= majority {
+        return None;
+    }
+    let (source, advice) = if present.iter().any(|(voter, _)| voter.directory.is_some()) {
+        ("their metadata log", "list all new addresses in controller.quorum.bootstrap.servers")
+    } else {
+        ("their configuration", "correct controller.quorum.voters")
+    };
+    Some(format!(
+        "No leader: the voters listen at other addresses than {source} has ({}). If they have moved, {advice} of every node, and restart it. See {ACCIDENTS_PAGE}.",
+        moved.join(", ")
+    ))
+}
+
+/// Explains why there is no leader, although a majority responds.
+fn with_majority(
+    voters: &[&Controller],
+    present: &[(&Controller, &Answer)],
+    troubles: Vec<String>,
+    (cluster_id, epoch): (&str, Option<i32>),
+) -> String {
+    let majority = voters.len() / 2 + 1;
     let full: Vec<String> =
         present.iter().filter(|(_, it)| it.disk_full).map(|(voter, _)| voter.name()).collect();
     if present.len() - full.len() < majority {
-        return none(format!(
+        return format!(
             "No leader: only {} of {} voters can be reached and have enough disk space (full: {}), so there is no majority.",
             present.len() - full.len(),
             voters.len(),
             full.join(", ")
-        ));
+        );
     }
-    let unfit = unfit(&present);
+    let unfit = unfit(present);
     if present.iter().all(|(_, it)| it.obstacle.is_some()) {
         let troubles: Vec<String> = troubles.into_iter().chain(unfit).collect();
-        return none(format!("No leader: no voter can lead ({}).", troubles.join(", ")));
+        return format!("No leader: no voter can lead ({}).", troubles.join(", "));
     }
     let fit = present.iter().filter(|(_, it)| it.obstacle.is_none());
     let longest = fit.map(|(_, it)| it.log_end.unwrap_or(i64::MAX)).max();
     let is_ahead = |it: &Answer| it.log_end > longest;
     if present.iter().filter(|(_, it)| !is_ahead(it)).count() < majority {
         let troubles: Vec<String> = troubles.into_iter().chain(unfit).collect();
-        return none(format!(
+        return format!(
             "No leader: the voters that can lead lack records of those that cannot, and get no vote from them ({}). Start the missing voters, or replace the release of those that cannot lead.",
             troubles.join(", ")
-        ));
+        );
     }
-    let sentence = without_leader(voters, &present, cluster_id, epoch);
-    if unfit.is_empty() {
-        return none(sentence);
-    }
-    none(format!("{sentence} In addition, {}.", unfit.join(", ")))
+    with_addition(without_leader(voters, present, cluster_id, epoch), &unfit)
 }
 
 /// Returns why voters do not campaign. Voters with a common reason are named together.
@@ -344,24 +368,23 @@ fn led(
     present: &[(&Controller, &Answer)],
     troubles: &[String],
     (leader, answer): (&Controller, &Answer),
-    latest: Option<i32>,
 ) -> Finding {
     let epoch = answer.epoch.unwrap_or_default();
     let (name, id) = (leader.name(), leader.id);
-    if let Some((voter, _)) =
-        present.iter().find(|(_, it)| it.epoch == latest && latest > Some(epoch))
-    {
-        let latest = latest.unwrap_or_default();
+    let of_its_history = present.iter().filter(|(_, it)| !it.is_apart());
+    let later = of_its_history.filter(|(_, it)| it.epoch > Some(epoch));
+    if let Some((voter, it)) = later.min_by_key(|(_, it)| Reverse(it.epoch)) {
+        let latest = it.epoch.unwrap_or_default();
         return none(format!(
             "No leader: node {name} leads epoch {epoch}, but {} is already in epoch {latest}, so an election is under way.",
             voter.name()
         ));
     }
     let follows = |voter: &Controller| {
-        // A controller with a full disk does not fetch.
-        let names_leader = voter
-            .answer()
-            .is_some_and(|it| it.leader == id && it.epoch == Some(epoch) && !it.disk_full);
+        // A controller with a full disk does not fetch, and an impaired one may not count.
+        let names_leader = voter.answer().is_some_and(|it| {
+            it.leader == id && it.epoch == Some(epoch) && !it.disk_full && !it.is_impaired()
+        });
         let fetched = voter.id.and_then(|id| answer.followers.get(&id)?.silent_ms);
         voter.id == id
             || names_leader && present.iter().any(|(one, _)| one.id == voter.id)
@@ -369,7 +392,7 @@ fn led(
     };
     let with_it = voters.iter().filter(|voter| follows(voter)).count();
     let mut notes = troubles.to_vec();
-    for (voter, it) in present {
+    for (voter, it) in present.iter().filter(|(_, it)| !it.is_impaired()) {
         if it.disk_full {
             notes.push(format!("the disk of {} is full", voter.name()));
             continue;
@@ -385,6 +408,7 @@ fn led(
         }
     }
     notes.extend(unfit(present));
+    notes.extend(histories::notes(present));
     if with_it <= voters.len() / 2 {
         return none(format!(
             "No majority: only {with_it} of {} voters are with node {name}, which leads epoch {epoch} and is about to resign ({}).",
@@ -409,7 +433,7 @@ fn disagreement(present: &[(&Controller, &Answer)]) -> Option<String> {
         ids.sort_unstable();
         ids.iter().map(i32::to_string).collect::<Vec<_>>().join(" ")
     };
-    let reports = present.iter().filter(|(_, answer)| !answer.voters.is_empty());
+    let reports = present.iter().filter(|(_, it)| !it.voters.is_empty() && !it.is_impaired());
     let reports: Vec<(String, String)> =
         reports.map(|(voter, answer)| (voter.name(), ids(answer))).collect();
     let differ = reports.iter().any(|(_, ids)| *ids != reports[0].1);

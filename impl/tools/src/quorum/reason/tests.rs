@@ -1,6 +1,7 @@
 //! Tests the explanation for each situation.
 
 use super::*;
+use crate::quorum::TroubleKind::{self, Contradicted, Damaged, Repairing, Strangers};
 
 fn answer(role: &str, epoch: i32, leader: Option<i32>) -> Answer {
     Answer {
@@ -15,7 +16,14 @@ fn answer(role: &str, epoch: i32, leader: Option<i32>) -> Answer {
 
 fn voter(id: i32, outcome: Outcome) -> Controller {
     let address = format!("host{id}:9093");
-    Controller { id: Some(id), address, is_voter: true, directory: None, outcome }
+    Controller {
+        id: Some(id),
+        address,
+        listed_address: None,
+        is_voter: true,
+        directory: None,
+        outcome,
+    }
 }
 
 fn says(id: i32, answer: Answer) -> Controller {
@@ -413,4 +421,105 @@ fn unknown_voters() {
         &[queried(1, Some(9)), queried(2, Some(9))],
         "No leader can be seen: node 9, which led epoch 7, is not found; 2 of 2 queried controllers can be reached, and it is unknown which of them are voters.",
     );
+}
+
+fn troubled(kind: TroubleKind, answer: Answer) -> Answer {
+    Answer { trouble: Some(Trouble { kind, message: None }), ..answer }
+}
+
+/// Returns the answer of a controller with static voters.
+fn among(ids: &[i32], answer: Answer) -> Answer {
+    let voter = |id: &i32| Voter { id: *id, directory: None, host: "h".to_owned(), port: 1 };
+    Answer { voters: ids.iter().map(voter).collect(), ..answer }
+}
+
+#[track_caller]
+fn fails_with(controllers: &[Controller], parts: &[&str]) {
+    let Finding { leader, sentence } = reason(&survey(VoterSource::Voters, controllers));
+    assert!(leader.is_none() && parts.iter().all(|part| sentence.contains(part)), "{sentence}");
+}
+
+#[test]
+fn a_majority_leads_despite_the_trouble_of_a_voter() {
+    let leader = || says(2, answer("Leader", 7, Some(2)));
+    let follows = || answer("Follower", 7, Some(2));
+    leads(
+        &[says(1, troubled(Repairing, follows())), leader(), says(3, troubled(Damaged, follows()))],
+        (2, 7),
+        "Node 2 leads epoch 7; 1 has lost metadata records or votes, 3 has damaged metadata files.",
+    );
+    // The epoch of another history is no sign of an election.
+    let stopped = says(1, troubled(Contradicted, answer("Resigned", 90, Some(1))));
+    leads(
+        &[stopped, leader(), says(3, follows())],
+        (2, 7),
+        "Node 2 leads epoch 7; 1 has stopped serving because the cluster has two histories of metadata.",
+    );
+    // During its survey, a voter knows the leader, but acknowledges nothing.
+    fails_with(
+        &[says(1, troubled(Repairing, follows())), leader(), voter(3, Outcome::Refused)],
+        &["No majority: only 1 of 3 voters", "1 has lost metadata records or votes"],
+    );
+}
+
+#[test]
+fn voters_that_wait_for_lost_records() {
+    let waiting = || among(&[1, 2, 3], answer("Unattached", 4, None));
+    // The remaining log of a voter may have older voters.
+    let repairing = |id| says(id, troubled(Repairing, among(&[1], waiting())));
+    fails_with(
+        &[says(1, waiting()), repairing(2), voter(3, Outcome::Refused)],
+        &[
+            "No leader: 2 of 3 voters cannot take part fully (3 refuses connections, 2 has lost metadata records or votes).",
+            "waits for all other voters. Start the missing voters.",
+            "kraftig quorum recover",
+        ],
+    );
+    fails_with(
+        &[says(1, waiting()), repairing(2), repairing(3)],
+        &["(2 and 3 have lost metadata records or votes)", "--accept-loss", "docs/accidents.md"],
+    );
+    fails_with(
+        &[says(1, waiting()), says(2, waiting()), repairing(3)],
+        &["an election is due. In addition, 3 has lost metadata records or votes."],
+    );
+    fails_with(
+        &[voter(1, Outcome::Refused), voter(2, Outcome::Refused), repairing(3)],
+        &["2 of 3 voters cannot be reached", "In addition, 3 has lost"],
+    );
+}
+
+#[test]
+fn voters_with_different_histories() {
+    let has = |id, kind| says(id, troubled(kind, answer("Prospective", 4, None)));
+    fails_with(
+        &[has(1, Strangers), has(2, Strangers), voter(3, Outcome::Refused)],
+        &["1 and 2 ignore nodes with another history", "--fetch-again"],
+    );
+    fails_with(&[has(1, Contradicted)], &["1 has stopped serving", "--fetch-again"]);
+}
+
+#[test]
+fn leaders_of_different_histories() {
+    let leader = |id, epoch, ids: &[i32]| among(ids, answer("Leader", epoch, Some(id)));
+    let with = |first| {
+        [says(1, first), says(2, leader(2, 5, &[1, 2, 3])), says(3, answer("Follower", 5, Some(2)))]
+    };
+    fails_with(
+        &with(leader(1, 1, &[1])),
+        &[
+            "Cluster A has 2 leaders with different histories of metadata: node 1 at host1:9093 leads epoch 1 of the voters [1], node 2 at host2:9093 leads epoch 5 of the voters [1,2,3].",
+            "--fetch-again",
+        ],
+    );
+    for first in [leader(1, 9, &[1]), leader(1, 5, &[1, 2, 3]), leader(1, 4, &[4, 5, 6])] {
+        fails_with(&with(first), &["2 leaders with different histories"]);
+    }
+    let ignoring = |id, epoch| says(id, troubled(Strangers, leader(id, epoch, &[1, 2, 3])));
+    fails_with(&[ignoring(1, 4), ignoring(2, 5)], &["2 leaders with different histories"]);
+    // A leader that was replaced a moment ago, and one that responds at two addresses.
+    let found = |all: &[Controller]| reason(&survey(VoterSource::Voters, all)).leader;
+    assert_eq!(found(&with(leader(1, 4, &[1, 2, 3]))), Some((2, 5)));
+    let only = says(1, leader(1, 4, &[1]));
+    assert_eq!(found(&[only.clone(), Controller { is_voter: false, ..only }]), Some((1, 4)));
 }

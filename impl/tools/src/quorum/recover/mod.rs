@@ -79,14 +79,19 @@ impl Recover {
             Err(why @ RecoveryError::Alone(_)) if !found.lost.is_empty() => {
                 return self.again(&next(&found.lost, false), explained(&why), out);
             }
+            Err(why @ (RecoveryError::Alone(_) | RecoveryError::Empty)) if found.has_loss => {
+                return Err(explained_loss(&why, &self.config));
+            }
             plan => plan.map_err(|why| explained(&why))?,
         };
         let limit = Duration::from_millis(self.timeout_ms);
         let queried = others::query(options, voters, limit)?;
         let mut keys: Vec<ReplicaKey> = Vec::new();
         keys.extend(compared.iter().filter(|other| other.is_whole()).map(|other| other.replica));
-        keys.extend(quorum::is_whole(&found.restored.log, found.bytes_lost).then_some(local));
+        let is_whole = !found.has_loss && quorum::is_whole(&found.restored.log, found.bytes_lost);
+        keys.extend(is_whole.then_some(local));
         let refused = refused(&queried, voters, options, &self.config)
+            .map(|why| [queried.impaired(&options.cluster_id), vec![why]].concat().join(" "))
             .or_else(|| behind(&compared, &found.restored.log, voters, &self.config));
         let loses_nothing = refused.is_none() && quorum::loses_nothing(&voters.set(), &keys);
         let report = Report {
@@ -138,6 +143,14 @@ fn explained(why: &RecoveryError) -> Failure {
         ),
         why => format!("{why}."),
     })
+}
+
+/// The same for a directory that has lost records or votes.
+fn explained_loss(why: &RecoveryError, config: &Path) -> Failure {
+    Failure(format!(
+        "This directory has lost records or votes. By what is left, {why}. If another controller's directory is left, recover that one. Otherwise continue without what is lost: kraftig quorum reset --config {} --accept-loss",
+        config.display()
+    ))
 }
 
 /// Returns the reason to refuse the recovery if other old voters respond, or another quorum of this

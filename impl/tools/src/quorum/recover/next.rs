@@ -76,7 +76,7 @@ impl Next<'_> {
         steps.push(if self.loses_nothing {
             "Restart the brokers: what they have of the metadata log beyond this one's was never committed, and they cut it off.".to_owned()
         } else {
-            "On every node that is just a broker remove __cluster_metadata-0 from its metadata.log.dir (by default the first of log.dirs), and nothing else: it may hold what is lost, and fetches all again. Then start the brokers.".to_owned()
+            "On every node that is just a broker run kraftig quorum reset --config ITS_FILE --fetch-again: its metadata log may hold what is lost, and it would stop serving rather than give that up. For a broker of Apache Kafka, remove __cluster_metadata-0 from its metadata.log.dir (by default the first of log.dirs), and nothing else. Then start the brokers.".to_owned()
         });
         steps
     }

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::super::query;
 use super::super::reason::{Answer, Outcome};
+use super::super::trouble::{ACCIDENTS_PAGE, TroubleKind};
 
 /// Maximum number of addresses to contact.
 const MAX_COUNT: usize = 64;
@@ -88,6 +89,29 @@ impl Queried {
         living.sort();
         living.dedup();
         living
+    }
+
+    /// Returns advice about each controller that responds, but may not help to elect a leader.
+    pub(super) fn impaired(&self, cluster_id: &str) -> Vec<String> {
+        let advice = |place: &Place| {
+            let answer = place.answer(cluster_id)?;
+            let kind = answer.trouble.as_ref()?.kind;
+            let way_out = match kind {
+                TroubleKind::Repairing => {
+                    "It may wait for all other voters. If one is gone for good and no leader is elected, stop all voters, and run this again with --compare"
+                }
+                TroubleKind::Contradicted | TroubleKind::Strangers => {
+                    "A node with the wrong history needs no recovery: stop it, and run kraftig quorum reset --config ITS_FILE --fetch-again"
+                }
+                TroubleKind::Damaged | TroubleKind::Unknown => return None,
+            };
+            let (id, what) = (answer.node_id?, kind.predicate(1));
+            Some(format!("Node {id} {what}. {way_out} ({ACCIDENTS_PAGE})."))
+        };
+        let mut impaired: Vec<String> = self.places().filter_map(advice).collect();
+        impaired.sort();
+        impaired.dedup();
+        impaired
     }
 
     /// Returns descriptions of nodes that may be old voters, because they do not report that they
@@ -227,13 +251,15 @@ pub(super) struct Compared {
     pub(super) log: LogSummary,
     /// Number of damaged bytes at the end of the log.
     pub(super) bytes_lost: u64,
+    /// Whether it may lack records that it had flushed.
+    pub(super) has_loss: bool,
     election: ElectionState,
 }
 
 impl Compared {
     /// Returns whether the log is as complete as it was on the voter.
     pub(super) fn is_whole(&self) -> bool {
-        quorum::is_whole(&self.log, self.bytes_lost)
+        !self.has_loss && quorum::is_whole(&self.log, self.bytes_lost)
     }
 
     /// Returns the epochs in its election state and in its log.
@@ -291,8 +317,8 @@ fn compared(options: &QuorumOptions, voters: &Voters, path: &Path) -> Result<Com
             directory.display()
         ));
     }
-    let Found { restored: Restored { log, election, .. }, bytes_lost, .. } = found;
-    Ok(Compared { directory, replica, log, bytes_lost, election })
+    let Found { restored: Restored { log, election, .. }, bytes_lost, has_loss, .. } = found;
+    Ok(Compared { directory, replica, log, bytes_lost, has_loss, election })
 }
 
 /// Returns the log directory for a path: the directory itself, its metadata log, or a configuration
@@ -315,9 +341,11 @@ fn home(path: &Path) -> Result<PathBuf, Failure> {
 mod tests {
     use kraftig_server::quorum::KRAFT_VERSIONS;
     use kraftig_spec::controller::record::Endpoint;
+    use kraftig_spec::types::Offset;
 
     use super::super::super::reason::Voter as Named;
     use super::*;
+    use crate::quorum::Trouble;
 
     const OLD: Uuid = Uuid([1; 16]);
     const NEW: Uuid = Uuid([2; 16]);
@@ -407,6 +435,32 @@ mod tests {
         let found = unclear(&[broken(2), broken(7), answers(8, answer_of(None, None)), itself]);
         assert_eq!(found.len(), 4, "{found:?}");
         assert_eq!(found[0], "h:2 (error 31)");
+    }
+
+    #[test]
+    fn impaired_voters_get_advice() {
+        let advice = |kind| {
+            let trouble = Some(Trouble { kind, message: None });
+            let answer = Answer { trouble, ..answer_of(Some(2), Some(OLD)) };
+            queried(&[answers(2, answer.clone()), answers(7, answer)]).impaired("X")
+        };
+        let repairing = advice(TroubleKind::Repairing);
+        assert!(matches!(&repairing[..], [one] if one.contains("with --compare")), "{repairing:?}");
+        assert!(advice(TroubleKind::Contradicted)[0].contains("--fetch-again"));
+        assert_eq!(advice(TroubleKind::Damaged), Vec::<String>::new());
+    }
+
+    #[test]
+    fn a_directory_with_a_loss_is_not_whole() {
+        let compared = |has_loss| Compared {
+            directory: PathBuf::new(),
+            replica: key(2, OLD),
+            log: LogSummary { end: Offset(1), ..LogSummary::default() },
+            bytes_lost: 0,
+            has_loss,
+            election: ElectionState::default(),
+        };
+        assert!(compared(false).is_whole() && !compared(true).is_whole());
     }
 
     #[test]

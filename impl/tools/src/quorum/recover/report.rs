@@ -137,6 +137,9 @@ impl Report<'_> {
             found.restored.election.epoch,
             damage(found.bytes_lost)
         ));
+        if found.has_loss {
+            out.line("It has lost records or votes that it had flushed, so it does not count as compared: it may have held more.");
+        }
         out.line(match self.committed() {
             Some(end) => {
                 format!(
@@ -167,10 +170,11 @@ impl Report<'_> {
         for other in self.compared {
             let (id, at) = (other.replica.id, other.directory.display());
             out.line(format!(
-                "  {id}  directory.id {}  {at}: {}{}{}",
+                "  {id}  directory.id {}  {at}: {}{}{}{}",
                 directory(other.replica),
                 place(&other.log),
                 damage(other.bytes_lost),
+                if other.has_loss { "; it has lost records or votes" } else { "" },
                 if other.is_whole() { "" } else { "; it does not count: it may have held more" }
             ));
         }
@@ -217,6 +221,7 @@ impl Report<'_> {
                 "logEndOffset": other.log.end.0,
                 "lastEpoch": other.log.last_epoch().0,
                 "damagedBytes": other.bytes_lost,
+                "hasLoss": other.has_loss,
                 "counts": other.is_whole(),
             })
         };
@@ -230,6 +235,7 @@ impl Report<'_> {
             "lastEpoch": self.log().last_epoch().0,
             "electionEpoch": self.found.restored.election.epoch.0,
             "damagedBytes": self.found.bytes_lost,
+            "hasLoss": self.found.has_loss,
             "committedOffset": self.committed().map(|end| end.0),
             "kraftVersion": self.found.voters.kraft_version,
             "voters": self.found.voters.voters.len(),

@@ -51,6 +51,8 @@ anomalies! {
     ShownMetadataAdvances,
     /// All controllers name the same leader for an epoch of the quorum.
     OneQuorumLeaderPerEpoch,
+    /// No controller reports that another node has another history of metadata.
+    OneMetadataHistory,
     /// A controller never returns to an earlier epoch and never forgets a vote, not even after a
     /// power loss.
     ElectionStateSurvives,

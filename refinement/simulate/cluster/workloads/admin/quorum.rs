@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kraftig_server::quorum::Trouble;
 use kraftig_wire::messages::describe_quorum_response::Standing;
 
 use super::Rule;
@@ -36,8 +37,13 @@ impl Sample {
 }
 
 impl Samples {
-    /// Adds a sample, unless it contradicts an earlier one.
+    /// Adds a sample, unless it shows another history or contradicts an earlier one.
     pub(super) fn add(&mut self, sample: Sample) -> Result<(), Anomaly> {
+        let Standing { trouble, trouble_message, .. } = &sample.standing;
+        let is_split = [Trouble::Strangers as i8, Trouble::Contradicted as i8].contains(trouble);
+        Rule::OneMetadataHistory.require(!is_split, || {
+            format!("{}: {}", sample.describe(), trouble_message.as_deref().unwrap_or_default())
+        })?;
         for earlier in &self.0 {
             let (old, new) = (&earlier.standing, &sample.standing);
             let why = || format!("{}; {}", earlier.describe(), sample.describe());

@@ -130,6 +130,8 @@ fn member(nodes: u8, node: u8, desired: NodeSet, bytes: &mut Reader<'_>) -> Memb
         high_watermark,
         disk_full: false,
         unfit: false,
+        loss: None,
+        is_contradicted: false,
     };
     Member { state, log }
 }

@@ -531,6 +531,8 @@ fn read_node<const N: usize>(
         high_watermark: (high_watermark > Offset::ZERO).then_some(high_watermark),
         disk_full: false,
         unfit: false,
+        loss: None,
+        is_contradicted: false,
     };
     Node { state, log, promised, known }
 }

@@ -155,6 +155,9 @@ pub(super) static BROKERS: Section = Section {
             TakesEffect("Interval at which a broker sends heartbeats to the controller.")),
         key("broker.session.timeout.ms", Int, Value("9000"), Any, ReadOnly,
             TakesEffect("The controller fences a broker after this time without a heartbeat.")),
+        internal("broker.self.fencing.enable", Boolean, Value("false"), Any, ReadOnly,
+            TakesEffect("A broker [serves no clients](broker-lifecycle.md#self-fencing) while the controller has accepted no \
+                heartbeat for `broker.session.timeout.ms`.")),
         key("auto.leader.rebalance.enable", Boolean, Value("true"), Any, ReadOnly,
             TakesEffect("The controller moves the leadership of partitions back to their preferred leaders, the first of \
                 their replicas.")),

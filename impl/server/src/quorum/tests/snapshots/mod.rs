@@ -81,7 +81,7 @@ impl Environment for Around {
                     (self.end, self.epoch) = (batch.last_offset.plus(1), batch.epoch);
                 }
             }
-            QuorumEvent::LostLeader { .. } | QuorumEvent::Stopped(_) => {}
+            QuorumEvent::LostLeader { .. } | QuorumEvent::Damaged | QuorumEvent::Stopped(_) => {}
         }
     }
 

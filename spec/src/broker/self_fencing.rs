@@ -1,0 +1,40 @@
+//! A broker that stops serving clients while it is out of touch with the active controller.
+//!
+//! The controller counts a session from the arrival of a heartbeat. [`Timer::Session`] counts it
+//! from the moment at which that heartbeat was sent, so it expires first.
+
+use kraftig_mutable::mutable;
+
+use super::event::{Effect, Effects, HeartbeatResult, Timer};
+use super::state::{Phase, State};
+
+#[mutable]
+impl State {
+    /// Extends the session if the controller has accepted the heartbeat of an unfenced broker. This
+    /// must precede the next heartbeat, because the timer counts from the last one.
+    pub(super) fn renew_session(&mut self, result: HeartbeatResult, effects: &mut Effects) {
+        let HeartbeatResult::Accepted(reply) = result else { return };
+        if !self.self_fencing_enable || reply.is_fenced {
+            return;
+        }
+        effects.push(Effect::SetTimer(Timer::Session));
+        if self.is_self_fenced && reply.is_caught_up {
+            self.is_self_fenced = false;
+            // This heartbeat may have waited for most of a session, and the rest may be shorter
+            // than the interval.
+            self.is_heartbeat_due = true;
+            effects.push(Effect::ResumeClients);
+        }
+    }
+
+    pub(super) fn handle_session_timeout(&mut self, effects: &mut Effects) {
+        if self.phase == Phase::Unfenced {
+            // Metadata that shows the broker as unfenced may be outdated by now.
+            self.phase = Phase::Fenced;
+            self.request_heartbeat(effects);
+        } else {
+            self.is_self_fenced = true;
+            effects.push(Effect::SuspendClients);
+        }
+    }
+}
