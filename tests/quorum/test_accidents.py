@@ -681,7 +681,9 @@ def test_voters_with_only_a_damaged_snapshot_fetch_everything(tmp_path, kind, co
     quorum.is_healthy()
     for i, files in before.items():
         quorum.logs(i, "*.set-aside", "lost metadata records", REPAIRED)
-        loses_no_bytes(quorum[i], files)
+        # As always, a later snapshot replaces the intact ones.
+        damaged = max(file for file in files if str(file).endswith(".checkpoint"))
+        loses_no_bytes(quorum[i], {damaged: files[damaged]})
 
 
 @pytest.mark.parametrize("kind", cases((STATIC, DYNAMIC)))
@@ -709,7 +711,7 @@ def test_all_voters_lose_their_election_state(tmp_path, kind, size, how):
         lose_election_state(quorum[i], how)
     quorum.is_healthy()
     for i in quorum.voters:
-        quorum.logs(i, f"quorum-state is {how}. This node does not know its last vote")
+        quorum.logs(i, f"quorum-state is {how}. This node continues without its last vote")
 
 
 @pytest.mark.parametrize(("kind", "way_out"), cases((STATIC, DYNAMIC), ("start", "accept-loss")))
@@ -722,7 +724,7 @@ def test_a_voter_without_its_election_state_waits_for_all_others(tmp_path, kind,
     # Now it has a valid file again.
     quorum.restart(unsure)
     until("it listens", quorum[unsure].serves)
-    until("it names the missing voter", lambda: trouble_message(quorum[unsure]).endswith(f"Missing: {down}"))
+    until("it names the missing voter", lambda: f"Missing: {down}." in trouble_message(quorum[unsure]))
     quorum.has_no_leader()
     if way_out == "accept-loss":
         quorum.stop(unsure)

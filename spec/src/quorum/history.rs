@@ -15,6 +15,7 @@ use super::log_summary::{EpochStart, LogSummary, Position};
 use super::loss::Loss;
 use super::lost_majority::{is_near, is_outside};
 use super::state::State;
+use super::voters::VoterSet;
 use crate::types::{Epoch, NodeId, Offset};
 
 /// Maximum number of epochs, and of stamps, in a claim.
@@ -46,14 +47,15 @@ pub struct Marks {
 
 #[mutable]
 impl Marks {
-    /// Adapts the marks to whether a node that starts `is_alone` among its voters.
-    pub fn start_as(&mut self, is_alone: bool) {
+    /// Adapts the marks to the voters with which the node `local` starts.
+    pub fn start_among(&mut self, local: NodeId, voters: &VoterSet) {
+        let is_alone = voters.ids().eq([local]);
         if self.is_alone && !is_alone {
             // Its configuration has changed. The others may have gone on without it, and must get
             // the chance to contradict what it has committed alone.
             (self.is_unsure, self.is_alone) = (true, false);
-        } else if self.flushed.end == Offset::ZERO {
-            // The directory had no marks.
+        } else if voters.is_fixed() || self.flushed.end == Offset::ZERO {
+            // A damaged log may have lost dynamic voters. Existing marks know them better.
             self.is_alone = is_alone;
         }
     }

@@ -110,9 +110,11 @@ impl<P> Step<'_, P> {
         log: Position,
         voters: &[NodeId],
     ) {
-        let is_voter = self.state.voters().has(node) || voters.contains(&node);
+        // This node may be among its own bootstrap servers.
+        let is_other_voter = node != self.state.config.local.id
+            && (self.state.voters().has(node) || voters.contains(&node));
         if let Some(Loss { had, survey: Some(survey) }) = self.state.loss.as_deref_mut()
-            && is_voter
+            && is_other_voter
         {
             survey.answered.insert(node);
             survey.epoch = survey.epoch.max(epoch);

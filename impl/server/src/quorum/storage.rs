@@ -109,8 +109,7 @@ impl Storage {
         } else {
             voters_of_snapshot(directory, latest)?.map(|voters| voters.set())
         };
-        let voters = &named.latest().voters[..];
-        marks.start_as(matches!(voters, [only] if only.replica.id == local.id));
+        marks.start_among(local.id, &named.latest().set());
         let marks = MarksFile::open(directory, local, marks)?;
         let once_voter = (once_voter::is_remembered(directory, local)?, local);
         let directory = directory.to_owned();

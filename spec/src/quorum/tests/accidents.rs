@@ -539,6 +539,13 @@ fn only_voter_needs_no_survey() {
 }
 
 #[test]
+fn own_answer_ends_no_survey() {
+    let (mut state, _) = restarted(config(1), ElectionState::default(), unsure());
+    answer_survey(&mut state, 1, 1, at(1, 5));
+    assert!(state.is_unsure());
+}
+
+#[test]
 fn responses_are_answers_only_in_a_survey() {
     let theirs = Claim { epoch: Epoch(4), ..claim_of(3, &[(1, 9)], 5) };
     let answer = |state: &State, from, sent| surveyed::<u8>(state, (NodeId(from), sent), Epoch(2));

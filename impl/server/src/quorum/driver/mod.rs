@@ -19,7 +19,7 @@ use kraftig_spec::quorum::{
     self, Answer, Batch, Claim, Config, Effect, Error, Event, Fetch, FetchAnswer, History,
     NewBatch, ReadFrom, Request, Response, Role, State, Timer, VoterChangeError,
 };
-use kraftig_spec::types::{Epoch, NodeId, Offset};
+use kraftig_spec::types::{Epoch, NodeId, Offset, SnapshotId};
 
 use super::peers::Peers;
 use super::replicas::Replicas;
@@ -104,6 +104,8 @@ pub struct Driver<E: Environment> {
     reported: Option<Trouble>,
     /// Set if the log or a snapshot is damaged before this offset, until a snapshot replaces them.
     damaged_before: Option<Offset>,
+    /// The snapshot that was last found intact, and the time.
+    verified: Option<(SnapshotId, Duration)>,
     /// Effects of the start, which [`begin`](Self::begin) carries out.
     first: Vec<Effect<Bytes>>,
     storage: Storage,
@@ -168,6 +170,7 @@ impl<E: Environment> Driver<E> {
             strangers_seen: BTreeMap::new(),
             reported: None,
             damaged_before: None,
+            verified: None,
             first,
             storage,
             snapshots: Snapshots::new(&directory),

@@ -9,10 +9,13 @@ use kraftig_spec::quorum::{
     self, Answer, Batch, Chunk, Error, Event, FetchSnapshot, ReadFrom, Request, Response, Role,
     SnapshotAnswer,
 };
-use kraftig_spec::types::{NodeId, Offset};
+use kraftig_spec::types::{NodeId, Offset, SnapshotId};
 
 use super::super::voters::named_by;
 use super::{Driver, Environment, QuorumError, QuorumEvent, Retention};
+
+/// The time for which a snapshot counts as intact. Its receivers check it, too.
+const VERIFIED_FOR: Duration = Duration::from_secs(10);
 
 impl<E: Environment> Driver<E> {
     /// Handles the request of another node for a chunk of a snapshot. The response contains at most
@@ -97,6 +100,18 @@ impl<E: Environment> Driver<E> {
         Ok(())
     }
 
+    /// Reads a snapshot before a download, unless it was intact a moment ago. Many brokers may
+    /// start at once, and commits wait meanwhile.
+    fn finds_damage_in(&mut self, id: SnapshotId) -> Result<bool, QuorumError> {
+        let now = self.env.now();
+        if self.verified.is_some_and(|(known, at)| known == id && now < at + VERIFIED_FOR) {
+            return Ok(false);
+        }
+        let is_damaged = self.snapshots.is_damaged(id)?;
+        self.verified = (!is_damaged).then_some((id, now));
+        Ok(is_damaged)
+    }
+
     /// Adds a chunk of the snapshot to a response of the protocol. Returns its bytes.
     fn with_chunk(
         &mut self,
@@ -111,7 +126,7 @@ impl<E: Environment> Driver<E> {
         let position = answer.position.unsigned_abs();
         // A download begins with a check, so that no damaged bytes are sent.
         let is_known = self.damaged_before.is_some_and(|end| answer.snapshot.end.plus(1) == end);
-        if position == 0 && (is_known || self.snapshots.is_damaged(answer.snapshot)?) {
+        if position == 0 && (is_known || self.finds_damage_in(answer.snapshot)?) {
             response.error = Error::SnapshotNotFound;
             self.replace_damaged(answer.snapshot.end.plus(1))?;
             return Ok(Bytes::new());

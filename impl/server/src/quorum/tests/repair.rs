@@ -325,6 +325,11 @@ fn voter_that_accepts_a_loss_votes_for_a_shorter_log() {
 fn former_only_voter_asks_its_new_voters_first() {
     let mut node = Node::new("grown", 1, &[]);
     node.voters = 3;
+    node.start().unwrap().close().unwrap();
+    let mut reverted = node.after_power_loss("reverted", 0);
+    reverted.voters = 1;
+    assert!(reverted.start().unwrap().describe().is_some(), "it leads alone again");
+
     let mut driver = node.start().unwrap();
     assert_eq!(condition(&mut driver), (END, Some(Trouble::Repairing)));
     assert!(!grants(&mut driver, END));
