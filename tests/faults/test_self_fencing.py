@@ -74,7 +74,8 @@ def test_a_broker_without_a_controller_fences_itself_until_it_is_back(tmp_path, 
         with pytest.raises(Closed):
             client.read_frame()
     # The listener stays open, because a refusal would tell the controller that the process has ended.
-    until("a new connection is closed", lambda: not broker.names_a_broker())
+    with broker.connect() as client, pytest.raises(Closed):
+        client.read_frame()
     assert not refuses_connections(broker)
 
     controller.resume()

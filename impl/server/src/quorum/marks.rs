@@ -151,7 +151,9 @@ mod tests {
 
         let mut bytes = std::fs::read(path(directory)).unwrap();
         assert_eq!(bytes.len(), SIZE);
-        bytes[150] ^= 1;
+        // The value is still valid JSON.
+        let digit = bytes.windows(4).position(|text| text == b"2147").unwrap();
+        bytes[digit] = b'1';
         std::fs::write(path(directory), bytes).unwrap();
         assert_eq!(read(directory, replica(1)).unwrap(), None);
     }

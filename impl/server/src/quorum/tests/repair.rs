@@ -544,6 +544,7 @@ fn leader_sends_no_damaged_snapshot_and_replaces_it() {
     };
     assert_eq!(download(&mut driver, 18), (Error::None, false));
     node.damage_snapshot(18, IN_SNAPSHOT_RECORDS);
+    driver.env().now += Duration::from_secs(10);
     for _ in 0..2 {
         assert_eq!(download(&mut driver, 18), (Error::SnapshotNotFound, true));
     }
@@ -567,6 +568,9 @@ fn contradicted_voter_keeps_its_log_until_it_is_reset() {
         assert_eq!(driver.env().status.epoch, Epoch(1));
         assert!(trouble_text(&mut driver).contains("--fetch-again"));
     }
+    driver.env().now += Duration::from_mins(1);
+    driver.fire().unwrap();
+    assert!(trouble_text(&mut driver).contains("Node 3 is in epoch"), "the reason remains");
     driver.close().unwrap();
     assert_eq!(node.log(), node.batches.concat());
 
@@ -578,6 +582,16 @@ fn contradicted_voter_keeps_its_log_until_it_is_reset() {
     assert_eq!(driver.env().status.epoch, Epoch(0));
     assert!(!grants(&mut driver, END));
     node.catch_up(&mut driver);
+}
+
+#[test]
+fn second_repair_keeps_what_the_first_has_set_aside() {
+    let node = Node::new("twice", 3, &[]);
+    node.damage_batch(4, IN_RECORDS);
+    node.start().unwrap().close().unwrap();
+    node.damage_batch(2, IN_RECORDS);
+    node.start().unwrap().close().unwrap();
+    assert_eq!(node.log().len() + node.set_aside().len(), node.batches.concat().len());
 }
 
 #[test]
