@@ -4,9 +4,9 @@
 //! Until it has fetched the records again, it does not campaign, and votes as if it still had them
 //! (Protocol-Aware Recovery, FAST 2018).
 //!
-//! If it does not know what it had, it first asks *all* other voters, as the recovery of Viewstamped
-//! Replication does. Whoever relies on it is among them. Until then it grants no vote, and fetches
-//! as a client, whose requests acknowledge nothing.
+//! If it does not know what it had, it first asks *all* other voters, as the recovery of
+//! Viewstamped Replication does. Whoever relies on it is among them. Until then it grants no vote,
+//! and fetches as a client, whose requests acknowledge nothing.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Keeps the bytes that a repair takes out of the metadata log, in files that end with `.set-aside`.
-//! No node reads or deletes them.
+//! Keeps the bytes that a repair takes out of the metadata log, in files that end with
+//! `.set-aside`. No node reads or deletes them.
 
 use std::path::{Path, PathBuf};
 

@@ -59,8 +59,8 @@ const UNKNOWN_NODE: NodeId = NodeId(-1);
 /// The replica id of a client that reads the log. It has no trace, and never counts as a voter.
 const CLIENT: NodeId = NodeId(-1);
 
-/// Returns the name under which `node` has sent a request. A node that is unsure of what it has lost
-/// fetches as a client.
+/// Returns the name under which `node` has sent a request. A node that is unsure of what it has
+/// lost fetches as a client.
 fn requester(node: NodeId, request: &Request) -> NodeId {
     if sender(request) == CLIENT { CLIENT } else { node }
 }
