@@ -228,7 +228,15 @@ impl Log {
         } else {
             checkpoint::epochs_text(self.epochs.entries())
         };
-        disk::create(&self.directory.join(LEADER_EPOCH))?.write_at(text.as_bytes(), 0)?;
+        let path = self.directory.join(LEADER_EPOCH);
+        let is_of_earlier_attempt = disk::exists(&path)?;
+        let epochs = disk::create(&path)?;
+        epochs.write_at(text.as_bytes(), 0)?;
+        if is_of_earlier_attempt {
+            // A power loss would bring the former epochs back, and a start does not compare them
+            // with flushed batches.
+            epochs.sync()?;
+        }
         if let Some(topic_id) = self.topic_id {
             let text = checkpoint::partition_metadata_text(topic_id);
             disk::create(&self.directory.join(PARTITION_METADATA))?.write_at(text.as_bytes(), 0)?;
@@ -452,27 +460,46 @@ impl Log {
                 begun = position;
             }
         }
-        let may_skip = !self.is_metadata;
         // If the log start offset is inside of a batch, the complete batch is appended and the log
         // start offset is unchanged.
         let start = self.start;
-        if let Some(Ok((_, StoredHeader::Batch(first)))) = headers(&batches[..whole]).next()
+        let restarted = if let Some(Ok((_, StoredHeader::Batch(first)))) =
+            headers(&batches[..whole]).next()
             && start == self.end
             && (first.base_offset + 1..first.next_offset()).contains(&start)
-            && may_skip
+            && !self.is_metadata
         {
-            self.restart_at(first.base_offset, now)?;
+            self.restart_at(first.base_offset, now)
+        } else {
+            Ok(())
+        };
+        let appended = restarted.and_then(|()| self.append_parts(&batches[..whole], cuts, now));
+        // The offsets must not decrease after an error either. The log is then empty, and its
+        // segment begins before it, as after a truncation to a start inside of a batch.
+        self.start = self.start.max(start);
+        if self.end < start {
+            (self.end, self.flushed) = (start, start);
         }
+        appended
+    }
+
+    /// Appends a leader's complete batches in parts, which are split at the positions `cuts`.
+    fn append_parts(
+        &mut self,
+        batches: &[u8],
+        cuts: Vec<usize>,
+        now: i64,
+    ) -> Result<Appended, LogError> {
+        let may_skip = !self.is_metadata;
         let mut from = 0;
         let mut all: Option<Appended> = None;
-        for to in cuts.into_iter().chain([whole]) {
+        for to in cuts.into_iter().chain([batches.len()]) {
             let part = self.append_batches(&batches[from..to], now, may_skip)?;
             let rolled = part.rolled || all.is_some_and(|all| all.rolled);
             let first_offset = all.map_or(part.first_offset, |all| all.first_offset);
             all = Some(Appended { first_offset, rolled, ..part });
             from = to;
         }
-        self.start = self.start.max(start);
         Ok(all.unwrap_or(Appended { first_offset: self.end, end_offset: self.end, rolled: false }))
     }
 

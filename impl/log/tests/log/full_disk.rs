@@ -131,6 +131,33 @@ fn a_restart_leaves_no_earlier_epochs_even_if_it_fails() {
 }
 
 #[test]
+fn a_failed_append_of_the_batch_around_the_start_keeps_the_offsets() {
+    // The first fails in the restart at the batch's base offset, the second in the append.
+    for failing in [Access::Create, Access::Write] {
+        let disk = Disk::mount(Path::new("/simulated/full-around-start"));
+        let directory = left_by_a_crash(&disk);
+        let mut log = open(&directory, Known::default());
+        log.restart_at(50, 0).unwrap();
+        let has_room = Arc::new(AtomicBool::new(false));
+        let observed = Arc::clone(&has_room);
+        disk.observe(move |access, path| {
+            let fails = access == failing
+                && path.ends_with("00000000000000000048.log")
+                && !observed.load(Ordering::Relaxed);
+            if fails { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) }
+        });
+        let around = batch(48, 4, 3, 5);
+        for _ in 0..2 {
+            assert!(is_out_of_room(&log.append_as_follower(&around, 0)));
+            assert_eq!((log.start_offset(), log.end_offset(), log.flushed_offset()), (50, 50, 50));
+        }
+        has_room.store(true, Ordering::Relaxed);
+        log.append_as_follower(&around, 0).unwrap();
+        assert_eq!((log.start_offset(), log.end_offset()), (50, 52));
+    }
+}
+
+#[test]
 fn retention_makes_room_where_all_has_expired() {
     let disk = Disk::mount(Path::new("/simulated/full-expired"));
     let directory = disk.path().join("t-0");

@@ -2,6 +2,7 @@
 //! change of a run, and again at every change of the recovery.
 //! `POWER_LOSS_TIMES=10 cargo test -p kraftig-log --test power_loss` runs ten times as many cases.
 
+mod epochs;
 mod everywhere;
 mod expected;
 mod failure;
