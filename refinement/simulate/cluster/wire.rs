@@ -58,6 +58,11 @@ impl Message {
         self.api_key == R::KEY
     }
 
+    /// Returns the correlation id, which a response shares with its request.
+    pub(crate) fn correlation_id(&self) -> Option<i32> {
+        self.request.get(4..)?.first_chunk().copied().map(i32::from_be_bytes)
+    }
+
     /// Returns the message with its header, but without the length.
     pub(crate) fn bytes(&self) -> &Bytes {
         self.response.as_ref().unwrap_or(&self.request)

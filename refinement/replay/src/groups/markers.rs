@@ -6,7 +6,6 @@ use kraftig_spec::controller::GROUPS_TOPIC;
 use kraftig_spec::coordinator::trace::Line;
 use kraftig_spec::group::Store;
 use kraftig_spec::partition::client_trace::{Line as ClientLine, Partition, Topic};
-use kraftig_spec::producer::Entry;
 use kraftig_spec::types::{Offset, TopicId};
 
 use super::Rule;
@@ -100,11 +99,10 @@ impl Markers {
         is_committed: bool,
     ) -> Result<(), Deviation> {
         let Some(running) = coordinator.replica(at) else { return Ok(()) };
-        let (offset, end) = (Offset(offset), Offset(offset.saturating_add(1)));
-        let entry = running.batches.between(offset, end).first().and_then(|stored| stored.entry);
-        let is_marker = matches!(entry, Some(Entry::Marker(marker))
-            if marker.producer_id == producer_id && marker.aborts != is_committed);
-        Rule::MarkerIsCommitted.require(is_marker, || {
+        let offset = Offset(offset);
+        let may_be_marker = running.batches.may_have_marker(offset, producer_id, is_committed);
+        Rule::MarkerIsCommitted.require(may_be_marker, || {
+            let entry = running.batches.entry_at(offset);
             let result = if is_committed { "commits" } else { "aborts" };
             format!("it {result} offsets of producer {producer_id}, but the log has {entry:?} at {offset}")
         })?;

@@ -51,7 +51,8 @@ deviations! {
     GroupRespondsAfterCommit,
     /// `OffsetFetch` returns the offsets that were committed at some time during the request.
     FetchesCommittedOffsets,
-    /// Groups end a transaction only for a committed marker of their log, with its result.
+    /// Groups end a transaction only for a committed marker of their log, with its result. If the
+    /// trace lacks the batch, as after a failed read, only its commit is checked.
     MarkerIsCommitted,
     /// A marker that was acknowledged ends its transaction in the groups.
     MarkerReachesGroups,

@@ -60,6 +60,19 @@ impl History {
         &later[..later.partition_point(|batch| batch.offset < to)]
     }
 
+    /// Returns the producer or the marker of the known batch at `offset`.
+    pub(crate) fn entry_at(&self, offset: Offset) -> Option<Entry> {
+        self.between(offset, Offset(offset.0.saturating_add(1))).first()?.entry
+    }
+
+    /// Whether the batch at `offset` is this marker, or is unknown. The trace lacks a batch that a
+    /// failing disk has not returned.
+    pub(crate) fn may_have_marker(&self, offset: Offset, producer_id: i64, commits: bool) -> bool {
+        offset < self.from
+            || matches!(self.entry_at(offset), Some(Entry::Marker(marker))
+                if marker.producer_id == producer_id && marker.aborts != commits)
+    }
+
     /// Returns the state of the producers at the end of the log.
     pub(crate) fn producers(&self) -> Option<&State> {
         self.state.as_ref()
@@ -186,5 +199,39 @@ impl History {
             at_most: Offset(state.last_stable_offset(log.start.0, high_watermark.0)),
             is_exact: high_watermark >= self.loaded_at,
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_spec::partition::trace::StoredBatch;
+    use kraftig_spec::producer::{Entry, Marker};
+    use kraftig_spec::types::{Epoch, Offset};
+
+    use super::History;
+
+    #[test]
+    fn only_an_untraced_batch_may_be_any_marker() {
+        let mut history = History::default();
+        // The log has grown to 27, and the trace lacks the batch at 26.
+        history.forget(Offset(27));
+        let marker =
+            Marker { producer_id: 7, epoch: 0, aborts: true, coordinator_epoch: 0, timestamp: 0 };
+        let batch = StoredBatch {
+            offset: Offset(27),
+            end: Offset(28),
+            leader_epoch: Epoch(0),
+            crc: 0,
+            timestamp: 0,
+            records: 0,
+            entry: Some(Entry::Marker(marker)),
+        };
+        assert!(history.append(&batch, true).is_ok());
+
+        assert!(history.may_have_marker(Offset(26), 7, true));
+        assert!(history.may_have_marker(Offset(27), 7, false));
+        assert!(!history.may_have_marker(Offset(27), 7, true), "another result");
+        assert!(!history.may_have_marker(Offset(27), 8, false), "another producer");
+        assert!(!history.may_have_marker(Offset(28), 7, false), "beyond the end");
     }
 }

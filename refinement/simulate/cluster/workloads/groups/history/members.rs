@@ -12,7 +12,7 @@ use kraftig_wire::Str;
 
 use super::super::Rule;
 use super::Partition;
-use super::view::{Evidence, View};
+use super::view::{Evidence, RequestId, View};
 use crate::cluster::anomaly::Anomaly;
 
 /// Coordinators round their clocks, and the hosts of a step have different times.
@@ -75,7 +75,7 @@ pub(super) struct Members {
     session: Duration,
     by_id: BTreeMap<Str, Member>,
     /// Requests without a response. A coordinator may still receive them.
-    pending: BTreeMap<(u64, Duration), Release>,
+    pending: BTreeMap<RequestId, Release>,
     /// A streams group counts as one of the consumer protocol.
     protocols: Vec<GroupProtocol>,
     /// Whether it is a streams group.

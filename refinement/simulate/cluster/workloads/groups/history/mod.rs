@@ -77,6 +77,7 @@ impl History {
             client: client.clone(),
             node: node.clone(),
             connection: message.connection,
+            correlation_id: message.correlation_id(),
             sent: message.requested_at,
             now: now(),
             horizon: self.horizons.at(node, message.requested_at),

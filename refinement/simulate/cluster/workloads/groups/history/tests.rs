@@ -13,7 +13,8 @@ use crate::cluster::anomaly::Anomaly;
 /// Returns a request that takes 1 ms, to a node whose last commit was sent at `horizon`.
 fn view(node: &str, sent: u64, horizon: u64) -> View {
     let [sent, now, horizon] = [sent, sent + 1, horizon].map(Duration::from_millis);
-    View { client: "client".into(), node: node.into(), connection: 0, sent, now, horizon }
+    let (client, node) = ("client".into(), node.into());
+    View { client, node, connection: 0, correlation_id: None, sent, now, horizon }
 }
 
 fn rule(result: Result<(), Anomaly>) -> String {
@@ -126,6 +127,18 @@ fn a_partition_moves_when_it_is_given_up_or_the_session_has_ended() {
     assert_eq!(assign(&mut members, 2000, 4), "");
     let accepted = |node| rule(members.accepted(&view(node, 2100, 90), "commit", &member("x"), 3));
     assert_eq!([accepted("a"), accepted("b")], ["FencedMemberFails", ""]);
+}
+
+#[test]
+fn a_heartbeat_is_disturbed_by_a_request_to_leave_that_is_sent_at_the_same_time() {
+    let mut members = with_owner();
+    let now = Duration::from_millis(400);
+    let [heartbeat, leave] =
+        [1, 2].map(|id| View { correlation_id: Some(id), now, ..view("a", 400, 90) });
+    let kept = Some(partitions());
+    members.release_requested(&heartbeat, Release { member: member("x"), kept });
+    members.release_requested(&leave, Release { member: member("x"), kept: None });
+    assert!(!members.release_answered(&heartbeat, &member("x")));
 }
 
 #[test]

@@ -13,6 +13,9 @@ use std::time::Duration;
 /// The name of a node.
 pub(super) type Node = Arc<str>;
 
+/// The connection, the time and the correlation id of a request.
+pub(super) type RequestId = (u64, Duration, Option<i32>);
+
 /// A response that shows a committed state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Evidence {
@@ -32,6 +35,7 @@ pub(super) struct View {
     pub(super) client: Arc<str>,
     pub(super) node: Node,
     pub(super) connection: u64,
+    pub(super) correlation_id: Option<i32>,
     pub(super) sent: Duration,
     /// The time of the response, or that of the request while there is none.
     pub(super) now: Duration,
@@ -54,9 +58,9 @@ impl View {
         Evidence { node: self.node.clone(), at: self.now }
     }
 
-    /// Identifies the request. No client sends two requests for the same thing at once.
-    pub(super) fn request(&self) -> (u64, Duration) {
-        (self.connection, self.sent)
+    /// Identifies the request. A consumer that closes may send a heartbeat and leave at once.
+    pub(super) fn request(&self) -> RequestId {
+        (self.connection, self.sent, self.correlation_id)
     }
 }
 
