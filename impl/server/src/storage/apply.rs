@@ -22,6 +22,7 @@ use super::partition::{self, LazyLog, Partition};
 use super::recovery::Unusable;
 use super::renames::Mark;
 use super::roles::RoleChanges;
+use super::strays::Stray;
 use super::topic_config::TopicConfig;
 use super::{FoundIn, HostedTopic, ReplicaManager, cores, in_parallel, lock, now_ms, recovery};
 
@@ -30,11 +31,13 @@ pub(super) struct New<'a> {
     pub(super) topic: &'a Arc<Topic>,
     pub(super) index: i32,
     pub(super) partition: &'a controller::Partition,
-    config: Arc<TopicConfig>,
+    pub(super) config: Arc<TopicConfig>,
     /// Its log directory. `None` if it was not found on the disk.
     pub(super) directory: Option<Arc<LogDirectory>>,
-    log: Option<Box<Log>>,
+    pub(super) log: Option<Box<Log>>,
     high_watermark: i64,
+    /// The stray directories that have its records, if it was not found under its own name.
+    pub(super) strays: Vec<Stray>,
 }
 
 impl<'a> New<'a> {
@@ -46,7 +49,8 @@ impl<'a> New<'a> {
         config: Arc<TopicConfig>,
         directory: Option<Arc<LogDirectory>>,
     ) -> Self {
-        Self { topic, index, partition, config, directory, log: None, high_watermark: 0 }
+        let strays = Vec::new();
+        Self { topic, index, partition, config, directory, log: None, high_watermark: 0, strays }
     }
 }
 
@@ -106,6 +110,7 @@ impl ReplicaManager {
         let strays = self.set_aside_unknown(found, new);
         self.forget_strays(&strays, &to_make);
         let may_create = self.stale_entries.forget(&self.directories, gone);
+        self.take_back(&mut to_make, !may_create);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
         self.assignments.supported.store(new.has_directory_assignment(), Ordering::Relaxed);
@@ -181,6 +186,7 @@ impl ReplicaManager {
         // At startup, a missing partition may be in a log directory that is offline.
         let may_wait =
             found.is_none() || !self.directories.iter().any(|directory| directory.is_offline());
+        let strays = self.strays(found.as_deref().unwrap_or_default());
         let mut to_make = Vec::new();
         let mut to_update = Vec::new();
         let mut new_unused = vec![0; self.directories.len()];
@@ -219,8 +225,13 @@ impl ReplicaManager {
                     .as_deref_mut()
                     .filter(|_| is_found)
                     .and_then(|found| self.remove_found(new, found, topic, *index, partition));
+                let strays = match found {
+                    Some(_) => Vec::new(),
+                    None => self.needed_strays(&strays, (topic.id, *index), partition),
+                };
                 let named = self.named_directory(partition);
                 if let Some(named) = named.filter(|_| found.is_none() && may_wait)
+                    && strays.is_empty()
                     && self.is_unused(partition)
                     && !(new.has_directory_assignment() && partition.directories.is_empty())
                 {
@@ -233,6 +244,7 @@ impl ReplicaManager {
                 to_make.push(New {
                     log,
                     high_watermark: high_watermark.unwrap_or_default(),
+                    strays,
                     ..new
                 });
             }
@@ -348,7 +360,7 @@ impl ReplicaManager {
     }
 
     /// Logs that a replica is unusable, and returns a placeholder for its log directory.
-    fn unusable(
+    pub(super) fn unusable(
         &self,
         topic: &Topic,
         index: i32,

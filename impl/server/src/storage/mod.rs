@@ -20,6 +20,7 @@ mod roles;
 mod shared_replicas;
 mod shutdown_files;
 mod stored_offsets;
+mod strays;
 mod throttle;
 mod topic_config;
 mod tracer;
@@ -141,6 +142,8 @@ struct FoundIn {
     replicas: Replicas,
     /// Replicas that were being moved here from another log directory.
     futures: HashMap<(String, i32), PathBuf>,
+    /// Replicas that earlier starts have set aside.
+    strays: Vec<PathBuf>,
 }
 
 impl FoundIn {
@@ -253,7 +256,11 @@ impl ReplicaManager {
             }
             let deleted = std::mem::take(&mut contents.deleted).into_iter();
             lock(&self.deleted).extend(deleted.map(|path| (Instant::now(), path)));
-            all.push(FoundIn { replicas, futures: contents.take_futures() });
+            all.push(FoundIn {
+                replicas,
+                futures: contents.take_futures(),
+                strays: contents.strays,
+            });
         }
         if opening.is_out_of_descriptors() {
             let limit = getrlimit(Resource::Nofile).current.unwrap_or_default();

@@ -60,6 +60,16 @@ pub(super) enum Unusable {
     Duplicate { path: PathBuf, other: PathBuf },
     #[error("it is in two log directories, and the cluster needs neither copy")]
     SpareDuplicate,
+    #[error(
+        "its records are in both {} and {}, which were set aside. Compare them (kraftig dump-log), stop the node, rename the more recent one to {name}, and restart the node",
+        .path.display(), .other.display()
+    )]
+    TwoStrays { path: PathBuf, other: PathBuf, name: String },
+    #[error(
+        "its records are in {}, which cannot get its name back while a log directory cannot be written. Free space, and restart the node",
+        .path.display()
+    )]
+    StrayWaits { path: PathBuf },
 }
 
 /// Whether an error concerns only the files that it names. Other errors mean a disk failure or a
@@ -163,6 +173,8 @@ pub(super) struct Contents {
     futures: Vec<Replica>,
     /// Replicas whose files are to be deleted.
     pub(super) deleted: Vec<PathBuf>,
+    /// Replicas that were set aside.
+    pub(super) strays: Vec<PathBuf>,
 }
 
 impl Contents {
@@ -200,6 +212,7 @@ impl Contents {
                     contents.futures.extend(future);
                 }
                 Some(PartitionDir::Deleted) => contents.deleted.push(path),
+                Some(PartitionDir::Stray) => contents.strays.push(path),
                 _ => {}
             }
         }
@@ -512,8 +525,8 @@ pub(super) fn set_aside(
         let topic: Arc<str> = topic.as_str().into();
         let keeps_name = |found: &Found| match &found.log {
             Ok(_) | Err(Unusable::SpareDuplicate) => false,
-            Err(Unusable::Duplicate { .. }) => true,
             Err(Unusable::Unopened { .. }) => found.topic_id().is_none(),
+            Err(_) => true,
         };
         for (index, found) in replicas.extract_if(.., |_, found| !keeps_name(found)) {
             let is_spare = found.is_spare();
