@@ -73,7 +73,9 @@ pub(super) async fn alter(admin: &mut Administrator) -> Option<()> {
 /// Limits the rate at which replicas of some topic catch up.
 pub(super) async fn throttle(admin: &mut Administrator) -> Option<()> {
     let (topic, ..) = any_partition(admin)?;
-    let rate = Some(admin.pick(&[5_000, 50_000]).to_string());
+    // The throttle outlasts the faults. A lower rate could keep a replica with large records from
+    // catching up in the time that progress may take.
+    let rate = Some(admin.pick(&[20_000, 50_000]).to_string());
     let rates = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
     let rates = rates.map(|key| (key, rate.clone())).into();
     change(admin, ConfigResource::all_brokers(), rates).await?;
