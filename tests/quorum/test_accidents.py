@@ -732,3 +732,51 @@ def test_a_voter_without_its_election_state_waits_for_all_others(tmp_path, kind,
         quorum.spawn(unsure)
         quorum.leader()
     quorum.is_healthy()
+
+
+# ---------- the records of brokers that are also voters
+def combined_nodes(base):
+    """Returns three nodes that have ended. KEPT has a record on the first two, and LATER on all."""
+    cluster = Cluster(base, combined="kkk", **SETTINGS)
+    cluster.start()
+    ids = list(cluster.voters)
+    with cluster[ids[0]].connect() as client:
+        for topic, replicas in ((KEPT, ids[:2]), (LATER, ids)):
+            until(f"{topic} is created", lambda: client.create_topic(topic, replicas=replicas)["ErrorCode"] in (0, TOPIC_ALREADY_EXISTS))
+            until("the record is written", lambda: client.produce(topic, batch(b"record"))["ErrorCode"] == 0)
+    cluster.caught_up()
+    cluster.kill(*ids)
+    return cluster, ids
+
+
+def has_both_records(cluster, ids):
+    cluster.start(*ids)
+    until("status reports no problem", lambda: run(KRAFTIG, "status", "-b", cluster[ids[0]].bootstrap, ok=False).returncode == 0)
+    for topic in (KEPT, LATER):
+        eq(read_partition(cluster[ids[0]].bootstrap, topic, 0), [b"record"], f"the records of {topic}")
+
+
+def test_voters_with_partitions_but_no_metadata_wait_for_all_others(tmp_path):
+    cluster, ids = combined_nodes(tmp_path)
+    for i in ids[:2]:
+        shutil.rmtree(cluster[i].metadata_log.parent)
+    cluster.spawn(*ids[:2])
+    for i in ids[:2]:
+        until(f"node {i} makes a survey", lambda: f"Node {i} may have lost metadata records" in cluster[i].output())
+    has_both_records(cluster, ids)
+
+
+def test_brokers_take_back_the_partitions_that_a_second_history_lacked(tmp_path):
+    cluster, ids = combined_nodes(tmp_path)
+    for i in ids[:2]:
+        shutil.rmtree(cluster[i].metadata_log.parent)
+        cluster[i].metadata_log.parent.mkdir()
+        cluster[i].metadata_log.touch()  # as in a copy from before the first election
+    cluster.start(*ids[:2])
+    for i in ids[:2]:
+        until(f"node {i} has strays", lambda: len([*cluster[i].dirs[0].glob("*-stray")]) == 2)
+    cluster.stop(ids[0])
+    cluster.kill(ids[1])
+    for i in ids[:2]:
+        run(KRAFTIG, "quorum", "reset", "--config", cluster[i].file, "--fetch-again")
+    has_both_records(cluster, ids)

@@ -194,7 +194,7 @@ pub struct Ensemble {
 pub enum EnsembleError {
     /// No directory is formatted and readable.
     #[error(
-        "No readable meta.properties files found. Run `kraftig storage format` on the log directories first."
+        "No readable meta.properties files found. Run `kraftig storage format` on the log directories first. If this node has run before, do not format it: check that its disks are mounted."
     )]
     NoneReadable,
     /// The metadata directory is offline.

@@ -60,7 +60,7 @@ pub(crate) fn format_new(
         node.cluster_id
     );
     node.format(&directories, metadata, false, out)?;
-    if is_one_of_many_voters(config) {
+    if config.is_one_of_many_voters() {
         let directory = MetaProperties::read(metadata)?.directory_id.unwrap_or(DirectoryId::ABSENT);
         mark_blank(&log, ReplicaKey { id: config.node_id, directory })?;
         tracing::info!(
@@ -88,12 +88,6 @@ pub(crate) fn unformatted(
 fn has_segments(log: &Path) -> Result<bool, Failure> {
     let is_segment = |name: &String| Path::new(name).extension().is_some_and(|end| end == "log");
     Ok(disk::exists(log)? && disk::list(log)?.iter().any(is_segment))
-}
-
-/// Returns whether this node is a voter of a quorum in which a majority can elect a leader without
-/// the other voters.
-fn is_one_of_many_voters(config: &Config) -> bool {
-    config.voters.len() > 2 && config.voters.iter().any(|voter| voter.id == config.node_id)
 }
 
 /// Returns whether the node can be a cluster by itself. A controller without a broker needs brokers

@@ -180,6 +180,12 @@ pub struct Config {
 }
 
 impl Config {
+    /// Returns whether this node is a static voter of a quorum in which a majority can elect a
+    /// leader without the other voters.
+    pub fn is_one_of_many_voters(&self) -> bool {
+        self.voters.len() > 2 && self.voters.iter().any(|voter| voter.id == self.node_id)
+    }
+
     /// Loads a file with `overrides`, and resolves the variables of config providers.
     pub fn load(path: &Path, overrides: &[(String, String)]) -> Result<Self, LoadError> {
         let mut warnings = Vec::new();

@@ -8,6 +8,7 @@ mod host_name;
 mod levels;
 mod lifecycle;
 mod locks;
+mod lost_metadata;
 mod membership;
 mod options;
 mod parts;

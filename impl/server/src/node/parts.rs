@@ -74,6 +74,7 @@ impl Parts {
         let (trace, of_controller) = open_tracers(&config, options.trace_dir.as_deref())?;
         let options = quorum_options(&config, &ensemble, &bound, security.controllers(), options)?;
         let (quorum, events) = block_in_place(|| {
+            super::lost_metadata::mark(&config, &options)?;
             let mut recovered = crate::quorum::recover(options)?;
             tiered::check_stored(&config, &mut recovered)?;
             let obstacle = check_levels(&config, &mut recovered, &decisions)?;

@@ -236,7 +236,7 @@ mod tests {
             remarks(&one),
             [
                 "Node 1 does not answer at old:1, its address as a voter.",
-                "Node 1 has lost metadata records or votes. It reports: M",
+                "Node 1 may have lost metadata records or votes. It reports: M",
             ]
         );
         let object = object(&[one], &Finding { leader: None, sentence: String::new() });

@@ -6,7 +6,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{ArgGroup, Args};
-use kraftig_log::disk;
+use kraftig_log::checkpoint::{read_clean_shutdown, write_clean_shutdown};
+use kraftig_log::disk::{self, DiskError};
 use kraftig_log::lock::LockError;
 use kraftig_server::config::{Config, HostPort};
 use kraftig_server::quorum::lost_majority::{NotRecovered, look};
@@ -20,7 +21,7 @@ use crate::storage::load;
 use crate::survey::words::count;
 
 /// What both ways mean for the partitions of brokers.
-const STRAY_PARTITIONS: &str = "Topics that only the former metadata had no longer exist. Brokers rename the directories of their partitions to *-stray, and keep the records in them.";
+const STRAY_PARTITIONS: &str = "Topics that only the former metadata had no longer exist. Brokers rename the directories of their partitions to *-stray, and keep the records in them. They take back those that the metadata needs again.";
 
 #[derive(Args)]
 #[group(skip)]
@@ -96,6 +97,7 @@ impl Reset {
                 "{file}: {why} Nothing was changed. If there is no other controller, restore the directory from a backup, or use --accept-loss."
             ));
         }
+        forget_broker_epoch(config)?;
         fetch_again(&options.directory, local, config.roles.controller)?;
         out.line(format!(
             "Done: the metadata log of node {}, its snapshots and its election state are set aside, in the files *.set-aside of {}. No node reads or deletes them.",
@@ -197,6 +199,18 @@ impl Reset {
             ))
         }
     }
+}
+
+/// Removes the broker epoch from the files of a clean shutdown. In another history, the same number
+/// is the registration of another process, whose records this one may lack.
+fn forget_broker_epoch(config: &Config) -> Result<(), DiskError> {
+    for directory in &config.log_dirs {
+        // The start takes an unreadable directory offline, and then makes no claim.
+        if matches!(read_clean_shutdown(directory), Ok(Some(_))) {
+            write_clean_shutdown(directory, -1)?;
+        }
+    }
+    Ok(())
 }
 
 /// Describes the records between the end of a log and the end that it `had`.

@@ -56,7 +56,7 @@ impl TroubleKind {
                 ("has", "have", "stopped serving because the cluster has two histories of metadata")
             }
             Self::Strangers => ("ignores", "ignore", "nodes with another history or other voters"),
-            Self::Repairing => ("has", "have", "lost metadata records or votes"),
+            Self::Repairing => ("may have", "may have", "lost metadata records or votes"),
             Self::Damaged => ("has", "have", "damaged metadata files"),
             Self::Unknown => ("reports", "report", "a trouble of a newer release"),
         };

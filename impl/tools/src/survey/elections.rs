@@ -120,7 +120,8 @@ fn problem(group: &[&WaitingPartition], brokers: &[Broker], commands: &Commands<
 /// Returns the note on what an unclean election would lose. Its command names only one partition,
 /// because the loss is permanent.
 pub(super) fn note(waiting: &[&WaitingPartition], commands: &Commands<'_>) -> Option<Finding> {
-    let blocked = waiting.iter().filter(|it| absent(it).next().is_some());
+    // No broker is awaited if all that had the records have lost their log directories.
+    let blocked = waiting.iter().filter(|it| absent(it).next().is_some() || awaited(it).is_empty());
     let electable: Vec<_> = blocked.filter_map(|it| Some((it, it.most_complete?))).collect();
     let (first, log) = electable.first()?;
     let others = match electable.len() - 1 {
@@ -233,7 +234,12 @@ mod tests {
                 "kraftig status -b a:1 --watch",
             ]
         );
-        assert_eq!(findings(&[waiting(0, &[], None)]).len(), 0);
+    }
+
+    #[test]
+    fn a_partition_that_awaits_no_broker_needs_an_unclean_election() {
+        let found = findings(&[waiting(0, &[], None)]);
+        assert!(found.len() == 2 && found[0].starts_with("An unclean election"), "{found:?}");
     }
 
     #[test]

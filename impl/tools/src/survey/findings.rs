@@ -14,6 +14,7 @@ use super::{
     Broker, BrokerState, Finding, Group, Limits, PartitionState, Quorum, Survey, VoterState,
     elections, histories,
 };
+use crate::quorum::TroubleKind;
 
 /// The free space below which a disk counts as full. A node with less does not recover from a full
 /// metadata disk.
@@ -199,6 +200,8 @@ impl Findings<'_> {
             let contact = self.commands.contact(broker.address.as_deref().unwrap_or_default());
             let (kind, advice, command) = match state {
                 BrokerState::Online => continue,
+                // It runs, and has a problem of its own.
+                _ if self.is_contradicted(*id) => continue,
                 BrokerState::Fenced => (
                     "broker-fenced",
                     "It is starting, stopping, or cut off from the controller",
@@ -218,6 +221,12 @@ impl Findings<'_> {
             };
             self.problem(kind, format!("Broker {id}{place} {what}. {advice}."), command);
         }
+    }
+
+    fn is_contradicted(&self, node: i32) -> bool {
+        let mut voters = self.survey.quorum.iter().flat_map(|quorum| &quorum.voters);
+        let trouble = voters.find(|it| it.id == Some(node)).and_then(|it| it.trouble.as_ref());
+        trouble.is_some_and(|trouble| trouble.kind == TroubleKind::Contradicted)
     }
 
     fn disks(&mut self, broker: &Broker, gaps: &Gaps) {

@@ -29,7 +29,7 @@ pub(super) fn of_controllers(quorum: &Quorum, commands: &Commands<'_>) -> Vec<Fi
             ),
             TroubleKind::Repairing => (
                 "controller-repairing",
-                "The repair needs a leader, and may need all other voters. Keep them running"
+                "The repair needs a leader, and may need all other voters, as does the first start of a cluster that formats itself. Keep them running"
                     .to_owned(),
             ),
             TroubleKind::Damaged => (

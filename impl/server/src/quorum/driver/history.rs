@@ -114,19 +114,27 @@ impl<E: Environment> Driver<E> {
         }
         let own = format!("Node {id} {}.", describe_claim(&own));
         let reset = "kraftig quorum reset --config FILE --fetch-again";
+        let is_static = !self.state.config().voters.is_empty();
+        let key =
+            format!("controller.quorum.{}", if is_static { "voters" } else { "bootstrap.servers" });
+        let if_new = if self.state.log().position() == Position::default() {
+            ". A new cluster whose nodes have formatted themselves reports this until all voters run"
+        } else {
+            ""
+        };
         match trouble {
             Trouble::Contradicted => format!(
                 "The cluster has two histories of metadata, so node {id} has stopped serving and keeps its files. {own}{others} \
-                 Stop this node. If the others are right, run `{reset}` with its configuration, check its controller.quorum.voters, and \
+                 Stop this node. If the others are right, run `{reset}` with its configuration, check its {key}, and \
                  start it. If this node is right, stop the others too, and give them their disks back or reset them"
             ),
             Trouble::Strangers => format!(
                 "Node {id} ignores nodes that do not share its history of metadata. {own}{others} \
-                 Stop the nodes that are wrong, check their controller.quorum.voters, and run `{reset}` with their configuration"
+                 Stop the nodes that are wrong, check their {key}, and run `{reset}` with their configuration"
             ),
             Trouble::Repairing if self.state.is_unsure() => format!(
                 "Node {id} may have lost metadata records or votes. It neither votes nor counts for a majority until \
-                 all other voters have answered it{}. If one of them is gone for good, stop this node and run `kraftig quorum reset \
+                 all other voters have answered it{}{if_new}. If a voter is gone for good, stop this node and run `kraftig quorum reset \
                  --config FILE --accept-loss`",
                 missing(&self.state.unanswered())
             ),

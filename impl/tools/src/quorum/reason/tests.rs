@@ -446,7 +446,7 @@ fn a_majority_leads_despite_the_trouble_of_a_voter() {
     leads(
         &[says(1, troubled(Repairing, follows())), leader(), says(3, troubled(Damaged, follows()))],
         (2, 7),
-        "Node 2 leads epoch 7; 1 has lost metadata records or votes, 3 has damaged metadata files.",
+        "Node 2 leads epoch 7; 1 may have lost metadata records or votes, 3 has damaged metadata files.",
     );
     // The epoch of another history is no sign of an election.
     let stopped = says(1, troubled(Contradicted, answer("Resigned", 90, Some(1))));
@@ -458,7 +458,7 @@ fn a_majority_leads_despite_the_trouble_of_a_voter() {
     // During its survey, a voter knows the leader, but acknowledges nothing.
     fails_with(
         &[says(1, troubled(Repairing, follows())), leader(), voter(3, Outcome::Refused)],
-        &["No majority: only 1 of 3 voters", "1 has lost metadata records or votes"],
+        &["No majority: only 1 of 3 voters", "1 may have lost metadata records or votes"],
     );
 }
 
@@ -470,22 +470,26 @@ fn voters_that_wait_for_lost_records() {
     fails_with(
         &[says(1, waiting()), repairing(2), voter(3, Outcome::Refused)],
         &[
-            "No leader: 2 of 3 voters cannot take part fully (3 refuses connections, 2 has lost metadata records or votes).",
+            "No leader: 2 of 3 voters cannot take part fully (3 refuses connections, 2 may have lost metadata records or votes).",
             "waits for all other voters. Start the missing voters.",
             "kraftig quorum recover",
         ],
     );
     fails_with(
         &[says(1, waiting()), repairing(2), repairing(3)],
-        &["(2 and 3 have lost metadata records or votes)", "--accept-loss", "docs/accidents.md"],
+        &[
+            "(2 and 3 may have lost metadata records or votes)",
+            "--accept-loss",
+            "docs/accidents.md",
+        ],
     );
     fails_with(
         &[says(1, waiting()), says(2, waiting()), repairing(3)],
-        &["an election is due. In addition, 3 has lost metadata records or votes."],
+        &["an election is due. In addition, 3 may have lost metadata records or votes."],
     );
     fails_with(
         &[voter(1, Outcome::Refused), voter(2, Outcome::Refused), repairing(3)],
-        &["2 of 3 voters cannot be reached", "In addition, 3 has lost"],
+        &["2 of 3 voters cannot be reached", "In addition, 3 may have lost"],
     );
 }
 
