@@ -41,7 +41,7 @@ pub use event::{
     Fetched, IsrMember, Request,
 };
 pub use read::{Ends, Isolation, Reader};
-pub use report::{LogReport, MAX_REPORTED_EPOCHS};
+pub use report::{LogReport, MAX_REPORTED_EPOCHS, must_flush_to_report};
 pub use state::{Asked, Known, Leader, Log, NotWritable, Peer, Replica, Role, Unreadable};
 pub use write::{Acks, Delay, PendingWrites, WriteFailure, safe_end};
 

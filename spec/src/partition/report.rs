@@ -41,12 +41,20 @@ impl LogReport {
     }
 }
 
+/// Whether a log has to be flushed before it is reported. The winner of a comparison becomes the
+/// only candidate, so with `flush.messages=1` it must not lose what it has reported.
+#[mutable]
+pub fn must_flush_to_report(log: &impl Log) -> bool {
+    log.safe_end() < log.end()
+}
+
 #[mutable]
 impl Replica {
-    /// Returns the report of the log, if the partition has no leader and other replicas.
+    /// Returns the report of the log, if the partition has no leader and other replicas, and the
+    /// log [needs no flush](must_flush_to_report).
     pub fn log_report(&self, log: &impl Log) -> Option<LogReport> {
         let known = &self.known;
-        if known.leader.is_some() || known.replicas.len() < 2 {
+        if known.leader.is_some() || known.replicas.len() < 2 || must_flush_to_report(log) {
             return None;
         }
         let last = log.last_epoch().map(|epoch| EpochEnd { epoch, end: log.end() });

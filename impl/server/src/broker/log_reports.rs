@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use imbl::ordmap::DiffItem;
-use kraftig_host::task::block_in_place;
+use kraftig_host::task::{block_in_place, spawn_in};
 use kraftig_spec::controller::{Image, Topic};
 use kraftig_spec::partition::LogReport;
 use kraftig_spec::types::{NodeId, TopicId};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::report_logs_request::{ReportLogsRequest, ReportedEpoch, ReportedLog};
+use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::Broker;
 use crate::controller::comparisons::Reports;
-use crate::storage::TopicRef;
+use crate::storage::{TopicRef, flush};
 
 /// Maximum number of logs in a request.
 const MAX_LOGS_PER_REQUEST: usize = 5000;
@@ -30,6 +31,7 @@ pub(crate) async fn report(broker: Arc<Broker>) {
     let mut controller = broker.to_controller.leadership();
     let mut leaderless = Leaderless::default();
     let mut reported = BTreeSet::new();
+    let (mut flushes, mut flushing) = (JoinSet::new(), BTreeSet::new());
     loop {
         leaderless.update(&broker.metadata.load_full(), broker.id());
         reported.retain(|(key, epoch)| leaderless.epochs.get(key) == Some(epoch));
@@ -41,6 +43,19 @@ pub(crate) async fn report(broker: Arc<Broker>) {
                 block_in_place(|| due.iter().filter_map(|(key, _)| log(&broker, *key)).collect());
             if !logs.is_empty() && send(&broker, &logs).await {
                 reported.extend(logs.iter().map(|(key, log)| (*key, log.leader_epoch.0)));
+            }
+        }
+        while let Some(flushed) = flushes.try_join_next() {
+            match flushed {
+                Ok(key) => drop(flushing.remove(&key)),
+                Err(_) => flushing.clear(),
+            }
+        }
+        for (key, _) in due.iter().filter(|entry| !reported.contains(entry)) {
+            if !flushing.contains(key)
+                && block_in_place(|| begin_flush(&broker, *key, &mut flushes))
+            {
+                flushing.insert(*key);
             }
         }
         let is_complete = due.iter().all(|entry| reported.contains(entry));
@@ -93,6 +108,18 @@ impl Leaderless {
 fn log(broker: &Broker, key: Key) -> Option<(Key, LogReport)> {
     let partition = broker.replicas.find(TopicRef::Id(key.0.0), key.1).ok()?;
     Some((key, partition.log_report()?))
+}
+
+/// Begins to flush a log, if it cannot be reported before. Returns whether it has.
+fn begin_flush(broker: &Broker, key: Key, flushes: &mut JoinSet<Key>) -> bool {
+    let Ok(partition) = broker.replicas.find(TopicRef::Id(key.0.0), key.1) else { return false };
+    let Some(end) = partition.to_flush_for_report() else { return false };
+    spawn_in(flushes, async move {
+        // A failed flush is repeated with the report.
+        let _ = flush(partition, end).await;
+        key
+    });
+    true
 }
 
 /// Returns whether the controller has accepted the reports, or has no use for them.

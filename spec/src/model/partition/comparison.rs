@@ -17,7 +17,7 @@ use crate::controller::{
 };
 use crate::model::metadata::{self, TOPIC};
 use crate::model::set::{BROKERS, Names, Renamed, Set, moved, node};
-use crate::partition::Replica;
+use crate::partition::{Replica, must_flush_to_report};
 use crate::types::{Epoch, Offset};
 
 /// The leader epoch in which decisions are computed. It is later than those of all records.
@@ -73,6 +73,14 @@ impl Reports {
     pub(super) fn current(&self) -> Set {
         let is_current = |it: Report| it.has_current_process && it.has_current_epoch;
         Set::first(BROKERS as u8).filter(|id| self.stored[usize::from(id)].is_some_and(is_current))
+    }
+
+    /// The log that a broker's current process has reported in the current leader epoch. The report
+    /// is stored or delayed.
+    pub(super) fn current_log(&self, id: u8) -> Option<Records> {
+        let late = self.late.filter(|late| late.by == id).map(|late| late.report);
+        let mut reports = self.stored[usize::from(id)].into_iter().chain(late);
+        reports.find(|it| it.has_current_process && it.has_current_epoch).map(|it| it.log)
     }
 
     /// The stored reports and the delayed one.
@@ -231,6 +239,9 @@ impl Successors<'_> {
     fn reports(&mut self, id: u8) {
         let State { reports, faults_stopped, .. } = *self.state;
         let mut next = self.with_newest_metadata(id);
+        if must_flush_to_report(&next.node(id).seen(self.has(Switch::Flushes))) {
+            return;
+        }
         let log = next.node(id).log;
         let report = Report { log, has_current_process: true, has_current_epoch: true };
         if reports.stored[usize::from(id)] == Some(report) {

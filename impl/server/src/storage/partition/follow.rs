@@ -3,8 +3,8 @@
 use kraftig_log::start_of_batches;
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{
-    Effect, Event, FetchAnswer, Fetched, Log as _, LogReport, Replica, Request, Role, requests,
-    step,
+    Effect, Event, FetchAnswer, Fetched, Log as _, LogReport, Replica, Request, Role,
+    must_flush_to_report, requests, step,
 };
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
@@ -51,6 +51,13 @@ impl Partition {
         let state = self.lock();
         let is_online = state.log.is_some() && !self.directory.is_offline();
         state.replica.log_report(&state.view()).filter(|_| is_online)
+    }
+
+    /// Returns the end of the log if that has to be flushed before there is a report.
+    pub(crate) fn to_flush_for_report(&self) -> Option<i64> {
+        let state = self.lock();
+        let log = state.log.as_ref().filter(|_| must_flush_to_report(&state.view()))?;
+        Some(log.end_offset())
     }
 
     /// Returns the next action for a follower of `leader`.
