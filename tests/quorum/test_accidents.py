@@ -7,6 +7,7 @@ import itertools
 import json
 import os
 import shutil
+from typing import Any
 from urllib.error import HTTPError
 from urllib.request import ProxyHandler, build_opener
 
@@ -31,7 +32,7 @@ MARKS = "kraftig-history"
 SECTOR = 512
 TOPIC_ALREADY_EXISTS = 36
 REPAIRED = "The metadata log of this node is in order again"
-SETTINGS = {
+SETTINGS: dict[str, Any] = {
     "controller_quorum_election_timeout_ms": 300,
     "controller_quorum_fetch_timeout_ms": 1000,
     "broker_heartbeat_interval_ms": 500,
@@ -779,4 +780,5 @@ def test_brokers_take_back_the_partitions_that_a_second_history_lacked(tmp_path)
     cluster.kill(ids[1])
     for i in ids[:2]:
         run(KRAFTIG, "quorum", "reset", "--config", cluster[i].file, "--fetch-again")
+    eq(json.loads((cluster[ids[0]].dirs[0] / ".kafka_cleanshutdown").read_text())["brokerEpoch"], -1, "the epoch of the other history")
     has_both_records(cluster, ids)

@@ -19,7 +19,7 @@ use kraftig_spec::types::TopicId;
 use super::directory::LogDirectory;
 use super::location::Location;
 use super::partition::{self, LazyLog, Partition};
-use super::recovery::Unusable;
+use super::recovery::{Found, Unusable};
 use super::renames::Mark;
 use super::roles::RoleChanges;
 use super::strays::Stray;
@@ -35,7 +35,7 @@ pub(super) struct New<'a> {
     /// Its log directory. `None` if it was not found on the disk.
     pub(super) directory: Option<Arc<LogDirectory>>,
     pub(super) log: Option<Box<Log>>,
-    high_watermark: i64,
+    pub(super) high_watermark: i64,
     /// The stray directories that have its records, if it was not found under its own name.
     pub(super) strays: Vec<Stray>,
 }
@@ -66,7 +66,7 @@ struct Plan<'a> {
 }
 
 /// A log that was on the disk, and its high watermark.
-type Opened = (Box<Log>, i64);
+pub(super) type Opened = (Box<Log>, i64);
 
 /// Whether a replica has to process a change. Most changes are of directories only, and the
 /// partition may be locked by a write to a slow disk. A leader always needs the latest partition
@@ -110,7 +110,7 @@ impl ReplicaManager {
         let strays = self.set_aside_unknown(found, new);
         self.forget_strays(&strays, &to_make);
         let may_create = self.stale_entries.forget(&self.directories, gone);
-        self.take_back(&mut to_make, !may_create);
+        self.settle_strays(new, &mut to_make, !may_create);
         self.place(&mut to_make, is_first, &new_unused);
         let made = self.make(to_make, may_create);
         self.assignments.supported.store(new.has_directory_assignment(), Ordering::Relaxed);
@@ -186,7 +186,7 @@ impl ReplicaManager {
         // At startup, a missing partition may be in a log directory that is offline.
         let may_wait =
             found.is_none() || !self.directories.iter().any(|directory| directory.is_offline());
-        let strays = self.strays(found.as_deref().unwrap_or_default());
+        let is_first = found.is_some();
         let mut to_make = Vec::new();
         let mut to_update = Vec::new();
         let mut new_unused = vec![0; self.directories.len()];
@@ -225,9 +225,10 @@ impl ReplicaManager {
                     .as_deref_mut()
                     .filter(|_| is_found)
                     .and_then(|found| self.remove_found(new, found, topic, *index, partition));
-                let strays = match found {
-                    Some(_) => Vec::new(),
-                    None => self.needed_strays(&strays, (topic.id, *index), partition),
+                let strays = if is_first && found.is_none() {
+                    self.needed_strays((topic.id, *index), partition)
+                } else {
+                    Vec::new()
                 };
                 let named = self.named_directory(partition);
                 if let Some(named) = named.filter(|_| found.is_none() && may_wait)
@@ -259,7 +260,9 @@ impl ReplicaManager {
         for (directory, found) in self.directories.iter().zip(found) {
             let left = if new.unreplayed.is_none() {
                 self.trace_strays(directory.id, &found.replicas);
-                recovery::set_aside(directory, found.replicas, &mut strays)
+                let (left, renamed) = recovery::set_aside(directory, found.replicas, &mut strays);
+                self.add_strays(directory, renamed);
+                left
             } else {
                 if !found.replicas.is_empty() {
                     tracing::warn!(
@@ -329,20 +332,32 @@ impl ReplicaManager {
         let taken = taken.map(|(directory, replica)| (directory, Some(replica)));
         let (directory, replica) =
             taken.or_else(|| self.take_copy(found, topic, index, partition))?;
-        let Some(mut replica) = replica else { return Some((directory.clone(), None)) };
+        let Some(replica) = replica else { return Some((directory.clone(), None)) };
+        Some(self.use_found(image, directory, (topic, index, partition), replica))
+    }
+
+    /// Returns the directory of a replica on the disk, and its log with the high watermark unless
+    /// the log is unusable.
+    pub(super) fn use_found(
+        &self,
+        image: &Image,
+        directory: &Arc<LogDirectory>,
+        (topic, index, partition): (&Topic, i32, &controller::Partition),
+        mut replica: Found,
+    ) -> (Arc<LogDirectory>, Option<Opened>) {
         // In a comparison, a log with a gap would pass for a complete one.
         if (partition.will_follow(self.node_id) || controller::is_compared(image, partition))
             && let Err(error) = replica.truncate_at_gap()
         {
             directory.fail(&error);
         }
-        Some(match replica.log {
+        match replica.log {
             Ok(log) => (directory.clone(), Some((Box::new(log), replica.high_watermark))),
             Err(error) => {
                 directory.preserve_checkpoints(topic.name.clone(), index);
                 (self.unusable(topic, index, &replica.path, &error), None)
             }
-        })
+        }
     }
 
     /// Closes replicas without renaming them, and preserves their checkpoints for a node that knows
@@ -360,7 +375,7 @@ impl ReplicaManager {
     }
 
     /// Logs that a replica is unusable, and returns a placeholder for its log directory.
-    pub(super) fn unusable(
+    fn unusable(
         &self,
         topic: &Topic,
         index: i32,

@@ -192,6 +192,13 @@ impl LogDirectory {
     pub(super) fn preserve_checkpoints(&self, topic: Arc<str>, index: i32) {
         lock(&self.checkpoints).kept.insert((topic, index));
     }
+
+    /// Writes the entries of a stray that is taken back. Returns `false` on failure.
+    pub(super) fn restore_checkpoints(&self, name: &Name, recovery_point: i64, start: i64) -> bool {
+        let mut files = lock(&self.checkpoints);
+        files.set(RECOVERY_POINT, self, [(name.clone(), recovery_point)])
+            && (start == 0 || files.set(LOG_START, self, [(name.clone(), start)]))
+    }
 }
 
 /// The entries of partitions that move to another log directory. No other thread writes the files

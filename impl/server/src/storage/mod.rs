@@ -107,6 +107,8 @@ pub struct ReplicaManager {
     recovery_threads: usize,
     /// The replicas found in each of `directories`, until the first image is applied.
     found: Mutex<Option<Vec<FoundIn>>>,
+    /// The replicas that were set aside, and may be needed again.
+    strays: Mutex<strays::Strays>,
     /// Log directories with replicas that were not recovered after a crash. They must not be marked
     /// as cleanly shut down.
     unrecovered: Mutex<HashSet<PathBuf>>,
@@ -142,8 +144,6 @@ struct FoundIn {
     replicas: Replicas,
     /// Replicas that were being moved here from another log directory.
     futures: HashMap<(String, i32), PathBuf>,
-    /// Replicas that earlier starts have set aside.
-    strays: Vec<PathBuf>,
 }
 
 impl FoundIn {
@@ -211,6 +211,7 @@ impl ReplicaManager {
             clean: directories.iter().map(|dir| dir.clean).collect(),
             recovery_threads: recovery_threads(config),
             found: Mutex::default(),
+            strays: Mutex::default(),
             unrecovered: Mutex::new(
                 directories.iter().filter(|dir| !dir.clean).map(|dir| dir.path.clone()).collect(),
             ),
@@ -256,11 +257,8 @@ impl ReplicaManager {
             }
             let deleted = std::mem::take(&mut contents.deleted).into_iter();
             lock(&self.deleted).extend(deleted.map(|path| (Instant::now(), path)));
-            all.push(FoundIn {
-                replicas,
-                futures: contents.take_futures(),
-                strays: contents.strays,
-            });
+            all.push(FoundIn { replicas, futures: contents.take_futures() });
+            self.add_strays(directory, contents.strays);
         }
         if opening.is_out_of_descriptors() {
             let limit = getrlimit(Resource::Nofile).current.unwrap_or_default();

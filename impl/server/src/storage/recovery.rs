@@ -24,7 +24,7 @@ use super::renames::Mark;
 use super::stored_offsets::{
     CHECKPOINTS, Ends, correct, offsets, or_offline, read_offsets, warn_of_short_logs,
 };
-use super::{FoundIn, in_parallel, now_ms};
+use super::{FoundIn, in_parallel, now_ms, strays};
 
 /// The directory of the metadata log, which belongs to the quorum.
 const METADATA_DIR: &str = "__cluster_metadata-0";
@@ -61,12 +61,12 @@ pub(super) enum Unusable {
     #[error("it is in two log directories, and the cluster needs neither copy")]
     SpareDuplicate,
     #[error(
-        "its records are in both {} and {}, which were set aside. Compare them (kraftig dump-log), stop the node, rename the more recent one to {name}, and restart the node",
+        "its records are in both {} and {}, which were set aside. Compare them (kraftig dump-log), stop the node, rename the one with the later leader epoch and offset to {name}, and restart the node",
         .path.display(), .other.display()
     )]
     TwoStrays { path: PathBuf, other: PathBuf, name: String },
     #[error(
-        "its records are in {}, which cannot get its name back while a log directory cannot be written. Free space, and restart the node",
+        "its records are in {}, which cannot get its name back while a log directory is offline or full. Correct that, and restart the node",
         .path.display()
     )]
     StrayWaits { path: PathBuf },
@@ -292,6 +292,10 @@ pub(super) struct Found {
 }
 
 impl Found {
+    pub(super) fn unusable(path: &Path, why: Unusable) -> Self {
+        Self { path: path.to_owned(), log: Err(why), high_watermark: 0, gap: None }
+    }
+
     /// Truncates the log at its gap, so that a follower fetches what is missing. It would otherwise
     /// rejoin the ISR without committed records. Only for a log that is not the last copy: the gap
     /// may be harmless.
@@ -388,7 +392,7 @@ pub(super) fn open(
         is_complete &= matches!(opened, Some(None | Some(Ok(_))));
         let Some(Some(opened)) = opened else { continue };
         let mut log = opened.map(|(log, recovery)| {
-            log_recovery(replica, &log, &recovery);
+            log_recovery(&replica.topic, replica.index, &log, &recovery);
             log
         });
         let found = found.entry(replica.topic.clone()).or_default();
@@ -405,8 +409,7 @@ pub(super) fn open(
     (found, is_complete)
 }
 
-fn log_recovery(replica: &Replica, log: &Log, recovery: &kraftig_log::Recovery) {
-    let Replica { topic, index, .. } = replica;
+pub(super) fn log_recovery(topic: &str, index: i32, log: &Log, recovery: &kraftig_log::Recovery) {
     if let Some(damage) = &recovery.damage_kept {
         tracing::warn!(
             "{topic}-{index}: {damage}. The batch was flushed, so it remains in the log"
@@ -514,13 +517,14 @@ pub(super) fn finish_move(
 }
 
 /// Renames the replicas that the metadata does not need to `-stray`, and adds them to `gone`.
-/// Returns those that keep their names: needed duplicates, and replicas that can neither be opened
-/// nor assigned to a topic.
+/// Returns the new paths, after the replicas that keep their names: needed duplicates, and those
+/// that can neither be opened nor assigned to a topic.
 pub(super) fn set_aside(
     directory: &LogDirectory,
     mut replicas: Replicas,
     gone: &mut Vec<(Arc<str>, i32)>,
-) -> Replicas {
+) -> (Replicas, Vec<PathBuf>) {
+    let mut renamed = Vec::new();
     for (topic, replicas) in &mut replicas {
         let topic: Arc<str> = topic.as_str().into();
         let keeps_name = |found: &Found| match &found.log {
@@ -531,9 +535,17 @@ pub(super) fn set_aside(
         for (index, found) in replicas.extract_if(.., |_, found| !keeps_name(found)) {
             let is_spare = found.is_spare();
             let aside = match found.log {
-                Ok(log) => log.set_aside(),
+                Ok(mut log) => {
+                    let stored = strays::store_offsets(&mut log, found.high_watermark, found.gap);
+                    if let Err(error) = stored {
+                        tracing::warn!("{topic}-{index} cannot be taken back later: {error}");
+                        directory.fail(&error);
+                    }
+                    log.set_aside()
+                }
                 Err(_) => partition_dir::set_aside(&found.path).map_err(LogError::from),
             };
+            renamed.extend(aside.as_ref().ok().cloned());
             match aside {
                 Ok(path) if is_spare => tracing::warn!(
                     "{topic}-{index}: {}. Renamed this one to {}",
@@ -557,7 +569,7 @@ pub(super) fn set_aside(
             }
         }
     }
-    replicas
+    (replicas, renamed)
 }
 
 /// Renames the directory of an unusable replica to `-stray` when its topic is deleted.

@@ -32,7 +32,7 @@ impl Node {
         (answer.error_code, answer.low_watermark)
     }
 
-    async fn delete(&self, offset: i64) -> (i16, i64) {
+    pub(super) async fn delete(&self, offset: i64) -> (i16, i64) {
         self.delete_of("t", 0, offset).await
     }
 

@@ -1,6 +1,5 @@
 //! Restarts, deletions, retention, and large numbers of partitions.
 
-use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
@@ -121,50 +120,6 @@ async fn unknown_partitions_are_renamed() {
         assert!(file.metadata().unwrap().len() < 4096, "{:?} is preallocated", file.file_name());
     }
     assert_eq!(replicas.find(TopicRef::Name("t"), 0).unwrap().offsets().unwrap().high_watermark, 0);
-}
-
-/// Returns a node that has started in a history in which `t` is another topic, and the first image.
-async fn in_a_second_history() -> (Node, Image) {
-    let mut node = Node::new();
-    node.produce("t", batch(3)).await;
-    let first = node.image.clone();
-    remove(&mut node.image, "t");
-    put(&mut node.image, topic("t", 9, 1));
-    (node.after_stop(), first)
-}
-
-fn strays(node: &Node) -> Vec<PathBuf> {
-    let all = std::fs::read_dir(node.directory.path()).unwrap().map(|it| it.unwrap().path());
-    all.filter(|path| path.to_string_lossy().ends_with("-stray")).collect()
-}
-
-#[tokio::test]
-async fn a_stray_that_the_cluster_relies_on_is_taken_back() {
-    let (mut node, first) = in_a_second_history().await;
-    node.config("t", &[("internal.segment.bytes", "200"), ("retention.ms", "1000")]);
-    for age in [5000, 0] {
-        node.produce("t", batch_at(2, now_ms() - age)).await;
-    }
-    // The log start in the checkpoint belongs to the other topic.
-    node.replicas.find(TopicRef::Name("t"), 0).unwrap().clean(now_ms(), i64::MIN);
-    node.image = first;
-    let node = node.after_stop();
-    assert_eq!(found(&node.fetch_from("t", 0).await), [(0, LEADER_EPOCH, 3)]);
-    assert_eq!(strays(&node).len(), 1, "the replica of the second history");
-    assert_eq!(found(&node.after_crash().fetch_from("t", 0).await), [(0, LEADER_EPOCH, 3)]);
-}
-
-#[tokio::test]
-async fn two_strays_of_a_replica_keep_it_offline() {
-    let (mut node, first) = in_a_second_history().await;
-    let other = node.directory.path().join(format!("t-0.{}-stray", "a".repeat(32)));
-    let stray = strays(&node).remove(0);
-    std::fs::create_dir(&other).unwrap();
-    copy(&stray, &other);
-    node.image = first;
-    let node = node.after_stop();
-    assert_eq!(outcome(&node.produce("t", batch(1)).await).0, ErrorCode::KAFKA_STORAGE_ERROR.0);
-    assert_eq!(strays(&node).len(), 2);
 }
 
 #[tokio::test]

@@ -16,6 +16,7 @@ mod renames;
 mod replicas;
 mod sessions;
 mod shown;
+mod strays;
 mod transactions;
 
 use std::collections::BTreeMap;
