@@ -41,6 +41,7 @@ impl Step<'_> {
                 return Err(Error::TooLarge);
             }
         }
+        let upgraded_in = upgraded.as_ref().map(|consumer| consumer.epoch);
         if let Some(consumer) = upgraded {
             self.upgrade(consumer);
         }
@@ -52,6 +53,13 @@ impl Step<'_> {
         let before = self.consumer().members.get(id).map(|member| &*member.about);
         let about = updated_record(before, heartbeat);
         let subscription_changed = self.update_member(id, about);
+        // A static member that replaces a classic one begins no epoch. The classic group may have
+        // been in a rebalance, or not have noticed new partitions yet.
+        if upgraded_in == Some(self.consumer().epoch)
+            && !self.consumer().targets_match(self.context.topics)
+        {
+            self.maybe_bump_group_epoch(true);
+        }
         if !self.is_in_assignment_interval() {
             self.assign();
         }

@@ -29,6 +29,17 @@ impl Consumer {
         hash::topics(self.topics().filter_map(|name| Some((&**name, topics.by_name(name)?))))
     }
 
+    /// Whether the target assignment has exactly the partitions of the subscribed topics.
+    pub(super) fn targets_match(&self, topics: &dyn Topics) -> bool {
+        let mut assigned = Partitions::new();
+        for (topic, partitions) in self.targets.values().flatten() {
+            assigned.entry(*topic).or_default().extend(partitions);
+        }
+        let subscribed = self.topics().filter_map(|name| topics.by_name(name));
+        let all = subscribed.map(|it| (it.id, (0..it.racks.len() as i32).collect_tree()));
+        assigned == all.collect_tree::<Partitions>()
+    }
+
     fn new_targets(&self, topics: &dyn Topics, config: &Config) -> BTreeMap<MemberId, Partitions> {
         self.assignor(config).assign(&self.spec(topics))
     }

@@ -50,6 +50,18 @@ const RULES: &[&str] = &[
        revocation c in 60000; 4 c is in 3 range, no leader
      > 5 join new=d
        5 MemberIdRequired d",
+    "A static member that migrates a classic group with unassigned partitions begins an epoch
+     > 1 join old new=a static=i
+       write 0; join in 3000
+     > fire join
+       no join; 1 a is in 1 range, a leads, a=t; sync in 60000
+     > 2 sync a 1 a=t01
+       no sync; write 1 range, a leads, a reads t01; 2 reads t01
+     > 3 live m 0 topics=t owned= static=i
+       no join; no sync; no classic group; a speaks classic; epoch 1; a is to read t01; targets of 1; a in 1
+       reads t01; a reads nothing; no target of a; no a; m speaks classic; m is to read t01; m
+       in 0 reads t01; m speaks consumer; epoch 2; m is to read t0123; targets of 2; m in 2 reads t0123; 3 m is
+       in 2, reads t0123",
     "A classic group does not migrate if its assignor has assigned a partition to two members
      > joined a b
      > 1 sync a 1 a=t01 b=t12

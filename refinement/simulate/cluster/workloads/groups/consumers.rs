@@ -33,10 +33,11 @@ pub(super) async fn run(shared: &Rc<Shared>, topic: Topic) {
         running.process.resume();
     }
     group.add_slot();
+    let mut lacked = String::new();
     'progress: loop {
         let mut ends = Vec::new();
         while ends.len() < writer.partitions as usize {
-            shared.context.waits_for(format!("a write to {TOPIC}-{}", ends.len()));
+            shared.context.waits_for(format!("a write to {TOPIC}-{}{lacked}", ends.len()));
             match writer.write(ends.len() as i32).await {
                 Some(end) => ends.push(end),
                 None => sleep(POLL_INTERVAL).await,
@@ -46,7 +47,10 @@ pub(super) async fn run(shared: &Rc<Shared>, topic: Topic) {
             sleep(POLL_INTERVAL).await;
             match group.check_progress(&ends).await {
                 Ok(()) => break 'progress,
-                Err(what) => shared.context.waits_for(what),
+                Err(what) => {
+                    lacked = format!(", after it has waited for {what}");
+                    shared.context.waits_for(what);
+                }
             }
         }
     }
