@@ -147,7 +147,9 @@ impl History {
             marks.is_unsure |= state.is_unsure();
             marks.is_alone = false;
         } else {
-            (marks.flushed, marks.is_unsure, marks.is_alone) = (flushed, false, state.is_alone());
+            (marks.flushed, marks.is_unsure) = (flushed, false);
+            // A power loss may undo a removal of the last other voter that is not flushed.
+            marks.is_alone = state.is_alone() && (marks.is_alone || log.flushed == log.end);
             // Only the recovery from a lost majority makes a node truncate committed records.
             if marks.committed.end > log.end {
                 marks.committed = flushed;

@@ -343,10 +343,20 @@ fn only_voter_stops_if_it_was_one_of_several_in_the_other_history() {
         // A removed voter that lacks the record of its removal.
         (Claim { has_static_voters: false, ..same_records }, Verdict::Admit),
     ] {
-        let (state, mut history) = restarted(config(1), elected(1, Some(1), None), marks(5, 5));
+        let mut stored = marks(5, 5);
+        stored.start_among(NodeId(1), &VoterSet::fixed([NodeId(1)]));
+        let (state, mut history) = restarted(config(1), elected(1, Some(1), None), stored);
         assert!(history.marks().is_alone);
         assert_eq!(history.judge(&state, Some(&theirs)), verdict, "{theirs:?}");
     }
+}
+
+#[test]
+fn voter_is_marked_as_alone_only_with_a_flushed_log() {
+    let (mut state, mut history) = restarted(config(1), elected(1, Some(1), None), marks(5, 5));
+    assert!(state.log().flushed < state.log().end && !history.marks().is_alone);
+    flush(&mut state, &mut history);
+    assert!(history.marks().is_alone);
 }
 
 #[test]
