@@ -2,14 +2,17 @@
 
 The text consists of S-expressions. `(log n i f)` is a tuple of a relation before the step, and `(log' n i f)` after it. An update gives the new value of
 each tuple. Where it refers to the state after the step, the proof allows any value that the rules allow, and the model chooses one.
+
+The initial state is the step "start". The invariant, if it is exported, is the step "invariant": it has a rule for each part, and no updates.
 """
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
+from itertools import permutations
 from pathlib import Path
 
 from z3 import (
-    Z3_OP_AND, Z3_OP_DISTINCT, Z3_OP_EQ, Z3_OP_IMPLIES, Z3_OP_ITE, Z3_OP_NOT, Z3_OP_OR, Z3_OP_UNINTERPRETED, BoolRef, BoolVal, Const, ExprRef, ForAll,
-    FuncDeclRef, If, is_and, is_app, is_bool, is_eq, is_false, is_implies, is_not, is_quantifier, is_true, substitute_vars,
+    Z3_OP_AND, Z3_OP_DISTINCT, Z3_OP_EQ, Z3_OP_IMPLIES, Z3_OP_ITE, Z3_OP_NOT, Z3_OP_OR, Z3_OP_UNINTERPRETED, And, BoolRef, BoolVal, Const, ExprRef, ForAll,
+    FuncDeclRef, If, Implies, is_and, is_app, is_bool, is_eq, is_false, is_implies, is_not, is_quantifier, is_true, substitute, substitute_vars,
 )
 
 from .protocol import Protocol, State, Step, total_order
@@ -18,6 +21,7 @@ from .solver import is_constant
 
 DIRECTORY = Path(__file__).parent / "exported"
 INITIAL = "start"  # the name of the step that creates the initial state
+INVARIANT = "invariant"  # the name of the step whose rules are the parts of the invariant
 OPERATORS = {Z3_OP_AND: "and", Z3_OP_OR: "or", Z3_OP_NOT: "not", Z3_OP_IMPLIES: "implies", Z3_OP_ITE: "if", Z3_OP_EQ: "=", Z3_OP_DISTINCT: "!="}
 
 
@@ -48,7 +52,7 @@ class Export:
         yield "; Written by `spec/prove --export`. spec/proof/export.py explains the format."
         for name in self.relations:
             yield f"(relation {name} {' '.join(map(str, self.protocol.relations[name]))})"
-        for name, step in {INITIAL: self.initial(), **self.protocol.steps(self.before, self.after)}.items():
+        for name, step in {INITIAL: self.initial(), **self.steps()}.items():
             yield f'(step "{name}"'
             yield f"  {declarations(constants([*step.rules.values(), *step.changes.values()]))}"
             for rule, formula in step.rules.items():
@@ -57,6 +61,10 @@ class Export:
                 variables, value = self.update(relation, formula)
                 yield f"  (update {relation} {declarations(variables)} {self.formula(value)})"
             yield ")"
+
+    def steps(self) -> Mapping[str, Step]:
+        invariant = {INVARIANT: Step(self.protocol.invariant(self.before), {})} if self.protocol.exports_invariant else {}
+        return {**self.protocol.steps(self.before, self.after), **invariant}
 
     def initial(self) -> Step:
         """The initial state as a step. Formulas that define a relation are its updates, and all others are its rules."""
@@ -72,7 +80,7 @@ class Export:
         return Step(rules, changes | chosen)
 
     def update(self, relation: str, formula: BoolRef) -> tuple[Sequence[ExprRef], BoolRef]:
-        definition = self.definition(relation, formula)
+        definition = self.definition(relation, formula) or self.subset(relation, formula)
         if definition is None:
             raise ValueError(f"this formula does not define '{relation}': {formula}")
         return definition
@@ -96,6 +104,14 @@ class Export:
             return None  # an equation, which an assignment would not solve
         return variables, value if condition is None else If(condition, value, new)
 
+    def subset(self, relation: str, formula: BoolRef) -> tuple[Sequence[ExprRef], BoolRef] | None:
+        """Returns x and the value, if the formula is "for all x: relation'(x) implies relation(x)"."""
+        if not (is_quantifier(formula) and formula.is_forall()):
+            return None
+        variables, body = opened(formula)
+        old, new = self.before.relations[relation](*variables), self.after.relations[relation](*variables)
+        return (variables, And(old, new)) if body.eq(Implies(new, old)) else None
+
     def formula(self, formula: ExprRef) -> str:
         if is_quantifier(formula):
             variables, body = opened(formula)
@@ -104,7 +120,17 @@ class Export:
             return "(and)" if is_true(formula) else "(or)"
         if is_constant(formula):
             return str(formula)
+        if formula.decl().name() in self.protocol.defined:
+            return self.formula(self.meaning(formula))
         return f"({self.operator(formula)} {' '.join(map(self.formula, formula.children()))})"
+
+    def meaning(self, atom: ExprRef) -> BoolRef:
+        """Replaces a tuple of a defined relation by its definition."""
+        for variables, equation in map(opened, self.protocol.definitions(self.before)):
+            for defined, value in permutations(equation.children()):  # Z3 puts a quantifier on the left side
+                if is_app(defined) and defined.decl().eq(atom.decl()):
+                    return substitute(value, *zip(variables, atom.children()))
+        raise ValueError(f"no definition of {atom}")
 
     def operator(self, formula: ExprRef) -> str:
         function = formula.decl()

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from z3 import And, BoolRef, Const, ForAll, Or
+from z3 import And, BoolRef, Const, ForAll, Not, Or
 
 from . import export
 from .protocol import Epoch, Node, Offset, Protocol, State, Step
@@ -21,13 +21,13 @@ from .transaction import Partition
 
 CHECKER = os.environ.get("KRAFTIG_CHECK", Path(__file__).resolve().parents[2] / "target" / "release" / "kraftig-check")
 
-Broken = tuple[str, str]  # a step and its rule, or "" and the relation that differs
+Broken = tuple[str, str]  # a step and its rule, "invariant" and its part, or "" and the relation that differs
 
 
 class Change(NamedTuple):
-    """Another formula in a step, which the model does not follow within the first bounds."""
+    """Another formula in a step or in the invariant, which the model does not follow within the first bounds."""
     step: str
-    name: str  # the rule that gets the formula as a further condition, or the relation that gets it as its update
+    name: str  # the rule or part that gets the formula as a further condition, or the relation that gets it as its update
     formula: Callable[[State, State], BoolRef]
 
 
@@ -37,12 +37,18 @@ class Link(NamedTuple):
     known_bugs: Mapping[str, Broken]  # by their flags
     changes: Sequence[Change]
     unused: Mapping[str, str] = {}  # the steps that never occur, each with the reason
+    beyond_assumptions: Mapping[str, Broken] = {}  # bounds that break an assumption of the proof
+    model: str = ""  # the model, unless it has the name of the proof
 
 
 n, node = Const("n", Node), Const("node", Node)
 e, epoch = Const("e", Epoch), Const("epoch", Epoch)
 i, end = Const("i", Offset), Const("end", Offset)
 p = Const("p", Partition)
+
+TWO_LOSSY = "--brokers 2 --faults lossy"
+COMPARED = f"{TWO_LOSSY} --epochs 3 --with comparisons"
+COMPARE, CLEAR_BOTH, ENOUGH = "elect by comparison", "clear the ELR and the former candidates", "enough replicas are in sync"
 
 LINKS = {
     "quorum": Link(
@@ -100,6 +106,97 @@ LINKS = {
             Change("enter a later epoch", "left", lambda s, t: ForAll([n, e], t.left(n, e) == Or(s.left(n, e), n == node))),
         ],
     ),
+    "candidates": Link(
+        model="partition",
+        bounds=[
+            "--length 0 --epochs 2",
+            "--length 0 --epochs 2 --min-insync 3",
+            "--brokers 2",
+            "--brokers 2 --length 0 --min-insync 1 --with reassignments",
+        ],
+        larger_bounds=[
+            "--length 0 --min-insync 3",
+            "--length 0 --with reassignments",
+            "--length 0 --epochs 3 --with restarts,stops",
+            "--length 0 --epochs 3 --with comparisons",
+            "--brokers 2 --with late-alter,elections",
+        ],
+        known_bugs={
+            "lost-stays-in-elr --brokers 2": ("", "eligible"),
+            "registration-keeps-isr --brokers 2": ("", "in_sync"),
+        },
+        beyond_assumptions={
+            "--brokers 2 --faults kills": ("fail", "fewer than min.insync.replicas fail"),
+            "--brokers 2 --with no-elr": ("clear the ELR", ENOUGH),
+            "--brokers 2 --with small-reassignments": ("remove replicas", ENOUGH),
+        },
+        changes=[
+            Change("clear the ELR", ENOUGH, lambda s, _: ForAll([n], s.in_sync(n))),
+            Change("leave the ISR", "in_sync", lambda s, t: ForAll([n], t.in_sync(n) == s.in_sync(n))),
+            Change(export.INVARIANT, "fewer have failed", lambda s, _: ForAll([n], Not(s.failed(n)))),
+        ],
+    ),
+    "comparison": Link(
+        model="partition",
+        bounds=[
+            COMPARED,
+            "--brokers 2 --epochs 3 --min-insync 1 --faults kills --with comparisons,stops --histories 1",
+        ],
+        larger_bounds=[
+            "--brokers 2 --epochs 3 --min-insync 1 --faults kills --with comparisons,stops",
+            f"{TWO_LOSSY} --epochs 4 --with comparisons --histories 2",
+            f"{TWO_LOSSY} --epochs 3 --with late-reports,old-reports --histories 2",
+            f"{COMPARED} --length 2 --histories 1",
+            f"{COMPARED},restarts,fencing --histories 1",
+            "--length 0 --epochs 3 --faults kills --with comparisons,reassignments --histories 1",
+            "--epochs 3 --faults lossy --with comparisons --histories 1",
+        ],
+        known_bugs={
+            f"compares-first-reports {COMPARED}": (COMPARE, "all former candidates have reported"),
+            f"report-outlives-process {COMPARED}": (COMPARE, "the reports are from the present processes"),
+            f"report-outlives-epoch {TWO_LOSSY} --length 0 --epochs 5 --with late-reports": (COMPARE, "all former candidates have reported"),
+            f"shortest-log-wins {COMPARED}": (COMPARE, "this log is a prefix of the winner's"),
+            f"eligible-is-no-former {COMPARED}": (COMPARE, "a former candidate has kept its log"),
+        },
+        beyond_assumptions={
+            "--brokers 2 --epochs 3 --faults any --with comparisons": (COMPARE, "a former candidate has kept its log"),
+            f"{TWO_LOSSY} --epochs 3 --with comparison-timeout": (COMPARE, "all former candidates have reported"),
+        },
+        changes=[
+            Change(COMPARE, "a former candidate has kept its log", lambda s, _: ForAll([n], Not(s.lost(n)))),
+            Change("report the log", "report", lambda s, t: ForAll([n, i, e], t.report(n, i, e) == s.report(n, i, e))),
+            Change(export.INVARIANT, "only unclean replicas have lost records", lambda s, _: ForAll([n], Not(s.lost(n)))),
+        ],
+    ),
+    "former-candidates": Link(
+        model="partition",
+        bounds=[
+            f"{TWO_LOSSY} --with comparisons",
+            "--length 0 --epochs 2 --faults kills --with comparisons",
+            "--brokers 2 --length 0 --min-insync 1 --faults kills --with comparisons,reassignments",
+        ],
+        larger_bounds=[
+            f"{TWO_LOSSY} --with comparisons,restarts,fencing",
+            "--length 0 --min-insync 3 --faults kills --with comparisons",
+            "--length 0 --epochs 3 --faults kills --with comparisons,reassignments",
+            "--faults lossy --with comparisons --histories 1",
+        ],
+        known_bugs={
+            f"election-forgets-former {COMPARED}": (CLEAR_BOTH, ENOUGH),
+            f"eligible-is-no-former {COMPARED}": (CLEAR_BOTH, ENOUGH),
+            f"lost-stays-in-elr {COMPARED}": ("", "eligible"),
+        },
+        beyond_assumptions={
+            "--brokers 2 --faults any --with comparisons": ("lose records", "fewer than min.insync.replicas lose records"),
+            f"{TWO_LOSSY} --with comparison-timeout": (CLEAR_BOTH, ENOUGH),
+            f"{TWO_LOSSY} --with comparisons,small-reassignments": ("remove replicas", ENOUGH),
+        },
+        changes=[
+            Change("lose records", "fewer than min.insync.replicas lose records", lambda _, t: ForAll([n], Not(t.lost(n)))),
+            Change("register after an unclean shutdown", "former", lambda s, t: ForAll([n], t.former(n) == s.former(n))),
+            Change(export.INVARIANT, "there are enough candidates", lambda s, _: ForAll([n], Not(s.former(n)))),
+        ],
+    ),
     "transaction": Link(
         bounds=["--producers 1 --late 0", "--producers 1 --late 1 --epochs 2", "--producers 1 --late 0 --epochs 4 --exhausted"],
         larger_bounds=["--producers 1 --late 1", "--producers 2 --late 0"],
@@ -122,16 +219,18 @@ def checks(name: str, protocol: Protocol, larger: bool) -> Iterator[Check]:
     executions: Counter[str] = Counter()
     for flags in [*link.bounds, *(link.larger_bounds if larger else [])]:
         yield Check(f"the proof allows the steps of {flags}", partial(refusals, name, flags, formulas, executions))
-    steps = protocol.steps(State(protocol.relations), State(protocol.relations))
-    for step, (rules, _) in steps.items():
+    steps = export.Export(protocol).steps()
+    for step, (rules, updates) in steps.items():
         count = executions[step]
         if step in link.unused:
             yield Check(f"'{step}' never occurs: {link.unused[step]}", lambda: ["it occurs"] if count else [])
             continue
-        for what in [f"the updates of '{step}'", *(f"the rule '{rule}' of '{step}'" for rule in rules)]:
+        for what in [*([f"the updates of '{step}'"] if updates else []), *(describe((step, rule)) for rule in rules)]:
             yield Check(f"{count:,} evaluations of {what}", lambda: [] if count else ["the step never occurs"])
     for flags, broken in link.known_bugs.items():
         yield Check(f"--mutant {flags.split()[0]} breaks {describe(broken)}", partial(is_not_refused, name, f"--mutant {flags}", formulas, broken))
+    for flags, broken in link.beyond_assumptions.items():
+        yield Check(f"{flags} breaks {describe(broken)}", partial(is_not_refused, name, flags, formulas, broken))
     for change in link.changes:
         broken = (change.step if change.name in steps[change.step].rules else "", change.name)
         other = export.text(changed(protocol, change))
@@ -148,7 +247,11 @@ def changed(protocol: Protocol, change: Change) -> Protocol:
             updates = {**updates, change.name: change.formula(s, t)}
         return {**original, change.step: Step(rules, updates)}
 
-    return type("Changed", (type(protocol),), {"steps": steps})()
+    def invariant(_: Protocol, s: State) -> Mapping[str, BoolRef]:
+        parts = protocol.invariant(s)
+        return {**parts, change.name: And(parts[change.name], change.formula(s, s))}
+
+    return type("Changed", (type(protocol),), {"invariant": invariant} if change.step == export.INVARIANT else {"steps": steps})()
 
 
 def refusals(name: str, flags: str, formulas: str, executions: Counter[str]) -> list[str]:
@@ -169,15 +272,18 @@ def is_not_refused(name: str, flags: str, formulas: str, expected: Broken) -> li
 
 def describe(broken: Broken) -> str:
     step, rule = broken
+    if step == export.INVARIANT:
+        return f"the invariant '{rule}'"
     return f"the rule '{rule}' of '{step}'" if step else f"the updates of '{rule}'"
 
 
 def search(name: str, flags: str, formulas: str) -> dict[str, Any]:
+    model = [LINKS[name].model, "--proof", name] if LINKS[name].model else [name]
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory) / f"{name}.txt"
         file.write_text(formulas)
         try:
-            done = subprocess.run([CHECKER, "link", name, *flags.split(), "--formulas", file, "--json"], capture_output=True, text=True, check=False)
+            done = subprocess.run([CHECKER, "link", *model, *flags.split(), "--formulas", file, "--json"], capture_output=True, text=True, check=False)
         except OSError as error:
             raise SystemExit(f"cannot run {CHECKER}: {error}. Build it, or set KRAFTIG_CHECK") from error
     if done.returncode not in (0, 1):

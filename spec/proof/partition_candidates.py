@@ -18,6 +18,7 @@ q, r = Consts("q r", Enough)
 class Candidates(Protocol):
     axioms = [ForAll([q], Exists([n], is_in(n, q)))]
     example = {Node: 3, Enough: 2}
+    exports_invariant = True
     relations = {
         "in_sync": (Node,),   # the ISR
         "eligible": (Node,),  # the ELR
@@ -37,6 +38,7 @@ class Candidates(Protocol):
         node = Const("node", Node)
         enough = Const("enough", Enough)
         leaves = ForAll([n], t.in_sync(n) == And(s.in_sync(n), n != node))
+        leaves_elr = ForAll([n], t.eligible(n) == And(s.eligible(n), n != node))
         return {
             "leave the ISR": Step({}, {
                 "in_sync": leaves,
@@ -47,15 +49,16 @@ class Candidates(Protocol):
             }),
             "join the ISR": Step({}, {
                 "in_sync": ForAll([n], t.in_sync(n) == Or(s.in_sync(n), n == node)),
+                "eligible": leaves_elr,
                 "failed": ForAll([n], t.failed(n) == And(s.failed(n), n != node)),
             }),
             "elect from the ELR": Step({"the ISR is empty": self.is_empty(s, "in_sync")}, {
                 "in_sync": ForAll([n], t.in_sync(n) == (n == node)),
-                "eligible": ForAll([n], t.eligible(n) == And(s.eligible(n), n != node)),
+                "eligible": leaves_elr,
             }),
             "fail": Step({"fewer than min.insync.replicas fail": ForAll([q], Exists([n], And(is_in(n, q), Not(t.failed(n)))))}, {
                 "in_sync": leaves,
-                "eligible": ForAll([n], t.eligible(n) == And(s.eligible(n), n != node)),
+                "eligible": leaves_elr,
                 "failed": ForAll([n], t.failed(n) == Or(s.failed(n), n == node)),
             }),
             "remove replicas": Step({"enough replicas are in sync": ForAll([n], Implies(is_in(n, enough), t.in_sync(n)))}, {

@@ -27,6 +27,7 @@ ADDED = {
 class Comparison(Partition):
     relations = {**Partition.relations, **ADDED}
     other_examples = {("elect by comparison", "the greatest log is that of a former candidate"): {Node: 2, Epoch: 5, Offset: 1}}
+    exports_invariant = True
 
     def definitions(self, s: State) -> Sequence[BoolRef]:
         """A former candidate can acknowledge less than before. A committed record remains possible nevertheless."""

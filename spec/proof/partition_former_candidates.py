@@ -23,6 +23,7 @@ def fewer_have_lost(s: State) -> BoolRef:
 class FormerCandidates(Protocol):
     axioms = Candidates.axioms
     example = Candidates.example
+    exports_invariant = True
     relations = {
         "in_sync": (Node,),   # the ISR
         "eligible": (Node,),  # the ELR

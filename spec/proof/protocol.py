@@ -92,6 +92,7 @@ class Protocol:
     example: Mapping[SortRef, int] = {Node: 3, Epoch: 3, Offset: 2}  # the number of values in examples, which show that steps are possible
     other_examples: Mapping[tuple[str, str], Mapping[SortRef, int]] = {}  # (step, rule): the sizes of the example that needs this rule
     not_needed: Mapping[tuple[str, str], str] = {}  # (step, rule): why the invariant holds without this rule
+    exports_invariant = False  # whether `kraftig-check link` also evaluates the invariant
 
     def definitions(self, s: State) -> Sequence[BoolRef]:
         return []

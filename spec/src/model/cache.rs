@@ -37,6 +37,37 @@ impl<K, V> fmt::Debug for Memo<K, V> {
     }
 }
 
+/// The results of a function by a 128-bit hash of its argument. The shards let many threads add
+/// results at once.
+pub(super) struct ShardedMemo<V> {
+    shards: Vec<Memo<u128, V>>,
+    /// Maximum number of results per shard. A full shard is cleared.
+    max_len: usize,
+}
+
+impl<V: Clone> ShardedMemo<V> {
+    const SHARDS: usize = 64;
+
+    /// Creates a cache for approximately this maximum number of results.
+    pub(super) fn with_limit(results: usize) -> Self {
+        let shards = (0..Self::SHARDS).map(|_| Memo::default()).collect();
+        Self { shards, max_len: results / Self::SHARDS }
+    }
+
+    /// Returns the known result, or that of `compute`.
+    pub(super) fn get_or_insert(&self, hash: u128, compute: impl FnOnce() -> V) -> V {
+        let shard = &self.shards[hash as usize % Self::SHARDS];
+        shard.known(&hash).unwrap_or_else(|| {
+            let result = compute();
+            let mut all = shard.0.write().unwrap_or_else(PoisonError::into_inner);
+            if all.len() >= self.max_len {
+                all.clear();
+            }
+            all.entry(hash).or_insert(result).clone()
+        })
+    }
+}
+
 /// Large parts of states. A state contains only their fingerprints.
 pub(super) type Parts<T> = Memo<Fingerprint, Arc<T>>;
 

@@ -240,6 +240,11 @@ impl<S: System> Walk for Checked<S> {
         self.system.reduced(state)
     }
 
+    fn with_proof(&self, name: &str) -> Option<Self> {
+        let system = self.system.with_proof(name)?;
+        Some(Self { system, mutants: self.mutants, enabled: self.enabled })
+    }
+
     fn abstract_start(&self) -> Option<AbstractStep> {
         self.system.abstract_start(&self.first())
     }

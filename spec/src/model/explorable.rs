@@ -33,7 +33,7 @@ pub trait Explorable: Model<State: Clone + Eq + Send + Sync, Action: Clone + Sen
         each_by_value(self, bytes, visit);
     }
 
-    /// Sets the memory limit for the model's caches in bytes; some tens of megabytes are always
+    /// Sets the memory limit for the model's caches in bytes; about a hundred megabytes are always
     /// allowed. Caches never affect results.
     fn remember_at_most(&self, _bytes: usize) {}
 

@@ -141,6 +141,10 @@ impl<S: Liveness> Explorable for LivenessModel<S> {
         self.0.decode(bytes)
     }
 
+    fn covered(&self, transition: Option<&Following<S>>, next: &S::World) -> u64 {
+        self.0.covered(transition, next)
+    }
+
     fn describe_path(&self, path: &[S::World]) -> Path {
         self.0.describe_path(path)
     }

@@ -15,6 +15,7 @@ mod explorable;
 mod liveness;
 mod metadata;
 mod no_classic;
+mod per_thread;
 pub mod proof;
 mod set;
 mod switches;

@@ -10,11 +10,15 @@ pub(super) fn permute_ties(
     from: usize,
     visit: &mut impl FnMut(&[u8]),
 ) {
-    if from == order.len() {
+    let is_tie = |order: &[u8], one: usize, other: usize| {
+        signatures[usize::from(order[one])] == signatures[usize::from(order[other])]
+    };
+    let last = order.len().saturating_sub(1);
+    let Some(from) = (from..last).find(|at| is_tie(order, *at, at + 1)) else {
         return visit(order);
-    }
+    };
     for other in from..order.len() {
-        if signatures[usize::from(order[other])] != signatures[usize::from(order[from])] {
+        if !is_tie(order, from, other) {
             break;
         }
         order.swap(from, other);

@@ -98,6 +98,11 @@ pub trait System: Clone + fmt::Debug + Send + Sync + Sized + 'static {
     fn has_proof(&self) -> bool {
         Self::UNPROVED != 0
     }
+    /// The same model, whose steps are abstracted for the proof with this name. `None` unless the
+    /// model has several proofs, and this is one of them.
+    fn with_proof(&self, _name: &str) -> Option<Self> {
+        None
+    }
     /// The initial state in the terms of the proof. `None` if paths have no history in a proof.
     fn abstract_start(&self, _initial: &Self::World) -> Option<AbstractStep> {
         None

@@ -57,6 +57,12 @@ pub trait Walk: Explorable {
         world
     }
 
+    /// The same model, whose steps are abstracted for the proof with this name. `None` unless the
+    /// model has several proofs, and this is one of them.
+    fn with_proof(&self, _name: &str) -> Option<Self> {
+        None
+    }
+
     /// The initial world in the terms of the proof. `None` if paths have no history in a proof.
     fn abstract_start(&self) -> Option<AbstractStep> {
         None

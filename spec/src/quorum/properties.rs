@@ -135,16 +135,11 @@ fn election_safety<V>(nodes: &[NodeView<'_, V>]) -> bool {
         let belief = node.leader.map(|leader| (node.epoch, leader));
         own.into_iter().chain(belief)
     };
-    let opened = |node: &NodeView<'_, V>| -> Vec<(Epoch, NodeId)> {
-        node.log
-            .iter()
-            .filter_map(|entry| entry.leader.map(|leader| (entry.epoch, leader)))
-            .collect()
-    };
-    let mut leaders: Vec<(Epoch, NodeId)> = Vec::with_capacity(nodes.len() * 4);
+    let opened = |entry: &Entry<V>| entry.leader.map(|leader| (entry.epoch, leader));
+    let mut leaders: Vec<(Epoch, NodeId)> = Vec::with_capacity(nodes.len() * 6);
     for node in nodes {
         leaders.extend(claims(node));
-        leaders.extend(opened(node));
+        leaders.extend(node.log.iter().filter_map(opened));
     }
     // Sorted, because a replayed trace may have thousands of epochs.
     leaders.sort_unstable();

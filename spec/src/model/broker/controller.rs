@@ -82,6 +82,8 @@ type Outcomes = Arc<[Outcome]>;
 pub(in crate::model) struct Controller {
     bounds: Bounds,
     settings: Settings,
+    /// Whether the sender of each heartbeat leads a second partition.
+    has_other_partition: bool,
     known: Memo<(Known, Input), Outcomes>,
 }
 
@@ -101,7 +103,13 @@ pub(super) const NOW_MS: i64 = 100;
 
 impl Controller {
     pub(in crate::model) fn new(bounds: Bounds) -> Self {
-        Self { bounds, settings: metadata::settings(), known: Memo::default() }
+        let settings = metadata::settings();
+        Self { bounds, settings, has_other_partition: false, known: Memo::default() }
+    }
+
+    /// Returns a controller for which the sender of each heartbeat leads a second partition.
+    pub(in crate::model) fn with_other_partition(bounds: Bounds) -> Self {
+        Self { has_other_partition: true, ..Self::new(bounds) }
     }
 
     /// Returns all possible outcomes. They differ in the order of replicas, as the controller
@@ -126,7 +134,10 @@ impl Controller {
     }
 
     fn decide(&self, state: Known, input: Input, first: u8) -> Outcome {
-        let image = self.image(state, first);
+        let mut image = self.image(state, first);
+        if let (true, Input::Heartbeat { broker, .. }) = (self.has_other_partition, input) {
+            add_partition_of(&mut image, broker);
+        }
         let mut sessions = sessions(state, input);
         let settings = &self.settings;
         let now = Now { ms: NOW_MS, next_offset: NEXT };
@@ -294,6 +305,21 @@ impl Controller {
         }
         outcome
     }
+}
+
+/// Adds a partition whose only replica is on this broker, and leads.
+fn add_partition_of(image: &mut Image, broker: u8) {
+    let topic = Arc::make_mut(image.topics.get_mut(&TOPIC).expect("the image has the topic"));
+    let partition = controller::Partition {
+        replicas: vec![node(broker)],
+        directories: vec![directory(broker)],
+        isr: vec![node(broker)],
+        elr: Vec::new(),
+        last_known_elr: Vec::new(),
+        leader: Some(node(broker)),
+        ..controller::Partition::clone(&topic.partitions[&0])
+    };
+    topic.partitions.insert(1, Arc::new(partition));
 }
 
 /// The active controller's sessions before the input.

@@ -31,7 +31,7 @@ witnesses! {
             || matches!(action, Action::Ask { what: Request::Registration, .. })
                 && any_broker(before, after, |was, is| was.process != is.process),
     /// A broker that stopped cleanly registers again, and remains an eligible leader.
-    StaysEligible = "eligible leader after a clean restart"
+    StaysEligible = "eligible leader after a clean restart" if bounds.brokers > 1
         => match action {
             Action::Restart { cleanly: true, .. } => !after.leadership().elr.is_empty(),
             Action::Ask { what: Request::Registration, .. } => {

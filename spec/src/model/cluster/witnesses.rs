@@ -26,11 +26,21 @@ impl Named for Witness {
 
 impl Situation<Bounds> for Witness {
     fn is_required(self, bounds: Bounds) -> bool {
+        // Each change of the leader needs a leader epoch.
+        let (keeps_leader, is_single) = (bounds.epochs == Some(1), bounds.brokers == 1);
         match self {
             Self::Replica(witness) => witness.is_required(bounds.replicas()),
             // A replica is always eligible: fewer than `min.insync.replicas` brokers lose records
             // at a time.
             Self::Life(broker::Witness::LastKnownElected) => false,
+            Self::Life(broker::Witness::HandsOver) if keeps_leader => false,
+            Self::Life(broker::Witness::Silent | broker::Witness::Refusing) => {
+                !(is_single && keeps_leader)
+            }
+            // With `min.insync.replicas` 1, `Unclean` allows no crash.
+            Self::Life(broker::Witness::Replaced) => {
+                !(is_single && (keeps_leader || bounds.faults == partition::Faults::Unclean))
+            }
             Self::Life(witness) => witness.is_required(bounds.lifecycle()),
         }
     }

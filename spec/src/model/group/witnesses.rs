@@ -10,7 +10,8 @@ witnesses! {
     SeveralRead = "several members read"
         if bounds.members > 1 && bounds.partitions > 1 && bounds.generations > 1,
     /// A member leaves, or its session expires.
-    MemberIsRemoved = "member removed",
+    MemberIsRemoved = "member removed"
+        if bounds.speaks != super::Protocol::Consumer || bounds.generations > 1,
     /// A commit is acknowledged.
     CommitIsAcknowledged = "commit acknowledged",
     /// A request of a former member or generation is refused.

@@ -1,14 +1,16 @@
 //! The actions of the model, and the successors of a state.
 
-use super::bounds::Switch;
+use super::bounds::{Bounds, Switch};
 use super::invariants::check_step;
 use super::model::Lifecycle;
 use super::properties::Property;
 use super::state::{Broker, Message, Process, Recovery, Request, Response, State, Work};
 use super::witnesses::Witness;
-use crate::broker::{Event, Timer};
+use crate::broker::{Event, Phase, Timer};
 use crate::model::broker::invariants::check_brokers;
-use crate::model::broker::{Finding, Input, Silence};
+use crate::model::broker::{Finding, Input, Registered, Silence};
+use crate::model::metadata::Leadership;
+use crate::model::set::Set;
 
 /// An action. The first field is the broker that it concerns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +61,17 @@ pub enum Action {
     Failover,
     /// The node of a process finds that the quorum has another history of metadata.
     Contradict(u8),
+
+    /// The partition of a new cluster is created, and this broker leads it.
+    CreatePartition(u8),
+    /// The other parts of a node run, so that its process requests a registration.
+    JoinCluster(u8),
+    /// A process replays this number of changes of the metadata, but not the last one.
+    ReplayPart(u8, u8),
+    /// A process notices that the quorum has another epoch or leader.
+    Notice(u8),
+    /// A heartbeat times out while the active controller runs in the same process.
+    Overdue(u8),
 }
 
 /// How a request arrives at the controller.
@@ -91,11 +104,12 @@ impl Action {
                 | Self::Probe(_, Finding::Refused)
                 | Self::Failover
                 | Self::Contradict(_)
+                | Self::Overdue(_)
         )
     }
 
     /// The broker that the action concerns.
-    pub(super) fn broker(self) -> Option<u8> {
+    pub fn broker(self) -> Option<u8> {
         match self {
             Self::Start(id)
             | Self::Stop(id)
@@ -116,7 +130,12 @@ impl Action {
             | Self::Probe(id, _)
             | Self::JoinIsr(id)
             | Self::Unregister(id)
-            | Self::Contradict(id) => Some(id),
+            | Self::Contradict(id)
+            | Self::CreatePartition(id)
+            | Self::JoinCluster(id)
+            | Self::ReplayPart(id, _)
+            | Self::Notice(id)
+            | Self::Overdue(id) => Some(id),
             Self::Failover => None,
         }
     }
@@ -132,6 +151,7 @@ pub(super) fn successors(model: &Lifecycle, state: &State, enabled: u64) -> Vec<
         successors.machine(id);
         successors.network(id);
         successors.controller(id);
+        successors.create_partition(id);
     }
     successors.failover();
     successors.found
@@ -164,7 +184,8 @@ impl Successors<'_> {
     }
 
     fn work(&mut self, id: u8, work: Work) {
-        self.change(Action::Complete(id, work), Broker::complete_work);
+        let bounds = self.model.bounds;
+        self.change(Action::Complete(id, work), |broker| broker.complete_work(bounds));
         if work == Work::FlushLogs {
             self.change(Action::FailFlush(id), Broker::fail_flush);
         }
@@ -182,8 +203,12 @@ impl Successors<'_> {
             self.change(Action::Recover(id), Broker::complete_recovery);
         }
         let metadata = self.state.metadata(id);
-        if process.applies_metadata && process.applied != metadata {
-            self.change(Action::Replay(id), |broker| broker.apply(metadata));
+        let is_behind = process.applied != metadata || !process.unreplayed.is_empty();
+        if process.applies_metadata && is_behind {
+            self.change(Action::Replay(id), |broker| broker.replay(metadata));
+        }
+        if self.model.bounds.has(Switch::Delays) {
+            self.delayed_events(id, process);
         }
         // Safety does not depend on clocks, so a timer may expire even if it is not set.
         let stores_timers = self.model.bounds.has(Switch::Timers);
@@ -205,6 +230,23 @@ impl Successors<'_> {
         }
         self.change(Action::Stop(id), Broker::signal);
         self.change(Action::Fail(id), |broker| broker.step(Event::Fail));
+    }
+
+    /// The events of [`Switch::Delays`].
+    fn delayed_events(&mut self, id: u8, process: &Process) {
+        if process.core.phase == Phase::Starting {
+            self.change(Action::JoinCluster(id), |broker| broker.step(Event::Join));
+        }
+        if process.applies_metadata {
+            for changes in 1..process.unreplayed.len() as u8 {
+                self.change(Action::ReplayPart(id, changes), |broker| broker.replay_part(changes));
+            }
+        }
+        // An election that fails is noticed too, so this needs no failover.
+        self.change(Action::Notice(id), |broker| broker.step(Event::ControllerChanged));
+        if self.state.broker(id).message.is_some_and(|message| !message.is_registration()) {
+            self.change(Action::Overdue(id), Broker::abandon_overdue_heartbeat);
+        }
     }
 
     /// The requests of a broker that are in flight.
@@ -231,7 +273,7 @@ impl Successors<'_> {
             return;
         }
         let is_self_fencing = self.has_self_fencing_process(id);
-        for silence in silences(self.state, id, request, delivery) {
+        for silence in silences(self.state, self.model.bounds, id, request, delivery) {
             let input = self.state.input(id, request, *silence);
             for (mut next, answer) in self.model.decide(self.state, input) {
                 let response = Message::Response(next.response(id, answer));
@@ -282,6 +324,23 @@ impl Successors<'_> {
         }
     }
 
+    /// A new partition has a replica on each broker, and those that are online are in sync.
+    fn create_partition(&mut self, leader: u8) {
+        let (state, known) = (self.state, self.state.controller);
+        if !self.model.bounds.has(Switch::Offline) || known.partition != Leadership::default() {
+            return;
+        }
+        let isr = Set::ALL.filter(|id| known.registered(id).is_some_and(Registered::is_online));
+        if isr.contains(leader) && state.ids().all(|id| known.registered(id).is_some()) {
+            let mut next = state.clone();
+            next.controller.partition = Leadership { leader: Some(leader), isr, ..known.partition };
+            for id in isr.iter() {
+                next.broker_mut(id).disk.has_lost_records = false;
+            }
+            self.push(Action::CreatePartition(leader), next);
+        }
+    }
+
     /// Whether the registered process runs, and fences itself when its session expires.
     fn has_self_fencing_process(&self, id: u8) -> bool {
         self.model.bounds.has(Switch::SelfFencing) && self.state.registered_process(id).is_some()
@@ -290,10 +349,11 @@ impl Successors<'_> {
     /// Pending requests are sent to the new controller. Late copies were on connections to the old
     /// one.
     fn failover(&mut self) {
+        let is_noticed = !self.model.bounds.has(Switch::Delays);
         self.decide(Action::Failover, Input::Failover, |next| {
             for broker in &mut next.brokers {
                 broker.late = None;
-                if broker.process.as_ref().is_some_and(|process| process.work.is_empty()) {
+                if is_noticed && broker.process.as_ref().is_some_and(|it| it.work.is_empty()) {
                     broker.step(Event::ControllerChanged);
                 }
             }
@@ -305,7 +365,7 @@ impl Successors<'_> {
         let Some(id) = action.broker().filter(|_| self.is_within_bounds(action)) else { return };
         let mut broker = self.state.broker(id).clone();
         change(&mut broker);
-        if broker != *self.state.broker(id) {
+        if broker != *self.state.broker(id) || self.may_change_nothing(action) {
             let mut next = self.state.clone();
             *next.broker_mut(id) = broker;
             self.push(action, next);
@@ -325,10 +385,23 @@ impl Successors<'_> {
     fn is_within_bounds(&self, action: Action) -> bool {
         let remaining = self.state.remaining;
         match action {
-            Action::Start(_) => remaining.starts > 0,
+            Action::Start(_) => remaining.starts > 0 || !self.is_restart(action),
             Action::Stop(_) => remaining.stops > 0,
             _ => remaining.faults > 0 || !action.is_fault(),
         }
+    }
+
+    fn is_restart(&self, action: Action) -> bool {
+        matches!(action, Action::Start(id) if self.state.broker(id).incarnation > 0)
+    }
+
+    /// Whether an action is offered even if it only counts as a fault, because a real run takes it.
+    fn may_change_nothing(&self, action: Action) -> bool {
+        self.model.bounds.has(Switch::Delays)
+            && matches!(
+                action,
+                Action::Failover | Action::Overdue(_) | Action::Request(_, _, Delivery::Repeated)
+            )
     }
 
     /// Checks the properties of a step, and adds it unless it changes nothing.
@@ -340,15 +413,18 @@ impl Successors<'_> {
         if bounds.has(Switch::SelfFencing) {
             next.end_expiries();
         }
+        if bounds.has(Switch::Delays) {
+            next.queue_metadata();
+        }
         let of_controller = check_brokers(&next.for_properties(), bounds.for_properties());
         next.violations |= Property::of_controller(of_controller);
         next.violations |= Property::of_process(check_step(before, action, &next));
         next.violations &= self.enabled;
-        if next == *before {
+        if next == *before && !self.may_change_nothing(action) {
             return;
         }
         let is_fault = action.is_fault();
-        next.remaining.starts -= u8::from(matches!(action, Action::Start(_)));
+        next.remaining.starts -= u8::from(self.is_restart(action));
         next.remaining.stops -= u8::from(matches!(action, Action::Stop(_)));
         next.remaining.faults -= u8::from(is_fault);
         let seen = Witness::of(before, action, &next);
@@ -358,10 +434,18 @@ impl Successors<'_> {
 
 /// Returns for how long the registered process may have been silent when a request arrives. This
 /// decides whether a registration replaces it.
-fn silences(state: &State, id: u8, request: Request, delivery: Delivery) -> &'static [Silence] {
+fn silences(
+    state: &State,
+    bounds: Bounds,
+    id: u8,
+    request: Request,
+    delivery: Delivery,
+) -> &'static [Silence] {
     let has_ended = state.registered_process(id).is_none();
-    // Once the successor has closed its listeners, the controller detects the end.
-    let is_detected = state.process(id).is_some_and(|process| process.has_closed_listeners);
+    // Once the successor has closed its listeners, the controller detects the end. Liveness needs a
+    // limit on the time that this takes.
+    let is_slow = bounds.has(Switch::Delays) && !bounds.has(Switch::Timers);
+    let is_detected = !is_slow && state.process(id).is_some_and(|it| it.has_closed_listeners);
     match request {
         _ if delivery == Delivery::LateAfterSession => &[Silence::Over],
         Request::Registration { .. } if has_ended && is_detected => &[Silence::Long],

@@ -4,8 +4,11 @@ use crate::model::set::MAX_BROKERS;
 use crate::model::switches::switches;
 
 /// Maximum number of stops, of starts and of faults. With more, an offset would not fit into a
-/// byte.
-const MAX_EVENTS: u8 = 30;
+/// byte. With [`Switch::Delays`], faults have no such limit.
+pub const MAX_EVENTS: u8 = 30;
+
+/// The highest end offset of the metadata log within any bounds.
+pub const MAX_LOG_END: i8 = i8::MAX - 1;
 
 /// Bounds of the explored state space. Heartbeats and replays are unbounded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +17,7 @@ pub struct Bounds {
     pub brokers: u8,
     /// Maximum number of signals to stop.
     pub stops: u8,
-    /// Maximum number of processes that start. Those of the initial state do not count.
+    /// Maximum number of processes that start. The first one of each broker does not count.
     pub starts: u8,
     /// Maximum number of faults; see [`Action::is_fault`](super::Action::is_fault).
     pub faults: u8,
@@ -34,6 +37,15 @@ switches! { u8;
     SelfFencing = "self-fencing",
     /// The node of a broker finds that the quorum has another history of metadata.
     Contradictions = "contradictions",
+    /// The cluster is new: its brokers are offline and not registered, and the partition is created
+    /// later.
+    Offline = "offline",
+    /// What is otherwise immediate takes time: a process joins the cluster, replays a part of the
+    /// metadata, and notices a new controller in steps of their own. The controller may respond too
+    /// late to the broker of its own node, and may need long to detect the end of a process.
+    Delays = "delays",
+    /// A broker that wants to stop may lead partitions besides the one in the state.
+    OtherPartitions = "other-partitions",
 }
 
 /// Bounds that the model does not support.
@@ -52,7 +64,9 @@ impl Bounds {
         if !(1..=MAX_BROKERS as u8).contains(&self.brokers) {
             return Err(BoundsError::Brokers(self.brokers));
         }
-        let events = [(self.stops, "stops"), (self.starts, "starts"), (self.faults, "faults")];
+        // A real run may have many faults, and few of them write a record.
+        let faults = if self.has(Switch::Delays) { 0 } else { self.faults };
+        let events = [(self.stops, "stops"), (self.starts, "starts"), (faults, "faults")];
         let too_many = events.into_iter().find(|(count, _)| *count > MAX_EVENTS);
         too_many.map_or(Ok(()), |(count, name)| Err(BoundsError::Events(count, name)))
     }
@@ -62,8 +76,14 @@ impl Bounds {
     }
 
     /// The highest end offset of the metadata log. Each stop, start and fault leads to at most one
-    /// record with an offset, so this only ends the search of a bug that writes records forever.
+    /// record with an offset, so below [`MAX_LOG_END`] this only ends the search of a bug that
+    /// writes records forever.
     pub(super) fn max_log_end(self) -> i8 {
-        (1 + self.stops + self.starts + self.faults) as i8
+        let [brokers, stops, starts, faults] =
+            [self.brokers, self.stops, self.starts, self.faults].map(i32::from);
+        let first_starts = if self.has(Switch::Offline) { brokers } else { 0 };
+        // After a failover, each stopping broker may have another handover.
+        let handovers = if self.has(Switch::OtherPartitions) { stops * faults } else { 0 };
+        (1 + first_starts + stops + starts + faults + handovers).min(MAX_LOG_END.into()) as i8
     }
 }

@@ -18,6 +18,7 @@ fields!(Process {
     epoch,
     recovery,
     applied,
+    unreplayed,
     applies_metadata,
     has_found_clean_shutdown,
     has_closed_listeners,

@@ -7,7 +7,7 @@
 use super::model::Lifecycle;
 use super::properties::Property;
 use super::state::{Request, Response, State};
-use crate::broker::{Answer, Metadata, Registered};
+use crate::broker::{Answer, Metadata, Phase, Registered};
 use crate::controller::HeartbeatReply;
 use crate::model::broker::invariants::check_decision;
 use crate::model::broker::{self, Epoch, Input, Outcome, Replayed, Silence};
@@ -16,7 +16,8 @@ use crate::types::Offset;
 
 impl Lifecycle {
     /// Returns the state after each possible decision on an input, with its result. Decisions
-    /// differ in the replica that they elect.
+    /// differ in the replica that they elect, and in whether a stopping broker leads another
+    /// partition.
     pub(super) fn decide(&self, state: &State, input: Input) -> Vec<(State, Answer)> {
         let (before, bounds) = (state.for_properties(), self.bounds.for_properties());
         let decided = |outcome: &Outcome| {
@@ -26,7 +27,15 @@ impl Lifecycle {
             next.commit(outcome);
             (next.log_end <= self.bounds.max_log_end()).then_some((next, outcome.answer))
         };
-        self.controller.outcomes(state.controller, input).iter().filter_map(decided).collect()
+        let outcomes = self.controller.outcomes(state.controller, input);
+        let mut found: Vec<_> = outcomes.iter().filter_map(decided).collect();
+        if let (Some(controller), Input::Heartbeat { stops: true, .. }) =
+            (&self.with_other_partition, input)
+        {
+            let others = controller.outcomes(state.controller, input);
+            found.extend(others.iter().filter(|it| !outcomes.contains(it)).filter_map(decided));
+        }
+        found
     }
 }
 
@@ -86,6 +95,22 @@ impl State {
             |other| self.controller.registered(other).is_some_and(|it| it.stops && !it.is_fenced);
         let is_waited_for = self.ids().any(|other| other != id && is_stopping(other));
         Metadata { end: Offset(self.log_end.into()), registered, is_waited_for }
+    }
+
+    /// Adds the current metadata to what each process has yet to replay.
+    pub(super) fn queue_metadata(&mut self) {
+        for id in self.ids() {
+            let (metadata, is_registered) =
+                (self.metadata(id), self.registered_process(id).is_some());
+            let Some(process) = &mut self.broker_mut(id).process else { continue };
+            let last = process.unreplayed.last().copied();
+            let was_registered = is_registered || process.epoch.is_some() || last.is_some();
+            if process.core.phase >= Phase::Flushing {
+                process.unreplayed.clear();
+            } else if was_registered && last.unwrap_or(process.applied) != metadata {
+                process.unreplayed.push(metadata);
+            }
+        }
     }
 
     /// The expiry of a session ends when the controller unfences the broker.

@@ -10,7 +10,7 @@ use crate::model::Lane;
 use crate::model::broker::{describe_violation, reply_text};
 use crate::model::set::Set;
 use crate::model::system::Fields;
-use crate::model::text::{cluster_lanes, id_text, join, name_brokers, text};
+use crate::model::text::{cluster_lanes, counted, id_text, join, name_brokers, text};
 
 display_as_debug!(State);
 
@@ -149,6 +149,13 @@ pub(super) fn action_text(action: Action) -> String {
         Action::Unregister(_) => format!("an operator unregisters {id}"),
         Action::Failover => "another controller becomes active".to_owned(),
         Action::Contradict(_) => format!("{id} finds its metadata contradicted"),
+        Action::CreatePartition(_) => format!("the partition is created, and {id} leads it"),
+        Action::JoinCluster(_) => format!("{id} requests its registration"),
+        Action::ReplayPart(_, changes) => {
+            format!("{id} replays {} of the metadata", counted(changes, "change", "changes"))
+        }
+        Action::Notice(_) => format!("{id} notices an election of the controller"),
+        Action::Overdue(_) => format!("{id} times out, its own controller is slow"),
     }
 }
 
@@ -166,8 +173,8 @@ pub(super) fn timeout_text(timer: Timer) -> &'static str {
     match timer {
         Timer::Registration => "gives up its registration",
         Timer::RegistrationRetry => "retries its registration",
-        Timer::HeartbeatInterval => "ends its heartbeat interval",
-        Timer::HeartbeatPause => "ends its pause between heartbeats",
+        Timer::HeartbeatInterval => "is due for its periodic heartbeat",
+        Timer::HeartbeatPause => "lifts the rate limit after a response",
         Timer::ControlledShutdown => "gives up its controlled shutdown",
         Timer::Session => "counts its session as expired",
     }

@@ -29,8 +29,9 @@ pub(super) fn step(action: Action, after: &State) -> Drawing {
         Action::Stop(_) => drawing.note(broker, "receives SIGTERM"),
         Action::Complete(_, work) => drawing.note(broker, work_text(work)),
         Action::Recover(_) => drawing.note(broker, "has recovered its logs"),
-        Action::Replay(_) => {
-            let label = format!("metadata up to offset {}", after.log_end - 1);
+        Action::Replay(id) | Action::ReplayPart(id, _) => {
+            let end = after.process(id).map_or(0, |process| process.applied.end.0);
+            let label = format!("metadata up to offset {}", end - 1);
             drawing.response(controller, broker, label, Transit::Delivered)
         }
         Action::Timeout(_, timer) => drawing.note(broker, timeout_text(timer)),
@@ -76,5 +77,9 @@ pub(super) fn step(action: Action, after: &State) -> Drawing {
         Action::Unregister(_) => drawing.note(controller, format!("unregisters {}", broker + 1)),
         Action::Failover => drawing.crash(controller, "fails, another takes over"),
         Action::Contradict(_) => drawing.note(broker, "finds its metadata contradicted"),
+        Action::CreatePartition(_) => drawing.note(controller, "creates the partition"),
+        Action::JoinCluster(_) => drawing.note(broker, "requests its registration"),
+        Action::Notice(_) => drawing.note(broker, "notices an election"),
+        Action::Overdue(_) => drawing.note(broker, "times out"),
     }
 }

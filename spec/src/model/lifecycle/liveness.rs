@@ -61,7 +61,7 @@ impl Liveness for Lifecycle {
             Action::Request(id, _, Delivery::Normal)
             | Action::Response(id, _)
             | Action::Timeout(id, _) => 1 << id,
-            Action::Complete(..) | Action::Recover(_) => 1 << MAX_BROKERS,
+            Action::Complete(..) | Action::Recover(_) | Action::JoinCluster(_) => 1 << MAX_BROKERS,
             Action::Replay(_) => 2 << MAX_BROKERS,
             Action::Expire(_) => 4 << MAX_BROKERS,
             _ => 0,

@@ -27,11 +27,13 @@
 //! | `model.rs` | the [`System`](super::System), its initial state and its symmetry |
 //! | `state.rs` | [`State`] |
 //! | `actions.rs` | [`Action`], and the successors of a state |
+//! | `kinds.rs` | [`ActionKind`] |
 //! | `process.rs` | the events of a process, and what its effects do |
 //! | `controller.rs` | what the controller does with a request |
 //! | `invariants.rs` | the safety properties of processes; `broker/invariants.rs` has the controller's |
 //! | `liveness.rs` | the liveness properties, and fairness |
 //! | `reduced.rs` | the corresponding states of the reduced form |
+//! | `observed.rs` | the parts of a state that are compared with a real run |
 
 mod actions;
 mod bounds;
@@ -40,8 +42,10 @@ mod controller;
 mod display;
 mod drawing;
 mod invariants;
+mod kinds;
 mod liveness;
 mod model;
+mod observed;
 mod process;
 mod properties;
 mod reduced;
@@ -49,10 +53,12 @@ mod state;
 mod witnesses;
 
 pub use actions::{Action, Delivery, Transition};
-pub use bounds::{Bounds, BoundsError, Switch, Switches};
+pub use bounds::{Bounds, BoundsError, MAX_EVENTS, MAX_LOG_END, Switch, Switches};
 pub use invariants::{Property as ProcessProperty, Violations as ProcessViolations};
+pub use kinds::ActionKind;
 pub use liveness::{LiveLifecycle, LivenessProperty};
 pub use model::{Lifecycle, LifecycleModel};
+pub use observed::Registration;
 pub use properties::Property;
 pub use state::{Message, Request, Response, State, Work};
 pub use witnesses::Witness;

@@ -8,7 +8,7 @@ use super::properties::Property;
 use super::state::{Broker, Remaining, Response, State};
 use super::witnesses::Witness;
 use super::{display, drawing};
-use crate::broker::mutant;
+use crate::broker::{Event, mutant};
 use crate::model::broker::{Controller, Known};
 use crate::model::set::{Names, Renamed};
 use crate::model::system::Fields;
@@ -22,6 +22,9 @@ pub type LifecycleModel = Checked<Lifecycle>;
 pub struct Lifecycle {
     pub(super) bounds: Bounds,
     pub(super) controller: Arc<Controller>,
+    /// The decisions on a broker that leads another partition. Only with
+    /// [`Switch::OtherPartitions`].
+    pub(super) with_other_partition: Option<Arc<Controller>>,
 }
 
 impl System for Lifecycle {
@@ -36,7 +39,11 @@ impl System for Lifecycle {
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
-        Ok(Self { bounds, controller: Arc::new(Controller::new(bounds.reduced())) })
+        let controller = Arc::new(Controller::new(bounds.reduced()));
+        let with_other_partition = bounds
+            .has(Switch::OtherPartitions)
+            .then(|| Arc::new(Controller::with_other_partition(bounds.reduced())));
+        Ok(Self { bounds, controller, with_other_partition })
     }
 
     fn bounds(&self) -> Bounds {
@@ -44,7 +51,7 @@ impl System for Lifecycle {
     }
 
     /// All brokers are online and in sync, and the first one leads. Each has gone through the
-    /// events of a start, and has the broker epoch 0.
+    /// events of a start, and has the broker epoch 0. With [`Switch::Offline`], none has started.
     fn initial(&self) -> State {
         let Bounds { brokers, stops, starts, faults, .. } = self.bounds;
         let mut state = State {
@@ -54,13 +61,19 @@ impl System for Lifecycle {
             remaining: Remaining { stops, starts, faults },
             violations: 0,
         };
+        if self.bounds.has(Switch::Offline) {
+            return State { controller: Known::default(), ..state };
+        }
         let unfenced =
             Response::Heartbeat { is_caught_up: true, is_fenced: false, should_shut_down: false };
         for id in state.ids() {
             let metadata = state.metadata(id);
             let broker = state.broker_mut(id);
             broker.start(self.bounds);
-            broker.complete_work();
+            broker.complete_work(self.bounds);
+            if self.bounds.has(Switch::Delays) {
+                broker.step(Event::Join);
+            }
             broker.complete_recovery();
             broker.receive(Response::Registered(0));
             broker.apply(metadata);

@@ -92,6 +92,7 @@ impl Broker {
             epoch: None,
             recovery: Recovery::NotStarted,
             applied: Metadata::default(),
+            unreplayed: Vec::new(),
             applies_metadata: false,
             has_found_clean_shutdown: false,
             has_closed_listeners: false,
@@ -110,14 +111,16 @@ impl Broker {
     }
 
     /// Completes the first of the effects that take time.
-    pub(super) fn complete_work(&mut self) {
+    pub(super) fn complete_work(&mut self, bounds: Bounds) {
         match self.running().work.remove(0) {
             Work::TakeCleanShutdown => {
                 let clean_shutdown = self.disk.clean_shutdown.take().map(i64::from);
                 self.running().has_found_clean_shutdown = clean_shutdown.is_some();
                 let directories = vec![Directory { id: DIRECTORY, clean_shutdown }];
                 self.step(Event::CleanShutdownTaken { directories, has_lost_replicas: false });
-                self.step(Event::Join);
+                if !bounds.has(Switch::Delays) {
+                    self.step(Event::Join);
+                }
             }
             Work::StopServing => {
                 self.message = None;
@@ -149,6 +152,20 @@ impl Broker {
     pub(super) fn apply(&mut self, metadata: Metadata) {
         self.running().applied = metadata;
         self.step(Event::Metadata(metadata));
+    }
+
+    /// Replays the metadata log to its end, where it has `metadata`.
+    pub(super) fn replay(&mut self, metadata: Metadata) {
+        self.running().unreplayed.clear();
+        self.apply(metadata);
+    }
+
+    /// Replays this number of changes of the metadata, at least one.
+    pub(super) fn replay_part(&mut self, changes: u8) {
+        let unreplayed = &mut self.running().unreplayed;
+        let metadata = unreplayed[usize::from(changes) - 1];
+        unreplayed.drain(..usize::from(changes));
+        self.apply(metadata);
     }
 
     pub(super) fn expire(&mut self, timer: Timer) {
@@ -206,6 +223,12 @@ impl Broker {
         } else {
             Event::Heartbeat(HeartbeatResult::NoResponse)
         });
+    }
+
+    /// Abandons the heartbeat in flight, while the active controller runs in this process.
+    pub(super) fn abandon_overdue_heartbeat(&mut self) {
+        self.message = None;
+        self.step(Event::Heartbeat(HeartbeatResult::OwnControllerIsSlow));
     }
 
     /// Ends the process. The operating system keeps the records that are not flushed.

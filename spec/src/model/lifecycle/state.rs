@@ -53,6 +53,9 @@ pub(super) struct Process {
     pub(super) recovery: Recovery,
     /// The metadata that the replicas have applied.
     pub(super) applied: Metadata,
+    /// The metadata after each later change, from the registration of the process on. Only with
+    /// [`Switch::Delays`](super::Switch).
+    pub(super) unreplayed: Vec<Metadata>,
     pub(super) applies_metadata: bool,
     pub(super) has_found_clean_shutdown: bool,
     pub(super) has_closed_listeners: bool,

@@ -38,13 +38,13 @@ witnesses! {
         ),
     /// The power fails while a process flushes its logs.
     LossBeforeFlush = "power loss before the flush" if bounds.stops > 0 && bounds.faults > 0
-        => matches!(action, Action::PowerLoss(id) if next_work(before, id) == Some(Work::FlushLogs)),
+        => matches!(action, Action::PowerLoss(id) if before.next_work(id) == Some(Work::FlushLogs)),
     /// The power fails after the flush, but before the file of a clean shutdown is written.
     LossBeforeFile = "power loss between the flush and the file"
         if bounds.stops > 0 && bounds.faults > 0
         => matches!(
             action,
-            Action::PowerLoss(id) if matches!(next_work(before, id), Some(Work::WriteCleanShutdown(_)))
+            Action::PowerLoss(id) if matches!(before.next_work(id), Some(Work::WriteCleanShutdown(_)))
         ),
     /// The controller fails while a broker waits for permission to stop.
     FailoverDuringStop = "failover during a controlled shutdown"
@@ -73,6 +73,9 @@ witnesses! {
     ContradictedAtStart = "starting broker contradicted"
         if bounds.has(Switch::Contradictions) && bounds.stops > 0 && bounds.starts > 0 && bounds.faults > 0
         => matches!(action, Action::Contradict(id) if !serves(before, id)),
+    /// The brokers of a new cluster have registered, and its partition is created.
+    PartitionCreated = "partition created in a new cluster" if bounds.has(Switch::Offline)
+        => matches!(action, Action::CreatePartition(_)),
 }
 
 fn is_suspended(state: &State, id: u8) -> bool {
@@ -81,8 +84,4 @@ fn is_suspended(state: &State, id: u8) -> bool {
 
 fn serves(state: &State, id: u8) -> bool {
     state.process(id).is_some_and(|process| process.is_serving)
-}
-
-fn next_work(state: &State, id: u8) -> Option<Work> {
-    state.process(id)?.work.first().copied()
 }

@@ -7,7 +7,7 @@ use super::bounds::{Bounds, Faults, Switch};
 use super::controller::{Controller, Decided, Input, Outcome, Rules, Serving};
 use super::invariants::{Check, Violations};
 use super::node::{BEFORE, NEWEST, Node, Role};
-use super::proved::{UNPROVED, is_refused};
+use super::proofs::{UNPROVED, is_refused};
 use super::state::State;
 use super::witnesses::Witness;
 use crate::model::set::{Set, node};
@@ -82,6 +82,15 @@ pub enum Action {
 }
 
 impl Action {
+    /// The broker whose next process registers, and whether the previous one stopped cleanly.
+    pub(super) fn registration(self) -> Option<(u8, bool)> {
+        match self {
+            Self::Restart { by, cleanly, .. } => Some((by, cleanly)),
+            Self::Register(by) => Some((by, false)),
+            _ => None,
+        }
+    }
+
     /// The number of faults: crashes, fenced brokers, failovers, timeouts, and messages that are
     /// lost, late or refused.
     pub(in crate::model) fn faults(self) -> u8 {

@@ -18,6 +18,7 @@
 //! | `comparison.rs` | the reports of logs, and the elections that compare them |
 //! | `invariants.rs` | the safety properties, each with its check |
 //! | `liveness.rs` | the liveness properties, and fairness |
+//! | `proofs.rs` | the proofs, and the bounds that each covers |
 
 mod actions;
 mod bounds;
@@ -32,7 +33,9 @@ mod late;
 mod liveness;
 mod model;
 mod node;
+mod proofs;
 mod proved;
+mod proved_candidates;
 mod records;
 mod replication;
 mod state;
@@ -45,6 +48,7 @@ pub use actions::{Action, Brings, Transition};
 pub use bounds::{Bounds, BoundsError, Faults, Switch, Switches};
 pub use liveness::{LivePartition, LivenessProperty};
 pub use model::{PartitionModel, Replicas};
+pub use proofs::PROOFS;
 pub use state::State;
 pub use witnesses::Witness;
 

@@ -7,11 +7,12 @@ use super::bounds::{Bounds, BoundsError, Switch};
 use super::controller::{Controller, Decided, Rules};
 use super::invariants::{Property, Violations};
 use super::node::Node;
+use super::proofs::{self, Proved};
 use super::state::State;
 use super::symmetry::{canonical, ranked};
 use super::witnesses::Witness;
-use super::{display, drawing, proved};
-use crate::model::proof::AbstractStep;
+use super::{display, drawing};
+use crate::model::proof::{AbstractStep, Explanation};
 use crate::model::set::{BROKERS, Set};
 use crate::model::system::Fields;
 use crate::model::{Checked, Drawing, Lane, System};
@@ -25,6 +26,8 @@ pub type PartitionModel = Checked<Replicas>;
 pub struct Replicas {
     pub(super) bounds: Bounds,
     pub(super) controller: Arc<Controller>,
+    /// The proof that paths are linked to.
+    proof: Proved,
 }
 
 impl System for Replicas {
@@ -37,11 +40,12 @@ impl System for Replicas {
     type Mutant = mutant::Mutant;
     type Mutants = mutant::Mutants;
 
-    const UNPROVED: u64 = proved::UNPROVED as u64;
+    const UNPROVED: u64 = proofs::UNPROVED as u64;
 
     fn new(bounds: Bounds) -> Result<Self, BoundsError> {
         bounds.check()?;
-        Ok(Self { bounds, controller: Arc::new(Controller::new(rules(bounds))) })
+        let controller = Arc::new(Controller::new(rules(bounds)));
+        Ok(Self { bounds, controller, proof: Proved::of_logs(bounds) })
     }
 
     fn bounds(&self) -> Bounds {
@@ -93,16 +97,26 @@ impl System for Replicas {
     }
 
     fn has_proof(&self) -> bool {
-        proved::is_covered(self.bounds)
+        Proved::covering(self.bounds).next().is_some()
+    }
+
+    fn with_proof(&self, name: &str) -> Option<Self> {
+        Some(Self { proof: Proved::named(name)?, ..self.clone() })
     }
 
     fn abstract_start(&self, initial: &State) -> Option<AbstractStep> {
-        proved::abstract_start(self.bounds, initial)
+        self.proof.abstract_start(self.bounds, initial)
     }
 
     fn abstract_step(&self, before: &State, action: Action, after: &State) -> Option<AbstractStep> {
-        let has_steps = !self.bounds.compares_logs();
-        has_steps.then(|| proved::abstract_step(self.bounds, before, action, after))
+        Some(self.proof.abstract_step(self.bounds, before, action, after))
+    }
+
+    /// Prefers a proof that covers the bounds and refuses the step.
+    fn explain(&self, before: &State, action: Action, after: &State) -> Option<Explanation> {
+        let explain = |it: Proved| it.abstract_step(self.bounds, before, action, after).explain();
+        let refused = Proved::covering(self.bounds).map(explain).find(|it| it.broken.is_some());
+        Some(refused.unwrap_or_else(|| explain(self.proof)))
     }
 
     fn describe_action(&self, action: Action) -> String {

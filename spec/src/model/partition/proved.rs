@@ -1,4 +1,5 @@
-//! The abstraction of the partition model for the proof in `spec/proof/partition.py`.
+//! The abstraction of the partition model for the proof in `spec/proof/partition.py` or, if logs
+//! are compared, for its extension in `spec/proof/partition_comparison.py`.
 //!
 //! Records have the offsets from 1 in the proof, so that `end` is the length of a log. A leader
 //! fetches and acknowledges its own records like a follower.
@@ -7,36 +8,16 @@ use std::sync::LazyLock;
 
 use super::actions::Action;
 use super::bounds::{Bounds, Faults, Switch};
-use super::invariants::{Property, Violations};
 use super::node::{Leading, Role};
 use super::records::Records;
 use super::state::State;
 use crate::model::proof::{AbstractStep, Abstraction, Call, Proof, Relations, is_allowed};
 use crate::model::set::{BROKERS, Set};
 
-static PROOF: LazyLock<Proof> =
+static PARTITION: LazyLock<Proof> =
     LazyLock::new(|| Proof::exported(include_str!("../../../proof/exported/partition.txt")));
-
-/// The bit of [`NAME`](crate::model::proof::NAME) in [`Violations`], after those of all properties.
-pub(super) const UNPROVED: Violations = 1 << Property::ALL.len();
-
-/// Whether the assumption of the proof holds: a replica that may have lost flushed records is no
-/// candidate. The abstraction has no steps for comparisons of logs.
-pub(super) fn is_covered(bounds: Bounds) -> bool {
-    if bounds.compares_logs() {
-        return false;
-    }
-    let has = |switch| bounds.has(switch);
-    let keeps_all = bounds.faults == Faults::Kills || has(Switch::Flushes);
-    keeps_all
-        || !has(Switch::NoElr)
-            && !has(Switch::SmallReassignments)
-            && match bounds.faults {
-                Faults::Kills | Faults::Unclean => true,
-                Faults::Lossy => has(Switch::NoLastKnown) || has(Switch::SameBoot),
-                Faults::Any => has(Switch::NoLastKnown),
-            }
-}
+static COMPARISON: LazyLock<Proof> =
+    LazyLock::new(|| Proof::exported(include_str!("../../../proof/exported/comparison.txt")));
 
 /// Whether a step breaks a rule of the proof.
 pub(super) fn is_refused(bounds: Bounds, before: &State, action: Action, after: &State) -> bool {
@@ -61,12 +42,15 @@ pub(super) fn abstract_start(bounds: Bounds, state: &State) -> Option<AbstractSt
     let replicas = after.replicas.map(|replica| replica.map(|_| Replica::default()));
     let before = View { replicas, ..after };
     let change = Change { is_start: true, ..Change::between(bounds, before, after) };
-    (!bounds.has(Switch::LateFetch) && !bounds.compares_logs()).then(|| AbstractStep::new(change))
+    (!bounds.has(Switch::LateFetch)).then(|| AbstractStep::new(change))
 }
 
 /// The replicas that the controller may elect next: ISR, ELR and the last known leader, unless that
-/// may have lost records.
-fn candidates(state: &State) -> Set {
+/// may have lost records. With comparisons, the former candidates replace the last known leader.
+fn candidates(bounds: Bounds, state: &State) -> Set {
+    if bounds.compares_logs() {
+        return state.candidates().with(state.former_candidates());
+    }
     let partition = &state.partition;
     let last = partition.last_known.filter(|_| partition.leader.is_none());
     let last = last.map_or(Set::NONE, Set::of).and(partition.replicas).without(state.lossy);
@@ -94,8 +78,11 @@ struct Change {
     before: View,
     after: View,
     is_start: bool,
-    /// The broker whose next process registers.
-    registers: Option<u8>,
+    /// The broker whose next process registers, and whether the previous one stopped cleanly.
+    registration: Option<(u8, bool)>,
+    /// The broker that sends a report of its log.
+    reporter: Option<u8>,
+    compares_logs: bool,
     /// Whether a crash keeps the flushed records. Otherwise all written records count as flushed.
     has_flushes: bool,
     /// The number of brokers, leader epochs and offsets.
@@ -107,6 +94,10 @@ struct View {
     epoch: u8,
     leader: Option<u8>,
     candidates: Set,
+    /// The candidates that only a comparison of logs may elect.
+    former: Set,
+    /// With comparisons, the candidates that have lost no records since they joined the ISR.
+    intact: Set,
     committed: Records,
     /// The replicas that take part in the step.
     replicas: [Option<Replica>; BROKERS],
@@ -122,6 +113,8 @@ struct Replica {
     /// distinguish it from a silent one, so that its loss of records counts from the registration.
     is_down: bool,
     leader: Option<Leader>,
+    /// The log that its registered process has reported in the latest epoch.
+    report: Option<Records>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -138,10 +131,15 @@ impl View {
             let id = id as u8;
             (id < bounds.brokers).then(|| Replica::of(bounds, state, id))
         };
+        let candidates = candidates(bounds, state);
+        // With any faults, the model does not store which brokers have lost records.
+        let tracks_losses = bounds.compares_logs() && bounds.faults != Faults::Any;
         Self {
             epoch: state.partition.epoch as u8,
             leader: state.partition.leader,
-            candidates: candidates(state),
+            candidates,
+            former: state.former_candidates(),
+            intact: if tracks_losses { candidates.without(state.lossy) } else { Set::NONE },
             committed: state.committed,
             replicas: std::array::from_fn(replica),
         }
@@ -149,6 +147,24 @@ impl View {
 
     fn replicas(&self) -> impl Iterator<Item = (u8, Replica)> {
         (0..).zip(self.replicas).filter_map(|(id, replica)| Some((id, replica?)))
+    }
+
+    /// The candidates that the controller may elect without a comparison.
+    fn electable(&self) -> Set {
+        self.candidates.without(self.former)
+    }
+
+    /// Sets the relations that the comparison of logs adds.
+    fn set_comparison(&self, relations: &mut Relations) {
+        let Self { epoch: latest, candidates, former, intact, .. } = *self;
+        relations.set("unclean", &[], |[n]| candidates.contains(n).then_some(former.contains(n)));
+        relations.set("lost", &[], |[n]| intact.contains(n).then_some(false));
+        for (id, replica) in self.replicas() {
+            let Some(log) = replica.report else { continue };
+            relations.set("reported", &[id], |[e]| e == latest);
+            relations.set("report", &[id], |[i, f]| contains(log, i, f));
+            relations.set("restarted", &[], |[n]| (n == id).then_some(false));
+        }
     }
 
     fn set(&self, relations: &mut Relations) {
@@ -192,7 +208,8 @@ impl Replica {
             Leader { awaited, high_watermark: node.high_watermark, acknowledged }
         });
         let (epoch, is_down) = (u8::try_from(node.epoch).ok(), state.long.down.contains(id));
-        Self { log: node.log, flushed, epoch, is_down, leader }
+        let report = state.reports.current_log(id);
+        Self { log: node.log, flushed, epoch, is_down, leader, report }
     }
 }
 
@@ -210,9 +227,18 @@ impl Change {
                 involved = involved.with(Set::of(leader));
             }
         }
-        let joining = is.candidates.without(was.candidates);
+        let joining = is.electable().without(was.electable());
         if !joining.is_empty() {
             involved = involved.with(joining).with(was.leader.map_or(Set::NONE, Set::of));
+        }
+        let registration = action.registration();
+        let reporter = match action {
+            Action::Report(by) | Action::DelayReport(by) => Some(by),
+            _ => None,
+        };
+        if bounds.compares_logs() {
+            let sender = reporter.or(registration.map(|(by, _)| by));
+            involved = involved.with(sender.map_or(Set::NONE, Set::of));
         }
         // Without the other replicas, many more steps have the same abstraction.
         for view in &mut views {
@@ -230,11 +256,7 @@ impl Change {
                 }
             }
         }
-        let registers = match action {
-            Action::Restart { by, .. } | Action::Register(by) => Some(by),
-            _ => None,
-        };
-        Self { registers, ..Self::between(bounds, views[0], views[1]) }
+        Self { registration, reporter, ..Self::between(bounds, views[0], views[1]) }
     }
 
     fn between(bounds: Bounds, before: View, after: View) -> Self {
@@ -243,9 +265,22 @@ impl Change {
             before,
             after,
             is_start: false,
-            registers: None,
+            registration: None,
+            reporter: None,
+            compares_logs: bounds.compares_logs(),
             has_flushes: bounds.has(Switch::Flushes),
             sizes: [bounds.brokers, epochs, bounds.length + 1],
+        }
+    }
+
+    fn registers(&self, id: u8) -> bool {
+        self.registration.is_some_and(|(by, _)| by == id)
+    }
+
+    fn set(&self, view: &View, relations: &mut Relations) {
+        view.set(relations);
+        if self.compares_logs {
+            view.set_comparison(relations);
         }
     }
 
@@ -253,14 +288,17 @@ impl Change {
         let Self { before: was, after: is, .. } = self;
         let of = |step, id| Call::new(step, &[("epoch", was.epoch), ("node", id)]);
         if was.leader.is_some() {
-            let joining = is.candidates.without(was.candidates);
+            let joining = is.electable().without(was.electable());
             calls.extend(joining.iter().map(|id| of("add a candidate", id)));
         }
         if (was.epoch, was.leader) == (is.epoch, is.leader) {
             let leaving = was.candidates.without(is.candidates);
             calls.extend(leaving.iter().map(|id| of("remove a candidate", id)));
         } else if let Some(leader) = is.leader {
-            calls.push(Call::new("elect", &[("epoch", is.epoch), ("node", leader)]));
+            let is_compared =
+                self.compares_logs && was.leader.is_none() && !was.electable().contains(leader);
+            let step = if is_compared { "elect by comparison" } else { "elect" };
+            calls.push(Call::new(step, &[("epoch", is.epoch), ("node", leader)]));
         } else {
             calls.push(Call::new("begin an epoch without a leader", &[("epoch", is.epoch)]));
         }
@@ -273,15 +311,17 @@ impl Change {
         };
         let (latest, is_shorter) = (self.after.epoch, is.log.end < was.log.end);
         // A broker also deletes a replica that a reassignment has removed.
-        if self.registers == Some(id) || is.epoch.is_none() {
+        if self.registers(id) || is.epoch.is_none() {
             let loses_flushed = if was.is_down {
                 !self.has_flushes && !self.after.candidates.contains(id)
             } else {
                 is.log.end < was.flushed
             };
-            if loses_flushed {
+            if self.compares_logs && (loses_flushed || self.registration == Some((id, false))) {
+                call("register after an unclean shutdown", latest);
+            } else if loses_flushed {
                 call("lose flushed records", latest);
-            } else if is_shorter || was.is_down {
+            } else if is_shorter || was.is_down || self.compares_logs && self.registers(id) {
                 call("crash", latest);
             }
         } else if was.log != is.log {
@@ -331,7 +371,7 @@ impl Change {
 
 impl Abstraction for Change {
     fn proof(&self) -> &'static Proof {
-        &PROOF
+        if self.compares_logs { &COMPARISON } else { &PARTITION }
     }
 
     fn sizes(&self) -> Vec<(&'static str, u8)> {
@@ -339,11 +379,11 @@ impl Abstraction for Change {
     }
 
     fn before(&self, relations: &mut Relations) {
-        self.before.set(relations);
+        self.set(&self.before, relations);
     }
 
     fn after(&self, relations: &mut Relations) {
-        self.after.set(relations);
+        self.set(&self.after, relations);
         // Only in the step that commits a record does the model show the epoch of its leader.
         let (former, committed) = (self.before.committed.end, self.after.committed);
         let has_committed = |leader: Leader| leader.high_watermark == committed.end;
@@ -359,12 +399,15 @@ impl Abstraction for Change {
             let leader = self.after.leader.unwrap_or(0);
             calls.push(Call::new("start", &[("first", 0), ("first_leader", leader)]));
         }
+        if let Some(id) = self.reporter {
+            calls.push(Call::new("report the log", &[("node", id), ("epoch", self.before.epoch)]));
+        }
         self.controller(&mut calls);
         let mut replicas: Vec<_> = self.before.replicas().zip(self.after.replicas()).collect();
         // A leader handles a fetch before its follower handles the response.
         replicas.sort_by_key(|(_, (_, is))| is.leader.is_none());
         for ((id, was), (_, is)) in replicas {
-            if was != is && !is.is_down {
+            if (was != is || self.compares_logs && self.registers(id)) && !is.is_down {
                 self.replica(&mut calls, id, was, is);
             }
         }
@@ -372,6 +415,6 @@ impl Abstraction for Change {
     }
 
     fn closed(&self) -> &'static [&'static str] {
-        &["acknowledged"]
+        if self.compares_logs { &["acknowledged", "reported"] } else { &["acknowledged"] }
     }
 }

@@ -60,6 +60,12 @@ impl State {
         self.partition.isr.with(self.partition.elr)
     }
 
+    /// The former candidates. While there is no leader, the controller's list also has the last
+    /// one, which may still be in the ELR.
+    pub(super) fn former_candidates(&self) -> Set {
+        self.partition.former.without(self.candidates())
+    }
+
     pub(super) fn is_below_min_isr(&self, rules: Rules) -> bool {
         self.partition.isr.len() < rules.min_isr.min(self.partition.replicas.len())
     }

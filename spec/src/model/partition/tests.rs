@@ -1,6 +1,7 @@
 use super::*;
-use crate::model::checked;
+use crate::model::proof::link;
 use crate::model::proof::tests::unused_steps;
+use crate::model::{Walk, checked};
 
 fn count(brokers: u8, length: u8, min_isr: u8, with: &[Switch]) -> usize {
     let with = Switches::of(with);
@@ -41,4 +42,30 @@ fn paths_are_those_of_the_proof() {
     };
     let models = [model(2, Faults::Unclean, &[]), model(1, Faults::Any, &[Switch::Flushes])];
     assert!(unused_steps(models).is_empty());
+}
+
+fn two_brokers(length: u8, min_isr: u8, faults: Faults, with: Switches) -> PartitionModel {
+    let bounds = Bounds { brokers: 2, length, min_isr, faults, with, epochs: Some(3) };
+    PartitionModel::new(bounds).unwrap()
+}
+
+#[test]
+fn paths_are_those_of_the_proofs_of_candidates() {
+    for (proof, faults, with) in [
+        ("candidates", Faults::Unclean, Switches::NONE),
+        ("former-candidates", Faults::Lossy, Switches::of(&[Switch::Comparisons])),
+    ] {
+        let reassigns = with.and(Switches::of(&[Switch::Reassignments]));
+        let models = [two_brokers(1, 2, faults, with), two_brokers(0, 1, faults, reassigns)];
+        let unused = unused_steps(models.map(|model| model.with_proof(proof).unwrap()));
+        assert!(unused.is_empty(), "{proof}: {unused:?}");
+    }
+}
+
+#[test]
+fn steps_with_comparisons_are_those_of_their_proof() {
+    let with = Switches::of(&[Switch::Comparisons, Switch::Stops]);
+    let link = link(&two_brokers(1, 1, Faults::Kills, with), 1, None).unwrap();
+    assert!(link.refusal.is_none() && link.violating == 0, "{:?}", link.refusal);
+    assert!(link.steps.iter().all(|step| step.executions > 0), "{:?}", link.steps);
 }

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::hash::{Hash, Hasher};
+use std::sync::LazyLock;
 
 use hashbrown::HashMap;
 use twox_hash::XxHash3_128;
@@ -9,9 +10,10 @@ use twox_hash::XxHash3_128;
 use super::formula::{Evaluation, Given, Truth, Variable};
 use super::parse::{Proof, Rule, Step};
 use super::relations::{Relations, Sizes};
-use super::{BrokenRule, Explanation};
+use super::{BrokenRule, Explanation, INVARIANT};
+use crate::model::cache::ShardedMemo;
 
-/// Maximum number of results that a thread caches.
+/// Maximum number of results that a thread caches, and that all threads share.
 const MAX_CACHED: usize = 400_000;
 
 /// A step of a model, reduced to what a proof describes. It contains no rule.
@@ -30,6 +32,10 @@ pub(in crate::model) trait Abstraction {
     /// must then be justified by what its nodes store, such as the votes that a candidate counts.
     fn closed(&self) -> &'static [&'static str] {
         &[]
+    }
+    /// The call that evaluates the invariant.
+    fn invariant(&self) -> Call {
+        Call::new(INVARIANT, &[])
     }
 }
 
@@ -76,10 +82,22 @@ impl AbstractStep {
     pub(super) fn follow(&self, history: &Relations) -> Result<Relations, BrokenRule> {
         execute(&*self.abstraction, history, Truth::True)
     }
+
+    /// Evaluates the invariant in a complete state of the proof, if the formulas contain it.
+    pub(super) fn check_invariant(&self, state: &Relations) -> Result<(), BrokenRule> {
+        let call = self.abstraction.invariant();
+        let Some(step) = state.proof().steps.iter().find(|step| step.name == call.step) else {
+            return Ok(());
+        };
+        Execution { step, call: &call, before: state, required: Truth::True }.run(state).map(drop)
+    }
 }
 
 /// Whether the proof allows a step, as far as that can be decided without its history.
 pub(in crate::model) fn is_allowed(step: &(impl Abstraction + Hash)) -> bool {
+    /// The results of all threads, including those that have ended.
+    static SHARED: LazyLock<ShardedMemo<bool>> =
+        LazyLock::new(|| ShardedMemo::with_limit(MAX_CACHED));
     thread_local! {
         /// Many steps of a model have the same abstraction.
         static RESULTS: RefCell<HashMap<u128, bool>> = RefCell::default();
@@ -89,7 +107,8 @@ pub(in crate::model) fn is_allowed(step: &(impl Abstraction + Hash)) -> bool {
         if results.len() >= MAX_CACHED {
             results.clear();
         }
-        *results.entry(key).or_insert_with(|| check_alone(step).is_ok())
+        let check = || check_alone(step).is_ok();
+        *results.entry(key).or_insert_with(|| SHARED.get_or_insert(key, check))
     })
 }
 

@@ -8,7 +8,7 @@ use hashbrown::{HashMap, HashSet};
 use super::abstraction::{AbstractStep, fingerprint};
 use super::parse::{Proof, Step};
 use super::relations::Relations;
-use super::{BrokenRule, Explanation};
+use super::{BrokenRule, Explanation, INVARIANT};
 use crate::model::{Move, Path, Walk};
 
 /// The result of [`link`].
@@ -25,7 +25,7 @@ pub struct Link {
     pub omits_histories: bool,
     /// The number of states that violate a property of the model. The search ends at them.
     pub violating: usize,
-    /// All steps of the proof.
+    /// All steps of the proof. An exported invariant is the step "invariant".
     pub steps: Vec<StepCount>,
     /// A shortest path that the proof does not allow.
     pub refusal: Option<Refusal>,
@@ -282,15 +282,23 @@ impl Histories {
         if let Some(sort) = self.all[history].too_small(&step.abstraction.sizes()) {
             return Err(LinkError::Unbounded(sort));
         }
-        Ok(step.follow(&self.all[history]).map(|after| {
-            let names = step.names();
-            for count in &mut self.counts {
-                count.executions += names.iter().filter(|name| **name == count.name).count() as u64;
-            }
-            let number = self.all.number(fingerprint(after.values()), || after);
-            self.results.insert(key, number);
-            number
+        Ok(self.execute(history, step).inspect(|number| {
+            self.results.insert(key, *number);
         }))
+    }
+
+    /// Executes a step, and evaluates the invariant if the resulting history is new.
+    fn execute(&mut self, history: usize, step: &AbstractStep) -> Result<usize, BrokenRule> {
+        let after = step.follow(&self.all[history])?;
+        let (key, mut names) = (fingerprint(after.values()), step.names());
+        if !self.all.numbers.contains_key(&key) {
+            step.check_invariant(&after)?;
+            names.push(INVARIANT);
+        }
+        for count in &mut self.counts {
+            count.executions += names.iter().filter(|name| **name == count.name).count() as u64;
+        }
+        Ok(self.all.number(key, || after))
     }
 }
 

@@ -8,7 +8,8 @@
 //!
 //! The relations also contain history, which the states of a model forget. So there are two checks:
 //!
-//! * [`link`] carries all relations along the paths of a model. Each rule must be true.
+//! * [`link`] carries all relations along the paths of a model. Each rule must be true, and so must
+//!   the invariant, if it is exported.
 //! * The property [`NAME`] checks each step of any search by itself. Forgotten tuples are unknown,
 //!   and no rule may be false.
 //!
@@ -44,6 +45,9 @@ pub const NAME: &str = "StepsAreProved";
 pub const MEANING: &str =
     "Each step follows the rules of a protocol that is proved for any number of nodes.";
 
+/// The step of an exported proof whose rules are the parts of the invariant. It has no updates.
+pub(super) const INVARIANT: &str = "invariant";
+
 /// The steps of the proved protocol that a step of a model consists of.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
@@ -67,6 +71,7 @@ impl fmt::Display for BrokenRule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.step {
             "" => write!(f, "the updates of the relation \"{}\"", self.rule),
+            INVARIANT => write!(f, "the invariant \"{}\"", self.rule),
             step => write!(f, "the rule \"{}\" of the step \"{step}\"", self.rule),
         }
     }

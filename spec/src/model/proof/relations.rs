@@ -104,10 +104,11 @@ impl Relations {
         for slot in &mut self.values[first..first + tuples] {
             *slot = value(&rest).unwrap_or(*slot);
             for (element, sort) in rest.iter_mut().zip(sorts).rev() {
-                *element = (*element + 1) % self.layout.sizes[*sort];
-                if *element != 0 {
+                *element += 1;
+                if *element < self.layout.sizes[*sort] {
                     break;
                 }
+                *element = 0;
             }
         }
     }

@@ -47,7 +47,8 @@ pub enum Action {
     Rpc(Rpc),
     /// A request is sent.
     Send(MessageLabel),
-    /// A request arrives. The number of entries in the response; `None` if there is no response.
+    /// A request arrives. The number of entries in the response; `None` if there is no response,
+    /// because the receiver crashes or parks the fetch.
     Receive(MessageLabel, Option<CrashPoint>, Option<u8>),
     /// A response arrives with this number of entries.
     Arrive(MessageLabel, Option<CrashPoint>, u8),
@@ -113,9 +114,14 @@ pub struct Successor {
     pub installed: bool,
 }
 
+/// Returns a number of entries for an [`Action`]. Only the logs of real runs exceed its maximum.
+pub(super) fn entry_count(entries: usize) -> u8 {
+    u8::try_from(entries).unwrap_or(u8::MAX)
+}
+
 impl Action {
     /// The number of nodes that crash between the effects of their steps.
-    pub(super) fn crashes_inside(self) -> u8 {
+    pub fn crashes_inside(self) -> u8 {
         match self {
             Self::Timeout(_, crash)
             | Self::Propose(_, crash)
@@ -151,16 +157,7 @@ impl World {
     /// Returns all steps that change the world or violate a property.
     pub fn successors(&self, bounds: Bounds) -> Vec<Successor> {
         let mut successors = Successors::new(self, bounds);
-        for node in 0..self.nodes.len() {
-            successors.add_node(node);
-            successors.change_voters(node);
-            successors.lose_disk(node);
-            successors.recover(node);
-            for other in 0..self.nodes.len() {
-                successors.add_pair(node, other);
-            }
-        }
-        successors.messages();
+        successors.add_all();
         successors.found
     }
 }
@@ -169,12 +166,30 @@ impl World {
 pub(super) struct Successors<'a> {
     pub(super) world: &'a World,
     pub(super) bounds: Bounds,
+    /// Maximum number of messages in a bag, beyond one for each ordered pair of nodes.
+    pub(super) extra_messages: usize,
     pub(super) found: Vec<Successor>,
 }
 
 impl<'a> Successors<'a> {
     pub(super) fn new(world: &'a World, bounds: Bounds) -> Self {
-        Self { world, bounds, found: Vec::new() }
+        Self { world, bounds, extra_messages: 1, found: Vec::new() }
+    }
+
+    /// Adds all actions.
+    pub(super) fn add_all(&mut self) {
+        for node in 0..self.world.nodes.len() {
+            self.add_node(node);
+            self.change_voters(node);
+            self.lose_disk(node);
+            self.recover(node);
+            for other in 0..self.world.nodes.len() {
+                self.add_pair(node, other);
+            }
+        }
+        for message in &self.world.messages {
+            self.add_message(message);
+        }
     }
 
     /// Adds a successor, unless it is beyond the bounds or its step has no effect.
@@ -324,19 +339,18 @@ impl<'a> Successors<'a> {
     }
 
     /// The smallest value that is in no log and no message. A value that is lost everywhere can be
-    /// used again.
+    /// used again. If the first 63 are in use, as in a real run, it follows the largest one.
     fn unused_value(&self) -> Value {
         let World { nodes, committed, messages, .. } = self.world;
         let known = nodes.iter().flat_map(|node| node.log.iter()).chain(committed);
         let sent = messages.iter().flat_map(|message| message.values());
-        let known: u16 = known
-            .map(|entry| entry.value)
-            .chain(sent)
-            .filter(|value| value & VOTERS == 0)
-            .fold(0, |known, value| known | 1 << value);
-        (1..=Value::from(self.bounds.values))
-            .find(|value| known & 1 << value == 0)
-            .expect("the bounds leave an unused value")
+        // 0 is the value of a leader change record.
+        let (mut small, mut largest) = (1_u64, 0);
+        for value in known.map(|entry| entry.value).chain(sent).filter(|it| it & VOTERS == 0) {
+            small |= 1_u64.checked_shl(value.into()).unwrap_or(0);
+            largest = value.max(largest);
+        }
+        if small == u64::MAX { largest + 1 } else { small.trailing_ones() as Value }
     }
 
     fn crashes(&mut self, node: usize) {

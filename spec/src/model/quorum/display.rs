@@ -16,6 +16,11 @@ use crate::quorum::properties::{self, Entry, NodeView, Property};
 use crate::quorum::{Role, State, VoterChange};
 use crate::types::{Epoch, NodeId, Offset};
 
+/// Maximum number of entries that are shown in full. Only the logs of real runs are longer.
+const MAX_SHOWN_ENTRIES: usize = 15;
+/// The number of entries that are shown of a longer log.
+const LAST_ENTRIES: usize = 3;
+
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (node, text, crash) = match *self {
@@ -40,12 +45,14 @@ impl fmt::Display for Action {
             Self::Resign(node) => (node, "resigns".into(), None),
             Self::Send(label) => return write!(f, "{label} is sent"),
             Self::Lose(label) => return write!(f, "{label} is lost"),
+            Self::Receive(label, None, None) => return write!(f, "{label} arrives, and is parked"),
             Self::Receive(label, crash, entries) => {
                 let response = response_text(entries, "no answer", "answered with");
                 return write!(f, "{label} arrives{}, {response}", crash_text(label.to, crash));
             }
             Self::Arrive(label, crash, count) => {
-                let entries = if count > 0 { format!(", brings {count}") } else { String::new() };
+                let entries =
+                    if count > 0 { format!(", brings {}", number(count)) } else { String::new() };
                 return write!(f, "{label} arrives{entries}{}", crash_text(label.from, crash));
             }
             Self::Rpc(Rpc { from, to, kind, receiver, arrives, sender }) => {
@@ -77,14 +84,23 @@ fn response_text(entries: Option<u8>, if_missing: &str, if_entries: &str) -> Str
     match entries {
         None => if_missing.to_owned(),
         Some(0) => "answered".to_owned(),
-        Some(count) => format!("{if_entries} {count}"),
+        Some(count) => format!("{if_entries} {}", number(count)),
     }
+}
+
+/// Formats the number of entries in an action.
+fn number(count: u8) -> String {
+    if count == u8::MAX { format!("at least {count}") } else { count.to_string() }
+}
+
+/// The same with its noun.
+pub(super) fn number_of_entries(count: u8) -> String {
+    if count > 1 { number(count) + " entries" } else { counted(count, "entry", "entries") }
 }
 
 fn crash_text(node: NodeId, crash: Option<CrashPoint>) -> String {
     let Some(CrashPoint { effects, keeps }) = crash else { return String::new() };
-    let (done, log) =
-        (counted(effects, "operation", "operations"), counted(keeps, "entry", "entries"));
+    let (done, log) = (counted(effects, "operation", "operations"), number_of_entries(keeps));
     format!("; node {node} crashes midway ({done} done) and restarts with {log}")
 }
 
@@ -212,7 +228,9 @@ fn entries(log: &[Entry<Value>]) -> String {
         (None, Some(voters)) => format!("V{}", join(voters.ids(), "+")),
         (None, None) => format!("v{}", entry.value),
     };
-    join(log.iter().map(|entry| format!("{}:{}", entry.epoch, content(entry))), " ")
+    let omitted = if log.len() > MAX_SHOWN_ENTRIES { log.len() - LAST_ENTRIES } else { 0 };
+    let shown = log[omitted..].iter().map(|entry| format!("{}:{}", entry.epoch, content(entry)));
+    join((omitted > 0).then(|| format!("{omitted}…")).into_iter().chain(shown), " ")
 }
 
 /// Names the nodes that violate a property after a step, and describes the violation.

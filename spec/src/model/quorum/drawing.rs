@@ -1,10 +1,9 @@
 //! Steps in sequence diagrams.
 
 use super::actions::{Action, CrashPoint, MessageLabel, Rpc};
-use super::display::voter_change;
+use super::display::{number_of_entries, voter_change};
 use super::network::Network;
 use super::state::{World, index};
-use crate::model::text::counted;
 use crate::model::{Drawing, Transit};
 use crate::types::NodeId;
 
@@ -35,6 +34,9 @@ pub(super) fn step(before: &World, action: Action, after: &World) -> Drawing {
         Action::Rpc(rpc) => exchange(before, rpc, after),
         Action::Send(label) => message(label, Transit::Sent),
         Action::Lose(label) => message(label, Transit::Lost).fault_if(true),
+        Action::Receive(label, None, None) => {
+            message(label, Transit::Arrived).note(index(label.to), "parks the fetch")
+        }
         Action::Receive(label, crash, entries) => {
             let mut drawing = message(label, Transit::Arrived);
             if let Some(entries) = entries {
@@ -96,7 +98,7 @@ fn message(label: MessageLabel, transit: Transit) -> Drawing {
 }
 
 fn entries_text(entries: u8) -> String {
-    if entries == 0 { String::new() } else { counted(entries, "entry", "entries") }
+    if entries == 0 { String::new() } else { number_of_entries(entries) }
 }
 
 /// Adds the crash of a node within its step, if there is one.
@@ -108,5 +110,5 @@ fn crashed(drawing: Drawing, node: NodeId, crash: Option<CrashPoint>) -> Drawing
 }
 
 pub(super) fn crash_text(keeps: u8) -> String {
-    format!("crashes, restarts with {}", counted(keeps, "entry", "entries"))
+    format!("crashes, restarts with {}", number_of_entries(keeps))
 }

@@ -17,7 +17,8 @@
 //! `state.rs` has the state, `actions.rs` the actions and successors, `invariants.rs` the checks of
 //! the properties, and `model.rs` the implementation of [`stateright::Model`]. `liveness` is a
 //! second model of the same nodes, with timers and links, and [`accidents`] a third one, with disks
-//! that lose what they have flushed. `packing` only makes the search fast.
+//! that lose what they have flushed. `packing` only makes the search fast. [`UnboundedModel`] has
+//! the same actions for the long logs of real runs, which a [`Projection`] translates.
 
 pub mod accidents;
 mod actions;
@@ -27,28 +28,34 @@ mod display;
 mod drawing;
 mod effects;
 mod invariants;
+mod kinds;
 mod liveness;
 mod lost_majority;
 mod model;
 mod network;
 mod packing;
+mod projection;
 mod proved;
 mod proved_steps;
 mod snapshots;
 mod state;
 mod symmetry;
+mod unbounded;
 mod value;
 mod witnesses;
 
 pub use actions::{Action, CrashPoint, MessageLabel, Rpc, Successor};
 pub use bounds::{Bounds, BoundsError, Changes};
+pub use kinds::ActionKind;
 pub use liveness::{LiveAction, LiveBounds, LiveModel, LiveVoters, LiveWorld, LivenessProperty};
 pub use model::{QuorumModel, Transition};
 pub use network::Network;
 pub use packing::Packed;
+pub use projection::Projection;
 pub use snapshots::Snapshots;
 pub use state::{Message, Node, ResponseWithEntries, World};
-pub use value::Value;
+pub use unbounded::{Encoded, Scope, UnboundedModel};
+pub use value::{Value, decode_voters, encode_voters};
 pub use witnesses::Witness;
 
 aliases_of!(quorum_model);

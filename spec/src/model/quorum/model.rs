@@ -111,7 +111,7 @@ impl QuorumModel {
     /// The checked properties that a state, or the step that led to it, violates.
     pub fn broken(&self, state: &Packed) -> Violations {
         let found = match &self.memos {
-            Some(memos) => memos.with(self, |memo| memo.violations(state)),
+            Some(memos) => memos.violations(self, state),
             None => state.world().violations(),
         };
         state.violations | found & self.enabled
@@ -252,7 +252,7 @@ impl Explorable for QuorumModel {
             Some(memos) => {
                 let state = Packed::decode(bytes);
                 if state.violations == 0 {
-                    memos.with(self, |memo| memo.successors(self, &state, visit));
+                    memos.successors(self, &state, visit);
                 }
             }
         }
@@ -321,7 +321,11 @@ impl Walk for QuorumModel {
             event: action,
             faults: action.faults(),
             state: Packed::canonical(&world, violations),
-            world,
+            // The batch of an upgrade has two records. Packing makes it one entry, as in a search.
+            world: match action {
+                Action::UpgradeVoters(..) => pack_unrenamed(&world, 0).world(),
+                _ => world,
+            },
         };
         distinct(self, self.following(world).into_iter().map(step))
     }

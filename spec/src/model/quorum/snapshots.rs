@@ -4,7 +4,7 @@
 use std::ops::RangeInclusive;
 use std::rc::Rc;
 
-use super::actions::{Action, Successors};
+use super::actions::{Action, Successors, entry_count};
 use super::effects::Draft;
 use super::state::{Node, World, index, summary};
 use super::value::Value;
@@ -127,7 +127,7 @@ impl Draft {
                         continue;
                     }
                 }
-                outcomes.push((restarted, keeps as u8, end));
+                outcomes.push((restarted, entry_count(keeps), end));
             }
         }
         outcomes

@@ -14,14 +14,14 @@ pub type Value = u16;
 pub(super) const VOTERS: Value = 1 << 15;
 
 /// The voters record with these voters.
-pub(super) fn encode_voters(voters: &VoterSet) -> Value {
+pub fn encode_voters(voters: &VoterSet) -> Value {
     voters
         .keys()
         .fold(VOTERS, |value, key| value | Value::from(generation(key)) << (2 * (key.id.0 - 1)))
 }
 
 /// The voters in a voters record.
-pub(super) fn decode_voters(value: Value) -> Option<VoterSet> {
+pub fn decode_voters(value: Value) -> Option<VoterSet> {
     voter_keys(value).map(VoterSet::of)
 }
 
@@ -35,7 +35,7 @@ pub(super) fn voter_keys(value: Value) -> Option<impl Iterator<Item = ReplicaKey
 }
 
 /// In messages, the leader change record of node `i` is the value `LEADER_CHANGE + i`.
-pub(super) const LEADER_CHANGE: Value = 128;
+pub(super) const LEADER_CHANGE: Value = 1 << 14;
 
 /// The log entry for an appended batch.
 pub(super) fn entry(batch: &Batch<Payload<Value>>) -> Entry<Value> {

@@ -5,7 +5,7 @@ use super::bounds::{Bounds, Changes};
 use super::network::Network;
 use super::snapshots::Snapshots;
 use super::state::{Node, World};
-use super::value::decode_voters;
+use super::value::{VOTERS, decode_voters};
 use crate::model::{FAULTS, Situation};
 use crate::quorum::{Role, VoterChange};
 use crate::types::Offset;
@@ -16,49 +16,56 @@ witnesses! {
     LeaderElected = "a leader elected",
     ValueCommitted = "a value committed" if bounds.elects() && bounds.values >= 1,
     // Requires a leader whose entries the next leader lacks, and a majority without these entries.
+    // With fewer than three voters, the former leader is part of it, and must have lost them.
     DivergentSuffixTruncated = "a divergent suffix truncated"
-        if bounds.nodes >= 3 && bounds.epochs >= 2,
+        if bounds.nodes >= 3 && bounds.epochs >= 2
+            && (bounds.first_voters() >= 3 || bounds.may_crash()),
     // An entry of an epoch must be committed, and another one lost.
     UnflushedSuffixLost = "an unflushed suffix lost, committed entries kept"
-        if bounds.may_crash() && bounds.elects() && (bounds.values >= 1 || bounds.epochs >= 2),
+        if bounds.may_crash() && bounds.elects()
+            && (bounds.values >= 1 || bounds.loses_leader_change()),
     LeaderResigned = "a leader resigned" if bounds.resigns(),
     Timeout = "action: timeout" if bounds.elects() && (bounds.nodes >= 2 || bounds.epochs >= 2),
     Propose = "action: propose" if bounds.elects() && bounds.values >= 1,
     Flush = "action: flush" if bounds.elects(),
     Crash = "action: crash and restart" if bounds.may_crash(),
     CrashInsideStep = "action: crash inside a step" if bounds.may_crash() && bounds.elects(),
-    PreVote = "action: PreVote" if bounds.has_rpcs(),
-    Vote = "action: Vote" if bounds.has_rpcs(),
-    BeginQuorumEpoch = "action: BeginQuorumEpoch" if bounds.has_rpcs(),
-    EndQuorumEpoch = "action: EndQuorumEpoch" if bounds.has_rpcs() && bounds.resigns(),
+    PreVote = "action: PreVote" if bounds.has_two_voters(),
+    Vote = "action: Vote" if bounds.requests_votes(),
+    BeginQuorumEpoch = "action: BeginQuorumEpoch" if bounds.has_two_voters(),
+    EndQuorumEpoch = "action: EndQuorumEpoch" if bounds.has_two_voters() && bounds.resigns(),
     Fetch = "action: Fetch" if bounds.has_rpcs(),
     FetchSnapshot = "action: FetchSnapshot" if bounds.loads_snapshots(),
     SnapshotTaken = "action: snapshot taken" if bounds.stores_snapshots()
-        || bounds.loads_snapshots() || bounds.has_snapshots() && bounds.may_crash(),
+        || bounds.loads_snapshots()
+        || bounds.has_snapshots() && bounds.has_rpcs() && bounds.may_crash(),
     LogCleaned = "action: log cleaned up to a snapshot"
         if bounds.stores_snapshots() || bounds.loads_snapshots(),
     SnapshotLoaded = "a snapshot loaded from another node" if bounds.loads_snapshots(),
     Upgraded = "action: voters upgraded, from the configuration into the log"
         if bounds.elects() && bounds.changes().upgrade,
     VoterAdded = "action: voter added" if bounds.adds_voter(1),
-    VoterRemoved = "action: voter removed" if bounds.elects() && bounds.changes().removes > 0,
+    VoterRemoved = "action: voter removed"
+        if bounds.has_two_voters() && bounds.changes().removes > 0,
     DiskLost = "action: disk lost" if bounds.changes().wipes > 0,
-    // The recovery uses one epoch, and the recovered node leads the next one.
+    // The recovery uses one epoch, and the recovered node leads the next one. The only voter
+    // needs an epoch before these to add another one.
     Recovered = "action: majority given up, one directory goes on"
-        if bounds.epochs >= 2 && bounds.changes().recovers,
+        if bounds.changes().recovers
+            && (bounds.epochs >= 2 && bounds.first_voters() >= 2 || bounds.adds_voter(3)),
     JoinedCounts = "a leader counts what a voter holds that was added"
-        if !bounds.changes().upgrade && bounds.adds_voter(1),
+        if bounds.has_new_directory() && bounds.adds_voter(1),
     JoinedLeads = "a voter leads that was added"
-        if !bounds.changes().upgrade && bounds.adds_voter(2),
+        if bounds.has_new_directory() && bounds.adds_voter(2),
     // Messages in a set are never lost.
-    AnswerLost = "action: answer lost" if bounds.has_rpcs() && !network.duplicates(),
+    AnswerLost = "action: answer lost" if bounds.has_two_voters() && !network.duplicates(),
     // With two nodes and no crashes, the resigned leader uses up the second epoch.
     PartialFetch = "action: fetch that brings a part" if bounds.has_rpcs() &&
         (bounds.values >= 1 || bounds.epochs >= 2 && (bounds.nodes >= 3 || bounds.may_crash())),
     Unattached = "role: Unattached" if bounds.nodes >= 2,
     Follower = "role: Follower" if bounds.has_rpcs(),
-    Prospective = "role: Prospective" if bounds.has_rpcs(),
-    Candidate = "role: Candidate" if bounds.has_rpcs(),
+    Prospective = "role: Prospective" if bounds.has_two_voters(),
+    Candidate = "role: Candidate" if bounds.requests_votes(),
     Leader = "role: Leader" if bounds.elects(),
     Resigned = "role: Resigned" if bounds.resigns(),
 }
@@ -74,15 +81,51 @@ impl Witness {
     }
 }
 
+impl Successor {
+    /// Returns the witnesses that the step and the resulting world reach.
+    pub fn witnesses(&self) -> Vec<Witness> {
+        let reached = of_step(self) | of_world(&self.world);
+        Witness::ALL.into_iter().filter(|witness| reached & witness.bit() != 0).collect()
+    }
+}
+
 /// What can happen within bounds.
 impl Bounds {
     fn elects(self) -> bool {
         self.epochs >= 1
     }
 
-    /// The only voter sends no requests, and becomes the leader in the step in which it campaigns.
     fn has_rpcs(self) -> bool {
         self.elects() && self.nodes >= 2
+    }
+
+    fn first_voters(self) -> u8 {
+        self.voters.map_or(self.nodes, |(first, _)| first)
+    }
+
+    /// The only voter sends no requests, and becomes the leader in the step in which it campaigns.
+    fn has_two_voters(self) -> bool {
+        self.elects() && self.first_voters() >= 2 || self.adds_voter(1)
+    }
+
+    /// The only voter uses one epoch to add another one.
+    fn requests_votes(self) -> bool {
+        self.elects() && self.first_voters() >= 2 || self.adds_voter(2)
+    }
+
+    /// Whether a crash can lose the first entry of an epoch after a commit. A single node without a
+    /// voters record needs an epoch for the commit, one for that entry, and one for its restart.
+    fn loses_leader_change(self) -> bool {
+        if self.nodes == 1 && self.voters.is_none() {
+            self.epochs >= 3 && self.crashes != Some(1)
+        } else {
+            self.epochs >= 2
+        }
+    }
+
+    /// Whether a directory exists that is not among the initial voters.
+    fn has_new_directory(self) -> bool {
+        self.first_voters() < self.nodes || self.changes().wipes > 0
     }
 
     /// The only voter starts a new campaign when it restarts.
@@ -116,8 +159,8 @@ impl Bounds {
     /// epoch.
     fn adds_voter(self, epochs: u8) -> bool {
         let Some((first, changes)) = self.voters else { return false };
-        let is_full = first == self.nodes && changes.removes == 0 && !changes.upgrade;
-        let has_candidate = !is_full || changes.recovers && changes.wipes > 0;
+        let is_full = first == self.nodes && changes.removes == 0;
+        let has_candidate = self.nodes >= 2 && (!is_full || changes.recovers && changes.wipes > 0);
         changes.adds > 0 && has_candidate && self.epochs >= epochs + u8::from(is_full)
     }
 }
@@ -128,7 +171,7 @@ impl Bounds {
 /// [`Explorable::covered`]: crate::model::Explorable::covered
 pub(super) fn of_step(successor: &Successor) -> u64 {
     let Successor { action, world, truncated, lost, partial, installed, .. } = successor;
-    let has_value = world.committed.iter().any(|entry| entry.leader.is_none());
+    let has_value = world.committed.iter().any(|it| it.leader.is_none() && it.value & VOTERS == 0);
     of_action(*action)
         | Witness::CrashInsideStep.bit_if(action.crashes_inside() > 0)
         | Witness::PartialFetch.bit_if(*partial)

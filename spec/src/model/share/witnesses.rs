@@ -36,7 +36,7 @@ witnesses! {
                 it.first > step.after.stored.start
             }),
     /// A write takes effect after its timeout.
-    LateWrite = "late write applied" if bounds.faults > 0
+    LateWrite = "late write applied" if bounds.delivers() && bounds.faults > 0
         => matches!(step.action, Action::Arrive(_))
             && step.before.stored.batches != step.after.stored.batches,
     /// The coordinator refuses a late request.

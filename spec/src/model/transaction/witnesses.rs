@@ -4,8 +4,9 @@ use super::bounds::{Bounds, Protocol};
 
 witnesses! {
     |bounds: Bounds|
-    /// A transaction is committed in several partitions.
-    CommittedInSeveral = "committed in several partitions" if bounds.epochs > 1,
+    /// A transaction is committed in several partitions. Without that, the properties hold
+    /// trivially.
+    CommittedInSeveral = "committed in several partitions",
     /// The coordinator aborts a transaction because of its timeout or a newer producer.
     AbortedByCoordinator = "aborted by the coordinator" if bounds.epochs > 1,
     /// A producer that was replaced is fenced.

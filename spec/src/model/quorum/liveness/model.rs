@@ -5,7 +5,7 @@ use super::properties::LivenessProperty;
 use super::state::LiveWorld;
 use super::{bytes, display};
 use crate::model::quorum::state::index;
-use crate::model::{self, Diagram, Explorable, Live, Path, TemporalProperty};
+use crate::model::{self, Diagram, Explorable, FAULTS, Live, Path, TemporalProperty};
 use crate::quorum::mutant::{self, Mutants};
 
 /// Bounds of the explored state space. They limit faults, but not the steps that follow them.
@@ -120,6 +120,13 @@ impl Explorable for LiveModel {
 
     fn successors(&self, world: &LiveWorld, found: &mut Vec<(LiveAction, LiveWorld)>) {
         found.extend(self.steps(world));
+    }
+
+    fn covered(&self, action: Option<&LiveAction>, _: &LiveWorld) -> u64 {
+        use LiveAction::{Crash, Cut, Early, Isolate, Lose};
+        let is_fault =
+            matches!(action, Some(Early(..) | Lose(..) | Crash(..) | Cut(..) | Isolate(_)));
+        u64::from(is_fault) << FAULTS
     }
 
     /// If several actions lead to the next world, the path shows the first.

@@ -1,13 +1,20 @@
 //! The compact form in which a search stores worlds, and the cache of steps on this form. Nothing
 //! here affects the behaviour of the model.
 //!
-//! This file and [`messages`] define the encoding, which checkpoints contain. [`memo`] caches steps
-//! between [`pieces`] of it.
+//! This file and [`messages`] define the encoding, which checkpoints contain. The other files
+//! find the successors of a state without unpacking it: [`parts`] splits it into [`pieces`],
+//! [`memo`] looks up their [`steps`] in the [`store`], and [`results`] applies these. [`views`]
+//! checks its properties.
 
 mod bits;
 mod memo;
 mod messages;
+mod parts;
 mod pieces;
+mod results;
+mod steps;
+mod store;
+mod views;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -198,17 +205,12 @@ impl Packed {
     /// Decodes a world that [`Self::encode`] wrote.
     pub(super) fn decode(bytes: &[u8]) -> Self {
         let (bits, rest) = bytes[1..].split_at(usize::from(bytes[0]));
-        let word = |index: usize| {
-            let mut word = [0; 8];
-            let from = bits.get(index * 8..).unwrap_or_default();
-            let from = &from[..from.len().min(8)];
-            word[..from.len()].copy_from_slice(from);
-            u64::from_le_bytes(word)
-        };
+        let mut words = [[0; 8]; WORDS];
+        words.as_flattened_mut()[..bits.len()].copy_from_slice(bits);
         let (violations, messages) = rest.split_first_chunk().unwrap_or((&[0; 4], &[]));
         let (messages, _) = messages.as_chunks();
         Self {
-            bits: std::array::from_fn(word),
+            bits: words.map(u64::from_le_bytes),
             messages: messages.iter().map(|message| u128::from_le_bytes(*message)).collect(),
             violations: Violations::from_le_bytes(*violations),
         }
@@ -259,9 +261,8 @@ fn encode_bits(bits: &[u64; WORDS], violations: Violations, to: &mut Vec<u8>) {
     let len = last.map_or(0, |last| 8 * last + 8 - bits[last].leading_zeros() as usize / 8);
     let start = to.len();
     to.push(len as u8);
-    for word in &bits[..len.div_ceil(8)] {
-        to.extend_from_slice(&word.to_le_bytes());
-    }
+    // A copy of constant length is faster than one of `len` bytes.
+    to.extend_from_slice(bits.map(u64::to_le_bytes).as_flattened());
     to.truncate(start + 1 + len);
     if violations != 0 {
         to.extend_from_slice(&violations.to_le_bytes());
@@ -323,6 +324,7 @@ fn pack_as(world: &World, order: &[u8], values: [Value; 16], violations: Violati
 }
 
 /// Writes one node under its new names, in a world whose nodes are in this order.
+/// [`pieces::Piece`] reads and renames the same fields.
 fn put_node<const N: usize>(
     to: &mut Bits<N>,
     names: &mut Renaming<'_>,
@@ -542,3 +544,6 @@ impl fmt::Debug for Packed {
         fmt::Display::fmt(&self.world(), f)
     }
 }
+
+#[cfg(test)]
+mod tests;
