@@ -27,11 +27,11 @@ spec:
             limits: { memory: 1Gi }
           command: [sh, -c]
           args:
-            # Indexes start at 0, shares at 1. Exit codes 3 (no violation found) and 1 (violation) both come with a report.
+            # Indexes start at 0, shares at 1. Exit codes 3 (no violation found), 4 (vacuous) and 1 (violation) come with a report.
             # The log contains only the report: the progress is on standard error.
             - |
               kraftig-check check quorum --nodes 5 --epochs 4 --values 3 \
                 --swarm 0..1000000 --depth 300 --shard "$((JOB_COMPLETION_INDEX + 1))/16" \
                 --threads 4 --json 2>/dev/null
               status=$?
-              [ $status -eq 3 ] || [ $status -eq 1 ]
+              [ $status -eq 3 ] || [ $status -eq 4 ] || [ $status -eq 1 ]

@@ -3,7 +3,7 @@
 #
 #   SHARES=8 SEEDS=0..100000 checker/batch/parallel.sh --nodes 5 --epochs 4 --values 3
 #
-# KRAFTIG_CHECK is the path of the binary. All arguments are passed to `check quorum`. Exit codes: 1 violated, 3 sampled.
+# KRAFTIG_CHECK is the path of the binary. All arguments are passed to `check quorum`. Exit codes: 1 violated, 3 sampled, 4 vacuous.
 # For several machines, see --sshlogin and --return of parallel.
 set -euo pipefail
 
@@ -12,7 +12,7 @@ out=$(mktemp -d)
 export out
 trap 'rm -rf "$out"' EXIT
 
-# Exit codes 3 and 1 come with a report, and merge checks that none is missing. The progress is on standard error.
+# Exit codes 3, 4 and 1 come with a report, and merge checks that none is missing. The progress is on standard error.
 # shellcheck disable=SC2016 # the jobs' shells fill these in
 parallel '"$check" check quorum $bounds --swarm "$seeds" --depth "$depth" --shard {}/"$shares" --threads 1 --json \
     >"$out/share-{}.json" 2>/dev/null' ::: $(seq "$shares") || true

@@ -19,6 +19,7 @@ status=0
 srun kraftig-check check quorum --nodes 5 --epochs 4 --values 3 \
     --swarm 0..1000000 --depth 300 --shard "$SLURM_ARRAY_TASK_ID/$SLURM_ARRAY_TASK_COUNT" \
     --threads "$SLURM_CPUS_PER_TASK" --json >"$share.part" || status=$?
-# Exit codes 3 (no violation found) and 1 (violation) both come with a report. An incomplete file is not renamed, and merge reports it as missing.
-[ "$status" -eq 3 ] || [ "$status" -eq 1 ] || exit "$status"
+# Exit codes 3 (no violation found), 4 (vacuous) and 1 (violation) come with a report.
+# An incomplete file is not renamed, and merge reports it as missing.
+[ "$status" -eq 3 ] || [ "$status" -eq 4 ] || [ "$status" -eq 1 ] || exit "$status"
 mv "$share.part" "$share"

@@ -2,10 +2,12 @@
 
 use std::ffi::OsString;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
-use kraftig_checker::os::free_memory;
+use kraftig_checker::engine::{Limits, Stop};
+use kraftig_checker::os::{free_in_container, free_memory, resident_bytes};
 use kraftig_spec::model::Named;
 
 use crate::erased::AnyModel;
@@ -152,6 +154,43 @@ pub(crate) fn size(text: &str) -> Result<usize, String> {
     }
 }
 
+/// Parses a duration with its unit: `ms`, `s`, `m` or `h`.
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+    let digits = text.trim_end_matches(|letter: char| !letter.is_ascii_digit());
+    let unit_ms = match &text[digits.len()..] {
+        "ms" => 1,
+        "s" => 1000,
+        "m" => 60 * 1000,
+        "h" => 60 * 60 * 1000,
+        _ => 0,
+    };
+    match digits.parse::<u64>().ok().and_then(|count| count.checked_mul(unit_ms)) {
+        Some(milliseconds @ 1..) => Ok(Duration::from_millis(milliseconds)),
+        _ => Err(format!("'{text}' is not a duration such as 30s, 2m or 1h")),
+    }
+}
+
+/// Returns a stop for Ctrl-C and for `--time`, which counts from now.
+pub(crate) fn stop_after(time: Option<Duration>) -> Result<Stop, String> {
+    let stop = Stop::on_ctrl_c().map_err(|error| format!("cannot handle Ctrl-C: {error}"))?;
+    Ok(stop.within(time.unwrap_or(Duration::MAX)))
+}
+
+/// Returns the limits for `--threads`, `--memory`, `--time` and Ctrl-C. In a container, the search
+/// also ends before the kernel would kill the process.
+pub(crate) fn limits(
+    threads: usize,
+    memory: Option<usize>,
+    time: Option<Duration>,
+) -> Result<Limits, String> {
+    let (mut memory, mut stop) = (memory.unwrap_or_else(default_memory), stop_after(time)?);
+    if let Some(free) = free_in_container() {
+        memory = memory.min(free / 8 * 7);
+        stop = stop.within_memory(resident_bytes() + free as u64 / 16 * 15);
+    }
+    Ok(Limits { memory, stop, ..Limits::of(threads) })
+}
+
 /// Moves the name of a model in front of the flags that precede it: each model has its own flags,
 /// so clap must know it first. `live --json quorum` becomes `live quorum --json`.
 pub(crate) fn model_first(cli: &Command, mut arguments: Vec<OsString>) -> Vec<OsString> {
@@ -186,6 +225,13 @@ mod tests {
         let arguments = model_first(&Cli::command(), arguments);
         let words: Vec<&str> = arguments[1..].iter().map(|word| word.to_str().unwrap()).collect();
         words.join(" ")
+    }
+
+    #[test]
+    fn a_duration_has_a_unit() {
+        let durations = ["250ms", "30s", "2m", "1h"].map(|it| duration(it).unwrap().as_millis());
+        assert_eq!(durations, [250, 30_000, 120_000, 3_600_000]);
+        assert!(["", "5", "0s", "-1s", "1.5m", "1d"].iter().all(|it| duration(it).is_err()));
     }
 
     #[test]

@@ -2,6 +2,8 @@
 //!
 //! Only this module and `engine/encoded.rs` are compiled for each model.
 
+#[cfg(feature = "replay")]
+pub(crate) mod run;
 pub(crate) mod second_opinion;
 #[cfg(test)]
 mod tests;
@@ -12,7 +14,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use kraftig_checker::engine::liveness::{Lasso, Results, check_liveness};
-use kraftig_checker::engine::{self, Found, Limits, Progress, Violation, Walked};
+use kraftig_checker::engine::{self, End, Found, Limits, Progress, Violation, Walked};
 use kraftig_spec::model::proof::{self, Link};
 use kraftig_spec::model::{
     Diagram, Drawing, Explorable, Lane, Live, Move, PathStep, Walk, Witness, draw_path, follow,
@@ -41,19 +43,32 @@ pub(crate) trait AnyModel: Send + Sync {
         seeds: &mut dyn Iterator<Item = u64>,
         progress: &mut dyn FnMut(&Walked),
     ) -> Result<Walked, String>;
-    /// Runs Stateright's search. Returns a report with the counts and the violated properties.
+    /// Runs Stateright's search. Returns a report with the counts and the violated properties, and
+    /// the reason if the search was stopped.
     fn search_with_stateright(
         self: Box<Self>,
-        threads: usize,
-        max_depth: Option<usize>,
-    ) -> Result<Report, String>;
-    /// Calls [`proof::link`].
-    fn link(&self, max_histories: usize, formulas: Option<&'static str>) -> Result<Link, String>;
+        limits: &Limits,
+    ) -> Result<(Report, Option<End>), String>;
+    /// Calls [`proof::link`]. `proof_name` selects one of several proofs.
+    fn link(
+        &self,
+        proof_name: Option<&str>,
+        max_histories: usize,
+        formulas: Option<&'static str>,
+    ) -> Result<Link, String>;
     /// Describes a violation. `correct` is the same model without its known bugs.
     fn counterexample(
         &self,
         title: String,
         violation: &Violation,
+        correct: Option<&Arc<dyn AnyModel>>,
+    ) -> Counterexample;
+    /// Describes the violation of a property after the steps with these indices.
+    fn counterexample_along(
+        &self,
+        title: String,
+        property: &str,
+        indices: &[usize],
         correct: Option<&Arc<dyn AnyModel>>,
     ) -> Counterexample;
     /// Returns the index in [`Position::next`] of each step to a violation.
@@ -103,17 +118,26 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
 
     fn search_with_stateright(
         self: Box<Self>,
-        threads: usize,
-        max_depth: Option<usize>,
-    ) -> Result<Report, String> {
+        limits: &Limits,
+    ) -> Result<(Report, Option<End>), String> {
         if !self.step_properties().is_empty() {
             return Err("--engine stateright cannot check properties of steps".to_owned());
         }
-        Ok(second_opinion::search(*self, threads, max_depth))
+        Ok(second_opinion::search(*self, limits))
     }
 
-    fn link(&self, max_histories: usize, formulas: Option<&'static str>) -> Result<Link, String> {
-        proof::link(self, max_histories, formulas).map_err(|error| error.to_string())
+    fn link(
+        &self,
+        proof_name: Option<&str>,
+        max_histories: usize,
+        formulas: Option<&'static str>,
+    ) -> Result<Link, String> {
+        let select = |name: &str| {
+            self.with_proof(name).ok_or_else(|| format!("this model has no proof '{name}'"))
+        };
+        let selected = proof_name.map(select).transpose()?;
+        let model = selected.as_ref().unwrap_or(self);
+        proof::link(model, max_histories, formulas).map_err(|error| error.to_string())
     }
 
     fn counterexample(
@@ -122,13 +146,23 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
         violation: &Violation,
         correct: Option<&Arc<dyn AnyModel>>,
     ) -> Counterexample {
-        let (states, property) = (engine::path(self, violation), violation.property);
-        let why = explained(self.meaning(property), self.describe_violation(&states, property))
-            + &in_proof(property, &self.explanations(&states));
-        let path = draw_path(self, &states);
-        let start = correct.map(|model| Arc::clone(model).start());
-        let bug = start.and_then(|start| CorrectSteps::after(start, &path, true).err());
-        Counterexample { bug, ..Counterexample::new(title, why, path) }
+        counterexample(self, title, violation.property, &engine::path(self, violation), correct)
+    }
+
+    fn counterexample_along(
+        &self,
+        title: String,
+        property: &str,
+        indices: &[usize],
+        correct: Option<&Arc<dyn AnyModel>>,
+    ) -> Counterexample {
+        let (mut world, mut states) = (self.start_world(), self.init_states());
+        for index in indices {
+            let next = self.moves(&world).swap_remove(*index);
+            states.push(next.state);
+            world = next.world;
+        }
+        counterexample(self, title, property, &states, correct)
     }
 
     fn indices(&self, violation: &Violation) -> Vec<usize> {
@@ -148,12 +182,30 @@ impl<M: Walk<State: Hash + Debug, Action: PartialEq + Debug> + Send + 'static> A
     }
 }
 
+/// Describes a path whose last state violates a property.
+fn counterexample<M: Walk>(
+    model: &M,
+    title: String,
+    property: &str,
+    states: &[M::State],
+    correct: Option<&Arc<dyn AnyModel>>,
+) -> Counterexample {
+    let why = explained(model.meaning(property), model.describe_violation(states, property))
+        + &in_proof(property, &model.explanations(states));
+    let path = draw_path(model, states);
+    let start = correct.map(|model| Arc::clone(model).start());
+    let bug = start.and_then(|start| CorrectSteps::after(start, &path, true).err());
+    Counterexample { bug, ..Counterexample::new(title, why, path) }
+}
+
 /// A state on a walk, in which nodes keep their names, and the step that led to it.
 pub(crate) struct Position {
     /// The hash of the canonical state. It is equal for states that differ only in names.
     pub(crate) fingerprint: u64,
     /// The properties that the state violates.
     pub(crate) violated: Vec<&'static str>,
+    /// The number of faults in the step.
+    pub(crate) faults: u8,
     step: Box<dyn AnyStep>,
 }
 
@@ -177,7 +229,7 @@ impl Position {
                 .extend(properties.filter(|it| !(it.condition)(&model, &state)).map(|it| it.name));
         }
         let step = Box::new(Step { model, origin, world: Rc::new(world), state });
-        Self { fingerprint: hasher.finish(), violated, step }
+        Self { fingerprint: hasher.finish(), violated, faults: 0, step }
     }
 
     /// Returns the result of each possible step. As in a search, there are none after a violation.
@@ -213,6 +265,11 @@ impl Position {
     pub(crate) fn save(&self) -> SavedPosition {
         self.step.save()
     }
+
+    /// Returns whether the first of the next steps is that of a real run.
+    pub(crate) fn continues_run(&self) -> bool {
+        self.step.continues_run()
+    }
 }
 
 trait AnyStep {
@@ -223,6 +280,9 @@ trait AnyStep {
     fn step_to_witness(&self, witness: usize) -> Option<usize>;
     fn describe_violation(&self, property: &str) -> String;
     fn save(&self) -> SavedPosition;
+    fn continues_run(&self) -> bool {
+        false
+    }
 }
 
 struct Step<M: Walk> {
@@ -236,9 +296,10 @@ struct Step<M: Walk> {
 
 impl<M: Walk<State: Hash, Action: Debug> + Send + 'static> AnyStep for Step<M> {
     fn next(&self) -> Vec<Position> {
-        let position = |Move { event, world, state, .. }: Move<M>| {
+        let position = |Move { event, faults, world, state }: Move<M>| {
             let origin = (Rc::clone(&self.world), event);
-            Position::new(Arc::clone(&self.model), Some(origin), world, state)
+            let position = Position::new(Arc::clone(&self.model), Some(origin), world, state);
+            Position { faults, ..position }
         };
         self.model.moves(&self.world).into_iter().map(position).collect()
     }
@@ -291,8 +352,9 @@ impl<M: Walk<State: Hash, Action: Debug> + Send + 'static> AnyStep for Step<M> {
     }
 }
 
-/// Checks the liveness properties of a model, with a number of threads and a memory limit.
-pub(crate) type LivenessCheck = Box<dyn Fn(usize, usize) -> Results<Counterexample>>;
+/// Checks the liveness properties of a model within limits, and reports its progress.
+pub(crate) type LivenessCheck =
+    Box<dyn Fn(&Limits, &mut dyn FnMut(&Progress)) -> Results<Counterexample>>;
 
 /// The initial state, and each step with the resulting state.
 type Steps<M> = [(Option<<M as Model>::Action>, <M as Model>::State)];
@@ -301,8 +363,8 @@ pub(crate) fn liveness_check<M: Live + 'static>(
     model: M,
     draw: fn(&M, &Steps<M>) -> Diagram,
 ) -> LivenessCheck {
-    Box::new(move |threads, memory| {
-        check_liveness(&model, threads, memory, |name, Lasso { mut stem, around }| {
+    Box::new(move |limits, progress| {
+        check_liveness(&model, limits, progress, |name, Lasso { mut stem, around }| {
             let begins = stem.len() - 1;
             stem.extend(around.into_iter().map(|(action, state)| (Some(action), state)));
             Counterexample::lasso(name, draw(&model, &stem), begins)

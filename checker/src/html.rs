@@ -9,6 +9,8 @@ mod path;
 mod plot;
 #[cfg(feature = "replay")]
 pub(crate) mod replay;
+#[cfg(feature = "replay")]
+pub(crate) mod verify;
 pub(crate) mod walk;
 
 use std::fmt::{self, Write as _};

@@ -174,4 +174,21 @@ mod tests {
             }
         }
     }
+
+    /// A property that finds a bug within some bounds applies within them.
+    #[test]
+    fn no_property_that_finds_a_bug_is_left_out() {
+        for model in crate::models::ALL {
+            for Row { flags, changes, expected, .. } in Rows::of(model).unwrap().check {
+                let (Expected::Found(property, _)
+                | Expected::FoundOnlyBy(property, _)
+                | Expected::FoundWithAnother(property, _)) = expected
+                else {
+                    continue;
+                };
+                let left_out = flags.instantiate(&changes).unwrap().subject.left_out;
+                assert!(!left_out.contains(&property), "{property} for {:?}", changes.mutants);
+            }
+        }
+    }
 }

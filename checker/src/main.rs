@@ -6,6 +6,7 @@
 
 mod arguments;
 mod bug_effect;
+mod capacity;
 mod commands;
 mod counterexample;
 mod erased;
@@ -13,9 +14,11 @@ mod html;
 mod known_bugs;
 mod models;
 mod pre_votes;
+mod progress;
 #[cfg(feature = "replay")]
 mod recording;
 mod report;
+mod shrink;
 
 use std::io::Write;
 use std::process::ExitCode;
@@ -37,12 +40,14 @@ struct Cli {
 }
 
 const EXAMPLES: &str = "Examples:
+  kraftig-check verify
   kraftig-check list
   kraftig-check check quorum --nodes 3 --epochs 2 --values 1
   kraftig-check check quorum --nodes 3 --voters 2 --adds 1 --removes 1 --epochs 1 --values 1
   kraftig-check check quorum --mutant grants-twice --epochs 1 --values 0 --html report.html
   kraftig-check check kraft-tla --servers 3 --elections 2 --symmetry
   kraftig-check check quorum --nodes 5 --epochs 4 --values 3 --swarm 0..1000 --shard 1/4 --json >share-1.json
+  kraftig-check check quorum --nodes 5 --epochs 2 --values 1 --time 30s
   kraftig-check merge share-*.json
   kraftig-check mutants quorum
   kraftig-check check group --protocol consumer --generations 3

@@ -5,7 +5,7 @@ pub(crate) mod liveness;
 use std::fmt::Write as _;
 use std::ops::Range;
 
-use kraftig_checker::engine::{End, Found, Violation};
+use kraftig_checker::engine::{End, Found, Violation, Walked};
 use kraftig_checker::os::peak_resident_bytes;
 use kraftig_spec::model::Witness;
 use serde_json::{Value, json};
@@ -30,7 +30,7 @@ pub(crate) struct Subject {
     pub(crate) bounds_json: Value,
     /// The injected bugs.
     pub(crate) mutants: Vec<&'static str>,
-    /// The omitted properties.
+    /// The properties that were omitted, or that do not apply within the bounds.
     pub(crate) left_out: Vec<&'static str>,
 }
 
@@ -59,23 +59,60 @@ impl Verdict {
     /// Returns the verdict for a search with this memory limit.
     pub(crate) fn of(model: &dyn AnyModel, found: &Found, memory: usize) -> Self {
         let mut witnesses = model.witnesses().into_iter().zip(&found.covered);
-        let is_vacuous = witnesses.any(|(witness, count)| witness.required && *count == 0);
-        let partial =
-            |why: &str| Self::new("partial", &format!("{why}; what was seen is clean"), 3);
+        let missing = witnesses.find(|(witness, count)| witness.required && **count == 0);
         match found.end {
             End::Violated => Self::violated(found.violations.iter().map(|it| it.property)),
-            End::MaxDepth => partial("--max-depth cut the search"),
-            End::Memory => partial(&format!(
-                "the states seen need more than the {} MiB that --memory allows",
-                memory >> 20
-            )),
-            End::Complete if is_vacuous => {
-                Self::new("vacuous", "the search did not reach a required witness", 4)
-            }
-            End::Complete => {
-                Self::new("clean", "every state was seen, and every property holds in each", 0)
+            End::Complete => match missing {
+                Some((witness, _)) => Self::vacuous("the search never reached", witness.name),
+                None => {
+                    Self::new("clean", "every state was seen, and every property holds in each", 0)
+                }
+            },
+            end => {
+                let steps = singular(&format!("{} steps", found.depth()));
+                Self::partial(end, memory, &format!("every property holds for the first {steps}"))
             }
         }
+    }
+
+    /// Returns the verdict for random walks of at most `depth` steps.
+    pub(crate) fn of_sample(witnesses: &[Witness], walked: &Walked, depth: usize) -> Self {
+        if !walked.violations.is_empty() {
+            return Self::violated(walked.violations.iter().map(|(_, it)| it.property));
+        }
+        let walks = singular(&format!("{} walks of at most {depth} steps", grouped(walked.walks)));
+        match goal_of_sample(witnesses).filter(|goal| walked.covered[*goal] == 0) {
+            Some(goal) => Self::vacuous(&format!("{walks} never reached"), witnesses[goal].name),
+            None => Self::new("sampled", &format!("{walks}, at random"), 3),
+        }
+    }
+
+    fn vacuous(start: &str, witness: &str) -> Self {
+        Self::new("vacuous", &format!("{start} \"{witness}\""), 4)
+    }
+
+    /// Returns the verdict for a search that has reached a limit, with the result so far.
+    pub(crate) fn partial(end: End, memory: usize, result: &str) -> Self {
+        let why = match end {
+            End::Memory => format!("the search needs more than {} MiB of memory", memory >> 20),
+            End::Time => "--time ended the search".to_owned(),
+            End::Interrupted => "the search was interrupted".to_owned(),
+            End::MaxDepth => "--max-depth cut the search".to_owned(),
+            End::Complete | End::Violated => "the search has ended".to_owned(),
+        };
+        Self::new("partial", &format!("{why}; {result}"), 3)
+    }
+
+    /// Appends a remark to the sentence.
+    pub(crate) fn add(&mut self, remark: &str) {
+        let _ = write!(self.sentence, "; {remark}");
+    }
+
+    /// Formats the verdict as the end of a report.
+    pub(crate) fn text(&self) -> String {
+        let mut text = "\n".to_owned();
+        line(&mut text, "verdict", &format!("{}: {}", self.name, self.sentence));
+        text
     }
 
     /// Restricts the verdict to the properties that were checked.
@@ -86,6 +123,16 @@ impl Verdict {
         let sentence = self.sentence.replace("every property", "every checked property");
         Self { sentence: format!("{sentence}; not checked: {}", left_out.join(", ")), ..self }
     }
+}
+
+/// The witnesses of a commit in the models whose first witness is an earlier event.
+const COMMITS: [&str; 2] = ["a value committed", "a value acknowledged"];
+
+/// Returns the index of the witness without which random walks are vacuous: the commit of a value,
+/// or else the first required one. Walks may miss the others by chance.
+pub(crate) fn goal_of_sample(witnesses: &[Witness]) -> Option<usize> {
+    let commit = witnesses.iter().position(|it| it.required && COMMITS.contains(&it.name));
+    commit.or_else(|| witnesses.iter().position(|it| it.required))
 }
 
 /// Returns the violated property and the number of steps.
@@ -170,17 +217,21 @@ pub(crate) struct Sample {
     pub(crate) depth: usize,
     /// The number of walks.
     pub(crate) walks: u64,
-    /// The property and the seed of each counterexample.
-    pub(crate) found: Vec<(&'static str, u64)>,
+    /// The witness without which the walks are vacuous.
+    pub(crate) goal: Option<&'static str>,
+    /// The property of each counterexample, and the seed and the length of its walk.
+    pub(crate) found: Vec<(&'static str, u64, usize)>,
 }
 
 impl Sample {
     fn json(&self) -> Value {
-        let Self { seeds, shard: (shard, shards), depth, walks, found } = self;
-        let found = found.iter().map(|(name, seed)| json!({ "property": name, "seed": seed }));
+        let Self { seeds, shard: (shard, shards), depth, walks, goal, found } = self;
+        let found = found
+            .iter()
+            .map(|(name, seed, steps)| json!({ "property": name, "seed": seed, "steps": steps }));
         json!({
             "first": seeds.start, "end": seeds.end, "shard": shard, "shards": shards, "depth": depth,
-            "walks": walks, "found": found.collect::<Vec<_>>(),
+            "walks": walks, "goal": goal, "found": found.collect::<Vec<_>>(),
         })
     }
 }
@@ -192,6 +243,15 @@ impl Subject {
 
     pub(crate) fn guide(&self) -> Option<&'static Guide> {
         self.row().map(|model| &model.guide)
+    }
+
+    /// Marks properties as left out if the bounds switch off the events that they judge. They are
+    /// still evaluated, and a violation is reported.
+    pub(crate) fn leave_out_if(mut self, is_off: bool, properties: &[&'static str]) -> Self {
+        if is_off {
+            self.left_out.extend(properties);
+        }
+        self
     }
 
     /// Returns the injected bugs with their descriptions.
@@ -240,7 +300,7 @@ pub(crate) fn times(count: u64) -> String {
     }
 }
 
-/// The heading for the witnesses that a search should reach.
+/// The heading for the witnesses of random walks.
 pub(crate) const COVERAGE: &str = "\ncoverage: how often each was reached";
 
 const NOTATION: &str = "\nnotation: docs/checker.md#notation; --html FILE draws the steps\n";
@@ -258,8 +318,6 @@ impl Report {
         let mut text = text_of_all(&self.counterexamples) + &self.subject.text();
         let mut line = |name: &str, value: &str| line(&mut text, name, value);
         let Self { unique, seen_bytes, cost: Cost { seconds, threads, peak_bytes }, .. } = self;
-        line("verdict", &format!("{}: {}", self.verdict.name, self.verdict.sentence));
-        line("complete", if self.complete { "yes" } else { "no" });
         if *unique > 0 {
             line("unique", &format!("{} states, {}", grouped(*unique), self.compared));
         }
@@ -273,9 +331,10 @@ impl Report {
             0 => String::new(),
             times => format!(" in {} runs", times + 1),
         };
+        let threads = singular(&format!("{threads} threads"));
         line(
             "time",
-            &format!("{seconds:.1} s{runs} on {threads} threads, {states}{generated} generated/s"),
+            &format!("{seconds:.1} s{runs} on {threads}, {states}{generated} generated/s"),
         );
         let mut memory = format!("{} MiB at most", peak_bytes >> 20);
         if *seen_bytes > 0 && *unique > 0 {
@@ -288,27 +347,41 @@ impl Report {
         line("memory", &memory);
         let _ = writeln!(text, "\nproperties");
         for PropertyResult { name, status: result, meaning } in &self.properties {
+            let meaning = if *result == "left out" { "" } else { *meaning };
             let result = result.replace("violated", "VIOLATED");
             let line = format!("  {name:<32} {result:<13} {meaning}");
             let _ = writeln!(text, "{}", line.trim_end());
         }
         // A search that ends at a violation shows nothing about the coverage.
-        if !self.counterexamples.is_empty() && self.sample.is_none() {
-            return text + NOTATION;
-        }
-        if !self.witnesses.is_empty() {
-            let _ = writeln!(text, "{COVERAGE}");
-        }
-        for (Witness { name, required }, count) in &self.witnesses {
-            let state = match (count, required) {
-                (0, true) => "NEVER".to_owned(),
-                (0, false) => "never; not required within these bounds".to_owned(),
-                (count, _) => times(*count),
-            };
-            let _ = writeln!(text, "  {name:<56} {state}");
+        if self.counterexamples.is_empty() || self.sample.is_some() {
+            text.push_str(&self.coverage());
         }
         if !self.counterexamples.is_empty() {
             text.push_str(NOTATION);
+        }
+        text + &self.verdict.text()
+    }
+
+    /// Formats the required witnesses: all for random walks, otherwise the missing ones.
+    fn coverage(&self) -> String {
+        let required: Vec<_> = self.witnesses.iter().filter(|(it, _)| it.required).collect();
+        if required.is_empty() {
+            return String::new();
+        }
+        let mut text = if self.sample.is_some() {
+            format!("{COVERAGE}\n")
+        } else {
+            let reached = required.iter().filter(|(_, count)| *count > 0).count();
+            format!("\ncoverage: {reached} of {} required witnesses reached\n", required.len())
+        };
+        for (Witness { name, .. }, count) in required {
+            let outcome = match (*count, self.sample.is_some()) {
+                (0, false) if !self.complete => "not yet".to_owned(),
+                (0, _) => "NEVER".to_owned(),
+                (count, true) => times(count),
+                (_, false) => continue,
+            };
+            let _ = writeln!(text, "  {name:<56} {outcome}");
         }
         text
     }

@@ -1,22 +1,25 @@
 //! `check`: runs a search and reports the verdict.
 
 use std::fmt::Write as _;
-use std::io::{IsTerminal, Write as _};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use kraftig_checker::engine::{CheckpointAt, Limits};
+use kraftig_checker::engine::{CheckpointAt, End, Limits, Stop, Violation};
 
 use super::{Status, print_report};
-use crate::arguments::{Selection, cores, default_memory, size, threads};
+use crate::arguments::{Selection, cores, duration, limits, size, threads};
+use crate::capacity::Capacity;
 use crate::erased::AnyModel;
 use crate::html;
-use crate::models::Instance;
+use crate::models::{Changes, Instance};
+use crate::progress::ProgressReporter;
 use crate::report::{
-    Cost, PropertyResult, Report, Sample, Subject, Verdict, grouped, per_second, title,
+    Cost, PropertyResult, Report, Sample, Subject, Verdict, goal_of_sample, grouped, per_second,
+    singular, title,
 };
+use crate::shrink::shrink;
 
 /// The search engine.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -38,6 +41,10 @@ pub(crate) struct CheckArgs {
     /// states were reached.
     #[arg(long, value_name = "N")]
     pub(crate) max_depth: Option<usize>,
+    /// End the search after this time, such as 30s, 2m or 1h. The verdict is then partial, as after
+    /// Ctrl-C.
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    time: Option<Duration>,
     /// Memory limit for visited and waiting states, such as 8GiB; three quarters of the free memory
     /// by default. Beyond it, waiting states are written to a file in TMPDIR. If the visited states
     /// alone need more, the verdict is partial. Free memory may be used to cache steps, which is
@@ -106,15 +113,23 @@ pub(super) fn run(selection: &Selection<CheckArgs>) -> Status {
     let page = args.html.as_deref().map(html::Page::create).transpose()?;
     let properties = model.properties();
     let correct = selection.correct_model()?;
-    let mut report = match (&args.swarm, args.engine) {
-        (Some(seeds), _) => sample(&*model, correct.as_ref(), args, seeds.clone())?,
-        (None, Engine::Kraftig) => search(&subject, &*model, correct.as_ref(), args)?,
-        (None, Engine::Stateright) => search_with_stateright(&subject, model, args)?,
+    let checkpoint = args.checkpoint.as_ref().map(|directory| CheckpointAt {
+        directory: directory.clone(),
+        subject: identity(&subject, &selection.changes),
+        every: Duration::from_secs_f64(args.checkpoint_every.max(0.0)),
+    });
+    let limits = limits(args.threads, args.memory, args.time)?;
+    let limits = Limits { max_depth: args.max_depth, checkpoint, ..limits };
+    let mut report = match (args.swarm.clone(), args.engine) {
+        (Some(seeds), _) => sample(&Arc::from(model), correct.as_ref(), args, seeds, &limits)?,
+        (None, Engine::Kraftig) => search(&subject, &*model, correct.as_ref(), &limits)?,
+        (None, Engine::Stateright) => search_with_stateright(model, &limits)?,
     };
+    report.verdict = report.verdict.without(&subject.left_out);
     for (name, meaning) in properties {
         let status = match report.complete {
-            _ if subject.left_out.contains(&name) => "left out",
             _ if report.violated.contains(&name) => "violated",
+            _ if subject.left_out.contains(&name) => "left out",
             true => "holds",
             false => "holds so far",
         };
@@ -128,71 +143,28 @@ pub(super) fn run(selection: &Selection<CheckArgs>) -> Status {
     Ok(report.verdict.status)
 }
 
-/// Prints the progress to standard error once a second.
-struct ProgressReporter {
-    started: Instant,
-    last_report: Instant,
-    terminal: bool,
-}
-
-impl ProgressReporter {
-    fn new() -> Self {
-        let started = Instant::now();
-        Self { started, last_report: started, terminal: std::io::stderr().is_terminal() }
-    }
-
-    fn report(&mut self, line: impl FnOnce(f64) -> String) {
-        if self.last_report.elapsed() < Duration::from_secs(1) {
-            return;
-        }
-        self.last_report = Instant::now();
-        let line = line(self.started.elapsed().as_secs_f64());
-        let mut stderr = std::io::stderr();
-        let _ = if self.terminal {
-            write!(stderr, "\r\x1b[2K{line}").and_then(|()| stderr.flush())
-        } else {
-            writeln!(stderr, "{line}")
-        };
-    }
-
-    /// Returns the elapsed time in seconds.
-    fn done(self) -> f64 {
-        if self.terminal {
-            let _ = write!(std::io::stderr(), "\r\x1b[2K");
-        }
-        self.started.elapsed().as_secs_f64()
-    }
-}
-
 fn search(
     subject: &Subject,
     model: &dyn AnyModel,
     correct: Option<&Arc<dyn AnyModel>>,
-    args: &CheckArgs,
+    limits: &Limits,
 ) -> Result<Report, String> {
-    let memory = args.memory.unwrap_or_else(default_memory);
-    let checkpoint = args.checkpoint.as_ref().map(|directory| CheckpointAt {
-        directory: directory.clone(),
-        subject: identity(subject),
-        every: Duration::from_secs_f64(args.checkpoint_every.max(0.0)),
-    });
-    let limits = Limits { threads: args.threads, max_depth: args.max_depth, memory, checkpoint };
+    let capacity = Capacity { subject, is_live: false, memory: limits.memory };
     let mut reporter = ProgressReporter::new();
-    let found = model.search(&limits, &mut |progress| {
-        reporter.report(|seconds| {
-            let (unique, waiting) = (progress.unique as u64, grouped(progress.waiting as u64));
-            let (states, rate) = (grouped(unique), grouped(per_second(unique, seconds)));
-            format!(
-                "depth {}: {states} states, {waiting} left in this level, {rate}/s",
-                progress.level
-            )
-        });
-    })?;
+    let found =
+        model.search(limits, &mut |progress| reporter.report_search(progress, &capacity))?;
     let seconds = found.before.as_secs_f64() + reporter.done();
+    let mut verdict = Verdict::of(model, &found, limits.memory);
+    if found.end == End::Memory {
+        verdict.add(&capacity.advice(found.unique, found.seen_bytes));
+    }
+    if limits.checkpoint.is_some() && matches!(found.end, End::Time | End::Interrupted) {
+        verdict.add("the same command continues from the checkpoint");
+    }
     let violations = found.violations.iter();
     Ok(Report {
         engine: "kraftig",
-        verdict: Verdict::of(model, &found, memory).without(&subject.left_out),
+        verdict,
         complete: found.complete(),
         unique: found.unique,
         compared: format!(
@@ -210,15 +182,18 @@ fn search(
             .map(|it| model.counterexample(title(it), it, correct))
             .collect(),
         witnesses: model.witnesses().into_iter().zip(found.covered).collect(),
-        cost: Cost::of(seconds, args.threads),
+        cost: Cost::of(seconds, limits.threads),
         ..Report::default()
     })
 }
 
 /// Describes a search uniquely, to identify its checkpoints.
-fn identity(Subject { name, network, bounds, mutants, left_out, .. }: &Subject) -> String {
+fn identity(subject: &Subject, changes: &Changes) -> String {
+    let Subject { name, network, bounds, mutants, left_out, .. } = subject;
+    let omitted = left_out.iter().copied().filter(|it| changes.without.contains(it));
+    let omitted: Vec<_> = omitted.collect();
     let mut text = format!("{name} ({network}; {bounds})");
-    for (what, names) in [("with", mutants), ("without", left_out)] {
+    for (what, names) in [("with", mutants), ("without", &omitted)] {
         if !names.is_empty() {
             let _ = write!(text, ", {what} {}", names.join(", "));
         }
@@ -228,61 +203,73 @@ fn identity(Subject { name, network, bounds, mutants, left_out, .. }: &Subject) 
 
 /// Runs a random walk for each seed of this share.
 fn sample(
-    model: &dyn AnyModel,
+    model: &Arc<dyn AnyModel>,
     correct: Option<&Arc<dyn AnyModel>>,
     args: &CheckArgs,
     seeds: Range<u64>,
+    limits: &Limits,
 ) -> Result<Report, String> {
     let mut reporter = ProgressReporter::new();
     let Shard { number, of } = args.shard.unwrap_or(Shard { number: 1, of: 1 });
-    let mut share = seeds.clone().filter(|seed| seed % of == number - 1);
-    let all = share.clone().count();
-    let walked = model.swarm(args.threads, args.depth, &mut share, &mut |walked| {
+    let mut end = None;
+    let mut share = seeds.clone().filter(|seed| seed % of == number - 1).take_while(|_| {
+        end = limits.stop.reason();
+        end.is_none()
+    });
+    let all = (seeds.end - seeds.start).div_ceil(of);
+    let walked = model.swarm(limits.threads, args.depth, &mut share, &mut |walked| {
         reporter.report(|seconds| {
             let rate = grouped(per_second(walked.steps, seconds));
             format!("{} of {all} walks, {} steps, {rate}/s", walked.walks, grouped(walked.steps))
         });
     })?;
     let seconds = reporter.done();
-    let sentence = format!("{} walks of at most {} steps, at random", walked.walks, args.depth);
-    let (name, status) =
-        if walked.violations.is_empty() { ("sampled", 3) } else { ("violated", 1) };
+    let (witnesses, depth, walks) = (model.witnesses(), args.depth, walked.walks);
+    let verdict = match end.filter(|_| walked.violations.is_empty()) {
+        Some(end) => {
+            let result = singular(&format!("{} walks found no violation", grouped(walks)));
+            Verdict::partial(end, limits.memory, &result)
+        }
+        None => Verdict::of_sample(&witnesses, &walked, depth),
+    };
+    let counterexample = |(seed, violation): &(u64, Violation)| {
+        let (start, property) = (Arc::clone(model).start(), violation.property);
+        // The result must not depend on `--time`, and the number of tried steps is limited.
+        let indices = shrink(start, &model.indices(violation), property, &Stop::default());
+        let title = format!("{property} is violated in {} steps (seed {seed})", indices.len());
+        model.counterexample_along(title, property, &indices, correct)
+    };
     let violations = walked.violations.iter();
-    let found = violations.clone().map(|(seed, it)| (it.property, *seed)).collect();
-    let (depth, position) = (args.depth, (number, of));
+    let found = violations.clone().map(|(seed, it)| (it.property, *seed, it.steps())).collect();
+    let goal = goal_of_sample(&witnesses).map(|index| witnesses[index].name);
     Ok(Report {
         engine: "swarm",
-        verdict: Verdict::new(name, &sentence, status),
-        sample: Some(Sample { seeds, shard: position, depth, walks: walked.walks, found }),
+        verdict,
+        sample: Some(Sample { seeds, shard: (number, of), depth, walks, goal, found }),
         generated: walked.steps,
         depth: walked.longest,
         violated: violations.clone().map(|(_, it)| it.property).collect(),
-        counterexamples: violations
-            .map(|(seed, it)| {
-                model.counterexample(format!("{} (seed {seed})", title(it)), it, correct)
-            })
-            .collect(),
-        witnesses: model.witnesses().into_iter().zip(walked.covered).collect(),
-        cost: Cost::of(seconds, args.threads),
+        counterexamples: violations.map(counterexample).collect(),
+        witnesses: witnesses.into_iter().zip(walked.covered).collect(),
+        cost: Cost::of(seconds, limits.threads),
         ..Report::default()
     })
 }
 
 /// Runs Stateright's search, which only reports the number of states and the violated properties.
-fn search_with_stateright(
-    subject: &Subject,
-    model: Box<dyn AnyModel>,
-    args: &CheckArgs,
-) -> Result<Report, String> {
+fn search_with_stateright(model: Box<dyn AnyModel>, limits: &Limits) -> Result<Report, String> {
     let started = Instant::now();
-    let report = model.search_with_stateright(args.threads, args.max_depth)?;
-    let verdict = match (report.violated.is_empty(), args.max_depth) {
-        (false, _) => Verdict::new("violated", "see the properties below", 1),
-        (true, Some(_)) => {
+    let (report, end) = model.search_with_stateright(limits)?;
+    let verdict = match (report.violated.is_empty(), end, limits.max_depth) {
+        (false, ..) => Verdict::violated(report.violated.iter().copied()),
+        (true, Some(end), _) => {
+            Verdict::partial(end, limits.memory, "the checked states are clean")
+        }
+        (true, None, Some(_)) => {
             let sentence = "the checked states are clean; Stateright counts the states of the last level and does not check them";
             Verdict::new("partial", sentence, 3)
         }
-        (true, None) => {
+        (true, None, None) => {
             let sentence = "Stateright found nothing broken; it has no coverage, so it does not detect vacuous bounds";
             Verdict::new("clean", sentence, 0)
         }
@@ -290,9 +277,9 @@ fn search_with_stateright(
     Ok(Report {
         engine: "stateright",
         complete: verdict.status == 0,
-        verdict: verdict.without(&subject.left_out),
+        verdict,
         compared: "compared by 64-bit hashes".to_owned(),
-        cost: Cost::of(started.elapsed().as_secs_f64(), args.threads),
+        cost: Cost::of(started.elapsed().as_secs_f64(), limits.threads),
         ..report
     })
 }

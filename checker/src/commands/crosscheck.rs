@@ -69,7 +69,7 @@ pub(super) fn run(args: &CrosscheckArgs) -> Status {
     }
     let verdict = if differences == 0 { "equal" } else { "DIFFERS" };
     let text = format!(
-        "\nverdict      {verdict}: {} rows equal or covered, {differences} otherwise, {:.0} s\n{examples}",
+        "{examples}\nverdict      {verdict}: {} rows equal or covered, {differences} otherwise, {:.0} s\n",
         rows.len() - differences,
         started.elapsed().as_secs_f64()
     );

@@ -3,10 +3,12 @@
 //! A page shows a state and all possible next steps. Its address is the path from the initial
 //! state: `/0/3` is the first possible step, followed by the fourth one. The search of `check` runs
 //! at the same time, and its counterexamples are such paths, too. `--stateright` serves
-//! Stateright's explorer instead.
+//! Stateright's explorer instead. With `--run`, the first steps of a state continue a real run.
 
 mod http;
 mod json;
+#[cfg(feature = "replay")]
+mod run;
 mod stateright;
 mod text;
 
@@ -23,7 +25,7 @@ use super::Status;
 use crate::arguments::{Selection, cores, default_memory, size, threads};
 use crate::bug_effect::CorrectSteps;
 use crate::counterexample::Counterexample;
-use crate::erased::{AnyModel, Position};
+use crate::erased::{AnyModel, Position, SavedPosition};
 use crate::html::walk::{Next, StatePage, of_state};
 use crate::models::Instance;
 use crate::pre_votes::PreVotes;
@@ -42,6 +44,11 @@ pub(crate) struct ExploreArgs {
     /// Serve Stateright's explorer.
     #[arg(long)]
     stateright: bool,
+    /// Open the real run in these traces, as for `replay`, as a path of `quorum` or `lifecycle`.
+    /// The run determines the bounds, and the model's own flags have no effect.
+    #[cfg(feature = "replay")]
+    #[arg(long, value_name = "PATH", num_args = 1..)]
+    run: Vec<std::path::PathBuf>,
     /// Number of threads that search for counterexamples in the background.
     #[arg(long, value_name = "N", value_parser = threads, default_value_t = cores())]
     threads: usize,
@@ -81,6 +88,8 @@ struct Explorer {
     model: Arc<dyn AnyModel>,
     /// The same model without its known bugs, if it has any.
     correct: Option<Arc<dyn AnyModel>>,
+    /// The start of the real run, if one is open. Then there is no search in the background.
+    run: Option<SavedPosition>,
     limits: Limits,
     search: Mutex<SearchStatus>,
     started: Instant,
@@ -89,7 +98,7 @@ struct Explorer {
 /// Serves a model until the program is stopped.
 pub(super) fn run(selection: &Selection<ExploreArgs>) -> Status {
     let Instance { subject, model } = selection.instantiate()?;
-    let ExploreArgs { address, allow_host, stateright, threads, memory } = &selection.args;
+    let ExploreArgs { address, allow_host, stateright, threads, memory, .. } = &selection.args;
     let unusable = |error: std::io::Error| {
         format!("--address {address}: {error}; give a free HOST:PORT of this machine")
     };
@@ -102,9 +111,15 @@ pub(super) fn run(selection: &Selection<ExploreArgs>) -> Status {
         subject,
         model: model.into(),
         correct: selection.correct_model()?,
+        run: None,
         limits: Limits { memory: memory.unwrap_or_else(default_memory), ..Limits::of(*threads) },
         search: Mutex::new(SearchStatus { verdict, ..SearchStatus::default() }),
         started: Instant::now(),
+    };
+    #[cfg(feature = "replay")]
+    let explorer = match &selection.args.run[..] {
+        [] => explorer,
+        traces => run::open(explorer, traces)?,
     };
     if *stateright {
         self::stateright::serve(&explorer, listener, hosts)
@@ -113,7 +128,9 @@ pub(super) fn run(selection: &Selection<ExploreArgs>) -> Status {
         announce(bound);
         let explorer = Arc::new(explorer);
         let site: Arc<dyn Site> = explorer.clone();
-        std::thread::spawn(move || explorer.run_search());
+        if explorer.run.is_none() {
+            std::thread::spawn(move || explorer.run_search());
+        }
         http::serve(listener, &hosts, &site).map_err(unusable)?;
     }
     Ok(0)
@@ -135,7 +152,10 @@ impl Site for Explorer {
 
 impl Explorer {
     fn start(&self) -> Position {
-        Arc::clone(&self.model).start()
+        match &self.run {
+            Some(start) => start(),
+            None => Arc::clone(&self.model).start(),
+        }
     }
 
     fn search_status(&self) -> MutexGuard<'_, SearchStatus> {
@@ -236,8 +256,8 @@ impl Explorer {
             begins: None,
             bug,
         };
-        let (subject, played) = (&self.subject, typical_step(&unvisited));
-        Some(StatePage { subject, search, indices, walked, violated, next, played })
+        let played = if position.continues_run() { Some(0) } else { typical_step(&unvisited) };
+        Some(StatePage { subject: &self.subject, search, indices, walked, violated, next, played })
     }
 
     /// Returns the start and the result of each step, if the steps exist.

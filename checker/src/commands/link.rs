@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
+use kraftig_spec::model::partition::PROOFS;
 use kraftig_spec::model::proof::{self, Link, Refusal, StepCount};
 use serde_json::{Value, json};
 
@@ -15,6 +16,10 @@ use crate::report::{Subject, grouped};
 
 #[derive(clap::Args)]
 pub(crate) struct LinkArgs {
+    /// One of the proofs of the model partition. The default is comparison if logs are compared,
+    /// and otherwise partition.
+    #[arg(long, value_name = "NAME", value_parser = PROOFS)]
+    proof: Option<String>,
     /// Maximum number of histories with which a state is explored; unlimited by default. With 1,
     /// each step of the model is checked after one path that leads to it.
     #[arg(long, value_name = "N")]
@@ -28,14 +33,15 @@ pub(crate) struct LinkArgs {
 }
 
 pub(super) fn run(selection: &Selection<LinkArgs>) -> Status {
-    let LinkArgs { histories, formulas, json } = &selection.args;
+    let LinkArgs { proof, histories, formulas, json } = &selection.args;
     let formulas = formulas.as_ref().map(|file| {
         let text = std::fs::read_to_string(file);
         text.map_err(|error| format!("cannot read {}: {error}", file.display()))
     });
     let formulas = formulas.transpose()?.map(|text| &*text.leak());
     let Instance { subject, model } = selection.instantiate()?;
-    let link = model.link(histories.map_or(usize::MAX, NonZeroUsize::get), formulas)?;
+    let max_histories = histories.map_or(usize::MAX, NonZeroUsize::get);
+    let link = model.link(proof.as_deref(), max_histories, formulas)?;
     print_report(&text(&subject, &link), &to_json(&subject, &link), *json)?;
     Ok(u8::from(link.refusal.is_some() || link.violating > 0))
 }
@@ -56,13 +62,14 @@ fn text(subject: &Subject, link: &Link) -> String {
     let [states, pairs, transitions] =
         [link.states as u64, link.pairs as u64, link.transitions].map(grouped);
     let (verdict, meaning) = verdict(link);
+    let last_line = format!("\nverdict  {verdict}: {meaning}\n");
     let mut text = format!(
         "model    {}\nbounds   {}\nstates   {states}; {pairs} with their histories\n\
-         steps    {transitions}\nverdict  {verdict}: {meaning}\n\n",
+         steps    {transitions}\n\n",
         subject.model, subject.bounds
     );
     if let Some(refusal) = &link.refusal {
-        return text + &counterexample(refusal).text();
+        return text + &counterexample(refusal).text() + &last_line;
     }
     text.push_str("  evaluated  step of the proof, and its rules\n");
     for StepCount { name, rules, executions, .. } in &link.steps {
@@ -72,7 +79,7 @@ fn text(subject: &Subject, link: &Link) -> String {
             let _ = writeln!(text, "{count:>11}      {rule}");
         }
     }
-    text
+    text + &last_line
 }
 
 fn counterexample(Refusal { broken, path, explanations, .. }: &Refusal) -> Counterexample {

@@ -2,18 +2,22 @@
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
+use kraftig_checker::engine::{End, Limits};
 use serde_json::{Value, json};
 
 use super::{Status, print, print_report};
 use crate::arguments::{
-    cores, default_memory, mutant_flag, selected_model, size, threads, with_models,
+    cores, default_memory, duration, limits, mutant_flag, selected_model, size, threads,
+    with_models,
 };
+use crate::capacity::Capacity;
 use crate::html;
 use crate::known_bugs::Rows;
 use crate::models::{Changes, Live, LiveFlags, LiveInstance, Model};
+use crate::progress::ProgressReporter;
 use crate::report::liveness::LiveReport;
 use crate::report::{Cost, grouped};
 
@@ -27,6 +31,9 @@ struct LiveArgs {
     /// default. If the graph is larger, nothing is checked.
     #[arg(long, value_name = "SIZE", value_parser = size)]
     memory: Option<usize>,
+    /// End after this time, such as 30s, 2m or 1h. The verdict is then partial, as after Ctrl-C.
+    #[arg(long, value_name = "DURATION", value_parser = duration, conflicts_with = "mutants")]
+    time: Option<Duration>,
     /// Number of threads. The result does not depend on it.
     #[arg(long, value_name = "N", value_parser = threads, default_value_t = cores())]
     threads: usize,
@@ -78,16 +85,22 @@ impl FromArgMatches for LiveCommand {
 }
 
 pub(super) fn run(LiveCommand { model, live, flags, changes, args }: &LiveCommand) -> Status {
-    let memory = args.memory.unwrap_or_else(default_memory);
     if args.mutants {
-        return run_known_bugs(model, args, memory);
+        return run_known_bugs(model, args);
     }
     let LiveInstance { subject, check } = flags.instantiate(changes)?;
     let page = args.html.as_deref().map(html::Page::create).transpose()?;
-    let started = Instant::now();
-    let results = check(args.threads, memory);
-    let cost = Cost::of(started.elapsed().as_secs_f64(), args.threads);
-    let report = LiveReport::new(subject, &(live.properties)(), results, cost);
+    let limits = limits(args.threads, args.memory, args.time)?;
+    let capacity = Capacity { subject: &subject, is_live: true, memory: limits.memory };
+    let mut reporter = ProgressReporter::new();
+    let results = check(&limits, &mut |progress| reporter.report_search(progress, &capacity));
+    let cost = Cost::of(reporter.done(), args.threads);
+    let is_full = results.end == End::Memory;
+    let advice = is_full.then(|| capacity.advice(results.states, results.bytes));
+    let mut report = LiveReport::new(subject, &(live.properties)(), results, cost);
+    if let Some(advice) = advice {
+        report.verdict.add(&advice);
+    }
     print_report(&report.text(), &report.json(), args.json)?;
     if let Some(page) = page {
         page.write(&html::of_live(&report))?;
@@ -97,18 +110,20 @@ pub(super) fn run(LiveCommand { model, live, flags, changes, args }: &LiveComman
 
 /// Checks the model with each known bug that violates liveness properties, and without it in the
 /// same bounds.
-fn run_known_bugs(model: &Model, args: &LiveArgs, memory: usize) -> Status {
+fn run_known_bugs(model: &Model, args: &LiveArgs) -> Status {
+    let memory = args.memory.unwrap_or_else(default_memory);
+    let limits = Limits { memory, ..Limits::of(args.threads) };
     let (rows, started) = (Rows::of(model)?.live, Instant::now());
     let heading =
         rows.first().map_or_else(String::new, |row| cells(&*row.flags, |name, _| name.to_owned()));
     print(&format!("{:<33}{heading}  {:>9}  violated properties\n", "mutant", "states"))?;
     let mut results = Vec::new();
     for row in &rows {
-        results.push(run_row(&*row.flags, Some(row.mutant), &row.violates, args.threads, memory)?);
+        results.push(run_row(&*row.flags, Some(row.mutant), &row.violates, &limits)?);
     }
     for (index, row) in rows.iter().enumerate() {
         if !rows[..index].iter().any(|before| before.flags.to_line() == row.flags.to_line()) {
-            results.push(run_row(&*row.flags, None, &[], args.threads, memory)?);
+            results.push(run_row(&*row.flags, None, &[], &limits)?);
         }
     }
     let wrong = results.iter().filter(|result| result["as_expected"] == false).count();
@@ -130,11 +145,10 @@ fn run_row(
     flags: &dyn LiveFlags,
     mutant: Option<&'static str>,
     expected: &[&str],
-    threads: usize,
-    memory: usize,
+    limits: &Limits,
 ) -> Result<Value, String> {
     let changes = Changes { mutants: mutant.into_iter().collect(), without: Vec::new() };
-    let results = (flags.instantiate(&changes)?.check)(threads, memory);
+    let results = (flags.instantiate(&changes)?.check)(limits, &mut |_| {});
     let (mut violated, mut details) = (Vec::new(), Vec::new());
     for property in &results.properties {
         let Some(lasso) = &property.violation else { continue };

@@ -38,7 +38,11 @@ pub(super) fn run(MergeArgs { files, json }: &MergeArgs) -> Status {
     let reports = files.iter().map(|path| read(path)).collect::<Result<Vec<_>, _>>()?;
     let merged = merge(&reports)?;
     print_report(&text(&merged, files.len()), &merged, *json)?;
-    Ok(if merged["verdict"] == "violated" { 1 } else { 3 })
+    Ok(match merged["verdict"].as_str() {
+        Some("violated") => 1,
+        Some("vacuous") => 4,
+        _ => 3,
+    })
 }
 
 /// A report and its source.
@@ -66,10 +70,14 @@ fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or(0)
 }
 
-/// Returns the names of the checked properties.
-fn checked_properties(report: &Value) -> Vec<&String> {
+/// Returns the names of the checked properties that none of `reports` has as violated. A property
+/// that is left out in one share may be violated in another.
+fn checked_properties<'a>(report: &'a Value, reports: &[Read<'_>]) -> Vec<&'a String> {
+    let is_violated =
+        |name: &str| reports.iter().any(|read| read.report["properties"][name] == "violated");
     let all = report["properties"].as_object().into_iter().flatten();
-    all.filter(|(_, status)| *status != "left out").map(|(name, _)| name).collect()
+    let checked = all.filter(|(name, status)| *status != "left out" && !is_violated(name));
+    checked.map(|(name, _)| name).collect()
 }
 
 /// Merges reports. Each share of the same sample must exist exactly once.
@@ -86,7 +94,8 @@ fn merge(reports: &[Read<'_>]) -> Result<Value, String> {
                 return differ(what, &of(first), &of(other));
             }
         }
-        let (here, there) = (checked_properties(&first.report), checked_properties(&other.report));
+        let here = checked_properties(&first.report, reports);
+        let there = checked_properties(&other.report, reports);
         if here != there {
             return differ("checked properties", &json!(here), &json!(there));
         }
@@ -138,7 +147,17 @@ fn joined(reports: &[&Value]) -> Value {
         witnesses.insert(name.clone(), witness);
     }
     all["witnesses"] = Value::Object(witnesses);
-    all["verdict"] = json!(if violated { "violated" } else { "sampled" });
+    let goal = all["sample"]["goal"].as_str();
+    let verdict = if violated {
+        "violated"
+    } else if reports.iter().any(|report| report["verdict"] == "partial") {
+        "partial"
+    } else if goal.is_some_and(|goal| all["witnesses"][goal]["seen"] == false) {
+        "vacuous"
+    } else {
+        "sampled"
+    };
+    all["verdict"] = json!(verdict);
     all["generated"] = json!(generated);
     all["depth"] = json!(most("/depth"));
     all["seconds"] = json!(milliseconds(seconds));
@@ -154,15 +173,17 @@ fn joined(reports: &[&Value]) -> Value {
     all
 }
 
-/// Returns the shortest counterexample of each property, or the one with the lowest seed, as
-/// (steps, seed, property, counterexample) in this order.
+/// Returns the counterexample of the shortest walk for each property, or the one with the lowest
+/// seed, as (steps of the walk, seed, property, counterexample) in this order.
 fn shortest<'a>(reports: &[&'a Value]) -> Vec<(usize, u64, &'a Value, &'a Value)> {
     let mut all = Vec::new();
     for report in reports {
         let found = report.pointer("/sample/found").and_then(Value::as_array).into_iter().flatten();
         let counterexamples = report["counterexamples"].as_array().into_iter().flatten();
         all.extend(found.zip(counterexamples).map(|(found, counterexample)| {
-            let steps = counterexample["steps"].as_array().map_or(0, Vec::len);
+            // Earlier releases show the whole walk.
+            let shown = counterexample["steps"].as_array().map_or(0, Vec::len);
+            let steps = found["steps"].as_u64().map_or(shown, |steps| steps as usize);
             (steps, number(&found["seed"]), found, counterexample)
         }));
     }
@@ -189,7 +210,6 @@ fn text(report: &Value, shards: usize) -> String {
     let (walks, depth) = (number(&sample["walks"]), number(&sample["depth"]));
     let walks =
         format!("{} walks of at most {depth} steps, at random, in {shards} shares", grouped(walks));
-    line("verdict", &format!("{}: {walks}", word(&report["verdict"])));
     line("seeds", &format!("{}..{}", sample["first"], sample["end"]));
     line("generated", &format!("{} states", grouped(number(&report["generated"]))));
     line("depth", &format!("{} steps from the initial state", report["depth"]));
@@ -209,5 +229,12 @@ fn text(report: &Value, shards: usize) -> String {
             let _ = writeln!(text, "  {:>3}  {}", number + 1, word(step));
         }
     }
+    let verdict = word(&report["verdict"]);
+    let remark = match verdict.as_str() {
+        "vacuous" => format!("; they never reached {}", sample["goal"]),
+        "partial" => "; a share ended early".to_owned(),
+        _ => String::new(),
+    };
+    let _ = writeln!(text, "\nverdict      {verdict}: {walks}{remark}");
     text
 }

@@ -10,6 +10,8 @@ mod merge;
 mod mutants;
 #[cfg(feature = "replay")]
 mod replay;
+#[cfg(feature = "replay")]
+mod verify;
 
 use std::io::Write as _;
 
@@ -22,6 +24,14 @@ pub(crate) type Status = Result<u8, String>;
 
 #[derive(clap::Subcommand)]
 pub(crate) enum Command {
+    /// Check the models of the quorum and of the broker lifecycle, and that a real cluster follows
+    /// them.
+    ///
+    /// Checks safety and liveness within small bounds, and that known bugs are found. Then starts
+    /// real nodes, stops and kills some under load, and requires that their traces are a path of
+    /// both models. The remaining time is used for larger bounds.
+    #[cfg(feature = "replay")]
+    Verify(verify::VerifyArgs),
     /// List the models with their properties and witnesses.
     List,
     /// Explore all possible behaviours within the bounds, and check the properties.
@@ -43,7 +53,8 @@ pub(crate) enum Command {
     /// transaction.
     ///
     /// The proof's own updates compute its complete state along the path. Each rule of each step
-    /// must hold, and the result must agree with the model's state.
+    /// must hold, and the result must agree with the model's state. The model partition has four
+    /// proofs; `--proof` selects one.
     Link(Selection<link::LinkArgs>),
     /// Explore the states in a browser.
     Explore(Selection<explore::ExploreArgs>),
@@ -51,7 +62,8 @@ pub(crate) enum Command {
     ///
     /// The traces are those of one node or of all voters. With all voters, every received message
     /// must have been sent, and the properties are checked across all nodes. Traces of partitions
-    /// can be from any nodes.
+    /// can be from any nodes. The report also says whether the run is a path of the models `quorum`
+    /// and `lifecycle`.
     #[cfg(feature = "replay")]
     Replay(replay::ReplayArgs),
 }
@@ -59,6 +71,8 @@ pub(crate) enum Command {
 impl Command {
     pub(crate) fn run(self) -> Status {
         match self {
+            #[cfg(feature = "replay")]
+            Self::Verify(args) => verify::run(&args),
             Self::List => list::run(),
             Self::Check(selection) => check::run(&selection),
             Self::Merge(args) => merge::run(&args),

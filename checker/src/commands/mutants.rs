@@ -70,8 +70,8 @@ pub(super) fn run(args: &MutantsArgs) -> Status {
     let verdict = if wrong == 0 { "as expected" } else { "NOT as expected" };
     let text = format!(
         "
-verdict      {verdict}: {right} rows as they must be, {wrong} otherwise
 rows         {} bugs to be found, {exempt} exempt, {} of {} properties are needed to find them, {:.0} s
+verdict      {verdict}: {right} rows as they must be, {wrong} otherwise
 ",
         rows.len() - exempt,
         needed.collect_tree::<BTreeSet<_>>().len(),

@@ -1,4 +1,6 @@
-//! `replay`: compares traces of running nodes with the model.
+//! `replay`: compares traces of running nodes with the cores, and then with the models.
+
+mod models;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -27,6 +29,9 @@ pub(crate) struct ReplayArgs {
     /// Which partitions may have lost committed records, because the run had power losses.
     #[arg(long, value_enum, default_value_t = Losses::None)]
     losses: Losses,
+    /// Refuse the traces unless the run is a path of both models, `quorum` and `lifecycle`.
+    #[arg(long)]
+    require_paths: bool,
     /// Print the verdict as one line of JSON at the end.
     #[arg(long)]
     json: bool,
@@ -58,6 +63,14 @@ impl From<Losses> for Durability {
 
 /// The result for accepted traces, as text and as JSON, or the reason for a rejection.
 type Outcome = Result<(String, serde_json::Value), Rejection>;
+
+/// The report for traces that are accepted.
+struct Accepted {
+    text: String,
+    json: serde_json::Value,
+    /// The sentence of the verdict.
+    sentence: String,
+}
 
 /// Why traces are rejected.
 #[derive(Debug)]
@@ -98,8 +111,44 @@ impl From<&ReplayError> for Rejection {
 /// Replays traces and reports the result. Unreadable traces are a usage error, rejected ones are a
 /// verdict.
 pub(super) fn run(args: &ReplayArgs) -> Status {
-    let dir = args.dir.as_deref();
     let traces = Traces::find(&args.files).map_err(|error| error.to_string())?;
+    let (mut outcomes, checked) = with_cores(&traces, args.dir.as_deref(), args.losses)?;
+    let counts = checked.counts();
+    let text = counts.map(|(subject, count)| format!("{subject} {count}")).join(", ");
+    let counts: serde_json::Map<_, _> =
+        counts.into_iter().map(|(subject, count)| (subject.to_owned(), count.into())).collect();
+    outcomes.push(Ok((format!("checked      {text}\n"), json!({ "checked": counts }))));
+    // A model is compared only with steps that the cores have accepted.
+    let outcome = all(outcomes).and_then(|(text, json)| {
+        let models = models::follow(&args.files, args.require_paths)?;
+        Ok(Accepted {
+            text: format!("{text}\n{}", models.text),
+            json: merged([json, models.json]),
+            sentence: format!("the cores take every step, and {}", models.sentence),
+        })
+    });
+    if let Some(path) = &args.html {
+        let page = page(&traces, &outcome, &text)?;
+        html::Page::create(path)?.write(&page)?;
+    }
+    report(outcome, args.json)
+}
+
+/// Fails with the reason if `replay` without flags does not accept these traces.
+pub(super) fn require_accepted(files: &[PathBuf]) -> Result<(), String> {
+    let traces = Traces::find(files).map_err(|error| error.to_string())?;
+    let (outcomes, _) = with_cores(&traces, None, Losses::None)?;
+    let Err(Rejection { why, .. }) = all(outcomes) else { return Ok(()) };
+    let files: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
+    Err(format!("{why}\n`kraftig-check replay {}` refuses these traces", files.join(" ")))
+}
+
+/// Replays each kind of traces with the cores. Returns the results, and what was checked.
+fn with_cores(
+    traces: &Traces,
+    dir: Option<&Path>,
+    losses: Losses,
+) -> Result<(Vec<Outcome>, Checked), String> {
     let (mut outcomes, mut checked) = (Vec::new(), Checked::default());
     if !traces.quorum.is_empty() {
         outcomes.push(quorum(&traces.quorum, dir, &mut checked)?);
@@ -110,27 +159,20 @@ pub(super) fn run(args: &ReplayArgs) -> Status {
         outcomes.push(all_controllers(&traces.controllers, &mut checked)?);
     }
     if !traces.brokers.is_empty() {
-        outcomes.push(all_brokers(&traces.brokers, args.losses.into(), &mut checked)?);
+        outcomes.push(all_brokers(&traces.brokers, losses.into(), &mut checked)?);
     }
-    let counts = checked.counts();
-    let text = counts.map(|(subject, count)| format!("{subject} {count}")).join(", ");
-    let counts: serde_json::Map<_, _> =
-        counts.into_iter().map(|(subject, count)| (subject.to_owned(), count.into())).collect();
-    outcomes.push(Ok((format!("checked      {text}\n"), json!({ "checked": counts }))));
-    let outcome = all(outcomes);
-    if let Some(path) = &args.html {
-        let page = page(&traces, &outcome, &text)?;
-        html::Page::create(path)?.write(&page)?;
-    }
-    report(outcome, args.json)
+    Ok((outcomes, checked))
 }
 
 /// Returns the page with the verdict and the diagrams.
-fn page(traces: &Traces, outcome: &Outcome, checked: &str) -> Result<String, String> {
+fn page(
+    traces: &Traces,
+    outcome: &Result<Accepted, Rejection>,
+    checked: &str,
+) -> Result<String, String> {
     let (verdict, refusal) = match outcome {
-        Ok(_) => {
-            let sentence = format!("every step is the model's; checked: {checked}");
-            (Verdict::new("accepted", &sentence, 0), None)
+        Ok(Accepted { sentence, .. }) => {
+            (Verdict::new("accepted", &format!("{sentence}; checked: {checked}"), 0), None)
         }
         Err(Rejection { why, refusal, .. }) => (Verdict::new("refused", why, 1), refusal.as_ref()),
     };
@@ -180,8 +222,7 @@ fn all_controllers(files: &[PathBuf], checked: &mut Checked) -> Result<Outcome, 
         ..
     } = replayed;
     let text = format!(
-        "verdict      accepted: every decision whose request is in the trace is the model's
-controllers  {terms} times active, {handovers} times with the metadata that the one before had committed
+        "controllers  {terms} times active, {handovers} times with the metadata that the one before had committed
 decisions    {decisions}, {believed} more whose requests are not in the trace, {records} records
 responses    {responses} agree with their decisions, and {images} images with the committed log
 "
@@ -213,11 +254,7 @@ fn all_brokers(
     let brokers::Replayed { nodes, partitions, committed, .. } = &replayed;
     *checked =
         Checked { quorum: checked.quorum, controller: checked.controller, ..replayed.checked };
-    let mut text = format!(
-        "verdict      accepted: every step of a broker is the model's, every response and request is an effect of one, every log that a start found is one that was left, the properties hold over all nodes
-partitions   {partitions}, with {committed} committed records
-"
-    );
+    let mut text = format!("partitions   {partitions}, with {committed} committed records\n");
     for (id, node) in nodes {
         let brokers::NodeReplayed { starts, events, effects, found, torn, gaps } = node;
         let _ = writeln!(
@@ -291,12 +328,15 @@ fn outcome_of(outcome: Result<Together, ReplayError>) -> Result<Outcome, String>
     }
 }
 
-fn report(outcome: Outcome, as_json: bool) -> Status {
+/// Prints the report. Its last line is the verdict, unless JSON follows.
+fn report(outcome: Result<Accepted, Rejection>, as_json: bool) -> Status {
     let (text, line, code) = match outcome {
-        Ok((text, line)) => (text, line, 0),
+        Ok(Accepted { text, json, sentence }) => {
+            (format!("{text}\nverdict      accepted: {sentence}\n"), json, 0)
+        }
         Err(Rejection { why, place, .. }) => {
             let line = merged([json!({ "verdict": "refused", "why": why }), place]);
-            (format!("verdict      refused\n{why}\n"), line, 1)
+            (format!("{why}\n\nverdict      refused\n"), line, 1)
         }
     };
     let text = if as_json { format!("{text}{line}\n") } else { text };
@@ -307,8 +347,7 @@ fn report(outcome: Outcome, as_json: bool) -> Status {
 fn all_accepted(together: &Together) -> String {
     let Together { nodes, committed, messages } = together;
     let mut text = format!(
-        "verdict      accepted: every step is the model's, every message received is one that its sender had to say, the properties hold over all nodes
-messages     {messages}
+        "messages     {messages}
 committed    everything below {committed}\n"
     );
     for (id, Replayed { starts, events, effects, torn, .. }) in nodes {
@@ -346,8 +385,7 @@ fn accepted(replayed: &Replayed, compared: Option<Compared>) -> String {
     let Replayed { starts, events, effects, torn, high_watermark, .. } = replayed;
     let end = high_watermark.map_or("nothing".to_owned(), |end| format!("everything below {end}"));
     let mut text = format!(
-        "verdict      accepted: every step is the model's, every restart one that a crash can leave
-trace        {starts} starts, {events} events, {effects} effects, {torn} torn lines
+        "trace        {starts} starts, {events} events, {effects} effects, {torn} torn lines
 committed    {end}\n"
     );
     if let Some(Compared { batches, older, end }) = compared {

@@ -273,6 +273,11 @@ impl Checkpoint {
         if self.last.elapsed() < self.every.max(10 * self.took) {
             return Ok(());
         }
+        self.write_now(tally)
+    }
+
+    /// Writes a checkpoint.
+    pub(super) fn write_now(&mut self, tally: &mut SearchState) -> Result<(), CheckpointError> {
         let began = Instant::now();
         let written = self.write(tally);
         written.map_err(|error| CheckpointError::Io(self.directory.clone(), error))?;

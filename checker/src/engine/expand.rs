@@ -41,14 +41,37 @@ pub(super) struct Part {
     pub(super) broken_steps: Vec<(usize, Id, Fingerprint, u8)>,
 }
 
-/// A successor of a state.
-struct Next {
-    fingerprint: Fingerprint,
-    parent: Id,
-    /// The number of faults on the path.
-    faults: u8,
-    /// The position of its encoding.
-    bytes: Range<usize>,
+/// Successors that have yet to be looked up.
+#[derive(Default)]
+struct Waiting {
+    /// The fingerprint of each, and the number of faults on its path.
+    paths: Vec<(Fingerprint, u8)>,
+    /// The parent of each, and the position of its encoding in `bytes`.
+    origins: Vec<(Id, Range<usize>)>,
+    bytes: Vec<u8>,
+}
+
+/// Counts witnesses by the values of their bytes, which is faster than counting each bit.
+struct Tally(Vec<[u64; 256]>);
+
+impl Tally {
+    fn new(witnesses: usize) -> Self {
+        Self(vec![[0; 256]; witnesses.div_ceil(8)])
+    }
+
+    fn add(&mut self, covered: u64) {
+        for (counts, byte) in self.0.iter_mut().zip(covered.to_le_bytes()) {
+            counts[usize::from(byte)] += 1;
+        }
+    }
+
+    fn add_to(&self, part: &mut Part) {
+        for (at, counts) in self.0.iter().enumerate() {
+            for (byte, count) in counts.iter().enumerate().filter(|(_, count)| **count > 0) {
+                part.count((byte as u64) << (8 * at), *count);
+            }
+        }
+    }
 }
 
 impl Part {
@@ -78,34 +101,30 @@ impl Part {
 
     /// Counts the witnesses of a step, and returns its faults.
     pub(super) fn cover(&mut self, covered: u64) -> u8 {
-        let mut bits = covered & ((1 << FAULTS) - 1);
-        while bits != 0 {
-            self.covered[bits.trailing_zeros() as usize] += 1;
-            bits &= bits - 1;
+        self.count(covered, 1);
+        faults_of(covered)
+    }
+
+    /// Counts the witnesses of this number of steps.
+    fn count(&mut self, covered: u64, steps: u64) {
+        for witness in indexes(covered & ((1 << FAULTS) - 1)) {
+            self.covered[witness] += steps;
         }
-        (covered >> FAULTS) as u8
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.fresh.is_empty()
     }
 
-    /// Adds those of `waiting` that were not visited, or only on paths with more faults. All
-    /// entries are prefetched before the first one is read, to hide the latency of the memory.
-    fn look_up(
-        &mut self,
-        visited: &Visited,
-        recent_states: &mut RecentStates,
-        waiting: &mut Vec<Next>,
-        bytes: &mut Vec<u8>,
-    ) {
-        waiting.retain(|next| recent_states.is_new(next.fingerprint, next.faults));
-        visited.prefetch(waiting.iter().map(|next| next.fingerprint));
-        for Next { fingerprint, parent, faults, bytes: at } in waiting.drain(..) {
-            if !visited.is_settled(fingerprint, faults) {
-                self.add(fingerprint, Some(parent), faults, &bytes[at]);
-            }
-        }
+    /// Adds those of `waiting` that were not visited, or only on paths with more faults.
+    fn look_up(&mut self, visited: &Visited, waiting: &mut Waiting) {
+        let Waiting { paths, origins, bytes } = waiting;
+        visited.each_unsettled(paths, |index| {
+            let ((fingerprint, faults), (parent, at)) = (paths[index], origins[index].clone());
+            self.add(fingerprint, Some(parent), faults, &bytes[at]);
+        });
+        paths.clear();
+        origins.clear();
         bytes.clear();
     }
 
@@ -144,6 +163,11 @@ impl Part {
     }
 }
 
+/// Returns the number of faults of a step, from [`Step::covered`].
+fn faults_of(covered: u64) -> u8 {
+    (covered >> FAULTS) as u8
+}
+
 /// A cache of recently visited or found states. Most successors of a state are also successors of
 /// similar states.
 struct RecentStates {
@@ -180,26 +204,31 @@ pub(super) fn expand(
     chunk: &Chunk,
 ) -> io::Result<Part> {
     let mut part = Part::new(witnesses);
-    let (mut bytes, mut waiting) = (Vec::new(), Vec::new());
+    let (mut waiting, mut tally) = (Waiting::default(), Tally::new(witnesses));
     let mut recent_states = RecentStates::new();
     let held = chunk.read()?;
     for (id, encoded) in Chunk::each(&held) {
         let before = visited.faults(id);
         model.each_step(encoded, &mut |Step { next, covered, violated }| {
             part.generated += 1;
-            let faults = before.saturating_add(part.cover(covered));
-            let from = bytes.len();
-            bytes.extend_from_slice(next);
+            tally.add(covered);
+            let faults = before.saturating_add(faults_of(covered));
             let fingerprint = fingerprint(next);
             for property in indexes(violated) {
                 part.broken_steps.push((property, id, fingerprint, faults));
             }
-            waiting.push(Next { fingerprint, parent: id, faults, bytes: from..bytes.len() });
+            if recent_states.is_new(fingerprint, faults) {
+                let from = waiting.bytes.len();
+                waiting.bytes.extend_from_slice(next);
+                waiting.paths.push((fingerprint, faults));
+                waiting.origins.push((id, from..waiting.bytes.len()));
+            }
         });
-        if waiting.len() >= MIN_LOOKUP_BATCH {
-            part.look_up(visited, &mut recent_states, &mut waiting, &mut bytes);
+        if waiting.paths.len() >= MIN_LOOKUP_BATCH {
+            part.look_up(visited, &mut waiting);
         }
     }
-    part.look_up(visited, &mut recent_states, &mut waiting, &mut bytes);
+    part.look_up(visited, &mut waiting);
+    tally.add_to(&mut part);
     Ok(part.sort())
 }

@@ -13,15 +13,15 @@ use std::collections::VecDeque;
 use std::hash::BuildHasher;
 
 use hashbrown::{DefaultHashBuilder, HashTable};
-use kraftig_spec::model::{Kind, Live, LivenessProperty};
+use kraftig_spec::model::{FAULTS, Kind, Live, LivenessProperty};
 
-use super::in_parallel;
+use super::{End, Limits, Progress, in_parallel};
 
 mod components;
 
 use components::components;
 
-/// Number of states that are explored between two checks of the memory.
+/// Number of states that are explored between two checks of the limits.
 const BLOCK: usize = 4 * 1024;
 /// The absence of a state.
 const NONE: u32 = u32::MAX;
@@ -36,6 +36,8 @@ pub struct Results<V> {
     pub depth: usize,
     /// Whether the graph is complete. Otherwise nothing is checked.
     pub complete: bool,
+    /// Why the exploration ended: [`End::Complete`], or the limit that it reached.
+    pub end: End,
     /// The maximum size of the graph in bytes.
     pub bytes: usize,
     /// The result for each liveness property.
@@ -62,11 +64,12 @@ pub struct Lasso<M: Live> {
     pub around: Vec<(M::Action, M::State)>,
 }
 
-/// An edge: the state that it leads to, and the class of its action.
+/// An edge: the state that it leads to, and the class and the number of faults of its action.
 #[derive(Clone, Copy)]
 struct Edge {
     to: u32,
-    class: u32,
+    class: u16,
+    faults: u8,
 }
 
 /// All states in the order of a breadth-first search, and the edges between them.
@@ -75,10 +78,14 @@ struct Graph {
     bytes: Vec<u8>,
     /// The end of each state's encoding.
     ends: Vec<usize>,
-    /// The state from which each state was first reached.
+    /// The previous state on the shortest path with the fewest faults to each state.
     parents: Vec<u32>,
+    /// The number of faults on that path, at most 255.
+    faults: Vec<u8>,
     /// The number of steps from the initial state to each state.
     depths: Vec<u32>,
+    /// The number of states at each depth.
+    levels: Vec<u64>,
     /// The end of each state's edges.
     last_edges: Vec<usize>,
     edges: Vec<Edge>,
@@ -112,20 +119,33 @@ impl Graph {
         self.edges(id).iter().fold(0, |groups, edge| groups | self.classes[edge.class as usize])
     }
 
-    /// Returns the id of an encoded state, and adds it if it is new.
-    fn intern(&mut self, state: &[u8], parent: u32, facts: u64) -> u32 {
+    /// Returns the id of the state after a step from `parent`, and adds it if it is new.
+    fn intern(&mut self, parent: u32, step: &Successor) -> u32 {
+        let (state, from) = (&step.state[..], parent as usize);
+        let (depth, faults) = match parent {
+            NONE => (0, 0),
+            _ => (self.depths[from] + 1, self.faults[from].saturating_add(step.faults)),
+        };
         let hash = self.hasher.hash_one(state);
-        if let Some(id) = self.seen.find(hash, |id| self.state(*id) == state) {
-            return *id;
+        if let Some(id) = self.seen.find(hash, |id| self.state(*id) == state).copied() {
+            let at = id as usize;
+            if (depth, faults) < (self.depths[at], self.faults[at]) {
+                (self.parents[at], self.faults[at]) = (parent, faults);
+            }
+            return id;
         }
         let id = self.len() as u32;
         assert!(id != NONE, "more states than an edge can name");
         self.bytes.extend_from_slice(state);
         self.ends.push(self.bytes.len());
         self.parents.push(parent);
-        let depth = if parent == NONE { 0 } else { self.depths[parent as usize] + 1 };
+        self.faults.push(faults);
         self.depths.push(depth);
-        self.facts.push(facts);
+        match self.levels.get_mut(depth as usize) {
+            Some(count) => *count += 1,
+            None => self.levels.push(1),
+        }
+        self.facts.push(step.facts);
         let (ends, bytes, hasher) = (&self.ends, &self.bytes, &self.hasher);
         let of = |id: &u32| {
             let id = *id as usize;
@@ -136,43 +156,58 @@ impl Graph {
         id
     }
 
-    fn class(&mut self, groups: u64) -> u32 {
+    fn class(&mut self, groups: u64) -> u16 {
         let known = self.classes.iter().position(|class| *class == groups);
-        known.unwrap_or_else(|| {
+        let class = known.unwrap_or_else(|| {
             self.classes.push(groups);
             self.classes.len() - 1
-        }) as u32
+        });
+        u16::try_from(class).expect("a model has few different sets of groups")
     }
 
     fn size(&self) -> usize {
         let words = self.ends.capacity() + self.last_edges.capacity() + self.facts.capacity();
         let halves = self.parents.capacity() + self.depths.capacity() + self.seen.capacity();
-        self.bytes.capacity() + 8 * (words + self.edges.capacity()) + 4 * halves
+        let bytes = self.bytes.capacity() + self.faults.capacity();
+        bytes + 8 * (words + self.edges.capacity()) + 4 * halves
+    }
+
+    /// Returns the progress while states remain to be explored.
+    fn progress(&self) -> Progress<'_> {
+        let explored = self.last_edges.len();
+        let level = self.depths[explored] as usize;
+        let levels = &self.levels[..=level];
+        let waiting = levels.iter().sum::<u64>() as usize - explored;
+        Progress { level, unique: self.len(), waiting, levels, bytes: self.size() }
     }
 }
 
-/// Checks the liveness properties of a model. `memory` limits the size of its graph in bytes.
-/// `describe` converts each counterexample.
+/// Checks the liveness properties of a model. Of the limits, the threads, the memory and the stop
+/// apply. `describe` converts each counterexample.
 pub fn check_liveness<M: Live, V>(
     model: &M,
-    threads: usize,
-    memory: usize,
+    limits: &Limits,
+    progress: &mut dyn FnMut(&Progress),
     describe: impl Fn(&str, Lasso<M>) -> V,
 ) -> Results<V> {
     let properties = model.liveness_properties();
     assert!(properties.len() <= 32, "each property needs two bits");
-    let encoded = |groups, state: &M::State| {
+    let encoded = |groups, faults, state: &M::State| {
         let mut bytes = Vec::new();
         model.encode(state, &mut bytes);
-        (groups, bytes, facts(model, &properties, state))
+        Successor { groups, faults, state: bytes, facts: facts(model, &properties, state) }
     };
-    let starts = model.init_states().iter().map(|state| encoded(0, state)).collect();
+    let starts = model.init_states().iter().map(|state| encoded(0, 0, state)).collect();
     let successors = |state: &[u8]| {
         let mut found = Vec::new();
         model.successors(&model.decode(state), &mut found);
-        found.iter().map(|(action, next)| encoded(model.fairness_of(action), next)).collect()
+        let steps = found.iter().map(|(action, next)| {
+            encoded(model.fairness_of(action), faults(model, action, next), next)
+        });
+        steps.collect()
     };
-    let (graph, complete) = explore(starts, &successors, threads, memory);
+    let (graph, end) = explore(starts, &successors, limits, progress);
+    let complete = end == End::Complete;
     let groups = match model.fair().len() {
         64 => u64::MAX,
         count => (1 << count) - 1,
@@ -188,6 +223,7 @@ pub fn check_liveness<M: Live, V>(
         edges: graph.edges.len() as u64,
         depth: graph.depths.last().map_or(0, |depth| *depth as usize),
         complete,
+        end,
         bytes: graph.size(),
         properties: properties.into_iter().enumerate().filter(|_| complete).map(outcome).collect(),
     }
@@ -203,49 +239,64 @@ fn facts<M: Live>(model: &M, properties: &[LivenessProperty<M>], state: &M::Stat
     })
 }
 
-/// The successors of a state: the groups of each action, the encoded next state, and its
-/// conditions.
-type Next = Vec<(u64, Vec<u8>, u64)>;
+/// Returns the number of faults in a step.
+fn faults<M: Live>(model: &M, action: &M::Action, next: &M::State) -> u8 {
+    (model.covered(Some(action), next) >> FAULTS) as u8
+}
 
-/// Explores all states, or as many as fit into the memory.
+/// A step: the groups and the faults of its action, the encoded next state, and its conditions.
+struct Successor {
+    groups: u64,
+    faults: u8,
+    state: Vec<u8>,
+    facts: u64,
+}
+
+/// The successors of a state.
+type Next = Vec<Successor>;
+
+/// Explores all states, or as many as the limits allow.
 fn explore(
     starts: Next,
     successors: &(dyn Fn(&[u8]) -> Next + Sync),
-    threads: usize,
-    memory: usize,
-) -> (Graph, bool) {
+    limits: &Limits,
+    progress: &mut dyn FnMut(&Progress),
+) -> (Graph, End) {
     let mut graph = Graph::default();
-    for (_, state, facts) in starts {
-        graph.intern(&state, NONE, facts);
+    for start in starts {
+        graph.intern(NONE, &start);
     }
     while graph.last_edges.len() < graph.len() {
-        if graph.size() > memory {
-            return (graph, false);
+        if graph.size() > limits.memory {
+            return (graph, End::Memory);
         }
+        if let Some(end) = limits.stop.reason() {
+            return (graph, end);
+        }
+        progress(&graph.progress());
         let first = graph.last_edges.len();
         let block: Vec<u32> = (first..graph.len().min(first + BLOCK)).map(|id| id as u32).collect();
         let expand = |ids: &&[u32]| -> Vec<Next> {
             let next = |id: &u32| {
                 let bytes = graph.state(*id);
                 let mut found = successors(bytes);
-                found.retain(|(_, next, _)| next != bytes);
+                found.retain(|next| next.state != bytes);
                 found
             };
             ids.iter().map(next).collect()
         };
         let chunks: Vec<&[u32]> = block.chunks(64).collect();
         let found: Vec<Next> =
-            in_parallel(threads, &chunks, &expand).into_iter().flatten().collect();
+            in_parallel(limits.threads, &chunks, &expand).into_iter().flatten().collect();
         for (id, next) in block.iter().zip(found) {
-            for (groups, bytes, facts) in next {
-                let edge =
-                    Edge { to: graph.intern(&bytes, *id, facts), class: graph.class(groups) };
-                graph.edges.push(edge);
+            for step in next {
+                let (to, class) = (graph.intern(*id, &step), graph.class(step.groups));
+                graph.edges.push(Edge { to, class, faults: step.faults });
             }
             graph.last_edges.push(graph.edges.len());
         }
     }
-    (graph, true)
+    (graph, End::Complete)
 }
 
 /// The states in which the goal of a property is pending, and the paths to them.
@@ -260,6 +311,8 @@ struct Pending<'a> {
     from: Vec<u32>,
     /// The number of steps from the initial state on that path.
     steps: Vec<u32>,
+    /// The number of faults on that path, which has the fewest among the shortest ones.
+    faults: Vec<u8>,
 }
 
 /// An infinite behaviour: its states, the start of the loop, and the groups of the loop's edges.
@@ -279,7 +332,7 @@ impl<'a> Pending<'a> {
         let begins = all.filter(|id| here[*id] && fact(*id, 0)).map(|id| id as u32);
         let mut sources: VecDeque<u32> = begins.collect();
         let (from, steps) = (vec![NONE; here.len()], graph.depths.clone());
-        let mut pending = Self { graph, here, wanted, from, steps };
+        let mut pending = Self { graph, here, wanted, from, steps, faults: graph.faults.clone() };
         // A breadth-first search from several sources: those at a distance of `steps` from the
         // initial state are added when the search reaches that distance.
         let mut queue = VecDeque::new();
@@ -293,25 +346,38 @@ impl<'a> Pending<'a> {
                 (_, Some(source)) => {
                     let source = *source;
                     sources.pop_front();
-                    if pending.from[source as usize] == NONE {
-                        pending.from[source as usize] = source;
-                        pending.steps[source as usize] = graph.depths[source as usize];
+                    let cost = (graph.depths[source as usize], graph.faults[source as usize]);
+                    if pending.reach(source, source, cost) {
                         queue.push_front(source);
                     }
                     continue;
                 }
             };
             queue.pop_front();
+            let (steps, faults) = pending.cost(next);
             for edge in graph.edges(next) {
-                let to = edge.to as usize;
-                if pending.here[to] && pending.from[to] == NONE {
-                    pending.from[to] = next;
-                    pending.steps[to] = pending.steps[next as usize] + 1;
+                let cost = (steps + 1, faults.saturating_add(edge.faults));
+                if pending.here[edge.to as usize] && pending.reach(edge.to, next, cost) {
                     queue.push_back(edge.to);
                 }
             }
         }
         pending
+    }
+
+    /// Records a path to a state, unless a known one is as good. Returns whether it is the first.
+    fn reach(&mut self, id: u32, from: u32, cost: (u32, u8)) -> bool {
+        let (at, is_first) = (id as usize, !self.reached(id));
+        if is_first || cost < self.cost(id) {
+            self.from[at] = from;
+            (self.steps[at], self.faults[at]) = cost;
+        }
+        is_first
+    }
+
+    /// Returns the number of steps and of faults on the path to a state.
+    fn cost(&self, id: u32) -> (u32, u8) {
+        (self.depth(id), self.faults[id as usize])
     }
 
     fn depth(&self, id: u32) -> u32 {
@@ -355,7 +421,7 @@ impl<'a> Pending<'a> {
             let (kept, wanted) = kept[of[*id as usize] as usize];
             groups & !kept == 0 && wanted
         };
-        let entry = members.filter(fair).min_by_key(|id| self.depth(*id))?;
+        let entry = members.filter(fair).min_by_key(|id| self.cost(*id))?;
         Some(Path { stem: self.stem(entry), around: self.around(entry, &of, groups) })
     }
 
@@ -447,9 +513,10 @@ fn lasso<M: Live>(model: &M, graph: &Graph, path: &Path) -> Lasso<M> {
             bytes == graph.state(to)
                 && groups.is_none_or(|groups| groups == model.fairness_of(action))
         };
-        found.into_iter().find(is).expect("an edge that was found can be walked again")
+        let steps = found.into_iter().filter(is);
+        let step = steps.min_by_key(|(action, next)| faults(model, action, next));
+        step.expect("an edge that was found can be walked again")
     };
-    // If several actions lead to the next state, the stem uses any of them.
     let mut stem = vec![(None, model.decode(graph.state(path.stem[0])))];
     for pair in path.stem.windows(2) {
         let (action, next) = walk(pair[0], pair[1], None);

@@ -19,6 +19,7 @@ mod frontier;
 pub mod liveness;
 mod pages;
 mod places;
+mod stop;
 mod swarm;
 mod verdict;
 mod visited;
@@ -33,6 +34,7 @@ pub use checkpoint::CheckpointError;
 use encoded::{EncodedModel, Encoder, indexes};
 use expand::{Fresh, Part};
 use frontier::{Queue, Spill};
+pub use stop::Stop;
 pub use swarm::{Walked, swarm};
 pub use verdict::{CheckpointAt, End, Found, Limits, Progress, SearchError, Violation};
 pub use visited::{Fingerprint, Id, Visited, fingerprint};
@@ -83,13 +85,22 @@ fn search_encoded(
             break end;
         }
         let SearchState { now, visited, levels, broken, .. } = &search.state;
-        if visited.bytes() > limits.memory && broken.is_empty() {
-            break End::Memory;
+        let is_full = visited.bytes() > limits.memory && broken.is_empty();
+        if let Some(end) = limits.stop.reason().or(is_full.then_some(End::Memory)) {
+            if !broken.is_empty() {
+                break End::Violated;
+            }
+            if let Some(checkpoint) = &mut checkpoint {
+                checkpoint.write_now(&mut search.state)?;
+            }
+            return Ok(search.found(end));
         }
         progress(&Progress {
             level: levels.len() - 1,
             unique: visited.len(),
             waiting: now.states(),
+            levels,
+            bytes: visited.bytes(),
         });
         let parts = search.expand_block()?;
         search.add_results(parts);
@@ -247,6 +258,7 @@ impl<'a> Search<'a> {
         let take = |(shard, queue): &mut (&mut Shard, &mut Queue), number: usize| {
             let mut broken = Vec::new();
             for (part, found) in parts.iter().enumerate() {
+                shard.prefetch(found.of(number).map(|(fresh, _)| fresh.fingerprint));
                 for (fresh, bytes) in found.of(number) {
                     let Fresh { fingerprint, parent, faults, place, .. } = *fresh;
                     let Some(id) = shard.insert(fingerprint, parent, faults) else { continue };

@@ -26,7 +26,12 @@ impl<T: Copy> Pages<T> {
     }
 
     pub(super) fn get(&self, index: usize) -> T {
-        self.pages[index / PAGE][index % PAGE]
+        *self.item(index)
+    }
+
+    /// Returns a reference to an item, without reading it.
+    pub(super) fn item(&self, index: usize) -> &T {
+        &self.pages[index / PAGE][index % PAGE]
     }
 
     pub(super) fn set(&mut self, index: usize, item: T) {

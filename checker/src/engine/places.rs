@@ -55,10 +55,14 @@ impl Places {
 
     /// Returns the first position that [`Self::find`] reads in the list.
     pub(super) fn likely(&self, fingerprint: Fingerprint) -> Option<usize> {
-        let (before, after) = self.slots.split_at(self.first(fingerprint));
-        let slots = after.iter().chain(before).take_while(|slot| **slot != 0);
-        let alike = |slot: &&u32| **slot & !PLACE == tag(fingerprint);
-        slots.into_iter().find(alike).map(|slot| (slot & PLACE) as usize - 1)
+        let mut at = self.first(fingerprint);
+        loop {
+            let slot = *self.slots.get(at)?;
+            if slot == 0 || slot & !PLACE == tag(fingerprint) {
+                return ((slot & PLACE) as usize).checked_sub(1);
+            }
+            at = if at + 1 == self.slots.len() { 0 } else { at + 1 };
+        }
     }
 
     /// Returns the slot at which the search for a fingerprint begins: its high bits, scaled to the

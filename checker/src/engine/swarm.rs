@@ -1,13 +1,21 @@
 //! Random walks, for bounds that are too large for a complete search. A violation that they find is
 //! real, but they may miss others.
+//!
+//! Most possible steps have a fault, and more so with more nodes. A walk that selects all steps
+//! alike therefore makes little progress. The seed determines how rare faults are on its walk.
 
 use std::ops::Range;
 
 use fastrand::Rng;
-use kraftig_spec::model::Explorable;
+use kraftig_spec::model::{Explorable, FAULTS};
 
 use super::encoded::{EncodedModel, Encoder, Step, indexes};
 use super::{SearchError, Violation, fingerprint, in_parallel};
+
+/// Maximum rarity of faults. With the rarity `r`, each fault makes a step `2^r` times less likely.
+const MAX_RARITY: u64 = 10;
+/// Maximum number of faults in a step.
+const MAX_FAULTS: u64 = u64::MAX >> FAULTS;
 
 /// The result of random walks.
 #[derive(Debug, Default)]
@@ -77,11 +85,12 @@ impl Walked {
 
 fn walk(model: &dyn EncodedModel, depth: usize, seed: u64) -> Walked {
     let mut random = Rng::with_seed(seed);
+    let rarity = random.u64(..=MAX_RARITY);
     let (mut covered, mut path) = (vec![0; model.witnesses()], Vec::new());
     let mut choices = Choices::default();
     model.each_start(&mut |start| choices.add(start));
     let mut violated = Vec::new();
-    while let Some(step) = choices.pick(&mut random) {
+    while let Some(step) = choices.pick(&mut random, rarity) {
         for (index, count) in covered.iter_mut().enumerate() {
             *count += step.covered >> index & 1;
         }
@@ -117,12 +126,19 @@ impl Choices {
         self.steps.push((from..self.bytes.len(), covered, violated));
     }
 
-    /// Selects a random step. Returns `None` if there is none.
-    fn pick(&self, random: &mut Rng) -> Option<Step<'_>> {
+    /// Selects a random step, with this rarity of faults. Returns `None` if there is none.
+    fn pick(&self, random: &mut Rng, rarity: u64) -> Option<Step<'_>> {
         if self.steps.is_empty() {
             return None;
         }
-        let (next, covered, violated) = self.steps[random.usize(..self.steps.len())].clone();
+        let weight = |covered: u64| 1_u64 << (rarity * (MAX_FAULTS - (covered >> FAULTS)));
+        let total: u64 = self.steps.iter().map(|(_, covered, _)| weight(*covered)).sum();
+        let (selected, mut end) = (random.u64(..total), 0);
+        let step = self.steps.iter().find(|(_, covered, _)| {
+            end += weight(*covered);
+            selected < end
+        });
+        let (next, covered, violated) = step?.clone();
         Some(Step { next: &self.bytes[next], covered, violated })
     }
 }

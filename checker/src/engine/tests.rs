@@ -327,6 +327,26 @@ fn interrupted_as_often_as_you_like() {
 }
 
 #[test]
+fn a_stopped_search_continues_from_its_checkpoint() {
+    let directory = tempfile::tempdir().unwrap();
+    let (directory, subject) = (directory.path().to_owned(), "nine rungs".to_owned());
+    let checkpoint = Some(CheckpointAt { directory, subject, every: Duration::from_hours(1) });
+    let limits = || Limits { checkpoint: checkpoint.clone(), ..Limits::of(1) };
+    let (model, interrupted) = (Ladder { height: 9, broken: 99 }, limits());
+    let first = search(&model, &interrupted, |progress| {
+        if progress.level == 3 {
+            interrupted.stop.interrupt();
+        }
+    });
+    assert_eq!(first.map(|it| (it.end, it.depth())).unwrap(), (End::Interrupted, 4));
+    let stop = Stop::default().within(Duration::ZERO);
+    assert_eq!(all(&model, &Limits { stop, ..limits() }).end, End::Time);
+    assert_eq!(all(&model, &Limits { memory: 0, ..limits() }).end, End::Memory);
+    let last = all(&model, &limits());
+    assert_eq!((last.end, last.unique, last.resumed), (End::Complete, 10, 3));
+}
+
+#[test]
 fn a_checkpoint_of_something_else_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let at = |subject: &str, path: &std::path::Path| Limits {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::os::free_memory;
 
 use super::checkpoint::CheckpointError;
+use super::stop::Stop;
 use super::visited::{Fingerprint, odds_of_collision};
 
 /// The limits of a search, and its resources.
@@ -20,6 +21,8 @@ pub struct Limits {
     pub memory: usize,
     /// The checkpoint to write and to continue from.
     pub checkpoint: Option<CheckpointAt>,
+    /// When to end early. A checkpoint is then written and kept, as at the memory limit.
+    pub stop: Stop,
 }
 
 /// The options of a checkpoint.
@@ -37,7 +40,8 @@ impl Limits {
     /// Returns limits for a complete search with this number of threads and three quarters of the
     /// free memory.
     pub fn of(threads: usize) -> Self {
-        Self { threads, max_depth: None, memory: free_memory() / 4 * 3, checkpoint: None }
+        let memory = free_memory() / 4 * 3;
+        Self { threads, max_depth: None, memory, checkpoint: None, stop: Stop::default() }
     }
 }
 
@@ -46,12 +50,17 @@ impl Limits {
 pub enum End {
     /// All states were visited.
     Complete,
-    /// A property is violated. The level of the violation was completed.
+    /// A property is violated. The level of the violation was completed, unless the search was
+    /// stopped.
     Violated,
     /// There are states beyond the maximum depth.
     MaxDepth,
-    /// The visited states exceed the memory limit.
+    /// The visited states exceed the memory limit, or the process that of [`Limits::stop`].
     Memory,
+    /// The deadline of [`Limits::stop`] has passed.
+    Time,
+    /// [`Limits::stop`] was interrupted, usually by Ctrl-C.
+    Interrupted,
 }
 
 /// A violated property, and the path to the violation.
@@ -117,13 +126,17 @@ impl Found {
 
 /// The progress of a search, reported once per block.
 #[derive(Clone, Copy, Debug)]
-pub struct Progress {
+pub struct Progress<'a> {
     /// The number of steps from the initial state.
     pub level: usize,
     /// The number of visited states.
     pub unique: usize,
     /// The number of states in this level that are not explored yet.
     pub waiting: usize,
+    /// The number of states in each level so far, including this one.
+    pub levels: &'a [u64],
+    /// The size of the data that must stay in memory, in bytes.
+    pub bytes: usize,
 }
 
 /// Why a search failed.

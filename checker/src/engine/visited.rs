@@ -1,5 +1,7 @@
 //! The visited states, with the parent on the path with the fewest faults.
 
+use std::hint::black_box;
+
 use super::pages::Pages;
 use super::places::Places;
 
@@ -87,7 +89,16 @@ impl Shard {
     /// visited, and the known path has no more faults.
     fn is_settled(&self, fingerprint: Fingerprint, faults: u8) -> bool {
         let place = self.places.find(fingerprint, &self.fingerprints);
-        place.is_ok_and(|place| place < self.level || self.faults.get(place) <= faults)
+        place.is_ok_and(|place| self.is_settled_at(place, faults))
+    }
+
+    fn is_settled_at(&self, place: usize, faults: u8) -> bool {
+        place < self.level || self.faults.get(place) <= faults
+    }
+
+    /// Prefetches the slots that [`Self::insert`] will read; see [`Visited::each_unsettled`].
+    pub(super) fn prefetch(&self, prints: impl Iterator<Item = Fingerprint>) {
+        black_box(prints.fold(0, |all, print| all ^ self.places.slot(print)));
     }
 
     /// Returns the new state's id, or `None` if it was visited before. An initial state has no
@@ -162,11 +173,6 @@ impl Visited {
         self.shards[shard_of(fingerprint)].contains(fingerprint)
     }
 
-    /// Returns whether another path to a state with this number of faults can be ignored.
-    pub(super) fn is_settled(&self, fingerprint: Fingerprint, faults: u8) -> bool {
-        self.shards[shard_of(fingerprint)].is_settled(fingerprint, faults)
-    }
-
     /// Returns the minimum number of faults on a shortest path to a state.
     pub(super) fn faults(&self, id: Id) -> u8 {
         self.shards[id.shard()].faults.get(id.place())
@@ -179,17 +185,33 @@ impl Visited {
         }
     }
 
-    /// Prefetches the memory that [`Self::contains`] will read. The reads are independent, so that
-    /// a processor executes many of them in parallel.
-    pub(super) fn prefetch(&self, prints: impl Iterator<Item = Fingerprint> + Clone) {
-        let places = |print| &self.shards[shard_of(print)].places;
-        let slots = prints.clone().map(|print| places(print).slot(print));
-        std::hint::black_box(slots.fold(0, |all, slot| all ^ slot));
-        let lists = prints.map(|print| {
-            let shard = &self.shards[shard_of(print)];
-            shard.places.likely(print).map_or(0, |place| shard.fingerprints.get(place))
-        });
-        std::hint::black_box(lists.fold(0, |all, print| all ^ print));
+    /// Calls `visit` with the index of each path that cannot be ignored: its state was not visited,
+    /// or only with more faults. A path is given by its last state and its number of faults.
+    ///
+    /// A processor executes independent reads in parallel, but only if few instructions lie between
+    /// them. Therefore each kind of read has its own loop.
+    pub(super) fn each_unsettled(&self, paths: &[(Fingerprint, u8)], mut visit: impl FnMut(usize)) {
+        let shard = |print: Fingerprint| &self.shards[shard_of(print)];
+        black_box(paths.iter().fold(0, |all, (print, _)| all ^ shard(*print).places.slot(*print)));
+        let mut likely: Vec<(usize, usize, &Fingerprint)> = Vec::with_capacity(paths.len());
+        for (index, &(print, _)) in paths.iter().enumerate() {
+            if let Some(place) = shard(print).places.likely(print) {
+                likely.push((index, place, shard(print).fingerprints.item(place)));
+            }
+        }
+        black_box(likely.iter().fold(0, |all, (_, _, known)| all ^ **known));
+        let mut settled = vec![false; paths.len()];
+        for (index, place, known) in likely {
+            let (print, faults) = paths[index];
+            settled[index] = if *known == print {
+                shard(print).is_settled_at(place, faults)
+            } else {
+                shard(print).is_settled(print, faults)
+            };
+        }
+        for (index, _) in settled.iter().enumerate().filter(|(_, is_settled)| !**is_settled) {
+            visit(index);
+        }
     }
 
     /// Adds a state with its parent, or without one for an initial state. Returns its id, or `None`
@@ -227,6 +249,12 @@ impl Visited {
 mod tests {
     use super::*;
 
+    fn is_settled(visited: &Visited, print: Fingerprint, faults: u8) -> bool {
+        let mut is_settled = true;
+        visited.each_unsettled(&[(print, faults)], |_| is_settled = false);
+        is_settled
+    }
+
     #[test]
     fn what_was_seen_is_found_again() {
         let mut visited = Visited::default();
@@ -243,6 +271,10 @@ mod tests {
         assert_eq!(visited.len(), 100_000);
         assert!((0..100_000).all(|number| visited.contains(print(number))));
         assert!(!visited.contains(print(100_000)));
+        let paths: Vec<_> = (0..101_000).map(|number| (print(number), 0)).collect();
+        let mut unsettled = Vec::new();
+        visited.each_unsettled(&paths, |index| unsettled.push(index));
+        assert_eq!(unsettled, (100_000..101_000).collect::<Vec<_>>());
         let path = visited.path(ids[500]);
         assert_eq!(path, (0..=500).map(print).collect::<Vec<_>>());
     }
@@ -260,12 +292,12 @@ mod tests {
         let healthy = add(&mut visited, 2, Some(start), 0).unwrap();
         visited.next_level();
         let last = add(&mut visited, 3, Some(crashed), 1).unwrap();
-        assert!(visited.is_settled(prints[3], 1) && !visited.is_settled(prints[3], 0));
+        assert!(is_settled(&visited, prints[3], 1) && !is_settled(&visited, prints[3], 0));
         assert_eq!(add(&mut visited, 3, Some(healthy), 0), None);
         assert_eq!(visited.path(last), [prints[0], prints[2], prints[3]]);
         // A longer path is ignored.
         visited.next_level();
-        assert!(visited.is_settled(prints[1], 0));
+        assert!(is_settled(&visited, prints[1], 0));
         assert_eq!(add(&mut visited, 1, Some(last), 0), None);
         assert_eq!(visited.path(crashed), [prints[0], prints[1]]);
     }

@@ -5,8 +5,10 @@
 
 use std::any::Any;
 use std::hash::{Hash, Hasher};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 
+use kraftig_checker::engine::{End, Limits, Stop};
 use kraftig_spec::model::FAULTS;
 use stateright::{Checker, Expectation, Model, Property};
 
@@ -24,26 +26,38 @@ macro_rules! conditions {
 }
 pub(crate) use conditions;
 
-/// Searches a model. Returns a report with the counts and the violated properties.
-pub(super) fn search<M>(model: M, threads: usize, max_depth: Option<usize>) -> Report
+/// Number of states between two checks of the limits.
+const LIMIT_CHECK_INTERVAL: u32 = 256;
+
+/// Searches a model. Returns a report with the counts and the violated properties, and the reason
+/// if the search was stopped.
+pub(super) fn search<M>(model: M, limits: &Limits) -> (Report, Option<End>)
 where
     M: Model<State: Hash + PartialEq + Send + Sync> + Send + Sync + 'static,
 {
     let properties = model.properties();
-    search_erased(Erased(Box::new(Typed { model, properties })), threads, max_depth)
+    search_erased(Box::new(Typed { model, properties }), limits)
 }
 
-fn search_erased(model: Erased, threads: usize, max_depth: Option<usize>) -> Report {
+fn search_erased(model: Box<dyn AnyModel>, limits: &Limits) -> (Report, Option<End>) {
+    let stop = limits.stop.within_memory(limits.memory as u64);
+    let (explored, is_searching) = (AtomicU32::new(0), AtomicBool::new(true));
+    let model = Erased { model, stop, explored, is_searching, end: OnceLock::new() };
     // Stateright's limit counts states, not steps, and 0 is no limit.
-    let limit = max_depth.map_or(0, |depth| depth + 1);
-    let checker = model.checker().threads(threads).target_max_depth(limit).spawn_bfs().join();
-    Report {
+    let limit = limits.max_depth.map_or(0, |depth| depth + 1);
+    let checker =
+        model.checker().threads(limits.threads).target_max_depth(limit).spawn_bfs().join();
+    checker.model().is_searching.store(false, Ordering::Relaxed);
+    let mut violated: Vec<_> = checker.discoveries().into_keys().collect();
+    violated.sort_unstable();
+    let report = Report {
         unique: checker.unique_state_count() as u64,
         generated: checker.state_count() as u64,
         depth: checker.max_depth().saturating_sub(1),
-        violated: checker.discoveries().into_keys().collect(),
+        violated,
         ..Report::default()
-    }
+    };
+    (report, checker.model().end.get().copied())
 }
 
 /// The state of any model.
@@ -125,12 +139,32 @@ where
 }
 
 /// Any model. An action is the state that it leads to.
-struct Erased(Box<dyn AnyModel>);
+struct Erased {
+    model: Box<dyn AnyModel>,
+    stop: Stop,
+    explored: AtomicU32,
+    /// After its search, Stateright repeats the steps of each counterexample.
+    is_searching: AtomicBool,
+    /// Why the search was stopped. From then on, it receives no successors.
+    end: OnceLock<End>,
+}
+
+impl Erased {
+    /// Counts an explored state, and returns whether the search has reached a limit.
+    fn is_stopped(&self) -> bool {
+        if self.explored.fetch_add(1, Ordering::Relaxed).is_multiple_of(LIMIT_CHECK_INTERVAL)
+            && let Some(end) = self.stop.reason()
+        {
+            let _ = self.end.set(end);
+        }
+        self.end.get().is_some()
+    }
+}
 
 const HOLDS: [fn(&Erased, &State) -> bool; FAULTS as usize] = conditions!(holds);
 
-fn holds<const PROPERTY: usize>(model: &Erased, state: &State) -> bool {
-    model.0.holds(PROPERTY, state)
+fn holds<const PROPERTY: usize>(erased: &Erased, state: &State) -> bool {
+    erased.model.holds(PROPERTY, state)
 }
 
 impl Model for Erased {
@@ -138,11 +172,13 @@ impl Model for Erased {
     type Action = State;
 
     fn init_states(&self) -> Vec<State> {
-        self.0.init_states()
+        self.model.init_states()
     }
 
     fn actions(&self, state: &State, actions: &mut Vec<State>) {
-        self.0.next_states(state, actions);
+        if !(self.is_searching.load(Ordering::Relaxed) && self.is_stopped()) {
+            self.model.next_states(state, actions);
+        }
     }
 
     fn next_state(&self, _: &State, next: State) -> Option<State> {
@@ -151,7 +187,7 @@ impl Model for Erased {
 
     fn properties(&self) -> Vec<Property<Self>> {
         let property = |index| {
-            let (name, expectation) = self.0.property(index)?;
+            let (name, expectation) = self.model.property(index)?;
             Some(Property { expectation, name, condition: HOLDS[index] })
         };
         (0..).map_while(property).collect()

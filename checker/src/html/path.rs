@@ -5,14 +5,27 @@ use std::fmt::Write as _;
 use super::{Escaped, diagram, fields};
 use crate::counterexample::{Counterexample, distinct};
 
-/// Returns a section for each different path.
+/// Returns a section for each different path. Its last step is selected.
 pub(super) fn sections(all: &[Counterexample]) -> String {
-    (1..).zip(distinct(all)).map(|(number, (it, same))| section(number, it, &same)).collect()
+    let paths = (1..).zip(distinct(all));
+    paths.map(|(number, (it, same))| section(number, it, &same, it.last())).collect()
+}
+
+/// Returns a section for each recorded run. Its start is selected, because only the top of a long
+/// diagram is in view.
+#[cfg(feature = "replay")]
+pub(super) fn sections_of_runs(all: &[Counterexample]) -> String {
+    (1..).zip(all).map(|(number, it)| section(number, it, &[], 0)).collect()
 }
 
 /// Returns the steps as a diagram, and beside it the details of the step that the slider selects.
 /// `same` are other counterexamples with this path.
-fn section(number: usize, it: &Counterexample, same: &[&Counterexample]) -> String {
+fn section(
+    number: usize,
+    it: &Counterexample,
+    same: &[&Counterexample],
+    selected: usize,
+) -> String {
     let last = it.last();
     let wide = if diagram::nodes(&it.path) > diagram::MAX_NODES { " wide" } else { "" };
     let (begins, round) = match it.round() {
@@ -36,7 +49,7 @@ fn section(number: usize, it: &Counterexample, same: &[&Counterexample]) -> Stri
         text,
         "<div class=\"walk\">\n<div class=\"sequence\">\n{}</div>\n<div class=\"panel\">\n\
          <div class=\"controls\"><button type=\"button\" class=\"back\" aria-label=\"one step back\">←</button>\
-         <span class=\"track\"><input type=\"range\" min=\"0\" max=\"{last}\" value=\"{last}\" aria-label=\"step\">{round}</span>\
+         <span class=\"track\"><input type=\"range\" min=\"0\" max=\"{last}\" value=\"{selected}\" aria-label=\"step\">{round}</span>\
          <button type=\"button\" class=\"onward\" aria-label=\"one step on\">→</button>\
          <output></output></div>",
         diagram::sequence(it)

@@ -17,7 +17,7 @@ pub(crate) fn of_replay(
     runs: &[Counterexample],
     lines: &[(u64, String)],
 ) -> String {
-    let mut page = begin("replay", verdict) + &path::sections(runs);
+    let mut page = begin("replay", verdict) + &path::sections_of_runs(runs);
     if !lines.is_empty() {
         page.push_str(
             "<section class=\"lines\">\n<h2>The trace up to the refused line</h2>\n<table>\n",

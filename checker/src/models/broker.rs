@@ -22,7 +22,7 @@ pub(super) const MODEL: Model = Model {
 #[derive(clap::Args)]
 struct BrokerFlags {
     /// Number of brokers, at most 5. Each has a replica of one partition.
-    #[arg(long, value_name = "N", default_value_t = 2)]
+    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
     brokers: u8,
     /// Additional events; `kraftig-check list` shows all.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
@@ -46,7 +46,9 @@ impl BrokerFlags {
 
 impl Flags for BrokerFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        changes.instance::<BrokerLifecycle>(self.bounds(), self.subject())
+        let subject =
+            self.subject().leave_out_if(self.brokers == 1, &["StopsWithoutLeading", "StopIsSeen"]);
+        changes.instance::<BrokerLifecycle>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {

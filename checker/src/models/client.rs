@@ -1,6 +1,6 @@
 //! The model of what the producers and consumers of a partition observe.
 
-use kraftig_spec::model::client::{Bounds, Clients, Property, Switch, Switches};
+use kraftig_spec::model::client::{Bounds, Clients, Switch, Switches};
 use serde_json::json;
 
 use super::{Changes, Flags, Guide, Instance, Model, names};
@@ -18,7 +18,7 @@ pub(super) const MODEL: Model = Model {
 #[derive(clap::Args)]
 struct ClientFlags {
     /// Number of brokers. Each has a replica.
-    #[arg(long, value_name = "N", default_value_t = 2)]
+    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
     brokers: u8,
     /// `min.insync.replicas`.
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -53,7 +53,7 @@ impl Flags for ClientFlags {
         let bounds = self.bounds();
         let Bounds { brokers, min_isr, records, transactions, elections, crashes, with } = bounds;
         let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
-        let mut subject = MODEL.subject(
+        let subject = MODEL.subject(
             "direct; a write may arrive at any leader, any number of times",
             format!(
                 "{brokers} brokers, min.insync.replicas {min_isr}, {records} records, \
@@ -65,9 +65,15 @@ impl Flags for ClientFlags {
                 "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
             }),
         );
-        if with.has(Switch::Snapshots) {
-            subject.left_out.push(Property::PassedTransactionHasEnded.name());
-        }
+        let subject = subject
+            .leave_out_if(
+                transactions == 0,
+                &["AcknowledgedMarkerStays", "OnlyCommittedIsReturned"],
+            )
+            .leave_out_if(
+                transactions == 0 || with.has(Switch::Snapshots),
+                &["PassedTransactionHasEnded"],
+            );
         changes.instance::<Clients>(bounds, subject)
     }
 

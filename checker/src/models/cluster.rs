@@ -25,7 +25,7 @@ pub(super) const MODEL: Model = Model {
 #[derive(clap::Args)]
 struct ClusterFlags {
     /// Number of brokers. Each has a replica of one partition.
-    #[arg(long, value_name = "N", default_value_t = 2)]
+    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
     brokers: u8,
     /// Maximum number of records in a log.
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -57,7 +57,11 @@ impl ClusterFlags {
 
 impl Flags for ClusterFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        changes.instance::<Cluster>(self.bounds(), self.subject())
+        let subject = self
+            .subject()
+            .leave_out_if(self.length == 0, partition::PROPERTIES_OF_RECORDS)
+            .leave_out_if(self.brokers == 1, &["StopsWithoutLeading", "StoppedHasNoFollowers"]);
+        changes.instance::<Cluster>(self.bounds(), subject)
     }
 
     fn to_line(&self) -> String {

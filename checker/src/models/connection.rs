@@ -29,6 +29,8 @@ impl Flags for ConnectionFlags {
         let text = format!("{requests} requests, at most {pending} pending responses");
         let bounds = json!({ "requests": requests, "pending": pending });
         let subject = MODEL.subject("none", text, bounds);
+        let subject =
+            subject.leave_out_if(requests == 1, &["ReadSeesAcknowledged", "CloseFollowsResponses"]);
         changes.instance::<Connection>(Bounds { requests, pending }, subject)
     }
 

@@ -38,6 +38,7 @@ impl Flags for CoordinatorFlags {
             format!("{nodes} nodes, {epochs} epochs, {requests} requests, {faults} faults"),
             json!({ "nodes": nodes, "epochs": epochs, "requests": requests, "faults": faults }),
         );
+        let subject = subject.leave_out_if(epochs == 1, &["AcknowledgedSurvives"]);
         changes.instance::<Coordinators>(Bounds { nodes, epochs, requests, faults }, subject)
     }
 

@@ -18,6 +18,7 @@ pub(super) const MODEL: Model = Model {
     has_stable_encoding: false,
     live: Some(Live {
         ignored_with_mutants: &["protocol", "is_static"],
+        never_pending: &["RebalancesEnd"],
         ..Live::of::<LivenessProperty, LiveGroupFlags>()
     }),
     ..Model::of::<Members, GroupFlags>()
@@ -149,7 +150,12 @@ impl MembersFlags {
 impl Flags for GroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let bounds = self.common.bounds(self.generations, self.crashes);
-        changes.instance::<Members>(bounds, self.common.subject(bounds))
+        let subject = self
+            .common
+            .subject(bounds)
+            .leave_out_if(bounds.speaks != Protocol::Consumer, &["NoZombieCommit", "NoFalseFence"])
+            .leave_out_if(bounds.members == 1, &["OneOwner", "GivenUpFirst"]);
+        changes.instance::<Members>(bounds, subject)
     }
 
     fn to_line(&self) -> String {

@@ -18,7 +18,7 @@ pub(super) const MODEL: Model = Model {
 #[derive(clap::Args)]
 struct KraftTlaFlags {
     /// Number of servers.
-    #[arg(long, value_name = "N", default_value_t = 3)]
+    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
     servers: u8,
     /// Number of values that clients propose, each once.
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -42,12 +42,18 @@ impl Flags for KraftTlaFlags {
     fn instantiate(&self, _: &Changes) -> Result<Instance, String> {
         let Self { servers, values, elections, restarts, symmetry, check_illegal_state } = *self;
         let names = if symmetry { ", names of servers make no difference" } else { "" };
-        let mut subject = MODEL.subject(
+        let subject = MODEL.subject(
             "bag",
             format!("{servers} servers, {values} values, {elections} elections, {restarts} restarts{names}"),
             json!({ "servers": servers, "values": values, "elections": elections, "restarts": restarts, "symmetry": symmetry }),
         );
-        subject.left_out.extend((!check_illegal_state).then_some("NoIllegalState"));
+        let subject = subject
+            .leave_out_if(
+                elections == 0 || values == 0,
+                &["NoLogDivergence", "LeaderHasAllAckedValues"],
+            )
+            .leave_out_if(elections == 0, &["NeverTwoLeadersInSameEpoch"])
+            .leave_out_if(!check_illegal_state, &["NoIllegalState"]);
         let bounds = Bounds { servers, values, elections, restarts };
         let model = KraftTla::new(bounds, symmetry, check_illegal_state);
         Ok(Instance { subject, model: Box::new(model.map_err(|error| error.to_string())?) })

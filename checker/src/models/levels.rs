@@ -19,7 +19,7 @@ struct LevelsFlags {
     #[arg(long, value_name = "N", default_value_t = 2)]
     directories: u8,
     /// Number of controllers. 2: also one that stops, and starts with another release.
-    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 1)]
     controllers: u8,
 }
 
@@ -31,6 +31,7 @@ impl Flags for LevelsFlags {
         );
         let bounds = json!({ "directories": directories, "controllers": controllers });
         let subject = MODEL.subject("none", text, bounds);
+        let subject = subject.leave_out_if(controllers == 1, &["LevelIsSupported"]);
         changes.instance::<Levels>(Bounds { directories, controllers }, subject)
     }
 

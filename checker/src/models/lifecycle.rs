@@ -28,7 +28,7 @@ pub(super) const MODEL: Model = Model {
 #[derive(clap::Args)]
 struct LifecycleFlags {
     /// Number of brokers, at most 5. Each has a replica of one partition.
-    #[arg(long, value_name = "N", default_value_t = 2)]
+    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 2)]
     brokers: u8,
     /// Maximum number of signals to stop.
     #[arg(long, value_name = "N", default_value_t = 1)]
@@ -40,7 +40,7 @@ struct LifecycleFlags {
     /// messages.
     #[arg(long, value_name = "N", default_value_t = 1)]
     faults: u8,
-    /// Additional events; `kraftig-check list` shows all.
+    /// Additional events; `kraftig-check list` shows all. With `offline`, no broker has started.
     #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = variant::<Switch>)]
     with: Vec<Switch>,
 }
@@ -66,7 +66,26 @@ impl LifecycleFlags {
 
 impl Flags for LifecycleFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        changes.instance::<Lifecycle>(self.bounds(), self.subject())
+        let bounds = self.bounds();
+        let has_fault = |switch| bounds.with.has(switch) && bounds.faults > 0;
+        let restarts = bounds.starts > 0 && bounds.stops.max(bounds.faults) > 0;
+        let starts = restarts || bounds.with.has(Switch::Offline);
+        let replaces = restarts || bounds.with.has(Switch::Unregister);
+        let subject = self
+            .subject()
+            .leave_out_if(!has_fault(Switch::SelfFencing), &["ExpiredServesNoClients"])
+            .leave_out_if(!has_fault(Switch::Contradictions), &["ContradictedIsSilent"])
+            .leave_out_if(!starts, &["ServesAfterUnfencing"])
+            .leave_out_if(!replaces, &["FormerChangesNothing"])
+            .leave_out_if(
+                bounds.stops == 0,
+                &["HandsOverBeforeStop", "HandoverOffsetStays", "StoppedStaysFenced"],
+            )
+            .leave_out_if(
+                bounds.stops == 0 || bounds.brokers == 1,
+                &["StopsWithoutLeading", "StopIsSeen"],
+            );
+        changes.instance::<Lifecycle>(bounds, subject)
     }
 
     fn to_line(&self) -> String {
@@ -173,6 +192,11 @@ const GUIDE: Guide = Guide {
             "the session has expired by the broker's own clock, and it closes the connections of clients",
         ),
         ("contradicted", "the quorum has another history of metadata than the broker's node"),
+        ("periodic heartbeat", "broker.heartbeat.interval.ms has passed since the last response"),
+        (
+            "rate limit",
+            "for a moment after a response, a broker sends no heartbeat to report new metadata or to repeat a request",
+        ),
         ("in flight", "the messages that are sent, and have not arrived"),
     ],
 };

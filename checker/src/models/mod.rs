@@ -105,6 +105,8 @@ pub(crate) struct Live {
     pub(crate) properties: Names,
     /// The flags that are accepted together with `--mutants`, where they have no effect.
     pub(crate) ignored_with_mutants: &'static [&'static str],
+    /// The properties whose goal is pending only if they are violated.
+    pub(crate) never_pending: &'static [&'static str],
 }
 
 /// The flags of a model for `live`.
@@ -134,6 +136,15 @@ pub(crate) struct Guide {
 pub(crate) struct Parser<F: ?Sized> {
     pub(crate) add_to: fn(Command) -> Command,
     pub(crate) parse: fn(&ArgMatches) -> Result<Box<F>, clap::Error>,
+}
+
+impl<F: ?Sized> Parser<F> {
+    /// Parses flags such as `--brokers 1`.
+    pub(crate) fn parse_line(&self, flags: &str) -> Result<Box<F>, String> {
+        let command = (self.add_to)(Command::new("flags")).no_binary_name(true);
+        let matches = command.try_get_matches_from(flags.split_whitespace());
+        matches.and_then(|matches| (self.parse)(&matches)).map_err(|error| error.to_string())
+    }
 }
 
 type Names = fn() -> Vec<&'static str>;
@@ -210,10 +221,7 @@ impl Model {
 
     /// Creates the model for flags such as `--brokers 1`.
     pub(crate) fn with_flags(&self, flags: &str) -> Result<Instance, String> {
-        let command = (self.flags.add_to)(Command::new(self.name)).no_binary_name(true);
-        let matches = command.try_get_matches_from(flags.split_whitespace());
-        let flags = matches.and_then(|matches| (self.flags.parse)(&matches));
-        flags.map_err(|error| error.to_string())?.instantiate(&Changes::default())
+        self.flags.parse_line(flags)?.instantiate(&Changes::default())
     }
 
     pub(crate) fn has_known_bugs(&self) -> bool {
@@ -254,6 +262,7 @@ impl Live {
             },
             properties: || names(P::ALL),
             ignored_with_mutants: &[],
+            never_pending: &[],
         }
     }
 }

@@ -39,16 +39,33 @@ const EARLY_PROPERTIES: [Property; 8] = [
     Property::NothingCommittedIsGivenUp,
 ];
 
+/// The properties that do not apply without records.
+pub(super) const PROPERTIES_OF_RECORDS: &[&str] = &[
+    "CandidatesHoldAllCommitted",
+    "LeaderHasAllCommitted",
+    "CommittedNeverChanges",
+    "HighWatermarkShowsCommittedOnly",
+    "LatestOffsetNeverGoesBack",
+    "OffsetEpochUnique",
+    "NothingCommittedIsGivenUp",
+    "ReadersKeepTheirPlace",
+];
+
 #[derive(clap::Args)]
 struct PartitionFlags {
     /// Number of brokers. Each has a replica.
-    #[arg(long, value_name = "N", default_value_t = 3)]
+    #[arg(long, visible_alias = "nodes", value_name = "N", default_value_t = 3)]
     brokers: u8,
     /// Maximum number of records in a log.
     #[arg(long, value_name = "N", default_value_t = 1)]
     length: u8,
-    /// `min.insync.replicas`.
-    #[arg(long, value_name = "N", default_value_t = 2)]
+    /// `min.insync.replicas`. With one broker, the default is 1.
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 2,
+        default_value_if("brokers", "1", Some("1"))
+    )]
     min_insync: u8,
     /// The data that restarts may lose: nothing (kills); records, while fewer than
     /// min.insync.replicas brokers were killed or lost power (unclean); records of fewer brokers
@@ -81,7 +98,7 @@ impl PartitionFlags {
         let Bounds { brokers, length, min_isr, faults, with, epochs } = self.bounds();
         let faults_text = describe_faults(faults, epochs);
         let more = if with == Switches::NONE { String::new() } else { format!(", with {with}") };
-        let mut subject = MODEL.subject(
+        let subject = MODEL.subject(
             "direct",
             format!("{brokers} brokers, logs of {length}, min.insync.replicas {min_isr}, {faults_text}{more}"),
             json!({
@@ -89,8 +106,9 @@ impl PartitionFlags {
                 "with": with.iter().map(Switch::name).collect::<Vec<_>>(),
             }),
         );
-        subject.left_out.extend(with.has(Switch::NoElr).then_some(Property::FencedNotInIsr.name()));
         subject
+            .leave_out_if(with.has(Switch::NoElr), &["FencedNotInIsr", "ElrOnlyBelowMinIsr"])
+            .leave_out_if(length == 0, PROPERTIES_OF_RECORDS)
     }
 }
 

@@ -38,6 +38,9 @@ impl Flags for SaslFlags {
             ),
             json!({ "connections": connections, "seconds": seconds, "exchanges": exchanges }),
         );
+        let subject = subject
+            .leave_out_if(seconds == 0, &["ExpiredServesNothing"])
+            .leave_out_if(connections == 1, &["ServerIsProved"]);
         changes.instance::<Authentication>(Bounds { connections, seconds, exchanges }, subject)
     }
 

@@ -39,6 +39,7 @@ impl Flags for SenderFlags {
             format!("{kind} producer, one partition, {records} records, {faults} faults, retries={retries}"),
             json!({ "records": records, "faults": faults, "retries": retries, "transactional": is_transactional }),
         );
+        let subject = subject.leave_out_if(records == 1, &["WrittenInOrder"]);
         changes.instance::<Senders>(Bounds { records, faults, retries, is_transactional }, subject)
     }
 

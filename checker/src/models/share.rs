@@ -81,6 +81,13 @@ impl LiveFlags for ShareFlags {
 impl Flags for ShareFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = self.bounds();
+        let lacks = |switch| !bounds.with.has(switch);
+        let subject = subject
+            .leave_out_if(lacks(Switch::Sessions) && lacks(Switch::Waiting), &["Sessions"])
+            .leave_out_if(lacks(Switch::Waiting), &["FetchIsCurrent"])
+            .leave_out_if(lacks(Switch::Resignations) || bounds.faults == 0, &["Resigned"])
+            .leave_out_if(lacks(Switch::DeadLetters), &["GivenUpIsReported"])
+            .leave_out_if(bounds.faults == 0, &["Fenced"]);
         changes.instance::<Shares>(bounds, subject)
     }
 

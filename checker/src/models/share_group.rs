@@ -87,6 +87,9 @@ impl ShareGroupFlags {
 impl Flags for ShareGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = self.bounds();
+        // Without a fault, a write is fenced only after a join, a leave and a reset or deletion.
+        let needed = 3 + u8::from(self.with.contains(&Switch::Topics));
+        let subject = subject.leave_out_if(self.changes < needed && self.faults == 0, &["Fenced"]);
         changes.instance::<ShareGroups>(bounds, subject)
     }
 

@@ -58,6 +58,8 @@ impl StreamsGroupFlags {
 impl Flags for StreamsGroupFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = self.bounds();
+        let has_one_id = self.members == 1 && !self.with.contains(&Switch::Static);
+        let subject = subject.leave_out_if(has_one_id, &["OneActive", "GivenUpFirst"]);
         changes.instance::<StreamsGroups>(bounds, subject)
     }
 

@@ -104,6 +104,8 @@ impl ProducersFlags {
 impl Flags for TransactionFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
         let (bounds, subject) = self.common.bounds(self.epochs, None);
+        let subject =
+            subject.leave_out_if(bounds.producers == 1 && bounds.late == 0, &["OneWriter"]);
         changes.instance::<Transactions>(bounds, subject)
     }
 

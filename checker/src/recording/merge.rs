@@ -105,6 +105,11 @@ impl Recording {
         steps.push_back(step);
     }
 
+    /// Returns the nodes that have steps.
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
+        self.nodes.keys().map(|lane| NodeId(*lane as i32)).collect()
+    }
+
     /// Returns the fields of the current node after its last step.
     pub(super) fn fields(&self) -> Option<&Fields> {
         Some(&self.nodes.get(&self.current)?.back()?.fields)

@@ -68,7 +68,7 @@ impl Refusal {
 /// Returns the elections and the lifecycle of the brokers, as far as there are traces of them.
 pub(crate) fn whole_run(traces: &Traces) -> Result<Vec<Counterexample>, String> {
     let runs = [
-        record(&traces.quorum, None, quorum::reader())?
+        quorum::end_traces(record(&traces.quorum, None, quorum::reader())?)
             .draw("Elections of the metadata quorum", ""),
         record(&traces.brokers, None, lifecycle::reader())?.draw("Lifecycle of the brokers", ""),
     ];

@@ -1,7 +1,7 @@
 //! The steps of the metadata quorum. Fetches are routine, unless they change a role or a log's
 //! history.
 
-use kraftig_replay::quorum::parse_line;
+use kraftig_replay::quorum::{parse_line, sender};
 use kraftig_spec::model::Drawing;
 use kraftig_spec::quorum::trace::TraceRecord;
 use kraftig_spec::quorum::{
@@ -29,7 +29,9 @@ pub(super) fn reader() -> impl FnMut(&[u8], &mut Recording) {
     move |text, recording| match (parse_line(text), &mut running) {
         (Ok(TraceRecord::Start { config, restored }), running) => {
             let node = config.local.id;
-            recording.start(node);
+            if recording.start(node) {
+                stop(recording, node, "stops", "offline");
+            }
             started = Some((config.clone(), restored.clone()));
             *running = start::<u32>(config, restored).ok().map(|(state, _)| state);
             if let Some(state) = running {
@@ -48,6 +50,29 @@ pub(super) fn reader() -> impl FnMut(&[u8], &mut Recording) {
         (Ok(TraceRecord::Event(event)), Some(state)) => recording.push(apply(state, &event)),
         _ => {}
     }
+}
+
+/// Adds the end of each node's trace. A trace does not show whether its node still runs.
+pub(super) fn end_traces(mut recording: Recording) -> Recording {
+    for node in recording.nodes() {
+        recording.start(node);
+        stop(&mut recording, node, "ends its trace", "end of trace");
+    }
+    recording
+}
+
+/// Adds a step after which the current node has only its disk, and this text as its role.
+fn stop(recording: &mut Recording, node: NodeId, text: &str, role: &str) {
+    let mut fields = recording.fields().cloned().unwrap_or_default();
+    for (name, value) in &mut fields {
+        match *name {
+            "role" => role.clone_into(value),
+            "leader" | "high watermark" => value.clear(),
+            _ => {}
+        }
+    }
+    let (action, drawing) = (format!("{node} {text}"), Drawing::default().note(lane(node), text));
+    recording.push(NodeStep { action, drawing, fields, rank: (LOCAL, 0), ..NodeStep::default() });
 }
 
 /// Returns a step that has resulted in `state`.
@@ -122,16 +147,6 @@ fn fields(state: &State) -> Fields {
         ("log", log_text(&epochs, log.end)),
         ("high watermark", state.high_watermark().map(|it| it.to_string()).unwrap_or_default()),
     ]
-}
-
-fn sender(request: &Request) -> NodeId {
-    match request {
-        Request::Vote(vote) => vote.candidate.id,
-        Request::BeginQuorumEpoch(begin) => begin.leader,
-        Request::EndQuorumEpoch(end) => end.leader,
-        Request::Fetch(fetch) => fetch.replica.id,
-        Request::FetchSnapshot(fetch) => fetch.replica.id,
-    }
 }
 
 fn request_name(request: &Request) -> &'static str {

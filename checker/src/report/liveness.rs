@@ -2,10 +2,11 @@
 
 use std::fmt::Write as _;
 
+use kraftig_checker::engine::End;
 use kraftig_checker::engine::liveness::Results;
 use serde_json::{Value, json};
 
-use super::{Cost, Subject, Verdict, grouped, line, milliseconds};
+use super::{Cost, Subject, Verdict, grouped, line, milliseconds, singular};
 use crate::counterexample::{Counterexample, text_of_all};
 
 /// The status of all properties if the graph is incomplete. JSON has its own word for it, on which
@@ -48,8 +49,8 @@ pub(crate) struct LivenessResult {
 }
 
 impl LivenessResult {
-    /// Returns the number of states in which the goal is pending, as text. Without any, the
-    /// property is vacuous. The text is empty if it was not checked.
+    /// Returns the number of states in which the goal is pending, as text. The text is empty if
+    /// the property was not checked.
     pub(crate) fn pending_text(&self) -> String {
         match (self.status, self.pending) {
             ("kept" | "broken", 0) => "never owed within these bounds".to_owned(),
@@ -60,14 +61,22 @@ impl LivenessResult {
 }
 
 impl LiveReport {
-    /// Creates the report for the liveness properties `names`.
+    /// Creates the report for the liveness properties `names`. One whose goal is never pending does
+    /// not apply within the bounds, and is left out.
     pub(crate) fn new(
-        subject: Subject,
+        mut subject: Subject,
         names: &[&'static str],
         results: Results<Counterexample>,
         cost: Cost,
     ) -> Self {
-        let Results { states, edges, depth, complete, bytes, properties: outcomes } = results;
+        let Results { states, edges, depth, complete, end, bytes, properties: outcomes } = results;
+        let live = subject.row().and_then(|model| model.live.as_ref());
+        let never_pending = live.map(|live| live.never_pending).unwrap_or_default();
+        for outcome in outcomes.iter().filter(|it| it.pending == 0) {
+            if !never_pending.contains(&outcome.name) && !subject.left_out.contains(&outcome.name) {
+                subject.left_out.push(outcome.name);
+            }
+        }
         let result = |name: &&'static str| {
             let outcome = outcomes.iter().find(|it| it.name == *name);
             let status = match outcome {
@@ -82,12 +91,16 @@ impl LiveReport {
         let selected = outcomes.into_iter().filter(|it| !subject.left_out.contains(&it.name));
         let counterexamples: Vec<_> = selected.filter_map(|it| it.violation).collect();
         let verdict = match (complete, counterexamples.is_empty()) {
-            (false, _) => {
-                Verdict::new("partial", "the graph needs more --memory; nothing is checked", 3)
+            (false, _) if end == End::Memory => {
+                Verdict::new("partial", "the graph needs more memory; nothing is checked", 3)
             }
+            (false, _) => Verdict::partial(end, 0, "nothing is checked without the whole graph"),
             (true, false) => {
                 let broken = properties.iter().filter(|it| it.status == "broken");
                 Verdict::violated(broken.map(|it| it.name))
+            }
+            (true, true) if properties.iter().all(|it| it.status == "left out") => {
+                Verdict::new("vacuous", "no property applies within these bounds", 4)
             }
             (true, true) => Verdict::new("clean", "within these bounds every property holds", 0),
         };
@@ -110,12 +123,10 @@ impl LiveReport {
         let Self { cost: Cost { seconds, threads, peak_bytes }, .. } = self;
         let mut text = text_of_all(&self.counterexamples) + &self.subject.text();
         let mut line = |name: &str, value: &str| line(&mut text, name, value);
-        line("verdict", &format!("{}: {}", self.verdict.name, self.verdict.sentence));
-        line("complete", if self.complete { "yes" } else { "no" });
         let (states, edges) = (grouped(self.states), grouped(self.edges));
         let depth = format!("{} steps from the initial state at most", self.depth);
         line("graph", &format!("{states} states, {edges} edges, {depth}"));
-        line("time", &format!("{seconds:.1} s on {threads} threads"));
+        line("time", &singular(&format!("{seconds:.1} s on {threads} threads")));
         let (peak, graph) = (peak_bytes >> 20, self.graph_bytes >> 20);
         line("memory", &format!("{peak} MiB at most, {graph} MiB for the graph"));
         let _ = writeln!(text, "\nliveness properties");
@@ -125,7 +136,7 @@ impl LiveReport {
             let separator = if pending.is_empty() { "" } else { "; " };
             let _ = writeln!(text, "  {:<32} {result}{separator}{pending}", property.name);
         }
-        text
+        text + &self.verdict.text()
     }
 
     /// Formats the report as JSON.

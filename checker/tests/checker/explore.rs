@@ -195,6 +195,18 @@ fn staterights_explorer_is_served() {
     assert!(outcome.contains("Expected: An epoch has at most one leader."), "{outcome}");
 }
 
+#[test]
+fn both_explorers_show_the_same_counterexamples() {
+    let counterexamples = |flags: &str| {
+        let status = Explorer::start(&format!("{QUORUM}{flags}")).searched();
+        let properties = status["properties"].as_array().unwrap().iter();
+        properties.filter(|it| it[0] == "Always" && it[2].is_string()).cloned().collect::<Vec<_>>()
+    };
+    let ours = counterexamples("");
+    assert!(!ours.is_empty());
+    assert_eq!(counterexamples(" --stateright"), ours);
+}
+
 /// The path of an example must end with the step that is the witness.
 #[test]
 fn stateright_finds_the_coverage() {
@@ -223,7 +235,7 @@ fn check_prints_a_counterexample_once_and_first() {
 /// `Always` without a counterexample is shown as "Safety holds".
 #[test]
 fn a_property_holds_only_after_a_complete_search() {
-    const SMALL: &str = "broker --brokers 1";
+    const SMALL: &str = "broker --brokers 2";
     for flag in ["", " --stateright"] {
         let kinds = |model: &str| {
             let status = Explorer::start(&format!("{model}{flag}")).searched();
@@ -240,7 +252,7 @@ fn a_property_holds_only_after_a_complete_search() {
         assert_eq!(kinds(&omitting), ("LeftOut Always".to_owned(), true));
         let violated = format!("{SMALL} --mutant any-refusal-counts");
         assert_eq!(kinds(&violated), ("Undecided".to_owned(), false));
-        assert_eq!(kinds("quorum --memory 1KiB"), ("Undecided".to_owned(), false));
+        assert_eq!(kinds("partition --memory 1KiB"), ("Undecided".to_owned(), false));
     }
 }
 
@@ -308,4 +320,54 @@ fn other_sites_cannot_drive_an_explorer() {
             assert!(response.starts_with(&format!("HTTP/1.1 {status}")), "{request} {headers}");
         }
     }
+}
+
+#[cfg(feature = "replay")]
+#[test]
+fn a_real_run_opens_in_both_explorers_and_can_be_left() {
+    for model in ["quorum", "lifecycle"] {
+        for flag in ["", " --stateright"] {
+            let traces = "../refinement/replay/tests/traces/cluster";
+            let explorer = Explorer::start(&format!("{model} --run {traces}{flag}"));
+            let actions = |path: &str| -> Vec<String> {
+                let steps = explorer.json(&format!("/.states/0{path}"));
+                let steps = steps.as_array().unwrap().iter();
+                steps.map(|step| step["action"].as_str().unwrap().to_owned()).collect()
+            };
+            let is_real = |action: &String| action.starts_with("real run, ");
+            assert!(actions("")[0].starts_with("real run, step 1 of "), "{model}{flag}");
+
+            let later = actions("").iter().position(|it| it.contains(", step 10 of ")).unwrap();
+            let choices = actions(&format!("/{later}"));
+            assert!(choices[0].starts_with("real run, step 11 of "), "{choices:?}");
+            // The model itself lists the next step of the run.
+            let (_, next) = choices[0].split_once(": ").unwrap();
+            assert!(choices.iter().any(|it| it == next), "{choices:?}");
+
+            let other = choices.iter().position(|it| !is_real(it)).unwrap();
+            assert!(!actions(&format!("/{later}/{other}")).iter().any(is_real), "{model}{flag}");
+            if flag.is_empty() {
+                assert!(explorer.page(&format!("/{later}")).contains("real run, step 11 of "));
+            }
+        }
+    }
+}
+
+#[cfg(feature = "replay")]
+#[test]
+fn a_run_that_the_replay_refuses_does_not_open() {
+    let trace = "../refinement/replay/tests/traces/cluster/1/quorum.jsonl";
+    let text = std::fs::read_to_string(trace).unwrap();
+    let mut lines: Vec<&str> = text.lines().collect();
+    lines[4] = "junk";
+    let name = format!("refused-run-{}.jsonl", std::process::id());
+    let file = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    std::fs::write(&file, lines.join("\n")).unwrap();
+    let mut command = kraftig_check("explore quorum --address 127.0.0.1:0 --run");
+    let output = command.arg(&file).output().unwrap();
+    std::fs::remove_file(&file).unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{error}");
+    assert!(error.contains(":6: node 1 breaks the rule WellFormed: the line before"), "{error}");
+    assert!(error.contains("`kraftig-check replay "), "{error}");
 }

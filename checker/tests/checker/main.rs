@@ -3,4 +3,7 @@
 mod explore;
 mod manifests;
 mod merge;
+#[cfg(feature = "replay")]
+mod replay;
 mod stateright;
+mod verdicts;

@@ -55,8 +55,29 @@ fn three_shares_are_the_whole() {
         let text = String::from_utf8(merged.stdout).unwrap();
         assert_eq!(timeless(report(&text)), timeless(whole));
         assert!(text.contains("60 walks of at most 60 steps, at random, in 3 shares"), "{text}");
-        assert_eq!(text.contains("ElectionSafety                   VIOLATED"), status == 1);
+        assert_eq!(text.contains("CampaignHasPreVotes              VIOLATED"), status == 1);
     }
+}
+
+#[test]
+fn a_merged_sample_is_vacuous_or_partial_like_its_shares() {
+    let directory = tempfile::tempdir().unwrap();
+    let sample = "check quorum --swarm 0..4 --depth 3 --json --shard";
+    let shares = ["1", "2"].map(|it| keep(directory.path(), it, &format!("{sample} {it}/2"), 4));
+    let merged = || {
+        let output = kraftig_check("merge", &shares);
+        let text = String::from_utf8(output.stdout).unwrap();
+        (output.status.code(), text.lines().next_back().unwrap().to_owned())
+    };
+    let (status, verdict) = merged();
+    assert_eq!(status, Some(4));
+    assert!(verdict.ends_with("they never reached \"a value committed\""), "{verdict}");
+    let mut cut = report(&std::fs::read_to_string(&shares[1]).unwrap());
+    cut["verdict"] = json!("partial");
+    std::fs::write(&shares[1], cut.to_string()).unwrap();
+    let (status, verdict) = merged();
+    assert_eq!(status, Some(3));
+    assert!(verdict.starts_with("verdict      partial: "), "{verdict}");
 }
 
 #[test]

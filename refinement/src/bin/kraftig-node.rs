@@ -1,6 +1,7 @@
 //! A node whose drivers can have a known bug.
 
 use std::error::Error;
+use std::io::Write as _;
 use std::path::PathBuf;
 
 use clap::Parser;
@@ -12,17 +13,27 @@ use kraftig_server::{ServerOptions, run_then};
 #[derive(Parser)]
 struct Arguments {
     /// The configuration of the node.
-    config: PathBuf,
+    #[arg(required_unless_present = "list")]
+    config: Option<PathBuf>,
     /// The directory for its traces.
-    #[arg(long, value_name = "DIR")]
-    trace_dir: PathBuf,
+    #[arg(long, value_name = "DIR", required_unless_present = "list")]
+    trace_dir: Option<PathBuf>,
     /// A known bug of the server, the log or the formats.
     #[arg(long, value_name = "NAME")]
     mutant: Option<String>,
+    /// Print the names of the known bugs, and exit.
+    #[arg(long, exclusive = true)]
+    list: bool,
 }
 
 fn main() -> Result<(), Box<dyn Error>> {
-    let Arguments { config, trace_dir, mutant } = Arguments::parse();
+    let Arguments { config, trace_dir, mutant, list } = Arguments::parse();
+    let Some(config) = config.filter(|_| !list) else {
+        for (name, ..) in kraftig_refinement::known_bugs::all() {
+            writeln!(std::io::stdout(), "{name}")?;
+        }
+        return Ok(());
+    };
     // A test that is killed must not leave its nodes behind.
     kraftig_host::os::end_with_parent()?;
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
@@ -34,7 +45,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         );
     }
     let config = Config::from_properties(config::read(&config, &[], &mut Vec::new())?)?;
-    let options = ServerOptions { trace: None, trace_dir: Some(trace_dir) };
+    let options = ServerOptions { trace: None, trace_dir };
     run_then(config, options, |_| println!("ready"))?;
     Ok(())
 }

@@ -75,7 +75,7 @@ fn properties(Explorer { subject, model, .. }: &Explorer, search: &SearchStatus)
         let path = found.map(|found| {
             found.indices.iter().fold("0".to_owned(), |path, index| format!("{path}/{index}"))
         });
-        let is_left_out = subject.left_out.contains(&name);
+        let is_left_out = path.is_none() && subject.left_out.contains(&name);
         json!([expectation(is_left_out, is_cut && path.is_none()), name, path])
     };
     model.properties().into_iter().map(property).collect()

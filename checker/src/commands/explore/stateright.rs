@@ -5,6 +5,7 @@
 //! limit. Then the property [`FITS`] is violated, and the others are undecided ([`verdicts`]).
 
 mod graph;
+mod shortest;
 mod verdicts;
 
 use std::io;
@@ -24,6 +25,7 @@ use crate::counterexample::Counterexample;
 use crate::erased::second_opinion::conditions;
 use crate::html::diagram::picture;
 use graph::{Graph, State, Step};
+use shortest::Shortest;
 use verdicts::Upstream;
 
 /// The property that is violated if the search exceeds its memory limit.
@@ -46,6 +48,7 @@ pub(super) fn serve(explorer: &Explorer, listener: TcpListener, hosts: Hosts) ->
         witnesses: model.witnesses(),
         graph: Arc::clone(&graph),
         is_full: Arc::clone(&is_full),
+        shortest: explorer.run.is_none().then(|| Shortest::new(Arc::clone(model), limits.clone())),
     };
     std::thread::spawn(move || {
         while TcpStream::connect(address).is_err() {

@@ -62,6 +62,10 @@ impl Explorable for Drawn {
         bytes[0]
     }
 
+    fn covered(&self, action: Option<&Self::Action>, _: &u8) -> u64 {
+        u64::from(matches!(action, Some(("crash", _)))) << FAULTS
+    }
+
     fn describe_path(&self, _: &[u8]) -> Path {
         Path { lanes: Vec::new(), steps: Vec::new() }
     }
@@ -97,7 +101,7 @@ fn broken(
     kind: Wanted,
 ) -> Option<(Vec<u8>, Vec<u8>)> {
     let drawn = Drawn { edges, fair, kind };
-    let mut results = check_liveness(&drawn, 1, 1 << 20, |_, lasso| lasso);
+    let mut results = check_liveness(&drawn, &Limits::of(1), &mut |_| {}, |_, lasso| lasso);
     assert!(results.complete);
     let lasso = results.properties.remove(0).violation?;
     let stem = lasso.stem.iter().map(|(_, state)| *state).collect();
@@ -191,10 +195,26 @@ fn a_step_that_changes_nothing_is_none() {
 }
 
 #[test]
-fn a_graph_above_the_memory_limit_is_not_checked() {
+fn a_graph_beyond_a_limit_is_not_checked() {
     let drawn = Drawn { edges: &[(0, 1, "a")], fair: &[], kind: Wanted::Again(&[1]) };
-    let results = check_liveness(&drawn, 1, 0, |_, lasso| lasso);
-    assert!(!results.complete && results.properties.is_empty());
+    let stop = crate::engine::Stop::default().within(std::time::Duration::ZERO);
+    let (full, late) = (Limits { memory: 0, ..Limits::of(1) }, Limits { stop, ..Limits::of(1) });
+    for (limits, end) in [(full, End::Memory), (late, End::Time)] {
+        let results = check_liveness(&drawn, &limits, &mut |_| {}, |_, lasso| lasso);
+        assert!(!results.complete && results.properties.is_empty());
+        assert_eq!(results.end, end);
+    }
+}
+
+#[test]
+fn a_stem_has_the_fewest_faults() {
+    const FAIR: &[&str] = &["crash", "a"];
+    let joining = &[(0, 1, "crash"), (0, 2, "a"), (1, 3, "a"), (2, 3, "a")];
+    for kind in [Wanted::Again(&[]), Wanted::Leads(0, &[]), Wanted::Leads(3, &[])] {
+        assert_eq!(broken(joining, FAIR, kind), Some((vec![0, 2, 3], vec![])));
+    }
+    let forking = &[(0, 1, "crash"), (0, 2, "a")];
+    assert_eq!(broken(forking, FAIR, Wanted::Again(&[])), Some((vec![0, 2], vec![])));
 }
 
 /// Computes components by their definition: each state reaches the other.

@@ -20,6 +20,9 @@ pub(in crate::models) const MODEL: Model = Model {
 
 #[derive(clap::Args)]
 struct AccidentFlags {
+    /// Number of nodes, which is always 3.
+    #[arg(long, value_name = "3", default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..=3))]
+    nodes: u8,
     /// What happens to one node: none, blank, standalone, other-voters, damaged, lost-vote or
     /// restored.
     #[arg(long, value_name = "KIND", value_parser = variant::<Accident>, default_value = "blank")]
@@ -45,7 +48,8 @@ struct AccidentFlags {
 
 impl Flags for AccidentFlags {
     fn instantiate(&self, changes: &Changes) -> Result<Instance, String> {
-        let Self { accident, voters, epochs, values, crashes: Crashes(limit), exact_marks } = *self;
+        let Self { nodes, accident, voters, epochs, values, crashes: Crashes(limit), exact_marks } =
+            *self;
         let bounds = Bounds {
             has_dynamic_voters: voters.is_some(),
             crashes: limit,
@@ -55,7 +59,7 @@ impl Flags for AccidentFlags {
         let (accident, kind) =
             (accident.name(), if bounds.is_static() { "static" } else { "dynamic" });
         let text = format!(
-            "3 {kind} voters, accident {accident}, {epochs} epochs after the first, {values} values, {} crashes{}",
+            "{nodes} {kind} voters, accident {accident}, {epochs} epochs after the first, {values} values, {} crashes{}",
             limit.map_or("any number of".to_owned(), |count| count.to_string()),
             if exact_marks { ", exact marks" } else { "" }
         );

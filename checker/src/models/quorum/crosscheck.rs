@@ -31,7 +31,7 @@ struct Row {
     networks: &'static [(Network, bool)],
 }
 
-use Network::{LateSlots, Set, Slots, WholeSet};
+use Network::{Bag, LateSlots, Set, Slots, WholeSet};
 
 const fn row(
     bounds: (u8, u8, u8),
@@ -71,7 +71,8 @@ const ROWS: &[Row] = &[
     row((3, 1, 0), None, &[(Slots, true), (Set, false)]),
     row((3, 1, 1), Some(0), &[(Slots, false)]),
     row((3, 2, 0), Some(0), &[(Slots, false)]),
-    row((2, 1, 0), Some(0), &[(WholeSet, false)]),
+    row((2, 1, 0), Some(0), &[(WholeSet, false), (Bag, true)]),
+    row((2, 1, 1), Some(1), &[(Bag, false)]),
     with_snapshots(row((2, 1, 1), Some(1), &[(Slots, true), (LateSlots, true), (Set, false)])),
     with_snapshots(row((3, 1, 0), Some(0), &[(Slots, false), (Set, false)])),
     with_voters(row((2, 1, 0), None, &[(Slots, true), (LateSlots, true)]), 1, (1, 1, 0)),

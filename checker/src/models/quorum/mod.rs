@@ -5,7 +5,7 @@ mod bounds;
 mod crosscheck;
 mod live;
 
-use kraftig_spec::model::quorum::{Bounds, Network, QuorumModel};
+use kraftig_spec::model::quorum::{Bounds, Network, QuorumModel, Snapshots, Witness};
 use kraftig_spec::quorum::mutant::Mutant;
 use kraftig_spec::quorum::properties::Property;
 
@@ -32,8 +32,9 @@ pub(super) const MODEL: Model = Model {
 struct QuorumFlags {
     #[command(flatten)]
     bounds: BoundsFlags,
-    /// Representation of messages: rpc, slots, late-slots, set or whole-set. All others reach the
-    /// same node states as `rpc`, but with many more states.
+    /// Representation of messages: rpc, slots, late-slots, set, whole-set or bag. The others have
+    /// many more states than `rpc`. `crosscheck` requires the same node states within small bounds:
+    /// for `bag` with 2 nodes and 1 epoch, and at most 1 value and 1 crash.
     #[arg(long, value_name = "FORM", value_parser = variant::<Network>, default_value = "rpc")]
     network: Network,
     /// With --mutant, end at the first step that breaks a rule of the proof (`StepsAreProved`).
@@ -47,7 +48,9 @@ impl Flags for QuorumFlags {
         let bounds = self.bounds.into();
         let model = model(bounds, self.network, changes)?;
         let model = if self.rules { model.with_rules() } else { model };
-        let left_out = Property::ALL.into_iter().filter(|property| !model.is_enabled(*property));
+        let left_out = Property::ALL.into_iter().filter(|property| {
+            !model.is_enabled(*property) || !applies(*property, bounds, self.network)
+        });
         let subject = Subject {
             mutants: model.mutants().iter().map(Mutant::name).collect(),
             left_out: left_out.map(Property::name).collect(),
@@ -62,6 +65,29 @@ impl Flags for QuorumFlags {
 
     fn to_cell(&self) -> String {
         bounds::cell(self.bounds.into())
+    }
+}
+
+/// Returns whether the events that a property judges can occur within the bounds.
+fn applies(property: Property, bounds: Bounds, network: Network) -> bool {
+    let first = bounds.voters.map_or(bounds.nodes, |(first, _)| first);
+    let changes = bounds.voters.map(|(_, changes)| changes).unwrap_or_default();
+    match property {
+        Property::SnapshotEqualsPrefix | Property::SnapshotCoversLogStart => {
+            bounds.snapshots != Snapshots::None && bounds.epochs >= 1
+        }
+        Property::RecoveryKeepsCommitted => Witness::Recovered.required(bounds, network),
+        Property::VotersAreOfLog => bounds.voters.is_some(),
+        Property::VotersChangeByOne => bounds.nodes > 1 && changes.adds.max(changes.removes) > 0,
+        // These need a directory that is no voter.
+        Property::CandidateIsVoter | Property::VotesAreOfVoters => {
+            first < bounds.nodes || changes.removes.max(changes.wipes) > 0 || changes.recovers
+        }
+        // These need messages.
+        Property::EpochNotInvented
+        | Property::NoTruncationBelowHighWatermark
+        | Property::LeaderAppendOnly => bounds.nodes > 1,
+        _ => true,
     }
 }
 
@@ -111,5 +137,6 @@ const GUIDE: Guide = Guide {
             "a crash within a step, after its first operation, such as a write to disk or a message; 2 entries remain in the log",
         ),
         ("1 times out", "the timer of node 1 fires"),
+        ("log [40… 2:v38 2:v39 2:v40|]", "in a real run: 40 further entries precede these"),
     ],
 };

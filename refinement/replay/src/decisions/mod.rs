@@ -14,7 +14,10 @@
 //! | `log.rs` | loaded and published metadata against the committed log |
 //! | `sessions.rs` | the sessions of brokers, and their expiry |
 //! | `responses.rs`, `wire.rs` | each response against its decision and its commit |
+//!
+//! [`history()`] returns the decisions themselves.
 
+mod history;
 mod log;
 mod process;
 mod responses;
@@ -31,6 +34,7 @@ use kraftig_spec::types::{Epoch, NodeId, Offset};
 
 use crate::Deviation;
 use crate::quorum::{Lines, ReplayError, Trace};
+pub use history::{TracedDecision, history};
 use log::Snapshots;
 use process::Process;
 use term::Term;

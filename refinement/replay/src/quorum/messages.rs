@@ -42,7 +42,7 @@ struct Control {
 }
 
 /// Returns the sender of a request.
-pub(super) fn sender(request: &Request) -> NodeId {
+pub fn sender(request: &Request) -> NodeId {
     match request {
         Request::Vote(vote) => vote.candidate.id,
         Request::BeginQuorumEpoch(begin) => begin.leader,

@@ -25,6 +25,7 @@ use kraftig_spec::types::{NodeId, Offset};
 
 pub(crate) use lines::Lines;
 pub use lines::Trace;
+pub use messages::sender;
 pub use node::parse_line;
 
 use crate::Deviation;

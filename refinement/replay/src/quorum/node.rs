@@ -195,7 +195,8 @@ impl Node {
             return Err(torn.clone());
         }
         self.torn = Some(WellFormed.broken(format!(
-            "not a trace record ({error}), and no crash follows that could have torn it"
+            "the line before is no trace record ({error}), and no crash follows that could have \
+             torn it"
         )));
         self.done.torn += 1;
         Ok(())

@@ -15,6 +15,7 @@ use kraftig_spec::model::Witness;
 use serde_json::{Value, json};
 
 use super::graph::{Graph, violation};
+use super::shortest::Shortest;
 use crate::commands::explore::http::{Page, Site};
 use crate::commands::explore::json::expectation;
 use crate::html::{DIAGRAM_STYLE, Escaped};
@@ -34,6 +35,8 @@ pub(super) struct Upstream {
     pub(super) graph: Arc<Graph>,
     /// Whether the search has reached the memory limit.
     pub(super) is_full: Arc<AtomicBool>,
+    /// `None` for a real run, whose steps a search does not take.
+    pub(super) shortest: Option<Shortest>,
 }
 
 impl Site for Upstream {
@@ -82,9 +85,15 @@ impl Upstream {
         text + STATES_ROW
     }
 
+    /// Calls [`Shortest::replace`].
+    fn shorten(&self, properties: &mut Value) -> bool {
+        self.shortest.as_ref().is_none_or(|shortest| shortest.replace(properties))
+    }
+
     fn status(&self, body: &str) -> Option<Value> {
         let mut status: Value = serde_json::from_str(body).ok()?;
-        let is_done = status["done"] == true;
+        let is_done = self.shorten(&mut status["properties"]) && status["done"] == true;
+        status["done"] = is_done.into();
         let is_cut = self.correct(&mut status["properties"], is_done)?;
         status["complete"] = (is_done && !is_cut).into();
         status["model"] = self.subject.model.into();
@@ -100,6 +109,7 @@ impl Upstream {
         // Each step has the results of the whole search.
         let Some(last) = views.last_mut() else { return Some(json!([])) };
         let mut properties = last["properties"].take();
+        self.shorten(&mut properties);
         self.correct(&mut properties, true)?;
         for view in &mut views {
             let outcome = view["outcome"].as_str().unwrap_or_default().to_owned();
@@ -124,7 +134,8 @@ impl Upstream {
         let is_violated = |property: &Value| !property[2].is_null();
         let is_cut = self.is_full.load(Ordering::Relaxed) || properties.iter().any(is_violated);
         for property in properties {
-            let is_left_out = self.subject.left_out.contains(&property[1].as_str()?);
+            let is_left_out =
+                self.subject.left_out.contains(&property[1].as_str()?) && !is_violated(property);
             let is_undecided = is_done && is_cut && !is_violated(property);
             property[0] = expectation(is_left_out, is_undecided).into();
         }

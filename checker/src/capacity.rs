@@ -1,0 +1,161 @@
+//! Estimates whether a search will fit into the memory, and suggests bounds that do.
+
+mod sizes;
+
+use std::cmp::Reverse;
+
+use kraftig_checker::engine::Progress;
+
+use crate::models::{self, Changes};
+use crate::report::{Subject, grouped};
+
+/// Maximum size of a visited state of `check`.
+const MAX_STATE_BYTES: u64 = 31;
+/// Minimum number of levels for an estimate, and of states in the last one. The growth of the first
+/// levels is irregular.
+const MIN_LEVELS: usize = 8;
+const MIN_LEVEL_STATES: u64 = 4000;
+/// Maximum number of suggested searches.
+const MAX_SUGGESTIONS: usize = 3;
+
+/// A search, and its memory limit.
+pub(crate) struct Capacity<'a> {
+    pub(crate) subject: &'a Subject,
+    /// Whether the search is that of `live`, which stores complete states and their edges.
+    pub(crate) is_live: bool,
+    /// The memory limit in bytes.
+    pub(crate) memory: usize,
+}
+
+impl Capacity<'_> {
+    /// Returns a warning if the complete search will probably exceed the memory limit.
+    pub(crate) fn warning(&self, progress: &Progress) -> Option<String> {
+        let (states, bytes) = (progress.unique as u64, progress.bytes);
+        let (expected, fitting) = (expected_states(progress.levels)?, self.fitting(states, bytes));
+        (expected > fitting).then(|| {
+            format!(
+                "this search will probably not fit into {} MiB: there is room for about {} states, \
+                 and the growth of its levels suggests {} or more; {}",
+                self.memory >> 20,
+                rounded(fitting),
+                rounded(expected),
+                self.advice(states, bytes)
+            )
+        })
+    }
+
+    /// Names the most similar searches that are known to fit. This one has used `bytes` for its
+    /// first `states`.
+    pub(crate) fn advice(&self, states: u64, bytes: usize) -> String {
+        let fitting = self.fitting(states, bytes);
+        let mut known = Vec::new();
+        for (flags, states) in sizes::of(self.subject.name, self.is_live) {
+            let Ok(other) = subject(self.subject.name, self.is_live, flags) else { continue };
+            let differences = differences(self.subject, &other);
+            if *states <= fitting && differences > 0 {
+                known.push((differences, Reverse(*states), *flags));
+            }
+        }
+        known.sort_unstable();
+        let describe = |(_, Reverse(states), flags): (usize, Reverse<u64>, &str)| match flags {
+            "" => format!("the defaults ({} states)", grouped(states)),
+            flags => format!("`{flags}` ({} states)", grouped(states)),
+        };
+        let known: Vec<_> = known.into_iter().take(MAX_SUGGESTIONS).map(describe).collect();
+        if known.is_empty() {
+            return "lower the bounds, or allow more memory".to_owned();
+        }
+        format!("these bounds fit: {}", known.join(", "))
+    }
+
+    /// Returns the number of states that fit into the memory.
+    fn fitting(&self, states: u64, bytes: usize) -> u64 {
+        let state_bytes = if self.is_live { bytes as u64 / states.max(1) } else { MAX_STATE_BYTES };
+        self.memory as u64 / state_bytes.max(1)
+    }
+}
+
+/// Estimates the number of all states from the sizes of the first levels.
+///
+/// The estimate assumes that the growth from one level to the next keeps falling, by at least a
+/// tenth each time. In large searches it falls more slowly, so the estimate is usually too low.
+fn expected_states(levels: &[u64]) -> Option<u64> {
+    let &[.., earlier, before, last] = levels else { return None };
+    if levels.len() < MIN_LEVELS || last < MIN_LEVEL_STATES {
+        return None;
+    }
+    let percent = |part: u64, whole: u64| part.saturating_mul(100) / whole.max(1);
+    let mut growth_percent = percent(last, before);
+    let remaining_percent = percent(growth_percent, percent(before, earlier)).min(90);
+    let (mut level, mut all) = (last, levels.iter().sum::<u64>());
+    while level > 0 {
+        growth_percent = growth_percent.saturating_mul(remaining_percent) / 100;
+        level = level.saturating_mul(growth_percent) / 100;
+        all = all.saturating_add(level);
+    }
+    Some(all)
+}
+
+/// Formats a number with its first two digits, and zeros for the others.
+fn rounded(number: u64) -> String {
+    let unit = 10_u64.pow(number.max(1).ilog10().saturating_sub(1));
+    grouped(number / unit * unit)
+}
+
+/// Describes the search of a model with these flags.
+fn subject(model: &str, is_live: bool, flags: &str) -> Result<Subject, String> {
+    let model = models::named(model);
+    match model.live.as_ref().filter(|_| is_live) {
+        Some(live) => Ok(live.flags.parse_line(flags)?.instantiate(&Changes::default())?.subject),
+        None => Ok(model.with_flags(flags)?.subject),
+    }
+}
+
+/// Returns the number of bounds in which two searches of a model differ.
+fn differences(one: &Subject, other: &Subject) -> usize {
+    let bounds = one.bounds_json.as_object().into_iter().flatten();
+    let different = bounds.filter(|(name, value)| other.bounds_json[name.as_str()] != **value);
+    different.count() + usize::from(one.network != other.network)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The levels of `check quorum`, which has 491,002 states.
+    const LEVELS: [u64; 20] = [
+        1, 1, 2, 3, 8, 35, 116, 319, 735, 1510, 2813, 4891, 8186, 12_964, 19_879, 29_850, 43_154,
+        57_659, 68_745, 70_085,
+    ];
+
+    #[test]
+    fn an_estimate_is_not_much_too_high() {
+        assert_eq!(expected_states(&LEVELS[..11]), None);
+        for count in 12..=LEVELS.len() {
+            let expected = expected_states(&LEVELS[..count]).unwrap();
+            assert!((100_000..620_000).contains(&expected), "{expected} after {count} levels");
+        }
+        assert_eq!(expected_states(&[1, 100, 10_000]), None);
+    }
+
+    #[test]
+    fn advice_names_similar_bounds_that_fit() {
+        let subject = subject("quorum", false, "--nodes 3 --epochs 3 --values 3").unwrap();
+        let advice = |memory| Capacity { subject: &subject, is_live: false, memory }.advice(0, 0);
+        let first = "these bounds fit: `--nodes 3 --epochs 3 --values 1` (7,377,195 states), ";
+        assert!(advice(1 << 30).starts_with(first), "{}", advice(1 << 30));
+        assert_eq!(advice(1 << 10), "lower the bounds, or allow more memory");
+        assert_eq!([0, 99, 1_299_999].map(rounded), ["0", "99", "1,200,000"]);
+    }
+
+    #[test]
+    fn each_size_is_a_documented_search() {
+        let documented = include_str!("../../docs/models.md");
+        for (model, is_live) in models::ALL.iter().flat_map(|it| [(it, false), (it, true)]) {
+            for (flags, states) in sizes::of(model.name, is_live) {
+                assert_eq!(subject(model.name, is_live, flags).err(), None, "{flags}");
+                assert!(documented.contains(&grouped(*states)), "{} {flags}", model.name);
+            }
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The sizes of complete searches in `docs/models.md`. They only serve to suggest bounds.
+
+/// The flags of searches, and their numbers of states.
+type Sizes = &'static [(&'static str, u64)];
+
+/// Returns the known searches of a model, for `live` or for `check`.
+pub(super) fn of(model: &str, is_live: bool) -> Sizes {
+    if is_live { of_live(model) } else { of_check(model) }
+}
+
+fn of_check(model: &str) -> Sizes {
+    match model {
+        "quorum" => &[
+            ("--nodes 3 --epochs 3 --values 3", 175_814_847),
+            ("--nodes 3 --epochs 3 --values 2", 41_806_566),
+            ("--nodes 3 --epochs 3 --values 1", 7_377_195),
+            ("--nodes 3 --epochs 4 --values 0", 6_627_886),
+            ("--nodes 3 --epochs 2 --values 2", 2_645_604),
+            ("--nodes 3 --epochs 2 --values 1", 491_002),
+            ("--nodes 3 --epochs 2 --values 0", 55_152),
+            ("--nodes 4 --epochs 1 --values 1", 866_400),
+            ("--nodes 5 --epochs 1 --values 1 --assume-pre-votes", 582_600),
+            ("--nodes 5 --epochs 2 --values 0 --assume-pre-votes", 21_767_470),
+            ("--nodes 3 --epochs 2 --values 1 --snapshots", 1_185_453),
+            ("--nodes 3 --epochs 1 --values 1 --voters 2 --adds 1 --removes 1", 569_326),
+        ],
+        "quorum-accidents" => &[("", 77_604)],
+        "group" => &[("", 57_704), ("--protocol consumer --generations 4", 67_351)],
+        "partition" => &[("", 93_795), ("--length 2", 2_173_437)],
+        "lifecycle" => &[
+            ("", 49_893),
+            ("--brokers 2 --stops 2 --starts 2 --faults 0", 27_958),
+            ("--brokers 3", 1_002_723),
+            ("--brokers 4 --starts 0 --faults 0", 18_364),
+            ("--brokers 5 --starts 0 --faults 0", 74_143),
+        ],
+        "broker" => &[("--brokers 5", 1576), ("--brokers 3 --with late", 3326)],
+        "cluster" => &[("", 7334)],
+        "transaction" => &[("", 735_046), ("--epochs 4", 7_110_920)],
+        "client" => &[
+            ("", 55_771),
+            ("--brokers 3 --min-insync 2 --transactions 0 --with power-loss", 73_669),
+        ],
+        "coordinator" => &[("", 507_490), ("--nodes 3 --epochs 2 --faults 0", 55_264)],
+        "authorizer" => &[("", 10_441)],
+        "sasl" => &[("", 21_304)],
+        "quota" => &[("", 17_081)],
+        "sender" => &[("", 146_747), ("--records 5 --faults 4", 4_545_819)],
+        "connection" => &[("", 43_352)],
+        "levels" => &[("", 1052)],
+        "share" => &[("", 32_083), ("--offsets 2 --members 1 --faults 1", 96_478)],
+        "share-group" => &[("", 12_738), ("--members 2", 69_414)],
+        "streams-group" => &[("", 18_384)],
+        "kraft-tla" => &[("", 10_468), ("--servers 4 --symmetry", 27_422)],
+        _ => &[],
+    }
+}
+
+fn of_live(model: &str) -> Sizes {
+    match model {
+        "quorum" => &[
+            ("", 525_269),
+            ("--faults 2 --values 0", 4_351_366),
+            ("--voters 2 --adds 1 --values 0", 109_633),
+        ],
+        "group" => &[("--protocol eager --faults 2", 6551), ("--faults 2", 17_745)],
+        "lifecycle" => &[("", 282_154)],
+        "broker" => &[("", 22_208)],
+        "transaction" => &[("", 51_819)],
+        "share-group" => &[("", 12_738)],
+        "streams-group" => &[("--members 2 --with topics", 4533)],
+        _ => &[],
+    }
+}

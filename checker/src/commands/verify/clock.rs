@@ -1,0 +1,66 @@
+//! The time of `verify`, and its progress lines.
+
+use std::io::Write as _;
+use std::time::{Duration, Instant};
+
+use kraftig_checker::engine::{End, Limits, Stop};
+
+use crate::arguments::limits;
+
+/// The causes of an interruption, for reports.
+pub(super) const INTERRUPTION: &str = "Ctrl-C or a signal";
+
+/// Divides `--time` among the tasks.
+pub(super) struct Clock {
+    started: Instant,
+    /// The time for tasks. The rest of `--time` is for freeing memory, and for the report.
+    usable: Duration,
+    limits: Limits,
+}
+
+impl Clock {
+    pub(super) fn start(time: Duration, threads: usize) -> Result<Self, String> {
+        let usable = time / 20 * 19;
+        let (started, limits) = (Instant::now(), limits(threads, None, Some(usable))?);
+        // The directory of the real run is removed only if the command reaches its end.
+        #[cfg(unix)]
+        limits
+            .stop
+            .interrupt_on_termination()
+            .map_err(|it| format!("cannot handle SIGTERM: {it}"))?;
+        Ok(Self { started, usable, limits })
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    /// Returns whether no further task may start.
+    pub(super) fn is_over(&self) -> bool {
+        matches!(self.limits.stop.reason(), Some(End::Time | End::Interrupted))
+    }
+
+    pub(super) fn is_interrupted(&self) -> bool {
+        self.limits.stop.reason() == Some(End::Interrupted)
+    }
+
+    /// Returns the limits of a search that may use all remaining time.
+    pub(super) fn limits(&self) -> &Limits {
+        &self.limits
+    }
+
+    /// Returns the stop for work that is followed by an analysis which cannot be stopped.
+    pub(super) fn stop_before_analysis(&self) -> Stop {
+        self.limits.stop.within(self.usable.saturating_sub(self.elapsed()) / 4 * 3)
+    }
+
+    /// Returns the stop for the random walks in one model.
+    pub(super) fn stop_of_walks(&self) -> Stop {
+        self.limits.stop.within(self.usable / 20)
+    }
+
+    /// Prints a line of progress to standard error.
+    pub(super) fn log(&self, text: &str) {
+        let _ = writeln!(std::io::stderr(), "{:>6.1} s  {text}", self.elapsed().as_secs_f64());
+    }
+}

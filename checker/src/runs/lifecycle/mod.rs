@@ -1,0 +1,178 @@
+//! Follows a real run with the actions of the model `lifecycle`.
+//!
+//! `docs/refinement.md` states the mapping.
+//!
+//! | file | content |
+//! |---|---|
+//! | `offsets.rs` | real offsets, broker epochs and cores as those of the model |
+//! | `brokers.rs`, `decisions.rs` | the steps of the processes, and the decisions of the controllers |
+//! | `requests.rs` | which decision belongs to which request |
+//! | `order.rs` | one order of all steps and decisions |
+//! | `actions.rs` | the actions for each of them, and what is compared afterwards |
+//! | `path.rs` | the path, which has only actions that the model lists |
+
+mod actions;
+mod brokers;
+mod decisions;
+mod offsets;
+mod order;
+mod path;
+mod requests;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use kraftig_replay::Traces;
+use kraftig_replay::decisions::history;
+use kraftig_replay::quorum::ReplayError;
+use kraftig_spec::broker::Event;
+use kraftig_spec::controller;
+use kraftig_spec::model::lifecycle::{
+    Action, ActionKind, Bounds, LifecycleModel, MAX_EVENTS, Response, Switch, Switches,
+};
+
+use super::{Followed, NotFollowed, Place, Run};
+use brokers::{Broker, Change};
+use decisions::{Decisions, Input, place_of};
+use offsets::Offsets;
+use path::Path;
+
+/// The model's own partition is never created, and a probe is mapped to the end of a session.
+const UNMAPPED: [ActionKind; 3] =
+    [ActionKind::CreatePartition, ActionKind::JoinIsr, ActionKind::Probe];
+
+/// Requires that a run is a path of the model. `traces` are those of all nodes from their first
+/// start to their end, as for `kraftig-check replay`.
+pub fn follow(traces: &[PathBuf]) -> Result<Followed, NotFollowed> {
+    let cluster = Cluster::read(traces)?;
+    Ok(cluster.summary(&cluster.path(cluster.widest_bounds(), None)?))
+}
+
+/// Like [`follow`], and returns the path.
+pub fn run(traces: &[PathBuf]) -> Result<Run<LifecycleModel>, NotFollowed> {
+    let cluster = Cluster::read(traces)?;
+    // A state contains what remains of the bounds, and these are known only at the end.
+    let bounds = bounds_of(&cluster.path(cluster.widest_bounds(), None)?);
+    let path = cluster.path(bounds, None)?;
+    Ok(Run { followed: cluster.summary(&path), model: path.model, steps: path.steps })
+}
+
+/// What the traces of a cluster show of the lifecycle.
+struct Cluster {
+    brokers: Vec<Broker>,
+    decisions: Decisions,
+}
+
+impl Cluster {
+    fn read(paths: &[PathBuf]) -> Result<Self, NotFollowed> {
+        let traces = Traces::find(paths).map_err(not_followed)?;
+        let history = history(&traces.controllers).map_err(not_followed)?;
+        let Some(first) = history.first() else {
+            return Err(NotFollowed::Unmapped("the traces have no active controller".to_owned()));
+        };
+        if matches!(first.event, controller::Event::Activate) && !first.image.brokers.is_empty() {
+            return Err(unmapped(&place_of(first), "brokers that registered before the traces"));
+        }
+        let offsets = Offsets::of(&history)?;
+        let mut brokers = brokers::read(&traces.brokers, &offsets)?;
+        if brokers.is_empty() {
+            return Err(NotFollowed::Unmapped("the traces have no broker lifecycle".to_owned()));
+        }
+        let decisions = Decisions::of(&history, &offsets, &mut brokers)?;
+        Ok(Self { brokers, decisions })
+    }
+
+    fn widest_bounds(&self) -> Bounds {
+        let mut steps = self.brokers.iter().flat_map(|broker| &broker.steps);
+        let mut inputs = self.decisions.mapped.iter().map(|decision| decision.input);
+        let mut with = vec![Switch::Offline, Switch::Delays, Switch::OtherPartitions];
+        if self.brokers.iter().any(|broker| broker.has_self_fencing) {
+            with.push(Switch::SelfFencing);
+        }
+        if steps.any(|step| matches!(step.change, Change::Event(Event::Contradicted, _))) {
+            with.push(Switch::Contradictions);
+        }
+        if inputs.any(|input| matches!(input, Input::Unregister(_))) {
+            with.push(Switch::Unregister);
+        }
+        let (brokers, with) =
+            (u8::try_from(self.brokers.len()).unwrap_or(u8::MAX), Switches::of(&with));
+        Bounds { brokers, stops: MAX_EVENTS, starts: MAX_EVENTS, faults: u8::MAX, with }
+    }
+
+    /// Follows the run with a model that may lack a kind of actions.
+    fn path(&self, bounds: Bounds, without: Option<ActionKind>) -> Result<Path, NotFollowed> {
+        let mut path = Path::new(bounds, without)?;
+        order::follow(&mut path, &self.brokers, &self.decisions.mapped)?;
+        Ok(path)
+    }
+
+    fn summary(&self, path: &Path) -> Followed {
+        let mut kinds: BTreeMap<_, _> = ActionKind::ALL.map(|kind| (kind.name(), 0)).into();
+        let mut controlled_shutdowns = 0;
+        for (action, _) in &path.steps {
+            *kinds.entry(action.kind().name()).or_default() += 1;
+            if let Action::Response(_, Response::Heartbeat { should_shut_down: true, .. }) = action
+            {
+                controlled_shutdowns += 1;
+            }
+        }
+        let Bounds { brokers, stops, starts, faults, with } = bounds_of(path);
+        let flags = format!(
+            "--brokers {brokers} --stops {stops} --starts {starts} --faults {faults} --with {with}"
+        );
+        Followed {
+            model: "lifecycle",
+            bounds: flags.split(' ').map(str::to_owned).collect(),
+            steps: path.steps.len(),
+            kinds,
+            unmapped: UNMAPPED.map(ActionKind::name).to_vec(),
+            controlled_shutdowns,
+            notes: self.notes(),
+        }
+    }
+
+    fn notes(&self) -> Vec<String> {
+        let mut notes =
+            vec!["partitions count only by whether a stopping broker leads one".to_owned()];
+        let idle_events: usize = self.brokers.iter().map(|broker| broker.idle_events).sum();
+        for (count, what) in [
+            (self.decisions.others, "decisions that change no registration"),
+            (self.decisions.lost, "decisions that were lost at a failover"),
+            (idle_events, "events that change no compared field of a broker"),
+        ] {
+            notes.extend((count > 0).then(|| format!("no action for {what}: {count}")));
+        }
+        for (number, Broker { node, .. }) in (1..).zip(&self.brokers) {
+            notes.extend((node.0 != number).then(|| format!("node {node} is broker {number}")));
+        }
+        notes
+    }
+}
+
+/// Returns bounds that allow a path, and one more event of each kind. So every action can follow
+/// each of its steps.
+fn bounds_of(path: &Path) -> Bounds {
+    let Bounds { stops, starts, faults, .. } = path.used;
+    Bounds { stops: stops + 1, starts: starts + 1, faults: faults + 1, ..path.used }
+}
+
+fn unmapped(place: &Place, what: &str) -> NotFollowed {
+    NotFollowed::Unmapped(format!("{place}: the model lifecycle has no mapping for {what}"))
+}
+
+/// A correct run may have these, but the model has at most one late copy for each broker.
+fn two_late_requests(place: &Place) -> NotFollowed {
+    unmapped(place, "two late requests of one broker at a time")
+}
+
+fn not_followed(error: ReplayError) -> NotFollowed {
+    match error {
+        ReplayError::Deviates { file, line, node, deviation } => {
+            NotFollowed::NotAllowed { place: Place { node, file, line }, why: deviation.why }
+        }
+        other => NotFollowed::Unreadable(other.to_string()),
+    }
+}
