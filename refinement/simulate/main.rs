@@ -28,6 +28,9 @@ use crate::cluster::batch::{self, Bug};
 /// administrator. A seed fails if the history of a client breaks a guarantee, if a trace deviates
 /// from the model, if any code panics, or if the cluster makes no progress after the faults.
 ///
+/// With --paths the drivers follow paths of the model `quorum`, and must be in its state after each
+/// step.
+///
 /// The same seed always results in exactly the same run.
 #[derive(Parser)]
 #[command(version, name = "kraftig-simulate", after_help = EXAMPLES)]
@@ -40,6 +43,11 @@ struct Cli {
     /// and the history of the other nodes must remain. Needs at least 3 nodes.
     #[arg(long)]
     accidents: bool,
+    /// Run paths of the model `quorum` on the drivers, and report the kinds of actions and the
+    /// witnesses that they cover. Each seed adds a random walk; all run on one thread. With a known
+    /// bug of the protocol as --fault, run its counterexample instead.
+    #[arg(long, conflicts_with_all = ["cluster", "accidents", "nodes", "traces", "threads"])]
+    paths: bool,
     /// Number of seeds to run.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     seeds: u64,
@@ -78,6 +86,10 @@ const EXAMPLES: &str = "Examples of a quorum, with their time on 2 cores:
   kraftig-simulate --fault flush-does-nothing                           # until the fault shows
   kraftig-simulate --accidents                                          # also damaged disks
 
+Examples of paths of the model:
+  kraftig-simulate --paths                                              # what the runs cover
+  kraftig-simulate --paths --fault grants-twice                         # two real leaders
+
 Examples of a cluster:
   kraftig-simulate --cluster --seeds 1000 --json
   kraftig-simulate --cluster --seeds 1 --first-seed 42 --traces run     # see run/simulation.log
@@ -104,6 +116,12 @@ fn main() -> ExitCode {
 }
 
 fn simulate(cli: &Cli) -> Result<ExitCode, String> {
+    if cli.paths {
+        if cli.of_cluster.imply_cluster() || cli.of_cluster.first_given().is_some() {
+            return Err("--paths cannot be used with the options of --cluster".to_owned());
+        }
+        return quorum::paths::simulate(cli);
+    }
     let needs_cluster = cli.fault.as_deref().is_some_and(|name| quorum::fault(name).is_none());
     if cli.cluster || needs_cluster || cli.of_cluster.imply_cluster() {
         if cli.accidents {

@@ -11,6 +11,8 @@
 //!
 //! There is a single thread and only a simulated clock, so the same seed results in exactly the
 //! same run.
+//!
+//! [`paths`] runs the same drivers along paths of the model instead.
 
 mod accidents;
 mod checks;
@@ -20,6 +22,7 @@ mod disks;
 mod invariants;
 mod network;
 mod node;
+pub(crate) mod paths;
 mod random;
 mod seeds;
 mod snapshots;

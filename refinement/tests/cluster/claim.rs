@@ -3,6 +3,9 @@
 use std::fs;
 use std::path::Path;
 
+use kraftig_checker::runs::{self, Followed, NotFollowed};
+use kraftig_spec::model::lifecycle::ActionKind as Broker;
+use kraftig_spec::model::quorum::ActionKind as Voter;
 use kraftig_spec::share::partition::Acknowledgement;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::batch::batches;
@@ -16,6 +19,9 @@ use crate::nodes::{Cluster, NODES, RETRY};
 use crate::producer::{Producer, Protocol};
 use crate::run::{Run, describe, replay};
 use crate::share_member::{ShareMember, initialize};
+
+/// Maximum number of tries for what a slow machine can prevent.
+const ATTEMPTS: usize = 5;
 
 #[test]
 fn three_nodes_over_tcp_refine_the_model() {
@@ -34,6 +40,71 @@ fn three_nodes_over_tcp_refine_the_model() {
     ] {
         let error = replay_tampered(run.path(), file, before, after);
         assert!(error.contains(file) && error.contains("breaks the rule"), "{error}");
+    }
+}
+
+#[test]
+fn three_nodes_over_tcp_take_a_path_of_both_models() {
+    let (_run, [quorum, lifecycle]) = mapped_run();
+    let require = |followed: &Followed, kinds: &[&str]| {
+        for kind in kinds {
+            assert!(followed.kinds[*kind] > 0, "the run has no action '{kind}': {followed:?}");
+        }
+    };
+
+    // A slow leader may lose its majority before it stops, so a resignation is not required.
+    let followed = quorum.unwrap_or_else(|error| panic!("{error}"));
+    require(&followed, &[Voter::Timeout, Voter::PreVote, Voter::Vote].map(Voter::name));
+    require(&followed, &[Voter::Propose, Voter::Fetch, Voter::Crash].map(Voter::name));
+
+    let followed = lifecycle.unwrap_or_else(|error| panic!("{error}"));
+    require(&followed, &[Broker::Start, Broker::Failover, Broker::Stop].map(Broker::name));
+    // The kill of a process whose logs are flushed is mapped to a power loss.
+    let crashes = [Broker::Kill, Broker::PowerLoss].map(|kind| followed.kinds[kind.name()]);
+    assert_ne!(crashes, [0, 0], "{followed:?}");
+    assert!(followed.controlled_shutdowns > 0, "no controlled shutdown is complete: {followed:?}");
+}
+
+/// Returns a run, and its paths in `quorum` and `lifecycle`. A correct run may have no mapping, for
+/// example with two late requests of one broker. It is then repeated, unless a model refuses it.
+fn mapped_run() -> (Run, [Result<Followed, NotFollowed>; 2]) {
+    let mut attempts = 0;
+    loop {
+        attempts += 1;
+        let (run, _) = Run::refining(|cluster| Box::pin(two_failovers(cluster)));
+        let traces = [run.path().to_owned()];
+        let paths = [runs::quorum::follow(&traces), runs::lifecycle::follow(&traces)];
+        let errors: Vec<_> = paths.iter().filter_map(|path| path.as_ref().err()).collect();
+        let is_refused = errors.iter().any(|error| !matches!(error, NotFollowed::Unmapped(_)));
+        if errors.is_empty() || is_refused || attempts == ATTEMPTS {
+            return (run, paths);
+        }
+    }
+}
+
+/// The active controller crashes, and its successor shuts down. Each restarts after the election.
+async fn two_failovers(cluster: &mut Cluster) {
+    // A new controller has not seen the crashed broker's listener, and waits for its session.
+    cluster.set("broker.session.timeout.ms", "4000");
+    cluster.start_all().await;
+    cluster.create_topic(TOPIC, &NODES, &[]).await;
+
+    let crashed = cluster.active_controller().await;
+    cluster.kill(crashed);
+    cluster.active_controller().await;
+    cluster.start(crashed).await;
+    cluster.in_sync(TOPIC).await;
+
+    // A broker gives up its controlled shutdown if a heartbeat times out.
+    for _ in 0..ATTEMPTS {
+        let stopped = cluster.active_controller().await;
+        cluster.stop(stopped).await;
+        cluster.active_controller().await;
+        cluster.start(stopped).await;
+        cluster.in_sync(TOPIC).await;
+        if cluster.count(stopped, "partitions.jsonl", "controlledShutdownComplete") > 0 {
+            break;
+        }
     }
 }
 

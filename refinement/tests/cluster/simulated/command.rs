@@ -1,4 +1,4 @@
-//! Tests of `kraftig-simulate --cluster`, through its command line.
+//! Tests of `kraftig-simulate --cluster` and `--paths`, through its command line.
 //!
 //! What a seed does changes with the code. So these tests use only bugs that nearly every seed
 //! shows, and give each search several seeds.
@@ -49,6 +49,25 @@ fn files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         }
     }
     found
+}
+
+#[test]
+fn paths_of_the_model_show_bugs_of_the_driver_and_of_the_protocol() {
+    let directory = tempfile::tempdir().unwrap();
+    let run = |bug: &str| simulate(directory.path(), &format!("--paths --fault {bug}"), &[1]);
+    let Simulated { json, text } = run("stores-no-vote");
+    assert!(json["why"].as_str().is_some_and(|why| why.contains("quorum-state")), "{text}");
+    assert!(json["paths"].as_u64() > Some(0), "the failed path counts: {text}");
+    let Simulated { json, text } = run("one-is-majority");
+    assert_eq!(json["broken"], "Durability", "{text}");
+}
+
+#[test]
+fn a_fault_that_no_path_finds_is_vacuous() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "--paths --seeds 1 --fault marker-always-commits";
+    let Simulated { text, .. } = simulate(directory.path(), flags, &[4]);
+    assert!(text.contains("vacuous: the fault is not found"), "{text}");
 }
 
 #[test]

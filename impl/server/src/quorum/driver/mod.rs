@@ -211,6 +211,11 @@ impl<E: Environment> Driver<E> {
         &mut self.env
     }
 
+    /// Returns the state of the protocol.
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
     /// Appends batches of framed metadata records as leader of `epoch`. Returns the base offset of
     /// the first.
     pub fn append(

@@ -23,7 +23,7 @@ pub(super) struct Change {
 impl<E: Environment> Driver<E> {
     /// Changes a voter if this node is the leader and the protocol permits it. Returns the new log
     /// end offset.
-    pub(in super::super) fn change_voters(
+    pub fn change_voters(
         &mut self,
         change: ChangeVoters,
         when: Acknowledge,
