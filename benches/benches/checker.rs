@@ -2,12 +2,15 @@
 
 use std::collections::HashMap;
 use std::hint::black_box;
+use std::time::Duration;
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use kraftig_checker::engine::{Fingerprint, Limits, Visited, fingerprint, search};
 use kraftig_spec_instrumented::model::Explorable;
 use kraftig_spec_instrumented::model::kraft_tla::{self, KraftTla};
 use kraftig_spec_instrumented::model::quorum::{self, QuorumModel};
+
+mod timing;
 
 const SAMPLES: usize = 1000;
 /// The number of states that are in the visited set before the measurement: more than fit into the
@@ -118,7 +121,7 @@ fn whole<M: Explorable>(c: &mut Criterion, name: &str, model: &M) {
     let find = || search(model, &Limits::of(1), |_| {}).expect("no disk is needed");
     let found = find();
     let mut group = c.benchmark_group("search");
-    group.sample_size(10);
+    group.sample_size(10).measurement_time(Duration::from_secs(2));
     group.throughput(Throughput::Elements(found.unique));
     group.bench_function(format!("{name}, {} states", found.unique), |b| b.iter(find));
     group.finish();
@@ -142,5 +145,5 @@ fn checker(c: &mut Criterion) {
     whole(c, "quorum 3/2/0", &quorum(2, 0));
 }
 
-criterion_group!(benches, checker);
+criterion_group!(name = benches; config = timing::short(); targets = checker);
 criterion_main!(benches);

@@ -12,6 +12,7 @@ use kraftig_wire::batch::set_base_offset_and_epoch;
 use tempfile::TempDir;
 
 mod records;
+mod timing;
 
 const RECORDS: i64 = 100;
 /// Number of batches per log, about 45 MiB. Further appends use a new log.
@@ -55,7 +56,6 @@ fn log(c: &mut Criterion) {
     let mut batch = BytesMut::from(&records::batch(RECORDS as usize, 100)[..]);
     let size = batch.len() as u64;
     let mut group = c.benchmark_group("log");
-    group.sample_size(20);
 
     group.throughput(Throughput::Bytes(size));
     group.bench_function("append", |b| {
@@ -97,5 +97,5 @@ fn log(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, log);
+criterion_group!(name = benches; config = timing::short(); targets = log);
 criterion_main!(benches);

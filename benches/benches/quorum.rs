@@ -12,6 +12,8 @@ use kraftig_spec::quorum::{
 };
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset, ReplicaKey, Uuid};
 
+mod timing;
+
 const THIS: NodeId = NodeId(1);
 const OTHER: NodeId = NodeId(2);
 /// The last epoch of the log.
@@ -202,5 +204,5 @@ fn quorum(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, quorum);
+criterion_group!(name = benches; config = timing::short(); targets = quorum);
 criterion_main!(benches);

@@ -17,6 +17,7 @@ use kraftig_spec::types::{DirectoryId, NodeId, ReplicaKey, TopicId, Uuid};
 use kraftig_wire::batch::{BatchHeader, set_base_offset_and_epoch};
 
 mod records;
+mod timing;
 
 /// Creating a topic with ten partitions writes eleven records.
 const RECORDS: usize = 11;
@@ -96,7 +97,6 @@ fn trace(c: &mut Criterion) {
     let topic = TopicId(Uuid([7; 16]));
     let mut log = Log::create(&root.path().join("t-0"), topic, Some(0), config, 0).unwrap();
     let mut batch = BytesMut::from(&payload[..]);
-    group.sample_size(20);
     group.bench_function("its flush", |b| {
         b.iter(|| {
             set_base_offset_and_epoch(&mut batch, log.end_offset(), 0).unwrap();
@@ -107,5 +107,5 @@ fn trace(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, trace);
+criterion_group!(name = benches; config = timing::short(); targets = trace);
 criterion_main!(benches);

@@ -28,6 +28,7 @@ use kraftig_wire::messages::{vote_request, vote_response};
 use kraftig_wire::{Message, Str, Uuid, decode_all};
 
 mod records;
+mod timing;
 
 const TOPIC: Uuid = Uuid([7; 16]);
 
@@ -224,5 +225,5 @@ fn validation(c: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, messages, validation);
+criterion_group!(name = benches; config = timing::short(); targets = messages, validation);
 criterion_main!(benches);
