@@ -78,11 +78,13 @@ gate_models() {
     step 'model partition' model partition
     step 'a mutant of partitions is found' "$KRAFTIG_CHECK" mutants partition --mutant counts-what-was-sent
     step 'model partition, comparisons' model partition --faults lossy --with comparisons
+    step 'model partition, comparisons and flushes' model partition --brokers 2 --min-insync 1 --faults any --with comparisons,flushes
     step 'a mutant of comparisons is found' "$KRAFTIG_CHECK" mutants partition --mutant compares-first-reports
     step 'model broker' model broker --brokers 3
     step 'a mutant of brokers is found' "$KRAFTIG_CHECK" mutants broker --mutant stops-before-others-know
     step 'model lifecycle' model lifecycle
     step 'model lifecycle, self-fencing' model lifecycle --with self-fencing,contradictions
+    step 'model lifecycle, as in real runs' model lifecycle --brokers 1 --with offline,delays,other-partitions
     step 'mutants of the lifecycle' mutants lifecycle
     step 'model coordinator' model coordinator
     step 'mutants of coordinators' mutants coordinator
@@ -113,6 +115,7 @@ gate_models() {
     step 'a mutant of streams groups is found' "$KRAFTIG_CHECK" mutants streams-group --mutant silence-revokes
     step 'simulation of 100 seeds' "$KRAFTIG_SIMULATE" --seeds 100
     step 'simulation of 100 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 100
+    step 'the driver follows paths of the model' "$KRAFTIG_SIMULATE" --paths
     step 'simulation of 100 clusters' "$KRAFTIG_SIMULATE" --cluster --seeds 100
 }
 
@@ -186,6 +189,7 @@ part_models() {
     step 'model broker, one id twice' model broker --with rival,late,unregister
     step 'model broker, five' model broker --brokers 5
     step 'model lifecycle, self-fencing, three faults' model lifecycle --brokers 1 --faults 3 --with self-fencing,contradictions
+    step 'model lifecycle, as in real runs, two brokers' model lifecycle --starts 0 --with offline,delays,other-partitions
     step 'model lifecycle, three brokers' model lifecycle --brokers 3
     step 'model lifecycle, five brokers' model lifecycle --brokers 5 --starts 0 --faults 0
     step 'model client, two elections' model client --elections 2 --crashes 0
@@ -244,6 +248,7 @@ part_models() {
     step 'model reaches the core' checker/coverage
     step 'simulation of 1000 seeds' "$KRAFTIG_SIMULATE" --seeds 1000
     step 'simulation of 1000 seeds with accidents' "$KRAFTIG_SIMULATE" --accidents --seeds 1000
+    step 'the driver follows 5000 walks of the model' "$KRAFTIG_SIMULATE" --paths --seeds 5000
     step 'simulation finds follows-strangers' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault follows-strangers
     step 'simulation finds damaged-voter-forgets' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault damaged-voter-forgets
     step 'simulation finds blank-voter-votes' fails 1 "$KRAFTIG_SIMULATE" --accidents --seeds 1000 --fault blank-voter-votes
