@@ -56,7 +56,7 @@
 //!
 //! A protocol's folder has `step` in `step.rs`, its inputs and outputs in `event.rs`, and its state
 //! in `state.rs`. [`authorizer`], [`cleanup`], [`connection`], [`moves`], [`producer`], [`quota`],
-//! [`repair`] and [`telemetry`] have a function for each decision instead of a step.
+//! [`repair`], [`telemetry`] and [`tiering`] have a function for each decision instead of a step.
 //!
 //! # Compatibility
 //!
@@ -103,6 +103,7 @@ pub mod sasl;
 pub mod sender;
 pub mod share;
 pub mod telemetry;
+pub mod tiering;
 pub mod trace;
 pub mod transaction;
 pub mod types;

@@ -104,7 +104,8 @@ impl Replica {
     pub(crate) fn continues_copy(&mut self, purges: Purges, log: &impl Log) -> bool {
         let state = &mut self.purges;
         // A log whose records were only deleted still knows their open transactions.
-        let is_new = log.end() == Offset::ZERO || state.has_restarted && log.start() == log.end();
+        let is_empty = log.local_start() == log.end();
+        let is_new = log.end() == Offset::ZERO || state.has_restarted && is_empty;
         let continues = is_new || state.copies == Some(purges.count);
         state.copies = continues.then_some(purges.count);
         state.has_restarted = !continues;

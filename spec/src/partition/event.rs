@@ -89,6 +89,8 @@ pub enum FetchError {
     UnknownLeaderEpoch,
     /// The offset is not in the log.
     OutOfRange,
+    /// The offset is only in [tiered storage](crate::tiering).
+    MovedToTieredStorage,
 }
 
 /// The response to a fetch of this replica.
@@ -135,6 +137,14 @@ pub enum Fetched {
         log_start: Offset,
         /// The leader's purges.
         purges: Purges,
+    },
+    /// The offset is only in tiered storage. The caller has downloaded the state at the end of a
+    /// remote segment of the leader's log: see [`LeaderStarts`](crate::tiering::LeaderStarts).
+    Tiered {
+        /// The leader's log start offset.
+        log_start: Offset,
+        /// The end of the segment.
+        end: Offset,
     },
 }
 
@@ -223,4 +233,13 @@ pub enum Effect {
     LeadsNoMore,
     /// Store this durably. If that fails, continue as after a failed [`Append`](Self::Append).
     StorePurged(Purged),
+    /// Replace the log by one without local records, with the downloaded leader epochs and
+    /// producers. A crash or a failure must not leave a log that ends at `end` without them. After
+    /// a failure, submit [`Event::NotAppended`].
+    Bootstrap {
+        /// Its log start offset.
+        start: Offset,
+        /// Its local start and its log end offset.
+        end: Offset,
+    },
 }

@@ -88,6 +88,7 @@ impl Replica {
                 }
             }
             Fetched::Diverging(leaders) => self.truncate_divergence(leaders, log, effects),
+            Fetched::Tiered { log_start, end } => self.bootstrap(log_start, end, log, effects),
             Fetched::OutOfRange { start, end } => {
                 if log.end() > end {
                     self.truncate(end, log, effects);
@@ -124,6 +125,21 @@ impl Replica {
         effects.push(Effect::Restart(leaders_start));
     }
 
+    /// Continues behind a remote segment that ends at `end`. Its records are committed.
+    fn bootstrap(
+        &mut self,
+        leaders_start: Offset,
+        end: Offset,
+        log: &impl Log,
+        effects: &mut Vec<Effect>,
+    ) {
+        if end > log.end() {
+            self.purges.has_restarted = true;
+            self.high_watermark = end;
+            effects.push(Effect::Bootstrap { start: leaders_start.max(log.start()), end });
+        }
+    }
+
     /// Returns whether the log has records that may not be committed, and that cannot be compared
     /// with the leader's, because it has deleted all of them. They must be gone, also after a
     /// crash, before the high watermark passes them.
@@ -157,6 +173,10 @@ impl Replica {
         if to < log.start() {
             // The leader's log ends before the start of this one.
             effects.push(Effect::Restart(to));
+        } else if to < log.local_start() {
+            // The producers at this offset are unknown. A restart there would raise the log start
+            // offset.
+            self.restart(log.start(), effects);
         } else if to < log.end() {
             effects.push(Effect::Truncate(to));
         }

@@ -39,6 +39,9 @@ impl Replica {
         if !(log.start()..=log.end()).contains(&fetch.offset) {
             return Err(FetchError::OutOfRange);
         }
+        if fetch.offset < log.local_start() {
+            return Err(FetchError::MovedToTieredStorage);
+        }
         self.update_follower_state(fetch, fetch.offset);
         Ok(Answer::Records)
     }

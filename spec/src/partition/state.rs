@@ -14,6 +14,12 @@ pub trait Log {
     /// Returns the log start offset.
     fn start(&self) -> Offset;
 
+    /// Returns the first offset on the disk. The records before it are in
+    /// [tiered storage](crate::tiering).
+    fn local_start(&self) -> Offset {
+        self.start()
+    }
+
     /// Returns the log end offset.
     fn end(&self) -> Offset;
 

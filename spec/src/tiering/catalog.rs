@@ -1,0 +1,197 @@
+//! The remote segments of a partition, and which of them has an offset.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+use super::lineage::Lineage;
+use super::segment::{Record, RemoteSegment, SegmentId, SegmentState, intersection};
+use crate::partition::Epochs;
+use crate::types::{Offset, Uuid};
+
+/// The remote segments of a partition, after a prefix of their records.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Catalog {
+    /// The segments that are not deleted completely, by their ends.
+    segments: BTreeMap<(Offset, SegmentId), Arc<RemoteSegment>>,
+    /// The end of each segment.
+    ends: BTreeMap<SegmentId, Offset>,
+    /// The largest number of offsets that a segment has had. It limits the search for an offset.
+    max_span: i64,
+    /// The offsets of finished segments whose deletion has started, and their leader epochs.
+    /// Sorted, and joined where they touch.
+    pub(super) deleted: Vec<(i32, Range<Offset>)>,
+}
+
+/// Consecutive offsets of a log, and where they are in the store.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Piece {
+    /// The offsets. A read of the segment must not go beyond them.
+    pub offsets: Range<Offset>,
+    /// The segment, or `None` for a gap: no segment has the offsets.
+    pub segment: Option<Arc<RemoteSegment>>,
+}
+
+impl Catalog {
+    /// Applies the next record. Returns whether it has changed anything.
+    pub fn apply(&mut self, record: Record) -> bool {
+        match record {
+            Record::Added(segment) => self.add(segment),
+            Record::Changed { id, state, custom } => self.change(id, state, custom),
+        }
+    }
+
+    fn add(&mut self, segment: RemoteSegment) -> bool {
+        let Range { start, end } = segment.offsets;
+        let is_new = segment.state == SegmentState::CopyStarted && self.get(segment.id).is_none();
+        if is_new {
+            self.max_span = self.max_span.max(end.0.saturating_sub(start.0));
+            self.ends.insert(segment.id, end);
+            self.segments.insert((end, segment.id), Arc::new(segment));
+        }
+        is_new
+    }
+
+    fn change(&mut self, id: SegmentId, state: SegmentState, custom: Option<Vec<u8>>) -> bool {
+        let Some(former) = self.get(id).filter(|it| it.state.may_become(state)).cloned() else {
+            return false;
+        };
+        if former.is_finished() {
+            self.note_deleted(&former);
+        }
+        let key = (former.offsets.end, id);
+        if state == SegmentState::DeleteFinished {
+            self.segments.remove(&key);
+            self.ends.remove(&id);
+        } else {
+            let changed = RemoteSegment { state, custom, ..Arc::unwrap_or_clone(former) };
+            self.segments.insert(key, Arc::new(changed));
+        }
+        true
+    }
+
+    fn note_deleted(&mut self, segment: &RemoteSegment) {
+        self.deleted.extend(segment.runs());
+        self.deleted.sort_by_key(|(epoch, offsets)| (*epoch, offsets.start));
+        self.deleted.dedup_by(|(epoch, offsets), (former_epoch, former)| {
+            let touches = epoch == former_epoch && offsets.start <= former.end;
+            if touches {
+                former.end = former.end.max(offsets.end);
+            }
+            touches
+        });
+    }
+
+    /// Returns a segment, unless it is unknown or deleted completely.
+    pub fn get(&self, id: SegmentId) -> Option<&Arc<RemoteSegment>> {
+        self.segments.get(&(*self.ends.get(&id)?, id))
+    }
+
+    /// Returns the segments in any state, in the order of their ends.
+    pub fn segments(&self) -> impl DoubleEndedIterator<Item = &Arc<RemoteSegment>> {
+        self.segments.values()
+    }
+
+    /// Whether no segment may have objects.
+    pub fn is_empty(&self) -> bool {
+        self.segments.is_empty()
+    }
+
+    /// Whether the objects of a segment may be written. The uploader checks that with the latest
+    /// records just before they become visible: another broker may have given up the copy.
+    pub fn is_copying(&self, id: SegmentId) -> bool {
+        self.get(id).is_some_and(|segment| segment.state == SegmentState::CopyStarted)
+    }
+
+    /// Returns the segments that end after `offset`, in the order of their ends.
+    fn ending_after(&self, offset: Offset) -> impl Iterator<Item = &Arc<RemoteSegment>> {
+        let first = (Offset(offset.0.saturating_add(1)), SegmentId(Uuid::ZERO));
+        self.segments.range(first..).map(|(_, segment)| segment)
+    }
+
+    /// Returns the finished segments that have `offset`, in any history.
+    fn containing(&self, offset: Offset) -> impl Iterator<Item = &Arc<RemoteSegment>> {
+        let last_end = Offset(offset.0.saturating_add(self.max_span));
+        let near = self.ending_after(offset).take_while(move |it| it.offsets.end <= last_end);
+        near.filter(move |it| it.is_finished() && it.offsets.start <= offset)
+    }
+
+    /// Returns the offset up to which the segments that `log` [includes](Lineage::includes) reach
+    /// without a gap, if one begins at `from`. Otherwise returns `from`.
+    pub(super) fn covered_end(&self, log: Lineage<'_>, from: Offset) -> Offset {
+        let mut end = from;
+        while let Some(segment) = self.containing(end).find(|it| log.includes(it)) {
+            end = segment.offsets.end;
+        }
+        end
+    }
+
+    /// Returns the *tiered end*: the local records before it are in the store too.
+    pub fn tiered_end(&self, log: Lineage<'_>) -> Offset {
+        self.covered_end(log, log.local_start)
+    }
+
+    /// Returns the last offset in the store, for `ListOffsets` (KIP-1005).
+    pub fn last_tiered(&self, log: Lineage<'_>) -> Option<Offset> {
+        let end = self.tiered_end(log);
+        (end > log.start).then(|| Offset(end.0 - 1))
+    }
+
+    /// Divides the offsets of `log` from `from` to its local start among the remote segments.
+    ///
+    /// A fetch reads the first piece. A search by time, and one for the aborted transactions of a
+    /// fetch, pass all of them, and then the local segments. None of them may skip a gap.
+    pub fn pieces(&self, log: Lineage<'_>, from: Offset) -> impl Iterator<Item = Piece> {
+        let mut rest = from.max(log.start)..log.local_start;
+        std::iter::from_fn(move || {
+            let piece = (!rest.is_empty()).then(|| self.first_piece(log, &rest))?;
+            rest.start = piece.offsets.end;
+            Some(piece)
+        })
+    }
+
+    fn first_piece(&self, log: Lineage<'_>, offsets: &Range<Offset>) -> Piece {
+        let readable = |segment: &RemoteSegment| {
+            intersection(offsets, &(segment.offsets.start..log.common_end(segment)?))
+        };
+        for segment in self.containing(offsets.start) {
+            if let Some(offsets) = readable(segment) {
+                return Piece { offsets, segment: Some(segment.clone()) };
+            }
+        }
+        let later = self.ending_after(offsets.start).filter(|it| it.is_finished());
+        let next = later.filter_map(|it| readable(it)).map(|it| it.start).min();
+        Piece { offsets: offsets.start..next.unwrap_or(offsets.end), segment: None }
+    }
+
+    /// Returns the leader epochs of `log` with earlier ones, if it lacks some that remote segments
+    /// have. The caller stores them before any other decision.
+    pub fn completed_epochs(&self, log: Lineage<'_>) -> Option<Epochs> {
+        let mut epochs = log.epochs.to_vec();
+        loop {
+            let extended = Lineage { epochs: &epochs, ..log };
+            let Some(earlier) = self.epochs_before(extended) else { break };
+            epochs.splice(..0, earlier);
+            epochs.dedup_by_key(|(epoch, _)| *epoch);
+        }
+        (epochs != log.epochs).then(|| Epochs::from_entries(epochs).ok()).flatten()
+    }
+
+    /// Returns the epochs of the segment before the first epoch of `log`. If several histories end
+    /// there, the latest one counts.
+    fn epochs_before(&self, log: Lineage<'_>) -> Option<Vec<(i32, i64)>> {
+        let missing = Some(log.without_epochs()).filter(|it| !it.is_empty())?;
+        let first_epoch = log.epochs.first().map_or(i32::MAX, |(epoch, _)| *epoch);
+        let continues = |segment: &&Arc<RemoteSegment>| {
+            segment.offsets.end == missing.end || log.common_end(segment).is_some()
+        };
+        let epochs = |segment: &Arc<RemoteSegment>| {
+            let entry = |(epoch, offsets)| Some((epoch, intersection(&offsets, &missing)?.start.0));
+            segment.runs().filter_map(entry).collect::<Vec<_>>()
+        };
+        let last_epoch = |epochs: &Vec<(i32, i64)>| epochs.last().map(|(epoch, _)| *epoch);
+        let candidates = self.containing(Offset(missing.end.0 - 1)).filter(continues).map(epochs);
+        let earlier = candidates.filter(|it| last_epoch(it).is_some_and(|it| it <= first_epoch));
+        earlier.max_by_key(last_epoch)
+    }
+}

@@ -1,0 +1,42 @@
+//! Tiered storage: a log whose older segments are in an object store (KIP-405, 950, 1005, 1023).
+//!
+//! ```text
+//!  log start         local start      tiered end        log end
+//!      |------------------|----------------|---------------|
+//!       only in the store      in both        only on disk
+//! ```
+//!
+//! The leader copies complete segments to the store. Each change of a [`RemoteSegment`] is a
+//! [`Record`] in [`METADATA_TOPIC`], which every replica applies to its [`Catalog`]. Nothing fences
+//! a former leader, and a catalog may be behind. So each decision here is safe if it is made with
+//! an old catalog, and if it takes effect late:
+//!
+//! * Only stable records are uploaded, under a new id: [`Tiers::next_upload`].
+//! * A replica deletes a local segment only if finished copies of its own [`Lineage`] have the
+//!   offsets: [`Tiers::local_expiry`]. That never moves the log start offset.
+//! * Retention moves the log start offset first: [`Tiers::retention_start`]. A remote segment is
+//!   deleted when every replica that can be elected starts behind it, or when finished copies
+//!   replace it: [`Catalog::unneeded`].
+//! * The segments of a topic that is deleted, or no longer tiered, are [`Catalog::orphans`].
+//! * The objects of a segment are removed twice, because a write may complete late: [`Removal`].
+//! * A replica that ends before its leader's local start continues behind a remote segment, with
+//!   its leader epochs and producers: [`LeaderStarts`].
+//!
+//! A decision needs a catalog that is *loaded*: this process has once read its records up to the
+//! high watermark. It then has every record that the state of the local log is based on.
+
+mod bootstrap;
+mod catalog;
+mod deletion;
+mod lineage;
+mod policy;
+mod segment;
+mod tiers;
+
+pub use bootstrap::LeaderStarts;
+pub use catalog::{Catalog, Piece};
+pub use deletion::{Absence, Removal};
+pub use lineage::Lineage;
+pub use policy::{METADATA_TOPIC, Policy, is_tiered, start_without_tiering};
+pub use segment::{Record, RemoteSegment, SegmentId, SegmentState};
+pub use tiers::{LocalExpiry, LocalSegment, Tiers, Upload};
