@@ -1,4 +1,4 @@
-//! Java's hash of strings, on which Kafka's choice of coordinators and the order of some of its
+//! The hashes on which Kafka's choice of coordinators and partitions, and the order of some of its
 //! records and lists depend.
 
 /// Returns `String.hashCode()`.
@@ -13,6 +13,25 @@ pub fn hash_map_bucket(key: &str, entries: usize) -> usize {
     let buckets = (entries * 4).div_ceil(3).next_power_of_two().max(16);
     let hash = hash_code(key).cast_unsigned();
     (hash ^ (hash >> 16)) as usize & (buckets - 1)
+}
+
+/// Returns `MurmurHash2` with Kafka's seed, which selects partitions.
+#[inline]
+pub fn murmur2(data: &[u8]) -> u32 {
+    const MULTIPLIER: u32 = 0x5bd1_e995;
+    let mut hash = 0x9747_b28c ^ data.len() as u32;
+    let (words, rest) = data.as_chunks::<4>();
+    for word in words {
+        let word = u32::from_le_bytes(*word).wrapping_mul(MULTIPLIER);
+        let word = (word ^ (word >> 24)).wrapping_mul(MULTIPLIER);
+        hash = hash.wrapping_mul(MULTIPLIER) ^ word;
+    }
+    if !rest.is_empty() {
+        let byte = |word: u32, byte: &u8| word << 8 | u32::from(*byte);
+        hash = (hash ^ rest.iter().rev().fold(0, byte)).wrapping_mul(MULTIPLIER);
+    }
+    hash = (hash ^ (hash >> 13)).wrapping_mul(MULTIPLIER);
+    hash ^ (hash >> 15)
 }
 
 #[cfg(all(test, not(feature = "model")))]

@@ -9,5 +9,6 @@ pub mod metadata;
 #[cfg(feature = "mutants")]
 pub mod mutant;
 mod pattern;
+pub mod remote_log;
 
 pub use pattern::is_regex;

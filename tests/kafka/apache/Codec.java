@@ -44,7 +44,8 @@ public class Codec {
 
     private static Message named(String name) throws Exception {
         for (String path : List.of("common.message." + name + "Data", "common.message." + name, "common.metadata." + name,
-                "coordinator.group.generated." + name, "coordinator.transaction.generated." + name, "coordinator.share.generated." + name)) {
+                "coordinator.group.generated." + name, "coordinator.transaction.generated." + name, "coordinator.share.generated." + name,
+                "server.log.remote.metadata.storage.generated." + name)) {
             try {
                 return (Message) Class.forName("org.apache.kafka." + path).getDeclaredConstructor().newInstance();
             } catch (ClassNotFoundException e) {

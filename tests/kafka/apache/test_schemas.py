@@ -23,6 +23,8 @@ OWN_KEYS = 20000
 OWN_MESSAGES = [name for name, schema in schemas().items() if (schema.key or 0) >= OWN_KEYS]
 # The record types of control batches are in no schema; KIP-595, KIP-630 and KIP-853 number them.
 CONTROL = {"LeaderChangeMessage": 2, "SnapshotHeaderRecord": 3, "SnapshotFooterRecord": 4, "KRaftVersionRecord": 5, "VotersRecord": 6}
+# Kafka declares the records of __remote_log_metadata like those of the metadata log.
+REMOTE_LOG = ("RemoteLogSegmentMetadataRecord", "RemoteLogSegmentMetadataUpdateRecord")
 # Fields that Kafka has renamed, with our names: these are public items.
 FORMER_NAMES = {("TxnOffsetCommitRequest", "GenerationIdOrMemberEpoch"): "GenerationId"}
 
@@ -32,10 +34,10 @@ def kafka_schemas():
     """The JSON of every schema in Kafka's jars, by name."""
     jars = Path(kafka_tool("install").stdout.strip())
     texts = []
-    for jar in ("kafka-clients", "kafka-metadata", "kafka-group-coordinator", "kafka-transaction-coordinator", "kafka-share-coordinator"):
+    for jar in ("kafka-clients", "kafka-metadata", "kafka-group-coordinator", "kafka-transaction-coordinator", "kafka-share-coordinator", "kafka-storage"):
         (path,) = (path for path in jars.iterdir() if re.fullmatch(rf"{jar}-[\d.]+\.jar", path.name))
         with zipfile.ZipFile(path) as archive:
-            texts += [archive.read(name).decode() for name in archive.namelist() if re.fullmatch(r"common/(message|metadata)/\w+\.json", name)]
+            texts += [archive.read(name).decode() for name in archive.namelist() if re.fullmatch(rf"(common/(message|metadata)/\w+|message/({'|'.join(REMOTE_LOG)}))\.json", name)]
     # Removes comments, but not within strings.
     parsed = (json.loads(re.sub(r'("(?:[^"\\]|\\.)*")|//[^\n]*', lambda m: m[1] or "", text)) for text in texts)
     return {schema["name"]: schema for schema in parsed}
@@ -63,6 +65,8 @@ def convert_field(theirs) -> Field:
 def convert(theirs) -> Schema:
     name, versions = theirs["name"], version_range(theirs["validVersions"])
     kind, key = ("control", CONTROL[name]) if name in CONTROL else (theirs["type"], theirs.get("apiKey"))
+    if name in REMOTE_LOG:
+        kind, key = "data", None
     schema = Schema(name, kind, key, versions[:-1] if theirs.get("latestVersionUnstable") else versions, version_range(theirs["flexibleVersions"]))
 
     def add(struct, fields):

@@ -4,28 +4,11 @@
 use std::hash::{BuildHasher, Hasher};
 
 use kraftig_host::hash::RandomState;
+use kraftig_spec::java::murmur2;
 
 /// Returns the partition of a key.
 pub(super) fn partition_of(key: &[u8], partitions: usize) -> usize {
     (murmur2(key) & 0x7fff_ffff) as usize % partitions
-}
-
-/// `MurmurHash2` with Kafka's seed.
-fn murmur2(data: &[u8]) -> u32 {
-    const MULTIPLIER: u32 = 0x5bd1_e995;
-    let mut hash = 0x9747_b28c ^ data.len() as u32;
-    let (words, rest) = data.as_chunks::<4>();
-    for word in words {
-        let word = u32::from_le_bytes(*word).wrapping_mul(MULTIPLIER);
-        let word = (word ^ (word >> 24)).wrapping_mul(MULTIPLIER);
-        hash = hash.wrapping_mul(MULTIPLIER) ^ word;
-    }
-    if !rest.is_empty() {
-        let byte = |word: u32, byte: &u8| word << 8 | u32::from(*byte);
-        hash = (hash ^ rest.iter().rev().fold(0, byte)).wrapping_mul(MULTIPLIER);
-    }
-    hash = (hash ^ (hash >> 13)).wrapping_mul(MULTIPLIER);
-    hash ^ (hash >> 15)
 }
 
 /// The partition for records without a key. It changes after `batch.size` bytes, so that batches
