@@ -1,7 +1,35 @@
 //! The objects of tiered segments, and the interface of their stores.
 //!
+//! A segment is three objects, in the format of Aiven's plugin for Apache Kafka:
+//!
+//! | suffix of the key | contents |
+//! |---|---|
+//! | `.log` | its record batches |
+//! | `.indexes` | its [`Indexes`], one after the other |
+//! | `.rsm-manifest` | its [`Manifest`], which locates the data in the other two |
+//!
+//! [`Objects`] reads and writes them in any [`Store`], with a deadline for each call. It uses no
+//! threads and only the clock of tokio, so it also runs in the simulation.
+//!
 //! This crate depends on no other one of the workspace, so it is compiled only once.
 
+mod chunks;
+mod directory;
+mod manifest;
+mod name;
+mod objects;
+mod place;
 mod store;
+#[cfg(test)]
+mod tests;
+mod threads;
+mod writer;
 
+pub use directory::directory;
+pub use manifest::{Description, Index, Indexes, Manifest};
+pub use name::Name;
+pub use objects::Objects;
+pub use place::{Credentials, Place, S3, Stores};
 pub use store::{Failure, MIN_PART_BYTES, Parts, Reply, Store, StoreError};
+pub use threads::{Caller, Threads};
+pub use writer::{PART_BYTES, Writer};

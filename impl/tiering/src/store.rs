@@ -18,7 +18,7 @@ pub trait Store: Debug + Send + Sync {
     /// Checks that the place exists and that the credentials are accepted.
     fn check(&self) -> Reply<'_, ()>;
 
-    /// Reads a range of an object, or less if it ends in that range.
+    /// Reads a range of an object, or less if it ends before the end of that range.
     fn get<'a>(&'a self, key: &'a str, range: Range<u64>) -> Reply<'a, Bytes>;
 
     /// Writes an object, or replaces it.
@@ -51,6 +51,13 @@ pub struct StoreError {
     pub failure: Failure,
     /// What has happened, and to which object. It contains no secret.
     pub message: String,
+}
+
+impl StoreError {
+    /// Returns the error for an object that is damaged or not supported.
+    pub(crate) fn unreadable(key: &str, reason: &str) -> Self {
+        Self { failure: Failure::Unreadable, message: format!("Cannot use {key}: {reason}") }
+    }
 }
 
 /// The kind of a failed call.

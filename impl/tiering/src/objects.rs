@@ -1,0 +1,120 @@
+//! Reads and removes the objects of segments.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::manifest::MAX_MANIFEST_BYTES;
+use crate::name::Keys;
+use crate::{Failure, Index, Manifest, Name, Reply, Store, StoreError, Writer};
+
+/// The segments in a store. Each call of the store has a deadline.
+#[derive(Clone, Debug)]
+pub struct Objects {
+    pub(crate) store: Arc<dyn Store>,
+    prefix: String,
+    pub(crate) chunk_bytes: u64,
+    timeout: Duration,
+}
+
+impl Objects {
+    /// Returns the segments whose keys start with `prefix`. `chunk_bytes` is recorded in new
+    /// manifests: it is the unit in which the plugin downloads a segment.
+    pub fn new(store: Arc<dyn Store>, prefix: String, chunk_bytes: u32, timeout: Duration) -> Self {
+        Self { store, prefix, chunk_bytes: chunk_bytes.max(1).into(), timeout }
+    }
+
+    /// Checks that the place exists and that the credentials are accepted.
+    pub fn check(&self) -> Reply<'_, ()> {
+        Box::pin(self.in_time("reach", "the store", self.store.check()))
+    }
+
+    /// Begins the upload of a segment, without any I/O.
+    pub fn writer(&self, name: Name) -> Writer {
+        Writer::new(self.clone(), name)
+    }
+
+    /// Downloads the manifest of a segment. An encrypted one is [`Failure::Unreadable`].
+    pub fn manifest<'a>(&'a self, name: &'a Name) -> Reply<'a, Manifest> {
+        Box::pin(async move {
+            let key = self.keys(name)?.manifest;
+            let range = Range { start: 0, end: MAX_MANIFEST_BYTES + 1 };
+            let bytes = self.in_time("read", &key, self.store.get(&key, range)).await?;
+            Manifest::parse(&bytes).map_err(|reason| StoreError::unreadable(&key, reason))
+        })
+    }
+
+    /// Downloads an index. It is empty if the segment has none.
+    pub fn index<'a>(
+        &'a self,
+        name: &'a Name,
+        manifest: &'a Manifest,
+        index: Index,
+    ) -> Reply<'a, Bytes> {
+        Box::pin(async move {
+            let key = self.keys(name)?.indexes;
+            self.get_exactly(&key, manifest.range_of(index)).await
+        })
+    }
+
+    /// Downloads a range of a segment's batches, up to its [size](Manifest::size). The caller
+    /// verifies them.
+    pub fn read<'a>(
+        &'a self,
+        name: &'a Name,
+        manifest: &'a Manifest,
+        range: Range<u64>,
+    ) -> Reply<'a, Bytes> {
+        Box::pin(async move {
+            let key = self.keys(name)?.log;
+            let range = range.start..range.end.min(manifest.size());
+            let Some(chunks) = manifest.chunks.as_ref().filter(|_| !range.is_empty()) else {
+                return self.get_exactly(&key, range).await;
+            };
+            let frames = self.get_exactly(&key, chunks.frames_of(&range)).await?;
+            let bytes = chunks.decompress(&range, &frames).map(Bytes::from);
+            bytes.ok_or_else(|| StoreError::unreadable(&key, "a compressed chunk is damaged"))
+        })
+    }
+
+    /// Removes the objects of a segment. They need not exist.
+    pub fn remove<'a>(&'a self, name: &'a Name) -> Reply<'a, ()> {
+        Box::pin(async move {
+            let Keys { log, indexes, manifest } = self.keys(name)?;
+            let keys = [log, indexes, manifest];
+            self.in_time("remove", &keys[0], self.store.remove(&keys)).await
+        })
+    }
+
+    pub(crate) fn keys(&self, name: &Name) -> Result<Keys, StoreError> {
+        name.keys(&self.prefix)
+    }
+
+    async fn get_exactly(&self, key: &str, range: Range<u64>) -> Result<Bytes, StoreError> {
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        let size = range.end - range.start;
+        let bytes = self.in_time("read", key, self.store.get(key, range)).await?;
+        if bytes.len() as u64 != size {
+            return Err(StoreError::unreadable(key, "it is shorter than its manifest states"));
+        }
+        Ok(bytes)
+    }
+
+    /// Waits for a call of the store until its deadline.
+    pub(crate) async fn in_time<T>(
+        &self,
+        verb: &str,
+        object: &str,
+        call: Reply<'_, T>,
+    ) -> Result<T, StoreError> {
+        tokio::time::timeout(self.timeout, call).await.unwrap_or_else(|_| {
+            let timeout_ms = self.timeout.as_millis();
+            let message = format!("Cannot {verb} {object}: no response within {timeout_ms} ms");
+            Err(StoreError { failure: Failure::Unavailable, message })
+        })
+    }
+}

@@ -1,0 +1,114 @@
+//! Uploads the objects of a segment.
+
+use std::fmt;
+
+use bytes::Bytes;
+
+use crate::{Description, Indexes, Manifest, Name, Objects, Parts, Reply, StoreError, manifest};
+
+/// The size of each part of a segment but the last one.
+pub const PART_BYTES: usize = 8 << 20;
+
+/// The upload of a segment. It ends with [`finish`](Self::finish) or [`abort`](Self::abort): if it
+/// is only dropped, the store may keep its parts.
+pub struct Writer {
+    objects: Objects,
+    name: Name,
+    /// A first part that is short. If no other part follows, it is written with a single call.
+    held: Option<Bytes>,
+    parts: Option<Box<dyn Parts>>,
+    /// The size of all parts. `None` after an `add` that has failed or was cancelled, because the
+    /// store may or may not have its part.
+    size: Option<u64>,
+}
+
+impl Writer {
+    pub(crate) fn new(objects: Objects, name: Name) -> Self {
+        Self { objects, name, held: None, parts: None, size: Some(0) }
+    }
+
+    /// Uploads the next part of the batches, without making an object visible. After an error, the
+    /// upload cannot be finished.
+    pub fn add(&mut self, part: Bytes) -> Reply<'_, ()> {
+        Box::pin(async move {
+            let Self { objects, name, held, parts, size } = self;
+            let key = objects.keys(name)?.log;
+            let before = size.take().ok_or_else(|| incomplete(&key))?;
+            let after = before + part.len() as u64;
+            if before == 0 && part.len() < PART_BYTES {
+                *held = Some(part);
+            } else {
+                let parts = if let Some(parts) = parts {
+                    parts
+                } else {
+                    parts.insert(
+                        objects.in_time("write", &key, objects.store.put_parts(&key)).await?,
+                    )
+                };
+                for part in held.take().into_iter().chain([part]) {
+                    objects.in_time("write", &key, parts.add(part)).await?;
+                }
+            }
+            *size = Some(after);
+            Ok(())
+        })
+    }
+
+    /// Makes the batches visible, then the indexes, then the manifest. That takes three calls of
+    /// the store. After an error, some of the objects may exist.
+    pub fn finish(mut self, indexes: Indexes, description: Description) -> Reply<'static, ()> {
+        Box::pin(async move {
+            let result = self.write_objects(&indexes, &description).await;
+            if result.is_err() {
+                // The first error is the cause.
+                let _ = self.abort().await;
+            }
+            result
+        })
+    }
+
+    /// Discards the parts.
+    pub fn abort(self) -> Reply<'static, ()> {
+        let Self { objects, name, parts, .. } = self;
+        Box::pin(async move {
+            let Some(mut parts) = parts else { return Ok(()) };
+            let key = objects.keys(&name)?.log;
+            objects.in_time("discard the parts of", &key, parts.abort()).await
+        })
+    }
+
+    async fn write_objects(
+        &mut self,
+        indexes: &Indexes,
+        description: &Description,
+    ) -> Result<(), StoreError> {
+        let Self { objects, name, held, parts, size } = self;
+        let keys = objects.keys(name)?;
+        if *size != Some(description.size) {
+            return Err(incomplete(&keys.log));
+        }
+        let manifest = manifest::encode(name, indexes, description, objects.chunk_bytes);
+        // A segment beyond the limits of readers must stay on the disk.
+        Manifest::parse(&manifest).map_err(|why| StoreError::unreadable(&keys.manifest, why))?;
+        let log = match parts.as_mut() {
+            Some(parts) => parts.finish(),
+            None => objects.store.put(&keys.log, held.take().unwrap_or_default()),
+        };
+        objects.in_time("write", &keys.log, log).await?;
+        *parts = None;
+        for (key, bytes) in [(&keys.indexes, indexes.concatenated()), (&keys.manifest, manifest)] {
+            objects.in_time("write", key, objects.store.put(key, bytes)).await?;
+        }
+        Ok(())
+    }
+}
+
+fn incomplete(key: &str) -> StoreError {
+    StoreError::unreadable(key, "the uploaded parts are not the whole segment")
+}
+
+impl fmt::Debug for Writer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Writer").field("name", &self.name).finish_non_exhaustive()
+    }
+}
