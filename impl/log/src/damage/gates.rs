@@ -24,6 +24,13 @@ impl Log {
         unverified.map(|it| it.base).find(|base| self.manifest().entry(*base).is_none())
     }
 
+    /// Like [`unverified_for`](Self::unverified_for), before an [export](Self::export) of the
+    /// segment at `base`. That also reads its batches below the log start offset.
+    pub fn unverified_for_export(&self, base: i64) -> Option<i64> {
+        let segment = &self.segments[self.segment_at(base)];
+        (segment.base == base && !segment.is_verified()).then_some(base)
+    }
+
     /// Like [`unverified_for`](Self::unverified_for), before a [search](Self::search_by_time).
     pub fn unverified_for_time(&self, timestamp: Option<i64>) -> Option<i64> {
         let first = self.segment_at(self.start);

@@ -18,7 +18,7 @@ use crate::storage::{Key, TopicRef};
 /// The first version with topic ids. With a name, the records might be those of a deleted topic.
 pub(super) const FETCH_VERSION: i16 = 13;
 /// Kafka's replica id for a consumer that is no application.
-const DEBUGGER: i32 = -2;
+pub(super) const DEBUGGER: i32 = -2;
 /// Maximum size of the records of a response, unless the first batch is larger.
 const MAX_BYTES: i32 = 1 << 20;
 /// The `PurgeCount` of a response whose `PurgedEnd` is valid. Both are 0 in one of Kafka.

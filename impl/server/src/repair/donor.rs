@@ -12,8 +12,9 @@ use kraftig_wire::messages::fetch_request::FetchRequest;
 use kraftig_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use tokio::time::sleep;
 
-use super::donation::{FETCH_VERSION, request};
+use super::donation::{DEBUGGER, FETCH_VERSION, request};
 use crate::broker::{Broker, Peer};
+use crate::replication::Bound;
 use crate::storage::Partition;
 use crate::warnings::warn_occasionally;
 
@@ -76,6 +77,16 @@ impl Donor {
         let bytes = found.records.as_deref().unwrap_or_default().len() as u64;
         sleep(Duration::from_micros(bytes * 1_000_000 / self.bytes_per_second)).await;
         Ok(found)
+    }
+
+    /// Returns the first offset on the donor's disk.
+    pub(super) async fn local_start(&mut self, partition: &Partition) -> Result<i64, ErrorCode> {
+        if !self.is_reachable {
+            return Err(ErrorCode::NETWORK_EXCEPTION);
+        }
+        let request = &Bound::LocalStart.request(DEBUGGER, partition, -1);
+        let sent = self.peer.request(|connection| async move { connection.send(request).await });
+        Bound::offset_in(&sent.await.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?)
     }
 
     /// Returns the holes of the donor's replica. Kafka's brokers report none.

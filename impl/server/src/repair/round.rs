@@ -173,16 +173,18 @@ impl<'a> Round<'a> {
         Obstacle::NoDonor
     }
 
-    /// Reads the records of `source` that either replica knows to be committed, with their
-    /// checksums. Returns its log start offset.
+    /// Reads the records on the disk of `source` that either replica knows to be committed, with
+    /// their checksums. Returns its log start offset.
     async fn read_all(&self, source: &mut Donor) -> Result<i64, ErrorCode> {
         let partition = self.partition;
         let own = partition.offsets().ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
-        let first = source.fetch(partition, own.start).await?;
+        let is_tiered = partition.config().tiering.is_some();
+        let local_start = if is_tiered { source.local_start(partition).await? } else { 0 };
+        let first = source.fetch(partition, own.start.max(local_start)).await?;
         // Records that are committed in the meantime are on the ISR, which lacks this replica.
         let committed = own.high_watermark.max(first.high_watermark);
         let start = first.log_start_offset;
-        let mut offset = start;
+        let mut offset = start.max(local_start);
         while offset < committed {
             let batches = source.fetch(partition, offset).await?.records.unwrap_or_default();
             let end = end_of_batches(valid_prefix(&batches));

@@ -1,5 +1,6 @@
 //! Replication: fetches partitions from their leaders, and reports ISR changes to the controller.
 
+mod bounds;
 mod fetcher;
 mod isr;
 mod session;
@@ -15,12 +16,15 @@ use tokio::task::JoinSet;
 
 use crate::broker::Broker;
 use crate::storage::Partition;
-use fetcher::{Fetcher, Inbox, Lane, Lanes};
+use crate::tiering::Tiering;
+use fetcher::{Bootstraps, Fetcher, Inbox, Lane, Lanes};
+
+pub(crate) use bounds::Bound;
 
 /// Runs all tasks of replication. Never returns.
-pub(crate) async fn run(broker: Arc<Broker>) {
+pub(crate) async fn run(broker: Arc<Broker>, tiering: Option<Arc<Tiering>>) {
     tokio::join!(
-        follow(&broker),
+        follow(&broker, tiering.map(Bootstraps::new)),
         isr::alter(&broker),
         isr::recheck_high_watermark(&broker),
         isr::drop_lagging(&broker)
@@ -29,7 +33,7 @@ pub(crate) async fn run(broker: Arc<Broker>) {
 
 /// Assigns each partition to one of `num.replica.fetchers` pairs of fetchers for its leader. Each
 /// fetcher has its own connection.
-async fn follow(broker: &Arc<Broker>) {
+async fn follow(broker: &Arc<Broker>, bootstraps: Option<Arc<Bootstraps>>) {
     let mut tasks = JoinSet::new();
     let mut fetchers: HashMap<(NodeId, u64), Arc<Inbox>> = HashMap::default();
     loop {
@@ -43,7 +47,7 @@ async fn follow(broker: &Arc<Broker>) {
             let place = place(&partition, broker.config.replication.fetchers);
             let inbox = fetchers.entry((leader, place)).or_insert_with(|| {
                 let lanes = Arc::new(Lanes::default());
-                for fetcher in Fetcher::pair(broker, leader, &lanes) {
+                for fetcher in Fetcher::pair(broker, leader, &lanes, bootstraps.as_ref()) {
                     spawn_in(&mut tasks, fetcher.run());
                 }
                 lanes.inbox(Lane::Main).clone()

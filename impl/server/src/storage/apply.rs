@@ -452,6 +452,11 @@ impl ReplicaManager {
                 self.cluster.clone(),
             );
             partition.notice_at_start(new.is_emptied);
+            if new.config.tiering.is_some() {
+                partition.register_as_tiered(true);
+            } else {
+                partition.drop_remote_part(now);
+            }
             partition.update_metadata(known);
             (Arc::new(partition), is_made)
         });
@@ -641,6 +646,7 @@ impl ReplicaManager {
                 Some(Ok(None)) | None => {}
             }
             self.cluster.damages.forget(partition.key());
+            partition.register_as_tiered(false);
             self.past_traffic.add_all(&partition.traffic);
         }
         self.more_deleted.notify_one();

@@ -271,7 +271,7 @@ impl ReplicaManager {
         for partition in self.partitions() {
             let config = partition.config();
             let id = (partition.topic_id, partition.index);
-            if !config.compacted
+            if !config.runs_compaction()
                 || claims.is_uncleanable(id)
                 || is_moving(&partition)
                 || partition.is_contained()

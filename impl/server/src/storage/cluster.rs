@@ -18,6 +18,7 @@ use super::throttle::Throttles;
 use super::trace::Tracer;
 use super::traffic::IsrChanges;
 use super::verifier::Verifier;
+use super::{Catalogs, RemoteReads};
 use crate::config::Config;
 
 /// A partition, identified by topic id and index.
@@ -58,6 +59,10 @@ pub(super) struct Cluster {
     pub(super) assignments: Arc<Assignments>,
     pub(super) damages: Damages,
     pub(super) verifier: Verifier,
+    /// The replicas of tiered topics. Like the next two, it is locked after a partition.
+    pub(super) tiered: Mutex<BTreeSet<Key>>,
+    pub(super) catalogs: Catalogs,
+    pub(super) remote_reads: RemoteReads,
     /// Traces the steps of the replicas, if enabled.
     pub(super) tracer: OnceLock<Arc<Tracer>>,
 }
@@ -82,6 +87,9 @@ impl Cluster {
             assignments: Arc::default(),
             damages: Damages::default(),
             verifier: Verifier::default(),
+            tiered: Mutex::default(),
+            catalogs: Catalogs::default(),
+            remote_reads: RemoteReads::default(),
             tracer: OnceLock::new(),
         }
     }

@@ -4,6 +4,7 @@
 mod apply;
 mod assignments;
 mod brake;
+mod catalogs;
 mod checkpoints;
 mod cleaner;
 mod cluster;
@@ -18,6 +19,7 @@ mod on_first_use;
 mod partition;
 mod placement;
 mod recovery;
+mod remote_reads;
 mod renames;
 mod roles;
 mod scrub;
@@ -43,6 +45,7 @@ use kraftig_host::clock::{self, Instant};
 use kraftig_host::hash::{HashMap, HashSet};
 use kraftig_host::sync::{lock, read_lock, write_lock};
 use kraftig_host::thread;
+use kraftig_log::Known;
 use kraftig_log::disk::{self, DiskError};
 use kraftig_log::partition_dir::PartitionDir;
 use kraftig_spec::broker::trace::Moment;
@@ -68,15 +71,17 @@ use recovery::{Contents, Found, Opening, Replicas};
 use scrub::Scrub;
 use topic_config::TopicConfig;
 
+pub(crate) use catalogs::Catalogs;
 pub(crate) use cluster::Key;
 pub(crate) use flush::flush;
 pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 pub(crate) use observe::{describe_batches, trace_shutdown_files};
 pub(crate) use partition::{
-    Appended, Commit, FetchPosition, Leadership, Next, Offered, Partition, Readable, ReplicaFetch,
-    Source, Taken, Visible, Waiter, Wanted,
+    Appended, Backlog, Commit, FetchPosition, Leadership, Next, Offered, Partition, Readable,
+    ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
 };
 pub use recovery::OpenError;
+pub(crate) use remote_reads::RemoteReads;
 use trace::Tracer;
 pub(crate) use traffic::{COUNTS, Count, Extent, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
@@ -107,6 +112,8 @@ pub struct ReplicaManager {
     topics: RwLock<Topics>,
     /// Whether each of `directories` had a clean shutdown.
     clean: Vec<bool>,
+    /// Whether this broker has tiered storage. Logs are opened before their topics are known.
+    may_be_tiered: bool,
     /// Number of threads that open the partitions of a directory.
     recovery_threads: usize,
     /// The replicas found in each of `directories`, until the first image is applied.
@@ -215,6 +222,7 @@ impl ReplicaManager {
             directory_gone,
             topics: RwLock::default(),
             clean: directories.iter().map(|dir| dir.clean).collect(),
+            may_be_tiered: config.tiering.is_some(),
             recovery_threads: recovery_threads(config),
             found: Mutex::default(),
             strays: Mutex::default(),
@@ -257,8 +265,10 @@ impl ReplicaManager {
         for ((directory, mut contents), clean) in
             self.directories.iter().zip(contents).zip(&self.clean)
         {
+            let common =
+                Known { clean: *clean, may_be_tiered: self.may_be_tiered, ..Known::default() };
             let (replicas, is_complete) =
-                recovery::open(directory, &contents, *clean, &config, threads, &opening);
+                recovery::open(directory, &contents, common, &config, threads, &opening);
             if is_complete {
                 lock(&self.unrecovered).remove(&*directory.path);
             }

@@ -326,11 +326,12 @@ impl Found {
 /// The replicas of a log directory, by topic and partition.
 pub(super) type Replicas = HashMap<String, BTreeMap<i32, Found>>;
 
-/// Opens the replicas of a log directory. Returns them, and whether all of them are open.
+/// Opens the replicas of a log directory. Returns them, and whether all of them are open. `common`
+/// lacks only the offsets from the checkpoints.
 pub(super) fn open(
     directory: &Arc<LogDirectory>,
     contents: &Contents,
-    clean: bool,
+    common: Known,
     config: &Arc<LogConfig>,
     threads: usize,
     opening: &Opening<'_>,
@@ -349,7 +350,7 @@ pub(super) fn open(
     let compacted = LazyCell::new(|| offsets(CLEANER));
     // Log start offsets count as stored from now on. A crash may have interrupted their flush.
     let flush = || disk::sync_dir(&directory.path).map_err(LogError::from);
-    if !clean
+    if !common.clean
         && !starts.is_empty()
         && let Some(Err(error)) = opening.retry_until_done(directory, flush)
     {
@@ -359,12 +360,11 @@ pub(super) fn open(
     let opened = in_parallel(&contents.replicas, threads, |replica| {
         let key = (replica.topic.clone(), replica.index);
         let known = Known {
-            clean,
             recovery_point: recovery_points.get(&key).copied().unwrap_or_default(),
             start_offset: starts.get(&key).copied().unwrap_or_default(),
-            contiguous: false,
             high_watermark: high_watermarks.get(&key).copied().unwrap_or_default(),
             compacted_end: cleaned.get(&key).copied().unwrap_or_default(),
+            ..common
         };
         if let Some(other) = &replica.duplicate {
             let (path, other) = (replica.path.clone(), other.clone());
@@ -432,7 +432,7 @@ fn open_log(
         return Ok(None);
     }
     let (log, recovery) = Log::open(path, known, config.clone(), now)?;
-    if !known.clean && log.start_offset() > known.start_offset {
+    if !known.clean && log.log_start() > known.start_offset {
         // Its start offset counts as stored, but the removal of segments may not be durable yet.
         disk::sync_dir(path)?;
     }
@@ -453,7 +453,7 @@ pub(super) fn log_recovery(topic: &str, index: i32, log: &Log, recovery: &krafti
         tracing::warn!(
             "{topic}-{index}: {LOG_START} has {start}, but the log ends at {}. It starts at {} instead",
             log.end_offset(),
-            log.start_offset()
+            log.log_start()
         );
     }
 }
@@ -493,6 +493,7 @@ pub(super) fn finish_move(
     found: &mut FoundIn,
     topic: &Topic,
     index: i32,
+    may_be_tiered: bool,
 ) -> Option<Found> {
     if found.futures.is_empty() || directory.is_offline() {
         return None;
@@ -515,7 +516,8 @@ pub(super) fn finish_move(
     let is_incomplete = copy::is_incomplete(&future);
     let recovery_point = if is_incomplete { 0 } else { offset(RECOVERY_POINT) };
     let (start_offset, high_watermark) = (offset(LOG_START), offset(REPLICATION));
-    let known = Known { recovery_point, start_offset, high_watermark, ..Known::default() };
+    let known =
+        Known { recovery_point, start_offset, high_watermark, may_be_tiered, ..Known::default() };
     let renamed = disk::rename(&future, &path).and_then(|()| disk::sync_dir(&directory.path));
     let opened = renamed.map_err(LogError::from);
     let opened = opened.and_then(|()| Log::open(&path, known, config, now_ms()));
@@ -644,7 +646,7 @@ mod tests {
             checkpoint::write_offsets(&path.path().join(name), [("t", 0, 2)].into_iter()).unwrap();
         }
         let (contents, stops) = (Contents::list(path.path()).unwrap(), AtomicBool::new(false));
-        open(&Arc::new(directory), &contents, false, &config, 1, &Opening::new(&stops));
+        open(&Arc::new(directory), &contents, Known::default(), &config, 1, &Opening::new(&stops));
         for name in CHECKPOINTS {
             let stored = checkpoint::read_offsets(&path.path().join(name)).unwrap();
             assert!(stored.values().all(|offset| *offset == 0), "{name}: {stored:?}");

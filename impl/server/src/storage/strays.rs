@@ -48,7 +48,7 @@ pub(super) fn store_offsets(
     let flushed = log.flush(now_ms())?;
     let mut offsets = vec![
         (RECOVERY_POINT, 0, flushed),
-        (LOG_START, 0, log.start_offset()),
+        (LOG_START, 0, log.log_start()),
         (HIGH_WATERMARK, 0, high_watermark),
     ];
     offsets.extend(gap.map(|gap| (GAP, 0, gap)));
@@ -160,7 +160,14 @@ fn take_back(directory: &LogDirectory, stray: &Path, new: &New<'_>) -> Found {
             stray.display(),
             to.display()
         );
-        let known = Known { recovery_point, start_offset, high_watermark, ..Known::default() };
+        let may_be_tiered = new.config.tiering.is_some();
+        let known = Known {
+            recovery_point,
+            start_offset,
+            high_watermark,
+            may_be_tiered,
+            ..Known::default()
+        };
         let (mut log, recovered) = Log::open(&to, known, new.config.log.clone(), now_ms())?;
         recovery::log_recovery(&new.topic.name, new.index, &log, &recovered);
         let high_watermark = high_watermark.min(log.end_offset());

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use kraftig_log::{CompactionConfig, LogConfig};
 use kraftig_mutable::mutable;
 use kraftig_spec::controller::{Image, Settings, topic_config};
+use kraftig_spec::tiering::Policy;
 use kraftig_spec::types::NodeId;
 use kraftig_wire::batch::Compression;
 
@@ -14,8 +15,10 @@ use super::throttle::ThrottledPartitions;
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct TopicConfig {
     /// The configuration of the log. Without `delete` in `cleanup.policy`, there is no retention by
-    /// age or size.
+    /// age or size. Nor is there in a tiered topic, whose retention applies to both tiers.
     pub(crate) log: Arc<LogConfig>,
+    /// What the topic uploads and retains, if it is tiered.
+    pub(crate) tiering: Option<Policy>,
     /// `max.message.bytes`.
     pub(crate) max_message_bytes: usize,
     /// `max.decompressed.message.bytes`: the maximum size of a record in a compressed batch.
@@ -50,7 +53,8 @@ pub(crate) struct TopicConfig {
 impl TopicConfig {
     /// Returns the configuration of `topic` on a node. The defaults are those of the broker.
     pub(crate) fn of(image: &Image, settings: &Settings, node_id: NodeId, topic: &str) -> Self {
-        let text = |name| topic_config::effective(image, settings, topic, name).unwrap_or_default();
+        let text =
+            |name: &str| topic_config::effective(image, settings, topic, name).unwrap_or_default();
         // The controller has validated the values. Invalid ones count as 0.
         let number = |name| text(name).parse::<i64>().unwrap_or_default();
         let size = |name| u32::try_from(number(name)).unwrap_or_default();
@@ -58,7 +62,9 @@ impl TopicConfig {
         let throttled = |name| ThrottledPartitions::parse(&text(name), node_id);
         let policy = text("cleanup.policy");
         let policy = |name| policy.split(',').any(|one| one == name);
-        let retention = |name| if policy("delete") { number(name) } else { -1 };
+        let tiering = Policy::of(topic, &text);
+        let retention =
+            |name| if policy("delete") && tiering.is_none() { number(name) } else { -1 };
         let compaction = CompactionConfig {
             min_cleanable_dirty_ratio: text("min.cleanable.dirty.ratio").parse().unwrap_or(0.5),
             min_compaction_lag_ms: number("min.compaction.lag.ms"),
@@ -79,6 +85,7 @@ impl TopicConfig {
                 retention_ms: retention("retention.ms"),
                 retention_bytes: retention("retention.bytes"),
             }),
+            tiering,
             max_message_bytes: usize::try_from(number("max.message.bytes")).unwrap_or_default(),
             max_record_bytes: text("max.decompressed.message.bytes").parse().unwrap_or(usize::MAX),
             log_append_time: text("message.timestamp.type") == "LogAppendTime",
@@ -102,5 +109,11 @@ impl TopicConfig {
             throttled_leaders: throttled("leader.replication.throttled.replicas"),
             throttled_followers: throttled("follower.replication.throttled.replicas"),
         }
+    }
+
+    /// Whether compactions run. The default of `cleanup.policy` may change while a topic is tiered,
+    /// and its local segments must keep the records of their remote copies.
+    pub(super) fn runs_compaction(&self) -> bool {
+        self.compacted && self.tiering.is_none()
     }
 }

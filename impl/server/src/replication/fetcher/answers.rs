@@ -10,22 +10,18 @@ use kraftig_mutable::mutable;
 use kraftig_spec::cleanup::Purges;
 use kraftig_spec::partition::{EpochEnd, FetchAnswer, Fetched};
 use kraftig_spec::types::{Epoch, Offset, TopicId};
+use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_response::{FetchResponse, PartitionData};
-use kraftig_wire::messages::list_offsets_request::{
-    ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
-};
-use kraftig_wire::{ErrorCode, Str};
+use kraftig_wire::messages::list_offsets_request::ListOffsetsRequest;
 use tokio::time::sleep;
 
 use super::super::starts::Start;
 use super::{FIRST_BACKOFF_DIVISOR, Fetcher, Followed};
 use crate::broker::observe;
+use crate::replication::Bound;
 use crate::storage::{FetchPosition, Key, Next, Partition, Taken, flush};
 use crate::warnings::warn_occasionally;
 
-/// The timestamps in `ListOffsets` that mean the log end offset and the log start offset.
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
 /// Duration of the failures of a partition after which they are logged.
 const WARN_AFTER: Duration = Duration::from_secs(5);
 
@@ -77,6 +73,9 @@ impl Fetcher {
                         }
                         self.changed.insert(key);
                     }
+                    Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE) => {
+                        self.begin_bootstrap(partition, requested);
+                    }
                     Err(error) => self.pause(key, error),
                 }
             }
@@ -102,8 +101,9 @@ impl Fetcher {
         }
     }
 
-    /// Excludes a partition from the next fetches, so that it does not delay the others.
-    fn pause(&mut self, key: Key, error: ErrorCode) {
+    /// Excludes a partition for a while, so that it does not delay the others.
+    pub(super) fn pause(&mut self, key: Key, error: ErrorCode) {
+        self.exclude(key);
         let Some(followed) = self.partitions.get_mut(&key) else { return };
         let (topic, index) = (&followed.partition.topic, followed.partition.index);
         tracing::debug!("Cannot replicate {topic}-{index} from broker {}: {error}", self.leader);
@@ -114,14 +114,19 @@ impl Fetcher {
                 self.leader
             );
         }
+        self.paused.insert((Instant::now() + followed.backoff, key));
+        followed.backoff = (2 * followed.backoff).min(self.broker.config.replication.fetch_backoff);
+    }
+
+    /// Excludes a partition from the fetches, until it is marked as changed.
+    pub(super) fn exclude(&mut self, key: Key) {
+        let Some(followed) = self.partitions.get_mut(&key) else { return };
         followed.wanted = None;
         if let Some(requested) = &mut followed.requested {
             // The leader may have ignored the log start offset, which its session does not store.
-            // The next request therefore lists the partition, even if the pause is over by then.
+            // The next request therefore lists the partition, even if it is included again by then.
             requested.log_start = -1;
         }
-        self.paused.insert((Instant::now() + followed.backoff, key));
-        followed.backoff = (2 * followed.backoff).min(self.broker.config.replication.fetch_backoff);
     }
 
     /// Handles the response for a partition.
@@ -158,8 +163,8 @@ impl Fetcher {
                 }
             }
             ErrorCode::OFFSET_OUT_OF_RANGE => Fetched::OutOfRange {
-                end: Offset(self.bound(partition, requested, LATEST).await?),
-                start: Offset(self.bound(partition, requested, EARLIEST).await?),
+                end: Offset(self.bound(partition, requested, Bound::End).await?),
+                start: Offset(self.bound(partition, requested, Bound::Start).await?),
             },
             error => return Err(error),
         };
@@ -208,31 +213,16 @@ impl Fetcher {
         &self,
         partition: &Partition,
         requested: FetchPosition,
-        timestamp: i64,
+        bound: Bound,
     ) -> Result<i64, ErrorCode> {
-        let of_partition = ListOffsetsPartition {
-            partition_index: partition.index,
-            current_leader_epoch: requested.leader_epoch,
-            timestamp,
-        };
-        let name = Str::from(&*partition.topic);
-        let request = ListOffsetsRequest {
-            replica_id: self.broker.id().0,
-            topics: vec![ListOffsetsTopic { name, partitions: vec![of_partition] }],
-            ..ListOffsetsRequest::default()
-        };
+        let request = bound.request(self.broker.id().0, partition, requested.leader_epoch);
         let connection = self.connection.as_ref().ok_or(ErrorCode::NETWORK_EXCEPTION)?;
         let version = connection.version::<ListOffsetsRequest>();
         let version = version.map_err(|_| ErrorCode::UNSUPPORTED_VERSION)?;
         let answer = self.send_request(version, &request).await;
         let answer = answer.map_err(|_| ErrorCode::NETWORK_EXCEPTION)?;
         observe::offsets_received(&self.broker.trace, self.leader, &request, &answer);
-        let found = answer.topics.first().and_then(|topic| topic.partitions.first());
-        let found = found.ok_or(ErrorCode::UNKNOWN_SERVER_ERROR)?;
-        match ErrorCode(found.error_code) {
-            ErrorCode::NONE => Ok(found.offset),
-            error => Err(error),
-        }
+        Bound::offset_in(&answer)
     }
 }
 

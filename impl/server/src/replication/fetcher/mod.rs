@@ -1,6 +1,7 @@
 //! Fetches the partitions of one leader over one connection.
 
 mod answers;
+mod bootstrap;
 mod inbox;
 mod lanes;
 mod requests;
@@ -24,6 +25,8 @@ use super::starts::Starts;
 use crate::broker::{Broker, endpoint, observe};
 use crate::net::client::{ClientError, ClientOptions, Connection};
 use crate::storage::{FetchPosition, Key, Next, Partition, flush};
+pub(super) use bootstrap::Bootstraps;
+use bootstrap::Running;
 pub(super) use inbox::Inbox;
 pub(super) use lanes::{Lane, Lanes};
 
@@ -74,6 +77,10 @@ pub(super) struct Fetcher {
     paused: BTreeSet<(Instant, Key)>,
     /// Pending changes of log start offsets.
     starts: Arc<Starts>,
+    /// `None` if this broker has no tiered storage.
+    bootstraps: Option<Arc<Bootstraps>>,
+    /// Partitions that wait for the state at the end of a remote segment.
+    bootstrapping: BTreeMap<Key, Running>,
     session: Session,
     connection: Option<Connection>,
     /// The broker epoch of the leader when the connection was opened.
@@ -97,11 +104,18 @@ enum FetchFailure {
 
 impl Fetcher {
     /// Returns a fetcher for each lane.
-    pub(super) fn pair(broker: &Arc<Broker>, leader: NodeId, lanes: &Arc<Lanes>) -> [Self; 2] {
+    pub(super) fn pair(
+        broker: &Arc<Broker>,
+        leader: NodeId,
+        lanes: &Arc<Lanes>,
+        bootstraps: Option<&Arc<Bootstraps>>,
+    ) -> [Self; 2] {
         let backoff = broker.config.replication.fetch_backoff;
         let starts = Starts::new(broker.replicas.clone(), lanes.clone(), backoff);
         [Lane::Main, Lane::CatchUp].map(|lane| Self {
             starts: starts.clone(),
+            bootstraps: bootstraps.cloned(),
+            bootstrapping: BTreeMap::new(),
             broker: broker.clone(),
             leader,
             lanes: lanes.clone(),
@@ -247,6 +261,9 @@ impl Fetcher {
         }
         let mut flushes = JoinSet::new();
         for key in std::mem::take(&mut self.changed) {
+            if self.awaits_bootstrap(key) {
+                continue;
+            }
             let Some(followed) = self.partitions.get_mut(&key) else { continue };
             followed.wanted = None;
             let is_own = self.lanes.of(key) == self.lane;

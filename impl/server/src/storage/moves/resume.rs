@@ -34,7 +34,9 @@ impl ReplicaManager {
             match fate_of_copy(copy::mark_of(future), directory.id == named, offline.is_some()) {
                 Fate::AwaitsSource => return offline.map(|offline| (offline, None)),
                 Fate::Replica => {
-                    if let Some(replica) = recovery::finish_move(directory, found, topic, index) {
+                    let moved =
+                        recovery::finish_move(directory, found, topic, index, self.may_be_tiered);
+                    if let Some(replica) = moved {
                         return Some((directory, Some(replica)));
                     }
                 }

@@ -41,7 +41,7 @@ impl Partition {
             let to_store =
                 purged_end.and_then(|end| state.replica.to_store_for_purge(end, &state.view()));
             let log = self.lazy_log(&mut state.log).ok().and_then(LazyLog::built_mut);
-            let Some(log) = log.filter(|_| state.config.compacted) else {
+            let Some(log) = log.filter(|_| state.config.runs_compaction()) else {
                 drop(guard);
                 new.discard()?;
                 return Ok(None);

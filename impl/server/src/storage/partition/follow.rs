@@ -1,6 +1,6 @@
 //! The follower's part of replication: its fetches, and how it applies the responses.
 
-use kraftig_log::{Log, LogError, start_of_batches};
+use kraftig_log::{Log, LogError, RemoteState, start_of_batches};
 use kraftig_mutable::mutable;
 use kraftig_spec::partition::{
     Effect, Event, FetchAnswer, Fetched, Log as _, LogReport, Replica, Request, Role,
@@ -92,29 +92,50 @@ impl Partition {
         }
     }
 
-    /// Returns the log end offset after the truncation that `answer` requires, if any.
+    /// Returns the log end offset after the truncation that `answer` requires, if any. An
+    /// interrupted bootstrap leaves an empty log at the log start offset.
     fn end_after(&self, answer: FetchAnswer) -> Option<i64> {
         let state = self.lock();
         let event = Event::Fetched(answer);
         let effects = step(&mut Replica::clone(&state.replica), &state.view(), &|_| false, event);
         effects.iter().find_map(|effect| match effect {
             Effect::Truncate(end) | Effect::Restart(end) => Some(end.0),
+            Effect::Bootstrap { start, .. } => Some(start.0),
             _ => None,
         })
     }
 
-    /// Applies the leader's response. The checkpoints never point beyond the end of the log.
+    /// Applies the leader's response.
     pub(crate) fn take_answer(
         &self,
         answer: FetchAnswer,
         records: &[u8],
+    ) -> Result<Taken, ErrorCode> {
+        self.take_with(answer, records, None)
+    }
+
+    /// Applies [`Fetched::Tiered`], with the state at the end of its segment. Blocks.
+    pub(crate) fn take_remote_state(
+        &self,
+        answer: FetchAnswer,
+        remote: &RemoteState,
+    ) -> Result<(), ErrorCode> {
+        self.take_with(answer, &[], Some(remote)).map(drop)
+    }
+
+    /// Applies a response so that the checkpoints never point beyond the end of the log.
+    fn take_with(
+        &self,
+        answer: FetchAnswer,
+        records: &[u8],
+        remote: Option<&RemoteState>,
     ) -> Result<Taken, ErrorCode> {
         let end = match answer.outcome {
             // The usual response, which removes nothing.
             Fetched::Records { log_start, .. } if log_start < answer.offset => None,
             _ => self.end_after(answer),
         };
-        let take = || self.apply_answer(answer, records, now_ms());
+        let take = || self.apply_answer(answer, records, remote, now_ms());
         if let Some(end) = end {
             let committed = self.lock().high_watermark();
             if committed_cut(answer.outcome, Offset(end), Offset(committed)).is_some() {
@@ -168,6 +189,12 @@ impl Partition {
                     answer.offset.0
                 );
             }
+        } else if let Fetched::Tiered { end: Offset(next), .. } = answer.outcome {
+            tracing::info!(
+                "{topic}-{index} ends at offset {}, which its leader has only in tiered storage. \
+                 It continues at offset {next}",
+                answer.offset.0
+            );
         } else if end < committed {
             tracing::error!(
                 "Truncating {topic}-{index} to offset {end}, although it was committed up to \
@@ -190,11 +217,17 @@ impl Partition {
         &self,
         answer: FetchAnswer,
         records: &[u8],
+        remote: Option<&RemoteState>,
         now: i64,
     ) -> Result<Taken, ErrorCode> {
         let mut guard = self.lock();
         let state = &mut *guard;
         self.lazy_log(&mut state.log)?;
+        // Tiering may have been turned off during the download.
+        let remote = remote.filter(|_| state.config.tiering.is_some());
+        if matches!(answer.outcome, Fetched::Tiered { .. }) && remote.is_none() {
+            return Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE);
+        }
         let committed = state.replica.high_watermark();
         let effects = state.decide(&self.cluster, Event::Fetched(answer));
         let mut taken = Taken { lag_bytes: lag_bytes(answer, records.len()), ..Taken::default() };
@@ -211,6 +244,10 @@ impl Partition {
                 Effect::Truncate(end) => store_loss_in_hole(log, *end, committed)
                     .and_then(|()| log.truncate_to(end.0, now).map(drop)),
                 Effect::Restart(start) => log.restart_at(start.0, now),
+                Effect::Bootstrap { start, end } => {
+                    let Some(remote) = remote else { continue };
+                    log.bootstrap(start.0, end.0, remote, now)
+                }
                 Effect::DeleteBefore(start) => {
                     taken.starts_at = Some(start.0);
                     continue;
@@ -223,8 +260,9 @@ impl Partition {
                 // Even after a lack of descriptors: the producers no longer match the records.
                 self.directory.take_offline(error);
             }
-            taken.is_new |= matches!(effect, Effect::Restart(_));
-            if matches!(effect, Effect::Truncate(_) | Effect::Restart(_)) {
+            let is_new = matches!(effect, Effect::Restart(_) | Effect::Bootstrap { .. });
+            taken.is_new |= is_new;
+            if is_new || matches!(effect, Effect::Truncate(_)) {
                 is_cut = true;
                 // The offset of a waiting consumer may be out of range.
                 self.wake();

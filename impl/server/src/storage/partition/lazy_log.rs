@@ -10,10 +10,11 @@ use std::sync::Arc;
 use kraftig_log::{AbortedTransaction, FetchSearch, Fetched, Log, LogConfig, LogError};
 use kraftig_spec::cleanup::Purged;
 use kraftig_spec::producer::Producers;
+use kraftig_spec::tiering::Lineage;
 use kraftig_spec::types::TopicId;
 
 /// The log of a replica. Methods with the names of those of [`Log`] have the same results, and do
-/// not build it.
+/// not build it. The exception is [`start_offset`](Self::start_offset).
 #[derive(Debug)]
 pub(in crate::storage) enum LazyLog {
     /// The arguments of [`Log::empty`], except those that follow from the partition.
@@ -34,7 +35,7 @@ impl From<Log> for LazyLog {
 impl LazyLog {
     /// Wraps a log whose current start offset is durable.
     pub(in crate::storage) fn opened(log: Box<Log>) -> Self {
-        Self::Built { stored_start: log.start_offset(), log }
+        Self::Built { stored_start: log.log_start(), log }
     }
 
     /// Creates an empty log, like [`Log::create`].
@@ -98,15 +99,26 @@ impl LazyLog {
         }
     }
 
+    /// Returns the log start offset. In a tiered log it may be below the files.
     pub(in crate::storage) fn start_offset(&self) -> i64 {
+        self.built().map_or(0, Log::log_start)
+    }
+
+    /// Returns the first offset on the disk.
+    pub(in crate::storage) fn local_start(&self) -> i64 {
         self.built().map_or(0, Log::start_offset)
+    }
+
+    /// Returns `None` if the log is not built.
+    pub(in crate::storage) fn lineage(&self) -> Option<Lineage<'_>> {
+        self.built().map(Log::lineage)
     }
 
     /// Returns the log start offset as far as a power loss cannot lower it.
     pub(super) fn stored_start(&self) -> i64 {
         match self {
             Self::Empty { .. } => 0,
-            Self::Built { log, stored_start } => log.start_offset().min(*stored_start),
+            Self::Built { log, stored_start } => log.log_start().min(*stored_start),
         }
     }
 
@@ -208,7 +220,8 @@ mod tests {
 
     /// Returns the results of all reads.
     fn reads(log: &mut LazyLog) -> Vec<String> {
-        let offsets = (log.start_offset(), log.end_offset(), log.flushed_offset());
+        let offsets =
+            (log.start_offset(), log.local_start(), log.end_offset(), log.flushed_offset());
         let counts = (log.last_stable_offset(0), log.size(), log.truncations());
         let mut results = vec![format!("{offsets:?} {counts:?} {}", log.flush_due(i64::MAX))];
         let state = (log.config(), log.producers(), log.epoch_boundaries(), log.purged());

@@ -242,5 +242,6 @@ pub(super) fn code(error: FetchError) -> ErrorCode {
         FetchError::FencedLeaderEpoch => ErrorCode::FENCED_LEADER_EPOCH,
         FetchError::UnknownLeaderEpoch => ErrorCode::UNKNOWN_LEADER_EPOCH,
         FetchError::OutOfRange => ErrorCode::OFFSET_OUT_OF_RANGE,
+        FetchError::MovedToTieredStorage => ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE,
     }
 }

@@ -15,6 +15,7 @@ mod relocate;
 mod repair;
 mod start;
 mod throttled;
+mod tiers;
 mod verify;
 mod view;
 mod waiters;
@@ -35,6 +36,7 @@ use kraftig_wire::ErrorCode;
 
 use super::cluster::{Cluster, Key};
 use super::location::Location;
+use super::now_ms;
 use super::topic_config::TopicConfig;
 use super::trace::Traced;
 use super::traffic::{LastExtent, Traffic};
@@ -50,6 +52,7 @@ pub(super) use lazy_log::LazyLog;
 pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Visible, Wanted};
 pub(super) use relocate::Switch;
+pub(crate) use tiers::Backlog;
 pub(super) use verify::unreadable_segment;
 pub(super) use view::View;
 pub(crate) use waiters::Waiter;
@@ -140,9 +143,9 @@ impl Partition {
         high_watermark: i64,
         cluster: Arc<Cluster>,
     ) -> Self {
-        let high_watermark = log
-            .as_ref()
-            .map_or(0, |log| high_watermark.clamp(log.start_offset(), log.end_offset()));
+        // Only committed records leave the disk.
+        let high_watermark =
+            log.as_ref().map_or(0, |log| high_watermark.clamp(log.local_start(), log.end_offset()));
         let replica = Replica::new(cluster.node_id, Offset(high_watermark));
         let traced = cluster.tracer.get().map(|tracer| {
             tracer.open((topic, index), directory.id, log.as_mut(), &replica, config.compacted)
@@ -273,8 +276,14 @@ impl Partition {
             state.step(self, Event::Known(known));
             self.notify_deletions();
         }
+        let (was_tiered, is_tiered) = (state.config.tiering.is_some(), config.tiering.is_some());
         state.config = config;
         state.trace_log();
+        drop(state);
+        if is_tiered != was_tiered {
+            self.register_as_tiered(is_tiered);
+            self.drop_remote_part(now_ms());
+        }
     }
 
     /// Traces the values of those keys of the broker that apply to each replica.
@@ -503,6 +512,7 @@ impl State {
                 Effect::Append
                 | Effect::Truncate(_)
                 | Effect::Restart(_)
+                | Effect::Bootstrap { .. }
                 | Effect::DeleteBefore(_)
                 | Effect::StorePurged(_)
                 | Effect::Answer(_) => {}

@@ -52,7 +52,7 @@ impl Partition {
     /// Returns the number of truncations, and the offsets for the checkpoints of the target.
     pub(in crate::storage) fn plan_switch(&self) -> Option<(u64, Offsets)> {
         self.with_log(|log, high_watermark| {
-            let (start, flushed) = (log.start_offset(), log.end_offset());
+            let (start, flushed) = (log.log_start(), log.end_offset());
             (log.truncations(), Offsets { start, high_watermark, flushed })
         })
     }

@@ -45,7 +45,7 @@ impl Partition {
             (guard.high_watermark(), Purged::end_in(&guard.view()).0);
         let log = self.log(&mut guard.log)?;
         let (log_start, read) =
-            (log.start_offset(), log.read(offset, max_bytes, true, high_watermark));
+            (log.log_start(), log.read(offset, max_bytes, true, high_watermark));
         drop(guard);
         let bytes = match read {
             Ok(None) => {

@@ -17,8 +17,10 @@ const HIGH_WATERMARK: i64 = -1;
 
 impl Partition {
     /// Deletes expired segments (`retention.*`) and removes producers without records since
-    /// `before`.
+    /// `before`. The retention of a tiered topic is [elsewhere](Self::tend_tiers).
     pub(crate) fn clean(&self, now: i64, forget_producers_before: i64) {
+        // An earlier attempt may have failed.
+        self.drop_remote_part(now);
         let expires = self.with_log(|log, high_watermark| {
             log.prepare_to_expire(high_watermark, now).is_ok_and(|count| count > 0)
         });
@@ -84,8 +86,9 @@ impl Partition {
         }
     }
 
-    /// Stores the log start offset, and deletes the segments before it. Blocks.
-    fn delete_before_start(&self, now: i64) -> Result<(), ErrorCode> {
+    /// Stores the log start offset and the local start, and deletes the segments before the latter.
+    /// Blocks.
+    pub(super) fn delete_before_start(&self, now: i64) -> Result<(), ErrorCode> {
         self.write_start()?;
         let deleted = self.with_log(|log, _| log.delete_before_start(now));
         self.remove_deleted();
@@ -116,9 +119,9 @@ impl Partition {
             return Ok(());
         }
         let log = self.log(&mut state.log)?;
-        let before = log.start_offset();
+        let before = log.log_start();
         let advanced = log.raise_start(offset, now);
-        if log.start_offset() > before {
+        if log.log_start() > before {
             self.wake();
         }
         drop(guard);
@@ -172,7 +175,7 @@ impl Partition {
         let offset = self.check_deletion(state, offset)?;
         let log = self.leader_log(state)?;
         let advanced = log.raise_start(offset, now);
-        let start = log.start_offset();
+        let start = log.log_start();
         state.trace_log();
         // A fetch may wait for a deleted offset, and the last stable offset may have moved.
         self.wake();

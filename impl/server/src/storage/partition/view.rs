@@ -26,6 +26,10 @@ impl partition::Log for View<'_> {
         Offset(self.log.map_or(0, LazyLog::start_offset))
     }
 
+    fn local_start(&self) -> Offset {
+        Offset(self.log.map_or(0, LazyLog::local_start))
+    }
+
     fn end(&self) -> Offset {
         Offset(self.log.map_or(0, LazyLog::end_offset))
     }

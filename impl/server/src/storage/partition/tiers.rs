@@ -1,0 +1,372 @@
+//! The replica's part of tiered storage: it executes the decisions of [`kraftig_spec::tiering`]
+//! about its log. Nothing here waits for the store, but all functions may wait for the disk.
+//!
+//! A decision that needs a flush is made twice: once to learn what to flush without the lock, and
+//! once under the lock of the change.
+
+use std::sync::Arc;
+
+use kraftig_host::sync::lock;
+use kraftig_log::{Export, Log, LogError};
+use kraftig_spec::tiering::{
+    Catalog, Lineage, LocalSegment, Policy, RemoteSegment, Tiers, Upload, start_without_tiering,
+};
+use kraftig_spec::types::Offset;
+use kraftig_wire::ErrorCode;
+
+use super::{LazyLog, Partition, State};
+use crate::storage::ReplicaManager;
+
+/// The progress of a leader's uploads and deletions.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Backlog {
+    /// Whether the catalog is loaded. Otherwise no local segment counts as uploaded.
+    pub(crate) is_loaded: bool,
+    /// The number of local segments that are due for an upload.
+    pub(crate) segments: u64,
+    /// Their size.
+    pub(crate) bytes: u64,
+    /// The number of finished segments in the store.
+    pub(crate) remote_segments: u64,
+    /// Their size.
+    pub(crate) remote_bytes: u64,
+    /// The number of remote segments whose deletion has started.
+    pub(crate) deleting_segments: u64,
+    /// The start and the end of the first offsets that are neither on the disk nor in the store.
+    pub(crate) gap: Option<(i64, i64)>,
+}
+
+/// The owned form of [`Tiers`]. A decision that changes nothing can use it without the lock.
+struct Snapshot {
+    policy: Policy,
+    catalog: Arc<Catalog>,
+    epochs: Vec<(i32, i64)>,
+    /// The offsets, without the epochs.
+    log: Lineage<'static>,
+    segments: Vec<LocalSegment>,
+    high_watermark: Offset,
+    last_stable_offset: Offset,
+    now_ms: i64,
+}
+
+impl Snapshot {
+    fn tiers(&self) -> Tiers<'_> {
+        let Lineage { start, local_start, end, .. } = self.log;
+        Tiers {
+            policy: self.policy,
+            catalog: &self.catalog,
+            log: Lineage { epochs: &self.epochs, start, local_start, end },
+            segments: &self.segments,
+            high_watermark: self.high_watermark,
+            last_stable_offset: self.last_stable_offset,
+            now_ms: self.now_ms,
+        }
+    }
+}
+
+impl ReplicaManager {
+    /// Returns the replicas of tiered topics, in the order of their keys.
+    pub(crate) fn tiered(&self) -> Vec<Arc<Partition>> {
+        let keys = lock(&self.cluster.tiered).clone();
+        self.hosted_partitions(keys)
+    }
+}
+
+impl Partition {
+    /// Applies local retention. If it `reviews`, it also passes all remote segments to raise the
+    /// log start offset, and rolls an expired active segment. Returns whether the log start offset
+    /// has to be [stored](ReplicaManager::persist_starts).
+    pub(crate) fn tend_tiers(&self, now: i64, reviews: bool) -> bool {
+        if !self.complete_epochs() {
+            return false;
+        }
+        if reviews {
+            self.follow_deletions(now);
+            self.apply_retention(now);
+        }
+        self.apply_local_retention(now, reviews);
+        self.has_unstored_start()
+    }
+
+    /// Stores the leader epochs that the log lacks, and that its remote segments have. Returns
+    /// whether the other decisions may follow.
+    fn complete_epochs(&self) -> bool {
+        let state = &mut *self.lock();
+        let log = state.log.as_ref().and_then(LazyLog::lineage);
+        let (Some(catalog), Some(log)) = (self.catalog(state), log) else { return false };
+        let Some(epochs) = catalog.completed_epochs(log) else { return true };
+        state.trace_log();
+        if let Some(traced) = &mut state.traced {
+            traced.completed_epochs(&epochs);
+        }
+        self.change_tiers(state, |log| log.set_epochs(epochs))
+    }
+
+    /// Raises the log start offset past the records that were deleted in the store.
+    fn follow_deletions(&self, now: i64) {
+        let mut guard = self.lock();
+        let state = &mut *guard;
+        state.trace_existing_log();
+        let log = state.log.as_ref().and_then(LazyLog::lineage);
+        let (Some(catalog), Some(log)) = (self.catalog(state), log) else { return };
+        let Some(start) = catalog.start_after_deletions(log) else { return };
+        if let Some(traced) = &mut state.traced {
+            traced.start_after_deletions(&catalog, log, start);
+        }
+        if self.change_tiers(state, |log| log.raise_start(start.0, now)) {
+            drop(guard);
+            self.store_raised_start("its earlier records are deleted in the store", start, now);
+        }
+    }
+
+    /// Applies `retention.*` to both tiers of a leader.
+    fn apply_retention(&self, now: i64) {
+        let Some(before) = self.leader_snapshot(&mut self.lock(), now) else { return };
+        let Some(due) = before.tiers().retention_start() else { return };
+        if due == before.log.end {
+            // Only a complete segment can be deleted. After a failure, the others are.
+            self.change_tiers(&mut self.lock(), |log| log.roll_active(now));
+        }
+        // After a failure the directory is offline, or it is full and the deletion frees space.
+        let _ = self.flush_up_to(due, now);
+        let mut state = self.lock();
+        let Some(snapshot) = self.leader_snapshot(&mut state, now) else { return };
+        let tiers = snapshot.tiers();
+        let Some(start) = tiers.retention_start() else { return };
+        if let Some(traced) = &mut state.traced {
+            traced.remote_retention(&tiers, start);
+        }
+        if self.change_tiers(&mut state, |log| log.raise_start(start.0, now)) {
+            drop(state);
+            self.store_raised_start("its earlier records have expired", start, now);
+        }
+    }
+
+    /// Applies `local.retention.*`. Each roll adds a segment to the store, however small, so the
+    /// caller limits how often it `may_roll`.
+    fn apply_local_retention(&self, now: i64, may_roll: bool) {
+        let Some(before) = self.snapshot(&mut self.lock(), now) else { return };
+        let due = before.tiers().local_expiry();
+        match due.local_start {
+            // After a failure the directory is offline, or it is full and the deletion frees space.
+            Some(local_start) => {
+                let _ = self.flush_up_to(local_start, now);
+            }
+            None if due.rolls && may_roll => {}
+            None => return,
+        }
+        let mut state = self.lock();
+        let Some(snapshot) = self.snapshot(&mut state, now) else { return };
+        let tiers = snapshot.tiers();
+        let expiry = tiers.local_expiry();
+        let rolls = expiry.rolls && may_roll;
+        if expiry.local_start.is_none() && !rolls {
+            return;
+        }
+        if let Some(traced) = &mut state.traced {
+            traced.local_expiry(&tiers, expiry);
+        }
+        if let Some(Offset(start)) = expiry.local_start
+            && self.change_tiers(&mut state, |log| log.raise_local_start(start, now))
+        {
+            tracing::debug!("{}-{}: the local log starts at {start}", self.topic, self.index);
+        }
+        let has_rolled = rolls && self.change_tiers(&mut state, |log| log.roll_active(now));
+        drop(state);
+        // Errors have been logged, and `clean` repeats the deletion.
+        let _ = self.delete_before_start(now);
+        if has_rolled {
+            let _ = self.flush(now);
+        }
+    }
+
+    /// Gives up the remote records if the topic is not tiered (KIP-950). A replica receives no
+    /// metadata from before the registration of this process, so its configuration is not outdated.
+    pub(in crate::storage) fn drop_remote_part(&self, now: i64) {
+        let mut guard = self.lock();
+        let state = &mut *guard;
+        let log = state.log.as_ref().and_then(LazyLog::lineage);
+        let Some(log) = log.filter(|_| state.config.tiering.is_none()) else { return };
+        let start = start_without_tiering(log);
+        if start <= log.start || self.directory.is_offline() {
+            return;
+        }
+        state.trace_log();
+        if let Some(traced) = &mut state.traced {
+            traced.untiered(start);
+        }
+        if self.change_tiers(state, |log| log.raise_start(start.0, now)) {
+            drop(guard);
+            self.store_raised_start("its topic is not tiered", start, now);
+        }
+    }
+
+    /// Returns the next upload of a leader, and the opened files of its segment. Flushes and
+    /// verifies the segment first.
+    pub(crate) fn begin_upload(&self, now: i64) -> Result<Option<(Upload, Export)>, ErrorCode> {
+        if !self.complete_epochs() {
+            return Ok(None);
+        }
+        let Some(before) = self.leader_snapshot(&mut self.lock(), now) else { return Ok(None) };
+        let Some(due) = before.tiers().next_upload() else { return Ok(None) };
+        self.flush_up_to(due.segment.end, now)?;
+        self.verify_while(&|log| log.unverified_for_export(due.segment.base.0))?;
+        // The verification may have found a hole, or corrected the epochs or the timestamp.
+        let mut guard = self.lock();
+        let state = &mut *guard;
+        let Some(snapshot) = self.leader_snapshot(state, now) else { return Ok(None) };
+        let tiers = snapshot.tiers();
+        let Some(upload) = tiers.next_upload() else { return Ok(None) };
+        let export = self.log(&mut state.log)?.export(&upload);
+        let Some(export) = export.map_err(|error| self.failed(error))? else { return Ok(None) };
+        if let Some(traced) = &mut state.traced {
+            traced.upload(&tiers, &upload);
+        }
+        Ok(Some((upload, export)))
+    }
+
+    /// Returns the remote segments whose deletion a leader starts.
+    pub(crate) fn unneeded(&self) -> Vec<Arc<RemoteSegment>> {
+        let epoch = self.leadership().epoch;
+        let Some(low_watermark) = self.low_watermark().ok().filter(|_| self.complete_epochs())
+        else {
+            return Vec::new();
+        };
+        let state = &mut *self.lock();
+        state.trace_existing_log();
+        // After an unclean election, the low watermark of an earlier epoch means other records.
+        let still_leads = state.replica.is_leader() && state.epoch() == epoch;
+        let log = state.log.as_ref().and_then(LazyLog::lineage).filter(|_| still_leads);
+        let (Some(catalog), Some(log)) = (self.catalog(state), log) else { return Vec::new() };
+        let (leader_epoch, low_watermark) =
+            (state.replica.known().leader_epoch, Offset(low_watermark));
+        let segments = catalog.unneeded(log, leader_epoch, low_watermark);
+        if let Some(traced) = state.traced.as_mut().filter(|_| !segments.is_empty()) {
+            traced.unneeded(&catalog, log, low_watermark, &segments);
+        }
+        segments
+    }
+
+    /// Returns the backlog, if this replica leads a partition of a tiered topic.
+    pub(crate) fn backlog(&self, now: i64) -> Option<Backlog> {
+        let mut state = self.lock();
+        if state.config.tiering.is_none() || !state.replica.is_leader() {
+            return None;
+        }
+        let catalog = self.cluster.catalogs.get(self.key());
+        let mut backlog = Backlog { is_loaded: catalog.is_some(), ..Backlog::default() };
+        let catalog = catalog.unwrap_or_default();
+        let snapshot = self.snapshot_with(&mut state, catalog.clone(), now);
+        drop(state);
+        for segment in catalog.segments().filter(|segment| segment.is_finished()) {
+            backlog.remote_segments += 1;
+            backlog.remote_bytes = backlog.remote_bytes.saturating_add(segment.size);
+        }
+        backlog.deleting_segments = catalog.being_deleted().count() as u64;
+        let Some(tiers) = snapshot.as_ref().map(Snapshot::tiers) else { return Some(backlog) };
+        for segment in tiers.backlog() {
+            backlog.segments += 1;
+            backlog.bytes += segment.size;
+        }
+        if backlog.is_loaded {
+            // The next review skips what was deleted on purpose.
+            let start = catalog.start_after_deletions(tiers.log).unwrap_or(tiers.log.start);
+            let gap = catalog.pieces(tiers.log, start).find(|piece| piece.segment.is_none());
+            backlog.gap = gap.map(|gap| (gap.offsets.start.0, gap.offsets.end.0));
+        }
+        Some(backlog)
+    }
+
+    /// Calls `look` under the lock. Returns `None` if the topic is not tiered, if the log is not
+    /// built, or if the catalog is not loaded.
+    pub(crate) fn with_remote<T>(
+        &self,
+        look: impl FnOnce(&Catalog, Lineage<'_>) -> T,
+    ) -> Option<T> {
+        let state = self.lock();
+        let catalog = self.catalog(&state)?;
+        let log = state.log.as_ref()?.lineage()?;
+        Some(look(&catalog, log))
+    }
+
+    /// Adds the replica to the [tiered](ReplicaManager::tiered) ones, or removes it.
+    pub(in crate::storage) fn register_as_tiered(&self, is_tiered: bool) {
+        let mut tiered = lock(&self.cluster.tiered);
+        if is_tiered {
+            tiered.insert(self.key());
+        } else {
+            tiered.remove(&self.key());
+        }
+    }
+
+    /// Returns the catalog of a tiered replica that is online. A catalog from before the lock could
+    /// lack segments that the log already relies on.
+    fn catalog(&self, state: &State) -> Option<Arc<Catalog>> {
+        let is_usable = state.config.tiering.is_some() && !self.directory.is_offline();
+        is_usable.then(|| self.cluster.catalogs.get(self.key())).flatten()
+    }
+
+    fn leader_snapshot(&self, state: &mut State, now: i64) -> Option<Snapshot> {
+        if state.replica.is_leader() { self.snapshot(state, now) } else { None }
+    }
+
+    fn snapshot(&self, state: &mut State, now: i64) -> Option<Snapshot> {
+        let catalog = self.catalog(state)?;
+        self.snapshot_with(state, catalog, now)
+    }
+
+    fn snapshot_with(
+        &self,
+        state: &mut State,
+        catalog: Arc<Catalog>,
+        now: i64,
+    ) -> Option<Snapshot> {
+        state.trace_existing_log();
+        let (policy, high_watermark) = (state.config.tiering?, state.replica.high_watermark());
+        let log = self.lazy_log(&mut state.log).ok()?.built_mut()?;
+        let limits_ms = [policy.retention.ms, policy.local_retention.ms];
+        let limit_ms = limits_ms.into_iter().filter(|ms| *ms >= 0).min();
+        let expires_before_ms = limit_ms.map_or(i64::MIN, |ms| now.saturating_sub(ms));
+        let segments = log.local_segments(expires_before_ms).map_err(|e| self.failed(e)).ok()?;
+        let last_stable_offset = Offset(log.last_stable_offset(high_watermark.0));
+        let Lineage { epochs, start, local_start, end } = log.lineage();
+        Some(Snapshot {
+            policy,
+            catalog,
+            epochs: epochs.to_vec(),
+            log: Lineage { epochs: &[], start, local_start, end },
+            segments,
+            high_watermark,
+            last_stable_offset,
+            now_ms: now,
+        })
+    }
+
+    /// Executes a decision. Returns `false` after an error, which has been logged.
+    fn change_tiers(
+        &self,
+        state: &mut State,
+        change: impl FnOnce(&mut Log) -> Result<(), LogError>,
+    ) -> bool {
+        let Ok(log) = self.log(&mut state.log) else { return false };
+        let changed = change(log).map_err(|error| self.failed(error));
+        state.trace_log();
+        // A hole may be gone with its segment.
+        self.notice_changes(state);
+        // A fetch may wait for a deleted offset, and the last stable offset may have moved.
+        self.wake();
+        changed.is_ok()
+    }
+
+    /// Writes a raised log start offset to the manifest, and deletes the segments before it.
+    fn store_raised_start(&self, reason: &str, Offset(start): Offset, now: i64) {
+        tracing::info!("{}-{} starts at offset {start}: {reason}", self.topic, self.index);
+        // An error has been logged, and `clean` tries again.
+        let _ = self.delete_before_start(now);
+    }
+
+    /// Flushes without the lock, unless the records below `end` are flushed.
+    fn flush_up_to(&self, end: Offset, now: i64) -> Result<(), ErrorCode> {
+        if self.is_flushed(end.0) { Ok(()) } else { self.flush(now) }
+    }
+}
