@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use kraftig_wire::batch::BatchError;
+use kraftig_wire::batch::{Batch, BatchError};
 
 use crate::batches::first_offset_of;
 use crate::damage::holes_within;
@@ -138,23 +138,35 @@ fn find_record(
     let Some(batch) = Batches::new([slice.clone()]).next().transpose()? else {
         return Ok(Ok(None));
     };
-    let damaged = |e: BatchError| slice.damaged(position, &e);
-    let records = batch.records(DECOMPRESSED_LIMIT).map_err(damaged)?;
+    match first_record(&batch, start, timestamp, max_record_bytes) {
+        found @ (Ok(_) | Err(BatchError::RecordTooLarge { .. })) => Ok(found),
+        Err(error) => Err(slice.damaged(position, &error)),
+    }
+}
+
+/// Like [`find_record`], for a batch in memory.
+pub(crate) fn first_record(
+    batch: &Batch,
+    start: i64,
+    timestamp: i64,
+    max_record_bytes: usize,
+) -> Result<Option<TimestampedOffset>, BatchError> {
+    let records = batch.records(DECOMPRESSED_LIMIT)?;
     let sizes = records.check_record_sizes(max_record_bytes);
     for (at, record) in records.iter().enumerate() {
         if matches!(sizes, Err(BatchError::RecordTooLarge { index, .. }) if index == at) {
-            return Ok(sizes.map(|()| None));
+            return sizes.map(|()| None);
         }
-        let record = record.map_err(damaged)?;
+        let record = record?;
         if record.offset >= start && record.timestamp >= timestamp {
-            return Ok(Ok(Some(TimestampedOffset {
+            return Ok(Some(TimestampedOffset {
                 offset: record.offset,
                 timestamp: record.timestamp,
                 leader_epoch: batch.header().leader_epoch,
-            })));
+            }));
         }
     }
-    Ok(Ok(None))
+    Ok(None)
 }
 
 impl Log {

@@ -55,7 +55,16 @@ fn read_entries<T>(
         Err(e) if e.is_not_found() => return Ok(Vec::new()),
         bytes => bytes?,
     };
-    let text = std::str::from_utf8(&bytes).map_err(|_| malformed(path, "not UTF-8 text"))?;
+    parse_entries(path, &bytes, parse)
+}
+
+/// Parses the content of a checkpoint. `path` is for errors.
+pub(crate) fn parse_entries<T>(
+    path: &Path,
+    bytes: &[u8],
+    parse: impl Fn(&str) -> Option<T>,
+) -> Result<Vec<T>, CheckpointError> {
+    let text = std::str::from_utf8(bytes).map_err(|_| malformed(path, "not UTF-8 text"))?;
     let mut lines = text.lines();
     let Some(version) = lines.next() else {
         return Ok(Vec::new());
@@ -111,10 +120,13 @@ pub fn write_offsets<'a>(
 
 /// Reads a `leader-epoch-checkpoint`: epochs and their first offsets.
 pub(crate) fn read_epochs(path: &Path) -> Result<Vec<(i32, i64)>, CheckpointError> {
-    read_entries(path, |line| {
-        let (epoch, offset) = line.split_once(' ')?;
-        Some((epoch.parse().ok()?, offset.parse().ok()?))
-    })
+    read_entries(path, epoch_entry)
+}
+
+/// Parses an entry of a `leader-epoch-checkpoint`.
+pub(crate) fn epoch_entry(line: &str) -> Option<(i32, i64)> {
+    let (epoch, offset) = line.split_once(' ')?;
+    Some((epoch.parse().ok()?, offset.parse().ok()?))
 }
 
 /// Formats a `leader-epoch-checkpoint`.

@@ -349,6 +349,7 @@ impl Log {
         // Those files stay in the old directory.
         self.repairs.set_aside_bytes = 0;
         self.flushed = self.end;
+        self.is_restarting = false;
         (self.has_files, self.directory_unflushed, self.epochs_unwritten) = (true, true, false);
         Ok(old)
     }

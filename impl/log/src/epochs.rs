@@ -73,7 +73,8 @@ impl Log {
         end: i64,
     ) -> Result<(), LogError> {
         if let Some(batch) = header.batch() {
-            let start = epoch_start(Offset(batch.base_offset), Offset(self.start)..Offset(end));
+            let log = Offset(self.log_start())..Offset(end);
+            let start = epoch_start(Offset(batch.base_offset), log);
             return self.assign_epoch_at(batch.leader_epoch, start.0, end);
         }
         if self.epochs.entries().is_empty() {
@@ -91,7 +92,7 @@ impl Log {
         Ok(())
     }
 
-    /// Reads the epochs of the batches between the log start offset and the first known epoch. A
+    /// Reads the epochs of the batches between the local start and the first known epoch. A
     /// crash can lose a raise of the log start offset after their entries were removed. A leader
     /// without them would not notice that a follower has diverged there.
     pub(crate) fn restore_first_epochs(&mut self) -> Result<(), LogError> {

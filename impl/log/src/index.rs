@@ -68,19 +68,24 @@ impl Indexes {
     /// Writes the new entries to both files and truncates the files to their entries. Does not
     /// flush them. Returns whether there were new entries.
     pub(crate) fn write(&self, paths: &Paths) -> Result<bool, DiskError> {
-        let mut bytes = Vec::new();
-        for (last, position) in &self.offsets[self.stored.0..] {
-            bytes.extend_from_slice(&last.to_be_bytes());
-            bytes.extend_from_slice(&position.to_be_bytes());
-        }
-        store(&paths.offsets, &bytes, self.stored.0 as u64 * OFFSET_ENTRY)?;
-        bytes.clear();
-        for (time, last) in &self.times[self.stored.1..] {
-            bytes.extend_from_slice(&time.to_be_bytes());
-            bytes.extend_from_slice(&last.to_be_bytes());
-        }
-        store(&paths.times, &bytes, self.stored.1 as u64 * TIME_ENTRY)?;
+        let (offsets, times) = self.unstored_bytes();
+        store(&paths.offsets, &offsets, self.stored.0 as u64 * OFFSET_ENTRY)?;
+        store(&paths.times, &times, self.stored.1 as u64 * TIME_ENTRY)?;
         Ok(self.stored != (self.offsets.len(), self.times.len()))
+    }
+
+    /// Encodes the entries that are not in `.index` and `.timeindex` yet.
+    pub(crate) fn unstored_bytes(&self) -> (Vec<u8>, Vec<u8>) {
+        let (mut offsets, mut times) = (Vec::new(), Vec::new());
+        for (last, position) in &self.offsets[self.stored.0..] {
+            offsets.extend_from_slice(&last.to_be_bytes());
+            offsets.extend_from_slice(&position.to_be_bytes());
+        }
+        for (time, last) in &self.times[self.stored.1..] {
+            times.extend_from_slice(&time.to_be_bytes());
+            times.extend_from_slice(&last.to_be_bytes());
+        }
+        (offsets, times)
     }
 
     /// Reads both files of a segment of `size` bytes. Returns `None` if one is missing or is not in
@@ -127,12 +132,12 @@ fn read_offset_entry(file: &disk::File, index: u64) -> Result<(u32, u32), DiskEr
     Ok(offset_entry(bytes))
 }
 
-fn offset_entry(bytes: [u8; OFFSET_ENTRY as usize]) -> (u32, u32) {
+pub(crate) fn offset_entry(bytes: [u8; OFFSET_ENTRY as usize]) -> (u32, u32) {
     let entry = u64::from_be_bytes(bytes);
     ((entry >> 32) as u32, entry as u32)
 }
 
-fn time_entry(bytes: [u8; TIME_ENTRY as usize]) -> (i64, u32) {
+pub(crate) fn time_entry(bytes: [u8; TIME_ENTRY as usize]) -> (i64, u32) {
     let mut wide = [0; 16];
     wide[4..].copy_from_slice(&bytes);
     let entry = u128::from_be_bytes(wide);

@@ -69,6 +69,7 @@ mod recover;
 mod retain;
 mod segment;
 mod tail;
+mod tiers;
 mod transactions;
 
 pub mod bootstrap;
@@ -82,10 +83,12 @@ pub mod mutant;
 pub mod partition_dir;
 pub mod properties;
 pub mod quorum_state;
+pub mod remote;
 pub mod snapshot;
 
 pub use kraftig_spec::producer::{ProducedBatch, Producer, Producers, REMEMBERED_BATCHES};
 pub use kraftig_spec::repair::{Condition, Holes, LostEnd, Remedy};
+pub use kraftig_spec::tiering::{Lineage, LocalSegment, Upload};
 
 pub use batches::{
     before_later_epochs, end_of_batches, lowers_epoch, skips_offsets, start_of_batches,
@@ -109,4 +112,5 @@ pub use patch::{CutCopy, Patch, Patched};
 pub use producers::{parse_snapshot as parse_producers, produced, producer_entry};
 pub use read::{Batches, ReadSlice};
 pub use retain::remove_deleted;
+pub use tiers::{Export, Exported, RemoteState};
 pub use transactions::AbortedTransaction;

@@ -38,8 +38,12 @@ pub struct Log {
     /// partitions of a cluster are empty for a long time, and creating files is the main cost of a
     /// new partition.
     pub(crate) has_files: bool,
+    /// Whether the stored manifest still requests a [restart](crate::tiers). The log is empty, and
+    /// counts as one without files.
+    pub(crate) is_restarting: bool,
     /// The segments, ascending and never empty. The last one is active.
     pub(crate) segments: Vec<Segment>,
+    /// The local start. The manifest has the log start offset, if that is lower.
     pub(crate) start: i64,
     pub(crate) end: i64,
     pub(crate) flushed: i64,
@@ -155,6 +159,7 @@ impl Log {
             topic_id: Some(topic_id),
             is_metadata: topic_id == TopicId::METADATA,
             has_files: false,
+            is_restarting: false,
             segments: vec![Segment::new_active(0, now)],
             start: 0,
             end: 0,
@@ -183,6 +188,9 @@ impl Log {
     pub(crate) fn make(&mut self) -> Result<(), LogError> {
         if self.has_files {
             return Ok(());
+        }
+        if self.is_restarting {
+            return self.finish_restart();
         }
         self.claim_directory()?;
         let text = if self.epochs.entries().is_empty() {
@@ -240,7 +248,8 @@ impl Log {
         self.config = config;
     }
 
-    /// Returns the log start offset: the first offset that can be read.
+    /// Returns the first offset that can be read. That is the log start offset, unless earlier
+    /// records are in tiered storage: see [`log_start`](Self::log_start).
     pub fn start_offset(&self) -> i64 {
         self.start
     }
@@ -437,6 +446,7 @@ impl Log {
             && start == self.end
             && (first.base_offset + 1..first.next_offset()).contains(&start)
             && !self.is_metadata
+            && !self.has_remote_part()
         {
             self.restart(first.base_offset, start, now)
         } else {

@@ -43,6 +43,9 @@ pub struct Known {
     pub high_watermark: i64,
     /// `cleaner-offset-checkpoint`: needed only if the file of [`Log::purged`] is damaged.
     pub compacted_end: i64,
+    /// Whether the topic may be tiered. A log without a manifest then starts at `start_offset`,
+    /// even if its first segment begins later. See [`Log::log_start`].
+    pub may_be_tiered: bool,
 }
 
 /// The result of the recovery of a log.
@@ -82,13 +85,23 @@ impl Log {
         let has_manifest = !known.contiguous && names.iter().any(|name| name == MANIFEST);
         let stored = if has_manifest { Manifest::read(directory, topic_id)? } else { None };
         let mut bases = leftovers::settle(directory, &names, stored.as_ref())?;
+        if let Some(manifest) = stored.as_ref().filter(|it| it.restart_at.is_some()) {
+            let log = Self::open_restarting(directory, &names, topic_id, manifest, config, now)?;
+            return Ok((log, Recovery::default()));
+        }
         let first = bases.first().copied().unwrap_or(known.start_offset.max(0));
         let listed_start = stored.as_ref().map(|manifest| Offset(manifest.start));
         let Offset(mut start) = log_start(listed_start, Offset(known.start_offset), Offset(first));
         let mut manifest = stored.clone().unwrap_or_else(|| Manifest::new(start));
         let mut missing = None;
         if stored.is_some() {
-            manifest.start_at(start);
+            // Only a checkpoint raises the stored start, and that has the log start offset.
+            let remote_start = manifest.log_start.filter(|_| start == manifest.start);
+            manifest.set_starts(remote_start.unwrap_or(start), start);
+            if remote_start.is_some() {
+                restore_local_start(directory, start, &mut bases)?;
+                known.recovery_point = known.recovery_point.max(start);
+            }
             missing = restore_missing(directory, topic_id, &config, &mut manifest, &mut bases)?;
             known.recovery_point = known.recovery_point.max(fit_entries(&mut manifest, &bases));
         }
@@ -113,6 +126,11 @@ impl Log {
             recovery.ignored_start = Some(known.start_offset);
             start = if stored.is_some() { start } else { segments[0].base };
         }
+        if stored.is_none() && known.may_be_tiered && start <= end {
+            // A start that is too low is corrected by the metadata of the remote segments.
+            let checkpoint = if recovery.ignored_start.is_some() { 0 } else { known.start_offset };
+            manifest.set_starts(checkpoint.max(0), start);
+        }
         let mut log = Self {
             is_metadata: known.contiguous,
             topic_id,
@@ -133,7 +151,7 @@ impl Log {
         log.load_producers(rebuild_from)?;
         log.locate_markers(known.high_watermark);
         if start > end {
-            log.restart_at(start, now)?;
+            log.restart_at(log.manifest().log_start.unwrap_or(start), now)?;
         }
         log.mark_end(now)?;
         if !log.is_metadata {
@@ -143,7 +161,8 @@ impl Log {
             log.load_purged(known.high_watermark.max(known.compacted_end))?;
         }
         let is_stored = stored_epochs.as_ref() == Some(&log.epochs);
-        log.has_obsolete_epochs = log.epochs.truncate_from_start(log.start);
+        let first_offset = log.log_start();
+        log.has_obsolete_epochs = log.epochs.truncate_from_start(first_offset);
         if !is_stored || log.has_obsolete_epochs && log.is_metadata {
             log.epochs_dropped()?;
         }
@@ -167,6 +186,10 @@ impl Log {
         manifest.unlist(&(self.active().base..i64::MAX));
         manifest.start_at(start);
         if self.manifest.is_none() && !manifest.has_damage() {
+            if manifest.log_start.is_some() {
+                // The checkpoint has that offset until the manifest is first written.
+                self.set_manifest(manifest);
+            }
             return Ok(());
         }
         self.update_manifest(|stored| *stored = manifest)
@@ -180,6 +203,21 @@ impl Log {
     pub fn gaps_at_open(&self) -> &[i64] {
         &self.gaps_at_open
     }
+}
+
+/// Creates an empty segment at the local start of a tiered log that has lost all segments from
+/// there on. The log then has a lost end, but keeps its remote records.
+fn restore_local_start(
+    directory: &Path,
+    start: i64,
+    bases: &mut Vec<i64>,
+) -> Result<(), DiskError> {
+    if bases.last().is_some_and(|last| *last < start) {
+        disk::create(&log_path(directory, start))?;
+        disk::sync_dir(directory)?;
+        bases.push(start);
+    }
+    Ok(())
 }
 
 /// Turns the segments that are missing among those at `bases` into holes with empty files. Returns

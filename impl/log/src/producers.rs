@@ -217,7 +217,8 @@ impl Log {
     /// belong to an open transaction. After a start or a truncation, it may be the log start offset
     /// until the high watermark has reached the [snapshot](producer::State::restore).
     pub fn last_stable_offset(&mut self, high_watermark: i64) -> i64 {
-        self.producers.last_stable_offset(self.start, high_watermark)
+        let log_start = self.log_start();
+        self.producers.last_stable_offset(log_start, high_watermark)
     }
 }
 

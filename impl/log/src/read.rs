@@ -9,6 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kraftig_host::os::{self, SendFileError};
 use kraftig_wire::batch::{Batch, HEADER_SIZE, StoredHeader};
+use rustix::io::retry_on_intr;
 
 use crate::disk::{DiskError, File};
 use crate::error::LogError;
@@ -22,18 +23,43 @@ pub(crate) const HEADERS_CHUNK: u32 = 4096;
 
 /// A range of a segment's file. It can be read without access to the log: the operating system
 /// retains the file of a deleted segment until the last slice is dropped. (A truncation does affect
-/// it, but a replica that truncates its log serves no fetches.)
+/// it, but a replica that truncates its log serves no fetches.) The bytes of a remote segment are
+/// [in memory](Self::from_bytes) instead.
 #[derive(Clone, Debug)]
 pub struct ReadSlice {
-    file: Arc<File>,
+    source: Source,
     position: u64,
     len: usize,
     pub(crate) caching: Caching,
 }
 
+/// Where the bytes of a slice are.
+#[derive(Clone, Debug)]
+enum Source {
+    File(Arc<File>),
+    /// On the heap, so that the slices of files stay small.
+    Memory(Arc<Bytes>),
+}
+
+impl Source {
+    /// Returns the `len` bytes at `position`, which must be in the slice.
+    fn read(&self, len: usize, position: u64) -> Result<Bytes, DiskError> {
+        match self {
+            Self::File(file) => file.read_vec_at(len, position).map(Bytes::from),
+            Self::Memory(bytes) => Ok(bytes.slice(position as usize..position as usize + len)),
+        }
+    }
+}
+
 impl ReadSlice {
     pub(crate) fn new(file: Arc<File>, position: u64, len: usize) -> Self {
-        Self { file, position, len, caching: Caching::default() }
+        Self { source: Source::File(file), position, len, caching: Caching::default() }
+    }
+
+    /// Returns a slice of batches in memory, or `None` if `bytes` is empty.
+    pub fn from_bytes(bytes: Bytes) -> Option<Self> {
+        let (len, source) = (bytes.len(), Source::Memory(Arc::new(bytes)));
+        (len > 0).then(|| Self { source, position: 0, len, caching: Caching::default() })
     }
 
     /// Returns the length in bytes, which is never 0.
@@ -45,9 +71,12 @@ impl ReadSlice {
         self.len
     }
 
-    /// Returns the path of the file.
+    /// Returns the path of the file, or `remote` if the bytes are in memory.
     pub fn path(&self) -> &Path {
-        self.file.path()
+        match &self.source {
+            Source::File(file) => file.path(),
+            Source::Memory(_) => Path::new("remote"),
+        }
     }
 
     /// Sends the bytes from `from` on to `socket`, on Linux without copying them to user space.
@@ -62,8 +91,16 @@ impl ReadSlice {
     /// [contains](io::Error::downcast) a [`DiskError`]. Any other error is one of the socket.
     pub fn send_with_disk_errors(&self, socket: impl AsFd, from: usize) -> io::Result<usize> {
         let (position, len) = (self.position + from as u64, self.len - from);
-        let send = || os::send_file(socket.as_fd(), self.file.as_std(), position, len);
-        match self.caching.read(&self.file, position..self.end(), send) {
+        let file = match &self.source {
+            Source::File(file) => file,
+            Source::Memory(bytes) => {
+                // Rust programs ignore SIGPIPE, which `sendfile` relies on too.
+                let rest = &bytes[position as usize..][..len];
+                return Ok(retry_on_intr(|| rustix::io::write(socket.as_fd(), rest))?);
+            }
+        };
+        let send = || os::send_file(socket.as_fd(), file.as_std(), position, len);
+        match self.caching.read(file, position..self.end(), send) {
             Ok(bytes) => Ok(bytes),
             Err(SendFileError::Socket(error)) => Err(error),
             Err(SendFileError::File(source)) => {
@@ -86,7 +123,7 @@ impl ReadSlice {
     /// Returns the `len` bytes at `position` of the file.
     pub(crate) fn part(&self, position: u64, len: usize) -> Self {
         let caching = Caching::new(self.caching.is_old());
-        Self { file: self.file.clone(), position, len, caching }
+        Self { source: self.source.clone(), position, len, caching }
     }
 
     /// Returns a part of the bytes, or `None` if `range` has none of them.
@@ -107,7 +144,7 @@ impl ReadSlice {
     pub fn read(&self) -> Result<Bytes, DiskError> {
         if !self.caching.is_old() {
             // This notices uncached bytes without a system call of its own.
-            return Ok(self.file.read_vec_at(self.len, self.position)?.into());
+            return self.source.read(self.len, self.position);
         }
         let mut bytes = vec![0; self.len];
         self.read_into(0, &mut bytes)?;
@@ -117,8 +154,16 @@ impl ReadSlice {
     /// Reads the bytes from `from` on into `buffer`, which must end within the slice.
     pub fn read_into(&self, from: usize, buffer: &mut [u8]) -> Result<(), DiskError> {
         let (position, len) = (self.position + from as u64, buffer.len());
-        let read = || self.file.read_exact_at(buffer, position).map(|()| len);
-        self.caching.read(&self.file, position..self.end(), read).map(drop)
+        match &self.source {
+            Source::File(file) => {
+                let read = || file.read_exact_at(buffer, position).map(|()| len);
+                self.caching.read(file, position..self.end(), read).map(drop)
+            }
+            Source::Memory(bytes) => {
+                buffer.copy_from_slice(&bytes[position as usize..][..len]);
+                Ok(())
+            }
+        }
     }
 
     /// Returns the position in the file after the slice.
@@ -128,7 +173,7 @@ impl ReadSlice {
 
     pub(crate) fn damaged(&self, position: u64, problem: &dyn ToString) -> LogError {
         LogError::Damaged {
-            path: self.file.path().to_path_buf(),
+            path: self.path().to_path_buf(),
             position,
             problem: problem.to_string(),
         }
@@ -148,7 +193,7 @@ impl ReadSlice {
 pub(crate) struct Headers {
     slice: ReadSlice,
     next: u64,
-    buffer: Vec<u8>,
+    buffer: Bytes,
     /// The position of `buffer` in the file.
     buffered_from: u64,
 }
@@ -156,7 +201,7 @@ pub(crate) struct Headers {
 impl Headers {
     pub(crate) fn new(slice: ReadSlice) -> Self {
         let next = slice.position;
-        Self { slice, next, buffer: Vec::new(), buffered_from: next }
+        Self { slice, next, buffer: Bytes::new(), buffered_from: next }
     }
 }
 
@@ -171,7 +216,7 @@ impl Iterator for Headers {
         }
         if position + wanted > self.buffered_from + self.buffer.len() as u64 {
             let len = (self.slice.end() - position).min(HEADERS_CHUNK.into()) as usize;
-            match self.slice.file.read_vec_at(len, position) {
+            match self.slice.source.read(len, position) {
                 Ok(bytes) => (self.buffer, self.buffered_from) = (bytes, position),
                 Err(e) => return Some(Err(e.into())),
             }
@@ -208,7 +253,7 @@ impl StoredBatches {
     fn fill(&mut self, wanted: u64) -> Result<(), LogError> {
         if (self.chunk.len() as u64) < wanted {
             let len = wanted.max(self.chunk_size.min(self.slice.end() - self.next)) as usize;
-            self.chunk = self.slice.file.read_vec_at(len, self.next)?.into();
+            self.chunk = self.slice.source.read(len, self.next)?;
         }
         Ok(())
     }

@@ -107,30 +107,44 @@ impl Log {
 
     /// Increases the log start offset to `offset` (because of `DeleteRecords`, a leader's log start
     /// offset, or a snapshot), and removes the segments that end before it. A log start offset
-    /// never decreases.
+    /// never decreases. The local start rises with it once it is passed.
     pub fn advance_start_to(&mut self, offset: i64, now: i64) -> Result<(), LogError> {
         if offset > self.end {
             return Err(LogError::OutOfRange { offset, start: self.start, end: self.end });
         }
-        if offset <= self.start {
+        if offset <= self.log_start() {
             return Ok(());
         }
         self.settle()?;
-        self.delete_before(offset, self.segment_at(offset), now)
+        let start = self.start.max(offset);
+        self.delete_before(offset, start, self.segment_at(start), now)
     }
 
     /// Like [`advance_start_to`](Self::advance_start_to), but an intact and flushed log writes
     /// nothing. The caller runs [`start_write`](Self::start_write), which needs no lock, and then
     /// calls [`delete_before_start`](Self::delete_before_start).
     pub fn raise_start(&mut self, offset: i64, now: i64) -> Result<(), LogError> {
-        let is_usual = self.has_files && !self.is_metadata && !self.manifest().has_damage();
-        if !is_usual || offset <= self.start || offset > self.end {
+        if offset <= self.log_start() || offset > self.end {
             return self.advance_start_to(offset, now);
         }
         self.settle()?;
-        self.flush_before_start(offset, now)?;
-        self.list_start_later(offset);
-        self.start = offset;
+        self.raise_starts(offset, self.start.max(offset), now)
+    }
+
+    /// Sets the log start offset and the local start of a settled log. Neither may decrease.
+    pub(crate) fn raise_starts(
+        &mut self,
+        log_start: i64,
+        start: i64,
+        now: i64,
+    ) -> Result<(), LogError> {
+        let is_usual = self.has_files && !self.is_metadata && !self.manifest().has_damage();
+        if !is_usual {
+            return self.delete_before(log_start, start, self.segment_at(start), now);
+        }
+        self.flush_before_start(start, now)?;
+        self.list_start_later(log_start, start);
+        self.start = start;
         self.forget_first(0)
     }
 
@@ -138,26 +152,32 @@ impl Log {
     /// [`delete_expired`](Self::delete_expired) would delete. Returns their number.
     pub fn raise_past_expired(&mut self, high_watermark: i64, now: i64) -> Result<usize, LogError> {
         let gone = self.prepare_to_expire(high_watermark, now)?;
-        if gone > 0 {
+        if gone > 0 && self.segments[gone].base > self.start {
             self.raise_start(self.segments[gone].base, now)?;
         }
         Ok(gone)
     }
 
-    /// Deletes the segments that end before the log start offset.
+    /// Deletes the segments that end before the [local start](Self::start_offset).
     /// [`take_deleted`](Self::take_deleted) returns their files.
     pub fn delete_before_start(&mut self, now: i64) -> Result<(), LogError> {
         self.settle()?;
         match self.segment_at(self.start) {
             0 => Ok(()),
-            count => self.delete_before(self.start, count, now),
+            count => self.delete_before(self.log_start(), self.start, count, now),
         }
     }
 
-    /// Increases the log start offset to `start`, and deletes the first `count` segments.
-    fn delete_before(&mut self, start: i64, count: usize, now: i64) -> Result<(), LogError> {
+    /// Increases the log start offset and the local start, and deletes the first `count` segments.
+    fn delete_before(
+        &mut self,
+        log_start: i64,
+        start: i64,
+        count: usize,
+        now: i64,
+    ) -> Result<(), LogError> {
         self.flush_before_start(start, now)?;
-        self.update_manifest(|manifest| manifest.start_at(start))?;
+        self.update_manifest(|manifest| manifest.set_starts(log_start, start))?;
         self.start = start;
         self.delete_first(count)?;
         self.restore_producers()
@@ -201,9 +221,14 @@ impl Log {
     }
 
     /// Replaces the log by an empty one that begins at `offset`, durably. After a power loss, the
-    /// log consists of the first segments of the old one, or has no segments.
+    /// log consists of the first segments of the old one, or has no segments. One with records in
+    /// tiered storage is either the old or the new one.
     /// [`take_deleted`](Self::take_deleted) returns the files with the records of a partition.
     pub fn restart_at(&mut self, offset: i64, now: i64) -> Result<(), LogError> {
+        if self.has_remote_part() {
+            self.begin_restart(offset, now)?;
+            return self.store_empty(offset, &Epochs::default(), None);
+        }
         self.restart(offset, offset, now)
     }
 
@@ -237,12 +262,7 @@ impl Log {
                 }
             }
         }
-        self.segments = vec![Segment::new_active(offset, now)];
-        self.epochs = Epochs::default();
-        self.producers.restart(Producers::new());
-        self.transactions = Transactions::default();
-        self.snapshot = None;
-        (self.start, self.end, self.flushed) = (offset, offset, offset);
+        self.forget_records(offset, now);
         if self.has_files {
             // After an error, the next append creates the files.
             let written = self.write_epochs();
@@ -254,6 +274,16 @@ impl Log {
         self.directory_unflushed = true;
         self.flush(now)?;
         self.update_manifest(|it| *it = Manifest { lost_end: it.lost_end, ..Manifest::new(start) })
+    }
+
+    /// Makes the log an empty one at `offset`, in memory. Does not change the manifest.
+    pub(crate) fn forget_records(&mut self, offset: i64, now: i64) {
+        self.segments = vec![Segment::new_active(offset, now)];
+        self.epochs = Epochs::default();
+        self.producers.restart(Producers::new());
+        self.transactions = Transactions::default();
+        self.snapshot = None;
+        (self.start, self.end, self.flushed) = (offset, offset, offset);
     }
 
     /// Returns the number of segments that [`delete_expired`](Self::delete_expired) will remove. If
@@ -283,17 +313,21 @@ impl Log {
     /// Returns whether only its `.timeindex` says that the segment at `index` is too old.
     fn expires_by_index(&self, index: usize, now: i64) -> bool {
         let (segment, retention_ms) = (&self.segments[index], self.config.retention_ms);
-        let is_known = segment.is_verified()
-            || segment.is_largest_confirmed
-            || self.manifest().entry(segment.base).is_some();
-        !is_known
+        !self.has_certain_largest(segment)
             && self.segment_offsets(index).end > self.start
             && retention_ms >= 0
             && self.newest(segment).is_ok_and(|it| now.saturating_sub(it) > retention_ms)
     }
 
+    /// Returns whether more than its `.timeindex` shows the largest timestamp of a segment.
+    pub(crate) fn has_certain_largest(&self, segment: &Segment) -> bool {
+        segment.is_verified()
+            || segment.is_largest_confirmed
+            || self.manifest().entry(segment.base).is_some()
+    }
+
     /// Raises the largest timestamp of the segment at `index` to that of its headers.
-    fn confirm_largest(&mut self, index: usize) -> Result<(), LogError> {
+    pub(crate) fn confirm_largest(&mut self, index: usize) -> Result<(), LogError> {
         let segment = &mut self.segments[index];
         let read = segment.slice(&self.directory, 0).and_then(|whole| {
             let mut headers = whole.into_iter().flat_map(Headers::new);
@@ -319,17 +353,24 @@ impl Log {
             self.newest(&self.segments[index]).map(|newest| now.saturating_sub(newest))
         };
         let offsets = (Offset(self.start), Offset(high_watermark));
-        let (ms, bytes) = (self.config.retention_ms, self.config.retention_bytes);
+        // The deletion of a local segment would also discard all remote ones, whatever their age.
+        let (ms, bytes) = if self.has_remote_part() {
+            (-1, -1)
+        } else {
+            (self.config.retention_ms, self.config.retention_bytes)
+        };
         Retention { ms, bytes }.expired(segments, self.size(), offsets, age_ms)
     }
 
     /// Deletes the segments that end before the log start offset, and the oldest ones that are
     /// older than `retention.ms` or exceed `retention.bytes`, but only below `high_watermark`.
     /// Returns their number. [`take_deleted`](Self::take_deleted) returns their files.
+    /// The limits do not apply while the log has records that are only in tiered storage.
     pub fn delete_expired(&mut self, high_watermark: i64, now: i64) -> Result<usize, LogError> {
         let gone = self.prepare_to_expire(high_watermark, now)?;
         if gone > 0 {
-            self.delete_before(self.start.max(self.segments[gone].base), gone, now)?;
+            let start = self.start.max(self.segments[gone].base);
+            self.delete_before(self.manifest().log_start.unwrap_or(start), start, gone, now)?;
         }
         Ok(gone)
     }
@@ -399,7 +440,8 @@ impl Log {
         self.changes += 1;
         self.segments.drain(..count);
         self.transactions.take_before(self.segments[0].base);
-        self.has_obsolete_epochs |= self.epochs.truncate_from_start(self.start);
+        let log_start = self.log_start();
+        self.has_obsolete_epochs |= self.epochs.truncate_from_start(log_start);
         if self.has_obsolete_epochs && self.is_metadata {
             self.epochs_dropped()?;
         }
@@ -409,7 +451,7 @@ impl Log {
 
 /// Renames a file for [`remove_deleted`], and returns its new path. Removes it if that fails, as it
 /// may on a full disk, because the new name is longer.
-fn mark_deleted(path: &Path) -> Result<Option<PathBuf>, DiskError> {
+pub(crate) fn mark_deleted(path: &Path) -> Result<Option<PathBuf>, DiskError> {
     let deleted = marked(path, ".deleted");
     if disk::rename(path, &deleted).is_ok() {
         return Ok(Some(deleted));

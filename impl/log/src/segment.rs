@@ -364,7 +364,7 @@ impl Segment {
         }
     }
 
-    fn relative_largest(&self) -> (i64, u32) {
+    pub(crate) fn relative_largest(&self) -> (i64, u32) {
         self.largest.map_or((-1, 0), |(time, offset)| (time, self.relative(offset)))
     }
 

@@ -278,6 +278,11 @@ impl Transactions {
         }
     }
 
+    /// Returns whether the segment at `base` contains markers of aborted transactions.
+    pub(crate) fn has_aborted_in(&self, base: i64) -> bool {
+        self.aborted.contains_key(&base)
+    }
+
     /// Returns whether a segment from `base` on contains markers of aborted transactions.
     pub(crate) fn has_aborted(&self, base: i64) -> bool {
         self.aborted.range(base..).next().is_some()
@@ -351,7 +356,7 @@ pub(crate) fn write(path: &Path, transactions: &[AbortedTransaction]) -> Result<
     disk::create(path)?.write_at(&to_bytes(transactions), 0)
 }
 
-fn to_bytes(transactions: &[AbortedTransaction]) -> Vec<u8> {
+pub(crate) fn to_bytes(transactions: &[AbortedTransaction]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(transactions.len() * ENTRY);
     for one in transactions {
         bytes.extend_from_slice(&VERSION.to_be_bytes());

@@ -138,7 +138,7 @@ impl Log {
     }
 
     /// Returns the last valid snapshot at `offset` or before, or else the first segment.
-    fn producers_before(&self, offset: i64) -> Result<(i64, Producers), DiskError> {
+    pub(crate) fn producers_before(&self, offset: i64) -> Result<(i64, Producers), DiskError> {
         let first = self.segments[0].base;
         let snapshots = offsets_of(&disk::list(&self.directory)?, producers::SUFFIX);
         for at in snapshots.into_iter().rev().filter(|at| (first..=offset).contains(at)) {

@@ -196,7 +196,7 @@ impl Log {
     pub(crate) fn correct_epochs(&mut self, survey: &Survey, end: i64) -> Result<bool, DiskError> {
         let is_last = end == self.end;
         let mut epochs = survey.merge_epochs(&self.epochs, &self.epochs, is_last);
-        epochs.truncate_from_start(self.start);
+        epochs.truncate_from_start(self.log_start());
         // A batch with a larger epoch than the last one is from before the epochs went back.
         if epochs == self.epochs || !is_last && epochs.latest() != self.epochs.latest() {
             return Ok(false);

@@ -51,6 +51,10 @@ pub fn partition(directory: &Path, mut known: Known) -> Result<Report, LogError>
         report.rebuildable.extend(stored.is_none().then(|| directory.join(MANIFEST)));
     }
     report.has_manifest = stored.is_some();
+    if stored.as_ref().is_some_and(|manifest| manifest.restart_at.is_some()) {
+        // The next start removes all segments.
+        return Ok(report);
+    }
     let present = offsets_of(&names, ".log");
     // The next start completes a compaction that has removed the old segments.
     let mut bases = [present.clone(), offsets_of(&names, ".log.swap")].concat();

@@ -4,6 +4,8 @@
 //! version: 0
 //! topic_id: (or `-`)
 //! start: 120
+//! log_start: OFFSET
+//! restart_at: OFFSET
 //! lost_end: COMMITTED
 //! was_flushed: OFFSET
 //! lacks_producers: OFFSET
@@ -45,6 +47,8 @@ impl Manifest {
     pub(crate) fn text(&self, topic_id: Option<TopicId>) -> String {
         let id = topic_id.map_or_else(|| UNKNOWN.to_owned(), |id| id.to_string());
         let mut lines = vec![format!("version: 0\ntopic_id: {id}\nstart: {}\n", self.start)];
+        lines.extend(self.log_start.map(|offset| format!("log_start: {offset}\n")));
+        lines.extend(self.restart_at.map(|offset| format!("restart_at: {offset}\n")));
         lines.extend(self.lost_end.map(|lost| format!("lost_end: {}\n", lost.committed.0)));
         lines.extend(self.was_flushed.map(|end| format!("was_flushed: {end}\n")));
         lines.extend(self.lacks_producers.map(|base| format!("lacks_producers: {base}\n")));
@@ -94,6 +98,8 @@ fn parse(bytes: &[u8]) -> Option<(Option<TopicId>, Manifest)> {
         match key {
             "topic_id" => topic_id = value.parse::<Uuid>().ok().map(TopicId),
             "start" => manifest.start = value.parse().ok()?,
+            "log_start" => manifest.log_start = value.parse().ok(),
+            "restart_at" => manifest.restart_at = value.parse().ok(),
             "lost_end" => manifest.lost_end = Some(LostEnd { committed: offset(value)? }),
             "was_flushed" => manifest.was_flushed = value.parse().ok(),
             "lacks_producers" => manifest.lacks_producers = value.parse().ok(),
@@ -122,6 +128,8 @@ mod tests {
     fn each_change_of_the_file_is_detected() {
         let mut manifest = Manifest {
             lost_end: Some(LostEnd { committed: Offset(90) }),
+            log_start: Some(1),
+            restart_at: Some(2),
             was_flushed: Some(95),
             lacks_producers: Some(10),
             epochs_from: Some(4),

@@ -6,7 +6,7 @@
 //!
 //! * A segment is listed after it is complete and flushed, with its name and that of the next one.
 //! * Its entry is removed, durably, before a truncation or a compaction changes its files.
-//! * The log start offset is stored before a segment is deleted.
+//! * The local start and the log start offset are stored before a segment is deleted.
 //!
 //! The metadata log has no manifest.
 
@@ -30,8 +30,13 @@ pub const MANIFEST: &str = "09223372036854775807.index.deleted";
 /// The content of a manifest.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Manifest {
-    /// The log start offset.
+    /// The local start: the first offset in the files.
     pub(crate) start: i64,
+    /// The log start offset, if it is lower. The offsets up to `start` are in tiered storage.
+    pub(crate) log_start: Option<i64>,
+    /// If this is set, the log is empty at this offset, whatever its other files contain. It is
+    /// never set in the manifest of an open log.
+    pub(crate) restart_at: Option<i64>,
     pub(crate) lost_end: Option<LostEnd>,
     /// The recovery point before the end was lost. The high watermark is stored less often, so
     /// clients may have seen the offsets up to here.
@@ -68,6 +73,8 @@ impl Manifest {
     pub(crate) const fn new(start: i64) -> Self {
         Self {
             start,
+            log_start: None,
+            restart_at: None,
             lost_end: None,
             was_flushed: None,
             lacks_producers: None,
@@ -100,9 +107,16 @@ impl Manifest {
         self.segments.retain(|entry| !bases.contains(&entry.base));
     }
 
-    /// Sets the log start offset, and removes what is before it.
+    /// Sets the log start offset and the local start.
+    pub(crate) fn set_starts(&mut self, log_start: i64, start: i64) {
+        self.log_start = Some(log_start);
+        self.start_at(start);
+    }
+
+    /// Sets the local start, and removes what is before it. A lower log start offset stays.
     pub(crate) fn start_at(&mut self, start: i64) {
         self.start = start;
+        self.log_start = self.log_start.filter(|log_start| *log_start < start);
         self.segments.retain(|entry| entry.end > start);
         self.holes.remove(&typed(&(i64::MIN..start)));
     }

@@ -9,6 +9,7 @@ use kraftig_host::sync::lock;
 use super::{Entry, MANIFEST, Manifest};
 use crate::disk::{self, DiskError};
 use crate::error::LogError;
+use crate::index;
 use crate::log::Log;
 use crate::segment::marked;
 
@@ -34,13 +35,16 @@ impl Current {
 }
 
 /// What a write does if the disk is full.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 enum OnFullDisk {
     /// The former file is still true.
     Keep,
     /// The former file would cause a false alarm.
     Remove,
-    /// The file has damage that must not be forgotten.
+    /// The log start offset of a tiered log must not be forgotten, but local retention has to free
+    /// space. This short text overwrites the former file. Without one, the write stays pending.
+    Overwrite(String),
+    /// The file has damage or a restart that must not be forgotten.
     Fail,
 }
 
@@ -74,11 +78,17 @@ impl ManifestWrite {
         match disk::replace(&path, self.text.as_bytes()) {
             Err(error) if error.is_out_of_room() && self.on_full_disk != OnFullDisk::Fail => {
                 disk::remove(&marked(&path, ".tmp"))?;
-                if self.on_full_disk == OnFullDisk::Keep {
-                    return Ok(());
+                match &self.on_full_disk {
+                    OnFullDisk::Remove => {
+                        disk::remove(&path)?;
+                        disk::sync_dir(&self.directory)?;
+                    }
+                    OnFullDisk::Overwrite(text) if disk::exists(&path)? => {
+                        index::store(&path, text.as_bytes(), 0)?;
+                        disk::open(&path)?.sync()?;
+                    }
+                    _ => return Ok(()),
                 }
-                disk::remove(&path)?;
-                disk::sync_dir(&self.directory)?;
             }
             result => result?,
         }
@@ -112,9 +122,19 @@ impl Log {
             self.make()?;
             disk::sync_parent(&self.directory)?;
         }
-        self.prepare_write(&new, true).store()?;
-        self.current().manifest = new;
+        self.replace_manifest_file(&new)?;
+        self.set_manifest(new);
         Ok(())
+    }
+
+    /// Writes the file, durably, and does not change the manifest in memory.
+    pub(crate) fn replace_manifest_file(&mut self, new: &Manifest) -> Result<(), DiskError> {
+        self.prepare_write(new, true).store()
+    }
+
+    /// Replaces the manifest in memory, and writes nothing.
+    pub(crate) fn set_manifest(&mut self, new: Manifest) {
+        self.current().manifest = new;
     }
 
     /// Removes the entries of the segments with these base offsets in memory. Their files must not
@@ -126,16 +146,16 @@ impl Log {
         is_outdated.then(|| self.defer(new, true))
     }
 
-    /// Raises the start in memory. No segment may be deleted before [`Self::start_write`] is done.
-    pub(crate) fn list_start_later(&mut self, start: i64) {
+    /// Raises the starts in memory. No segment may be deleted before [`Self::start_write`] is done.
+    pub(crate) fn list_start_later(&mut self, log_start: i64, start: i64) {
         let current = self.current();
-        current.manifest.start_at(start);
+        current.manifest.set_starts(log_start, start);
         current.generation += 1;
         current.start_generation = current.generation;
     }
 
-    /// Returns the write that makes a [raised](Self::raise_start) log start offset durable, unless
-    /// it is known to be. A checkpoint with that offset does not suffice.
+    /// Returns the write that makes a [raised](Self::raise_start) log start offset or local start
+    /// durable, unless it is known to be. A checkpoint with that offset does not suffice.
     pub fn start_write(&self) -> Option<ManifestWrite> {
         let current = self.manifest.as_ref().filter(|_| self.has_unwritten_start())?;
         Some(self.write_of(current, &current.manifest, true))
@@ -257,11 +277,20 @@ impl Log {
             generation,
             written,
             is_directory_unflushed: self.directory_unflushed,
-            on_full_disk: match (is_required, new.has_damage()) {
-                (false, _) => OnFullDisk::Keep,
-                (true, false) => OnFullDisk::Remove,
-                (true, true) => OnFullDisk::Fail,
-            },
+            on_full_disk: if is_required { self.fallback_for(new) } else { OnFullDisk::Keep },
+        }
+    }
+
+    /// Returns what a required write of `new` does if the disk is full.
+    fn fallback_for(&self, new: &Manifest) -> OnFullDisk {
+        if new.has_damage() || new.restart_at.is_some() {
+            OnFullDisk::Fail
+        } else if new.log_start.is_some() {
+            let Manifest { start, log_start, epochs_from, .. } = *new;
+            let short = Manifest { log_start, epochs_from, ..Manifest::new(start) };
+            OnFullDisk::Overwrite(short.text(self.topic_id))
+        } else {
+            OnFullDisk::Remove
         }
     }
 }

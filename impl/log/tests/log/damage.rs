@@ -22,6 +22,7 @@ const CLEAN: Known = Known {
     contiguous: false,
     high_watermark: END,
     compacted_end: 0,
+    may_be_tiered: false,
 };
 
 fn batch_size() -> usize {

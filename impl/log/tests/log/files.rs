@@ -182,6 +182,7 @@ const CONTIGUOUS: Known = Known {
     contiguous: true,
     high_watermark: 0,
     compacted_end: 0,
+    may_be_tiered: false,
 };
 
 #[test]

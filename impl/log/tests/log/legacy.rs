@@ -76,6 +76,7 @@ const CLEAN: Known = Known {
     contiguous: false,
     high_watermark: 0,
     compacted_end: 0,
+    may_be_tiered: false,
 };
 
 #[test]

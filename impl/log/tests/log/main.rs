@@ -13,5 +13,6 @@ mod page_cache;
 mod patches;
 mod searches;
 mod snapshot_power_loss;
+mod tiers;
 mod transactions;
 mod warnings;

@@ -23,6 +23,7 @@ const CLEAN: Known = Known {
     contiguous: false,
     high_watermark: END,
     compacted_end: 0,
+    may_be_tiered: false,
 };
 const CRASHED: Known = Known { clean: false, ..CLEAN };
 
