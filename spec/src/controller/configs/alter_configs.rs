@@ -409,7 +409,8 @@ fn validate(
         TOPIC_RESOURCE if name.is_empty() => invalid("Default topic resources are not allowed."),
         TOPIC_RESOURCE => {
             check_topic_name(name)?;
-            topic_config::validate(image, settings, configs)
+            topic_config::validate(image, settings, configs)?;
+            topic_config::validate_change(image, resource, configs)
         }
         // The broker that received the request has validated the values, because it knows its own
         // configuration.

@@ -6,4 +6,5 @@ pub mod client_metrics;
 mod config_value;
 pub mod group_config;
 pub(super) mod list_config_resources;
+mod tiered_topic;
 pub mod topic_config;

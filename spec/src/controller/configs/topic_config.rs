@@ -2,6 +2,7 @@
 
 pub use super::config_value::ConfigType;
 use super::config_value::{self, Rule};
+use super::tiered_topic;
 use crate::controller::{ApiError, ConfigResource, ErrorCode, Image, Settings};
 
 /// The source of a value, with its number in `DescribeConfigs`.
@@ -178,22 +179,31 @@ pub fn validate<'a>(
             return invalid(message);
         }
     }
-    let lag = |name| {
-        let value = set(name)
+    let value = |name: &str| {
+        set(name)
             .map(ToOwned::to_owned)
-            .or_else(|| resolve(definition(name)?, image, settings, &|_| None).value);
-        value.and_then(|value| value.trim().parse::<i64>().ok()).unwrap_or_default()
+            .or_else(|| resolve(definition(name)?, image, settings, &|_| None).value)
     };
+    let lag = |name| value(name).and_then(|it| it.trim().parse::<i64>().ok()).unwrap_or_default();
     let (min, max) = (lag("min.compaction.lag.ms"), lag("max.compaction.lag.ms"));
     if min > max {
         return invalid(format!(
             "conflict topic config setting min.compaction.lag.ms ({min}) > max.compaction.lag.ms ({max})"
         ));
     }
-    if set("remote.storage.enable").is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
-        return invalid("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.".to_owned());
-    }
-    Ok(())
+    tiered_topic::validate(settings, &value).or_else(invalid)
+}
+
+/// Validates the change from the current configurations of a topic to `configs`.
+pub(super) fn validate_change(
+    image: &Image,
+    topic: &ConfigResource,
+    configs: &[(&str, &str)],
+) -> Result<(), ApiError> {
+    let before = |name: &str| image.config(topic, name).map(ToOwned::to_owned);
+    let after = |name: &str| configs.iter().rfind(|it| it.0 == name).map(|it| it.1.to_owned());
+    tiered_topic::validate_change(&before, &after)
+        .map_err(|message| ApiError::new(ErrorCode::InvalidConfig, message))
 }
 
 /// Returns the effective value for a topic in canonical form, or `None` if the name is unknown, or

@@ -53,6 +53,50 @@ fn pairs(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
     pairs.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect()
 }
 
+/// Returns a controller with tiered storage, and its tiered topic.
+fn with_tiered_topic() -> (Controller, ConfigResource) {
+    let (mut controller, topic) = (serving(), resource(TOPIC_RESOURCE, "a.b"));
+    let url = ("kraftig.remote.storage.url".to_owned(), "file:///a".to_owned());
+    controller.settings.static_config.extend([url]);
+    assert_eq!(controller.refused(&topic, &[("remote.storage.enable", Set, Some("true"))]), None);
+    (controller, topic)
+}
+
+#[test]
+fn the_limits_of_a_tiered_topic_agree() {
+    let cases: [(&[(&str, &str)], &str); 9] = [
+        (&[("cleanup.policy", "delete,compact")], "only supports topics with cleanup.policy"),
+        (&[("cleanup.policy", ""), ("local.retention.bytes", "-1")], ""),
+        (&[("local.retention.ms", "-1")], "must not be -1 as retention.ms value is set as 6048"),
+        (&[("retention.bytes", "5"), ("local.retention.bytes", "6")], "property value: 5"),
+        (&[("retention.bytes", "5"), ("local.retention.bytes", "5")], ""),
+        (&[("retention.ms", "5"), ("remote.copy.lag.ms", "6")], "(effective value: 5)"),
+        (&[("remote.copy.lag.bytes", "6"), ("remote.copy.lag.ms", "-1")], ""),
+        (&[("remote.log.copy.disable", "true"), ("local.retention.ms", "5")], "identical value"),
+        (&[("remote.log.copy.disable", "true")], ""),
+    ];
+    for (configs, words) in cases {
+        let (mut controller, topic) = with_tiered_topic();
+        let sets: Vec<_> = configs.iter().map(|(name, value)| (*name, Set, Some(*value))).collect();
+        let message = controller.refused(&topic, &sets).map(|it| it.1).unwrap_or_default();
+        assert_eq!(message.is_empty(), words.is_empty(), "{configs:?}: {message}");
+        assert!(message.contains(words), "{message}");
+    }
+}
+
+#[test]
+fn turning_tiering_off_needs_a_confirmation() {
+    let (mut controller, topic) = with_tiered_topic();
+    let off = ("remote.storage.enable", Set, Some("false"));
+    let removed = ("remote.storage.enable", Delete, None);
+    for changes in [each(&[off]), each(&[removed]), ConfigChanges::All(Vec::new())] {
+        let error = controller.alter(&[(&topic, changes)]).remove(0).1.unwrap();
+        assert!(error.message.unwrap().starts_with("It is invalid to disable remote storage"));
+    }
+    let confirmed = ("remote.log.delete.on.disable", Set, Some("true"));
+    assert_eq!(controller.refused(&topic, &[off, confirmed]), None);
+}
+
 #[test]
 fn single_configuration_changes() {
     let mut controller = serving();

@@ -169,7 +169,7 @@ fn results(
             })
             .collect(),
         config_type: entry.config_type as i8,
-        documentation: Some(documentation(broker_key(entry.name))),
+        documentation: Some(documentation(entry.name, broker_key(entry.name))),
     };
     entries.into_iter().map(result).collect()
 }
@@ -202,9 +202,15 @@ fn removed(
 }
 
 /// Returns the documentation of a configuration, which is that of the broker's key for its default.
-fn documentation(broker_key: Option<&str>) -> Str {
+fn documentation(name: &str, broker_key: Option<&str>) -> Str {
+    let without_key = match name {
+        "remote.storage.enable" => "Upload complete segments to tiered storage.",
+        "remote.log.copy.disable" => "Stop the uploads. Remote records stay until they expire.",
+        "remote.log.delete.on.disable" => "Permit turning tiering off. It deletes remote records.",
+        _ => definitions::NO_EFFECT,
+    };
     let key = broker_key.and_then(definitions::find);
-    let text = key.map_or(definitions::NO_EFFECT, Definition::documentation);
+    let text = key.map_or(without_key, Definition::documentation);
     // The name of the topic's own configuration is at the end.
     Str::from_static(text.split(" Topic: ").next().unwrap_or(text))
 }
