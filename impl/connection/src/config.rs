@@ -40,9 +40,11 @@ pub struct ConfigError {
 
 /// Keys whose values errors do not show: the passwords of a node, and the keys that only clients
 /// have.
-const HIDDEN_KEYS: [&str; 14] = [
+const HIDDEN_KEYS: [&str; 16] = [
     "delegation.token.secret.key",
     "kraftig.jaas.file",
+    "rsm.config.storage.aws.access.key.id",
+    "rsm.config.storage.aws.secret.access.key",
     "sasl.jaas.config",
     "sasl.mechanism",
     "sasl.oauthbearer.assertion.private.key.passphrase",

@@ -26,6 +26,7 @@ mod security;
 mod share;
 mod sources;
 mod streams;
+mod tiering;
 mod transactions;
 mod typos;
 mod unsupported;
@@ -57,6 +58,7 @@ pub use security::{
 pub use share::{ShareConfig, ShareStateConfig};
 pub use sources::{read, read_client, resolve};
 pub use streams::StreamsConfig;
+pub use tiering::TieringConfig;
 pub use transactions::TransactionsConfig;
 pub use typos::nearest;
 use typos::{Unknown, is_of_plugin};
@@ -108,6 +110,8 @@ pub struct Config {
     pub replication: ReplicationConfig,
     /// The scrub, and the repair of damaged replicas.
     pub repair: RepairConfig,
+    /// Tiered storage, if this node is a broker that has it.
+    pub tiering: Option<TieringConfig>,
     /// The configuration of connections.
     pub sockets: SocketConfig,
     /// The defaults for new topics.
@@ -158,7 +162,7 @@ impl Config {
     }
 
     fn checked(originals: Properties, mut warnings: Vec<String>) -> Result<Self, ConfigError> {
-        let values = parse(&originals, &mut warnings)?;
+        let values = parse(&tiering::with_implied(&originals), &mut warnings)?;
         if values.int("node.id") != values.int("broker.id") {
             let rule = "You must set `node.id` to the same value as `broker.id`.";
             let set = originals.get("broker.id").map(String::as_str);
@@ -198,6 +202,7 @@ impl Config {
             broker: BrokerConfig::new(&values),
             replication: ReplicationConfig::new(&values),
             repair: RepairConfig::new(&values),
+            tiering: None,
             sockets: SocketConfig::new(&values, limits)?,
             topics: TopicDefaults::new(&values),
             log: LogConfig::new(&values),
@@ -213,7 +218,8 @@ impl Config {
             originals,
         };
         rules::check(&config, &config.values, &mut warnings)?;
-        warn_of_no_effect(&config.originals, &config.values, &mut warnings);
+        config.tiering = TieringConfig::new(&config)?;
+        warn_of_no_effect(&config, &mut warnings);
         config.warnings = warnings;
         Ok(config)
     }
@@ -244,12 +250,15 @@ impl fmt::Debug for Config {
     }
 }
 
-fn warn_of_no_effect(originals: &Properties, values: &Values, warnings: &mut Vec<String>) {
+fn warn_of_no_effect(config: &Config, warnings: &mut Vec<String>) {
+    let Config { originals, values, .. } = config;
     let is_changed = |key: &definitions::Definition| {
         values.is_set(key.name) && values.show(key.name).as_deref() != key.default_value()
     };
     let changed = definitions::broker().iter().filter(|key| !key.has_effect() && is_changed(key));
-    let of_plugins = originals.keys().map(String::as_str).filter(|key| is_of_plugin(key));
+    let is_used = |key: &str| config.tiering.is_some() && definitions::find(key).is_some();
+    let keys = originals.keys().map(String::as_str);
+    let of_plugins = keys.filter(|key| is_of_plugin(key) && !is_used(key));
     let names: Vec<&str> = changed.map(|key| key.name).chain(of_plugins).collect();
     if !names.is_empty() {
         warnings.push(format!("These keys have no effect on this node: {}", names.join(", ")));

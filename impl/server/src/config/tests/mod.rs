@@ -2,6 +2,7 @@ use super::*;
 
 mod rules;
 mod security;
+mod tiering;
 
 const COMBINED: &str = "process.roles=broker,controller\nnode.id=1\n\
     controller.quorum.voters=1@localhost:9093\n\

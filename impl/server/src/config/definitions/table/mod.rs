@@ -13,6 +13,7 @@ mod cluster;
 mod coordinators;
 mod partitions;
 mod security;
+mod tiering;
 
 use super::Default::Value;
 use super::Effect::{NoEffect, OnlyDefault, TakesEffect};
@@ -84,7 +85,7 @@ pub(super) static SECTIONS: &[&Section] = &[
     &coordinators::TRANSACTIONS,
     &coordinators::SHARE_GROUPS,
     &coordinators::STREAMS_GROUPS,
-    &partitions::TIERED,
+    &tiering::TIERED,
     &clients::MONITORING,
     &clients::QUOTAS,
     &security::AUTHORIZATION,

@@ -1,19 +1,16 @@
 //! The keys for the storage and replication of partitions.
 
 use crate::config::definitions::Default::{Null, Value};
-use crate::config::definitions::Effect::{AtStart, NoEffect, OnlyDefault, TakesEffect};
+use crate::config::definitions::Effect::{AtStart, NoEffect, TakesEffect};
 use crate::config::definitions::Kind::{Boolean, Double, Int, List, Long, String};
 use crate::config::definitions::Rule::{
-    Any, AtLeast, Between, Fraction, GzipLevel, ListOrEmpty, NonEmpty, OneOf, Threads,
+    Any, AtLeast, Between, Fraction, GzipLevel, ListOrEmpty, OneOf, Threads,
 };
 use crate::config::definitions::Update::{ClusterWide, ReadOnly};
 
 use super::{Effect, REPLICATION_QUOTAS, Section, internal, key};
 
 const JITTER: Effect = NoEffect("Segments are closed after `log.roll.ms`, without jitter.");
-const TIERED_STORAGE: Effect = NoEffect(
-    "This node does not support tiered storage, and does not start with replicas of tiered topics.",
-);
 
 #[rustfmt::skip]
 pub(super) static TOPICS: Section = Section {
@@ -170,52 +167,5 @@ pub(super) static COMPACTION: Section = Section {
             TakesEffect("Time within which records are compacted. Topic: `max.compaction.lag.ms`.")),
         key("log.cleaner.delete.retention.ms", Long, Value("86400000"), AtLeast(0), ClusterWide,
             TakesEffect("Time for which a tombstone remains after compaction. Topic: `delete.retention.ms`.")),
-    ],
-};
-
-#[rustfmt::skip]
-pub(super) static TIERED: Section = Section {
-    title: "Tiered storage",
-    introduction: "",
-    keys: &[
-        key("remote.log.storage.system.enable", Boolean, Value("false"), Any, ReadOnly,
-            OnlyDefault("This node does not support tiered storage.")),
-        key("remote.fetch.max.wait.ms", Int, Value("500"), AtLeast(1), ClusterWide, TIERED_STORAGE),
-        key("remote.list.offsets.request.timeout.ms", Long, Value("30000"), AtLeast(1), ClusterWide, TIERED_STORAGE),
-        key("remote.log.index.file.cache.total.size.bytes", Long, Value("1073741824"), AtLeast(1), ClusterWide,
-            TIERED_STORAGE),
-        key("remote.log.manager.copier.thread.pool.size", Int, Value("10"), Threads, ClusterWide, TIERED_STORAGE),
-        key("remote.log.manager.copy.max.bytes.per.second", Long, Value("9223372036854775807"), AtLeast(1), ClusterWide,
-            TIERED_STORAGE),
-        key("remote.log.manager.copy.quota.window.num", Int, Value("11"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        key("remote.log.manager.copy.quota.window.size.seconds", Int, Value("1"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        key("remote.log.manager.expiration.thread.pool.size", Int, Value("10"), Threads, ClusterWide, TIERED_STORAGE),
-        key("remote.log.manager.fetch.max.bytes.per.second", Long, Value("9223372036854775807"), AtLeast(1), ClusterWide,
-            TIERED_STORAGE),
-        key("remote.log.manager.fetch.quota.window.num", Int, Value("11"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        key("remote.log.manager.fetch.quota.window.size.seconds", Int, Value("1"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        key("remote.log.manager.follower.thread.pool.size", Int, Value("2"), Threads, ClusterWide, TIERED_STORAGE),
-        key("remote.log.manager.task.interval.ms", Long, Value("30000"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        internal("remote.log.manager.task.retry.backoff.max.ms", Long, Value("30000"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        internal("remote.log.manager.task.retry.backoff.ms", Long, Value("500"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        internal("remote.log.manager.task.retry.jitter", Double, Value("0.2"), Fraction(0.5), ReadOnly, TIERED_STORAGE),
-        key("remote.log.manager.thread.pool.size", Int, Value("2"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        key("remote.log.metadata.custom.metadata.max.bytes", Int, Value("128"), AtLeast(0), ReadOnly, TIERED_STORAGE),
-        key("remote.log.metadata.manager.class.name", String, Value("org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager"), NonEmpty, ReadOnly,
-            TIERED_STORAGE),
-        key("remote.log.metadata.manager.class.path", String, Null, Any, ReadOnly, TIERED_STORAGE),
-        key("remote.log.metadata.manager.impl.prefix", String, Value("rlmm.config."), NonEmpty, ReadOnly, TIERED_STORAGE),
-        key("remote.log.metadata.manager.listener.name", String, Null, NonEmpty, ReadOnly, TIERED_STORAGE),
-        key("remote.log.reader.max.pending.tasks", Int, Value("100"), AtLeast(1), ReadOnly, TIERED_STORAGE),
-        key("remote.log.reader.threads", Int, Value("10"), Threads, ClusterWide, TIERED_STORAGE),
-        key("remote.log.storage.manager.class.name", String, Null, NonEmpty, ReadOnly, TIERED_STORAGE),
-        key("remote.log.storage.manager.class.path", String, Null, Any, ReadOnly, TIERED_STORAGE),
-        key("remote.log.storage.manager.impl.prefix", String, Value("rsm.config."), NonEmpty, ReadOnly, TIERED_STORAGE),
-        internal("remote.log.index.file.cache.ttl.ms", Long, Value("900000"), AtLeast(-1), ReadOnly, TIERED_STORAGE),
-        key("log.remote.copy.lag.ms", Long, Value("0"), AtLeast(-1), ClusterWide, TIERED_STORAGE),
-        key("log.remote.copy.lag.bytes", Long, Value("-1"), AtLeast(-1), ClusterWide, TIERED_STORAGE),
-        key("follower.fetch.last.tiered.offset.enable", Boolean, Value("false"), Any, ClusterWide, TIERED_STORAGE),
-        key("log.local.retention.bytes", Long, Value("-2"), AtLeast(-2), ClusterWide, TIERED_STORAGE),
-        key("log.local.retention.ms", Long, Value("-2"), AtLeast(-2), ClusterWide, TIERED_STORAGE),
     ],
 };
