@@ -71,6 +71,7 @@ with_error_code! {
     Describe:
     describe_log_dirs_request::DescribeLogDirsRequest,
     describe_elections_request::DescribeElectionsRequest,
+    describe_tiering_request::DescribeTieringRequest,
     ;
     describe_acls_request::DescribeAclsRequest,
     describe_quorum_request::DescribeQuorumRequest,

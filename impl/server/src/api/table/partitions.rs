@@ -8,7 +8,7 @@ use tokio::sync::Semaphore;
 use super::Row;
 use crate::api::handler::Listeners::{Both, Brokers};
 use crate::api::handler::{Api, Handler, node};
-use crate::api::records;
+use crate::api::{describe_tiering, records};
 use crate::broker::handlers::{
     alter_replica_log_dirs, delete_records, describe_log_dirs, describe_producers,
     describe_topic_partitions, list_offsets, metadata, offset_for_leader_epoch,
@@ -38,10 +38,10 @@ pub(super) static ROWS: &[Row] = &[
     ),
     node!(Brokers, wire::list_offsets_request::ListOffsetsRequest, |call, request| {
         call.exempt_follower::<wire::list_offsets_request::ListOffsetsRequest>(request.replica_id);
-        list_offsets::handle(&call.broker.replicas, call.version, request)
+        list_offsets::handle_with_tiers(call.broker, call.version, request).await
     })
     .reading()
-    .documented("Earliest and latest offset, by timestamp, largest timestamp"),
+    .documented("Earliest and latest offset, by timestamp, largest timestamp, offsets of the tiers"),
     node!(Brokers, wire::metadata_request::MetadataRequest, |call, request| {
         metadata::handle(call.broker, call.context, call.version, &request)
     })
@@ -94,4 +94,9 @@ pub(super) static ROWS: &[Row] = &[
         repair::handlers::give_up_records(&call.broker.replicas, &request).await
     })
     .documented("Only in kraftig: a damaged replica continues without records that it lacks"),
+    node!(Brokers, wire::describe_tiering_request::DescribeTieringRequest, |call, request| {
+        block_in_place(|| describe_tiering(call.services, request.max_partitions))
+    })
+    .reading()
+    .documented("Only in kraftig: the backlog and the errors of [tiering](../tiered-storage.md)"),
 ];

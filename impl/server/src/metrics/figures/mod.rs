@@ -10,6 +10,7 @@ mod network;
 mod process;
 mod quotas;
 mod share;
+mod tiered;
 
 use std::io;
 
@@ -45,6 +46,7 @@ pub(super) async fn write(observed: &Observed, page: &mut Page<'_>) -> io::Resul
         if let Some(telemetry) = &services.telemetry {
             clients::write(telemetry, &services.broker, page).await?;
         }
+        tiered::write(services, page);
     }
     Ok(())
 }
