@@ -7,6 +7,8 @@ use bytes::Bytes;
 
 use crate::messages::consumer_protocol_assignment::ConsumerProtocolAssignment;
 use crate::messages::consumer_protocol_subscription::ConsumerProtocolSubscription;
+use crate::messages::remote_log_segment_metadata_record::RemoteLogSegmentMetadataRecord;
+use crate::messages::remote_log_segment_metadata_update_record::RemoteLogSegmentMetadataUpdateRecord;
 use crate::messages::transaction_log_key::TransactionLogKey;
 use crate::messages::transaction_log_value::TransactionLogValue;
 use crate::messages::{
@@ -71,7 +73,9 @@ with_to_json!(
     TransactionLogKey,
     TransactionLogValue,
     ConsumerProtocolSubscription,
-    ConsumerProtocolAssignment
+    ConsumerProtocolAssignment,
+    RemoteLogSegmentMetadataRecord,
+    RemoteLogSegmentMetadataUpdateRecord
 );
 
 impl ControlRecord {

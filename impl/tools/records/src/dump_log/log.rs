@@ -14,7 +14,7 @@ use kraftig_wire::messages::MetadataRecord;
 use serde_json::{Value, json};
 
 use super::printer::Printer;
-use super::{DumpLog, Findings, absolute, base_offset};
+use super::{DumpLog, Findings, absolute, base_offset, remote};
 use crate::internal_records::{self, InternalTopic};
 use crate::json_bytes;
 
@@ -194,6 +194,8 @@ fn record_line(batch: &Batch, record: &Record, options: &DumpLog) -> String {
     if options.prints_data() && !header.is_control() {
         if options.cluster_metadata_decoder {
             let _ = write!(line, "{prefix}payload: {}", metadata(record));
+        } else if options.remote_log_metadata_decoder {
+            let _ = write!(line, "{prefix}payload: {}", remote::describe(record, false));
         } else if let Some(topic) = options.internal_topic() {
             let _ = match internal(topic, record) {
                 Ok((key, value)) => {
@@ -247,6 +249,8 @@ fn record_json(batch: &Batch, record: &Record, options: &DumpLog) -> Value {
         object["control"] = json!(control(record).trim_start());
     } else if options.cluster_metadata_decoder {
         object["value"] = parsed(metadata(record));
+    } else if options.remote_log_metadata_decoder {
+        object["value"] = parsed(remote::describe(record, true));
     } else if let Some(topic) = options.internal_topic() {
         let (key, value) = internal(topic, record).unwrap_or_else(|why| (why.clone(), Some(why)));
         object["key"] = parsed(key);

@@ -4,6 +4,7 @@ mod index;
 mod log;
 mod printer;
 mod producers;
+mod remote;
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -34,6 +35,9 @@ pub struct DumpLog {
     /// Decode records as those of `__share_group_state`
     #[arg(long, conflicts_with_all = ["cluster_metadata_decoder", "offsets_decoder", "transaction_log_decoder"])]
     share_group_state_decoder: bool,
+    /// Decode records as those of `__remote_log_metadata`
+    #[arg(long, conflicts_with_all = ["cluster_metadata_decoder", "offsets_decoder", "transaction_log_decoder", "share_group_state_decoder"])]
+    remote_log_metadata_decoder: bool,
     /// Print the keys and values of records. Implied by the decoders
     #[arg(long)]
     print_data_log: bool,
@@ -102,7 +106,8 @@ impl DumpLog {
     }
 
     fn prints_data(&self) -> bool {
-        self.print_data_log || self.cluster_metadata_decoder || self.internal_topic().is_some()
+        let has_decoder = self.cluster_metadata_decoder || self.remote_log_metadata_decoder;
+        self.print_data_log || has_decoder || self.internal_topic().is_some()
     }
 
     fn internal_topic(&self) -> Option<InternalTopic> {

@@ -7,6 +7,7 @@ mod stop;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::{Args, Subcommand};
 use kraftig_server::config::Config;
@@ -98,7 +99,8 @@ impl Server {
         if start.format_new {
             format_new(&config, cluster_id_variable().as_deref(), None, &[], out)?;
         }
-        let options = ServerOptions { trace: start.trace, trace_dir: start.trace_dir };
+        let options =
+            ServerOptions { trace: start.trace, trace_dir: start.trace_dir, stores: None };
         run(config, options, |_| {})
     }
 }
@@ -138,6 +140,7 @@ pub(crate) fn run(
         tracing::warn!(target: "kraftig::server", "{warning}");
     }
     config.check_served()?;
+    let options = ServerOptions { stores: Some(Arc::new(kraftig_s3::AllStores)), ..options };
     let signal = kraftig_server::run_then(config, options, ready)?;
     Ok(ExitCode::from(SIGNAL_STATUS_BASE + signal))
 }

@@ -38,6 +38,7 @@ pub(super) fn describe(survey: &Survey, history: &[Sample]) -> Value {
         "unchecked": survey.unchecked,
         "quorum": survey.quorum,
         "brokers": survey.brokers,
+        "tieredStorage": survey.tiered_storage,
         "partitions": survey.partitions,
         "internalTopics": survey.topics.len() - busiest.len(),
         "topics": { "total": busiest.len(), "rows": top_topics },

@@ -30,6 +30,7 @@ const GROUP_RESOURCE: i8 = 32;
 const MAX_RESOURCES: usize = 200;
 /// The value of an ACL filter that matches everything.
 const ANY: i8 = 1;
+const STORE_BACKEND: &str = "rsm.config.storage.backend.class";
 const CLUSTER: &str = "the cluster";
 const DESCRIBE_CLUSTER: &str = "Describe on the cluster";
 
@@ -140,6 +141,7 @@ impl Check<'_> {
         let described = self.describe(at, BROKER_RESOURCE, &[name]).await;
         let entries = described.into_values().next().unwrap_or(Err(NoResult::Timeout))?;
         let mut properties = node_properties(&entries, ConfigSource::StaticBroker);
+        self.replace_hidden_store(subject, id, &entries, &mut properties);
         if let Some(file) = rules::node_keys(self.report, subject, properties.clone()) {
             properties.extend(node_properties(&entries, ConfigSource::DynamicDefaultBroker));
             let mut own = node_properties(&entries, ConfigSource::DynamicBroker);
@@ -152,6 +154,31 @@ impl Check<'_> {
         }
         self.report.checked(format!("the keys of {subject}"));
         Ok(())
+    }
+
+    /// Kafka hides the values of its plugin for tiered storage. A store that is never opened takes
+    /// their place, so that the other keys can be checked.
+    fn replace_hidden_store(
+        &mut self,
+        subject: &str,
+        id: i32,
+        all: &[Entry],
+        keys: &mut Properties,
+    ) {
+        let is_enabled = keys
+            .get(rules::TIERED_STORAGE)
+            .is_some_and(|it| it.trim().eq_ignore_ascii_case("true"));
+        let is_hidden = all.iter().any(|it| it.name == STORE_BACKEND && it.is_sensitive);
+        if !is_enabled || !is_hidden {
+            return;
+        }
+        keys.insert("kraftig.remote.storage.url".to_owned(), "file:///".to_owned());
+        if !self.local.contains(&id) {
+            let text = "Kafka does not show whether kraftig can read its tiered storage.";
+            // A run on one node's machine is one of several, which check the others.
+            let kind = if self.local.is_empty() { Kind::Unchecked } else { Kind::Note };
+            self.report.add(kind, subject, text, "Check on its machine, and add: --config FILE");
+        }
     }
 
     /// Checks the keys of the voters that are not brokers.

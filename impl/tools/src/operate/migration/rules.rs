@@ -17,6 +17,8 @@ const GROUP_APIS: [(&str, i16); 4] =
     [("classic", 11), ("consumer", 68), ("share", 76), ("streams", 88)];
 /// A part of the warning about a SASL mechanism that a node ignores beside supported ones.
 const IGNORED_MECHANISM: &str = "this node does not support";
+/// The key with which a node enables tiered storage.
+pub(super) const TIERED_STORAGE: &str = "remote.log.storage.system.enable";
 
 /// The permission type of an ACL that denies.
 const DENY: i8 = 2;
@@ -144,7 +146,9 @@ fn default_settings() -> Settings {
 }
 
 pub(super) fn topic_keys(report: &mut Report, subject: &str, keys: &SetKeys) {
-    let (image, settings) = (Image::default(), default_settings());
+    let (image, mut settings) = (Image::default(), default_settings());
+    // Whether kraftig can read the store of a tiered topic depends on the keys of the brokers.
+    settings.static_config.insert(TIERED_STORAGE.to_owned(), "true".to_owned());
     for (key, value) in keys {
         let advice = format!("Remove it: kafka-configs.sh --alter --delete-config {key} ...");
         // Kafka hides the values of the keys that it no longer knows itself.
@@ -235,7 +239,7 @@ mod tests {
         };
         assert_eq!(result("retention.ms", Some("1")), "ready");
         assert_eq!(result("message.format.version", None), "ready");
-        assert_eq!(result("remote.storage.enable", Some("true")), "blocked");
+        assert_eq!(result("remote.storage.enable", Some("true")), "ready");
         assert_eq!(result("future.key", Some("1")), "blocked");
     }
 }

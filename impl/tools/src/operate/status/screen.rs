@@ -7,6 +7,7 @@ use kraftig_tools_common::logging::escaped;
 use crate::common::words::{bytes, count, list, number, shortened};
 use crate::operate::survey::{
     Broker, BrokerState, Finding, Group, Integrity, Quorum, Survey, Topic, Voter, VoterState,
+    tiering_summary,
 };
 
 const MAX_PROBLEMS: usize = 8;
@@ -133,6 +134,7 @@ impl Screen {
             ("Transactions", transactions),
         ];
         rows.extend(damage(&survey.brokers).map(|damage| ("Damage", Some(damage))));
+        rows.extend(tiering_summary(&survey.tiered_storage).map(|it| ("Tiering", Some(plain(it)))));
         if self.form.has_rates {
             rows.push(("Records/s", Some(rate(survey.records_per_second))));
         }

@@ -11,7 +11,7 @@ use kraftig_wire::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 
 use super::gaps::{Gaps, Subject};
 use super::nodes::{NoResult, Stage, join_all, join_until};
-use super::{Broker, BrokerState, Disk, Survey, Topic, damage};
+use super::{Broker, BrokerState, Disk, Survey, TieredStorage, Topic, damage, tiering};
 
 /// The cluster according to the first broker that has responded.
 #[derive(Clone)]
@@ -96,6 +96,7 @@ pub(super) struct Reading {
     disks: Result<Vec<Disk>, NoResult>,
     /// `None` if it lacks the API, or has not described its disks.
     damage: Result<Option<DescribeDamageResponse>, NoResult>,
+    tiering: Result<Option<TieredStorage>, NoResult>,
 }
 
 /// Queries every broker. The metadata alone is not enough: without a quorum, no broker is fenced.
@@ -118,7 +119,12 @@ async fn query_one(
         Err(why) => Err(why.clone()),
     };
     let damage = if disks.is_ok() { damage::query(stage, address).await } else { Ok(None) };
-    Reading { id, registration: registration.clone(), probe, disks, damage }
+    // A broker without the older API also lacks this one.
+    let tiering = match &damage {
+        Ok(Some(_)) => tiering::query(stage, address, id).await,
+        _ => Ok(None),
+    };
+    Reading { id, registration: registration.clone(), probe, disks, damage, tiering }
 }
 
 async fn disks(stage: Stage<'_>, address: &HostPort) -> Result<Vec<Disk>, NoResult> {
@@ -141,9 +147,10 @@ impl Reading {
         self.probe.iter().flatten().cloned()
     }
 
-    /// Adds its damaged replicas to `survey`.
+    /// Adds its damaged replicas and its tiered storage to `survey`.
     pub(super) fn into_broker(self, survey: &mut Survey, gaps: &mut Gaps) -> Broker {
-        let Self { id, registration, probe, disks, damage } = self;
+        let Self { id, registration, probe, disks, damage, tiering } = self;
+        survey.tiered_storage.extend(gaps.accept(Subject::Disks, Some(id), tiering).flatten());
         let response = gaps.accept(Subject::Disks, Some(id), damage).flatten();
         let state = match &probe {
             Ok(_) if registration.is_fenced => BrokerState::Fenced,

@@ -9,6 +9,7 @@ use kraftig_wire::ErrorCode;
 use super::gaps::{Gaps, Subject};
 use super::groups::MARKER_LAG;
 use super::nodes::NoResult;
+use super::tiering;
 use super::{
     Broker, BrokerState, Finding, Group, Limits, PartitionState, Quorum, Survey, VoterState,
     damage, elections, histories,
@@ -118,6 +119,8 @@ pub(super) fn of(
     }
     findings.problems.extend(damage::problems(survey, commands));
     findings.partitions();
+    findings.problems.extend(tiering::problems(survey, commands));
+    findings.notes.extend(tiering::note(survey, commands));
     findings.internal_topics();
     findings.transactions();
     findings.groups(limits);

@@ -23,6 +23,7 @@ mod progress;
 mod quorum;
 mod rates;
 mod report;
+mod tiering;
 mod transactions;
 
 use std::path::{Path, PathBuf};
@@ -41,6 +42,7 @@ use progress::Stalls;
 pub(crate) use quorum::query as query_quorum;
 use rates::Rates;
 pub(crate) use report::*;
+pub(crate) use tiering::{TieredStorage, summary as tiering_summary};
 
 /// The ends of the three stages, in percent of the timeout.
 const STAGE_ENDS_PERCENT: [u32; 3] = [50, 80, 100];

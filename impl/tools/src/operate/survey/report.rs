@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use super::TieredStorage;
 use crate::common::offset_range::OffsetRange;
 use crate::operate::quorum::Trouble;
 
@@ -40,6 +41,8 @@ pub(crate) struct Survey {
     pub(crate) waiting_partitions: Option<Vec<WaitingPartition>>,
     /// Sorted by topic, partition and broker. Only kraftig's brokers report them.
     pub(crate) damaged_replicas: Vec<DamagedReplica>,
+    /// Sorted by broker. Only kraftig's brokers with a store or with tiered partitions report it.
+    pub(crate) tiered_storage: Vec<TieredStorage>,
     /// Sorted by broker.
     pub(crate) set_aside: Vec<SetAside>,
     pub(crate) reassignments: Option<Vec<Reassignment>>,

@@ -1,6 +1,7 @@
 //! `kraftig quickstart`: creates and runs a node for clients with one command.
 
 mod secured;
+mod tiered;
 
 use std::error::Error as _;
 use std::fmt::Write as _;
@@ -42,6 +43,9 @@ pub(crate) struct Quickstart {
     /// clients
     #[arg(long)]
     tls: bool,
+    /// Enable tiered storage, with the subdirectory `remote` as its store
+    #[arg(long)]
+    tiered: bool,
     /// Also serve the web page of `kraftig console`, at 127.0.0.1:9080 or at the given address
     #[arg(long, value_name = "HOST:PORT", value_parser = address, num_args = 0..=1, default_missing_value = console::DEFAULT_ADDRESS)]
     console: Option<HostPort>,
@@ -81,7 +85,13 @@ impl Quickstart {
             let host = self.host.as_deref().unwrap_or(LOCAL);
             let secured = self.tls.then(|| Secured::create(host)).transpose()?;
             let port = self.port.unwrap_or(DEFAULT_PORT);
-            let text = properties(utf8(&dir)?, host, port, secured.as_ref());
+            let mut text = properties(utf8(&dir)?, host, port, secured.as_ref());
+            if self.tiered {
+                for (key, value) in tiered::properties(&dir) {
+                    // Writing to a String cannot fail.
+                    let _ = writeln!(text, "{key}={}", escape(&value));
+                }
+            }
             let config = new_config(&dir, &text)?;
             check_free(&config)?;
             format(&dir, &file, &text, &config)?;
@@ -94,7 +104,9 @@ impl Quickstart {
             check_free(&config)?;
             config
         };
-        let described = how_to_connect(&config, &dir, &file);
+        let client_file = requires_login(&config).then(|| dir.join(secured::CLIENT_FILE));
+        let tiering = tiered::how_to_try(&config, &client_address(&config), client_file.as_deref());
+        let described = how_to_connect(&config, &dir, &file) + &tiering;
         let cluster = console.as_ref().map(|_| own_cluster(&config, &dir)).transpose()?;
         self.logging.start("info", config.node_id);
         server::run(config, ServerOptions::default(), |_| {
@@ -115,6 +127,15 @@ impl Quickstart {
         // The directory may have been moved.
         let mut overrides = vec![("log.dirs".to_owned(), utf8(dir)?.to_owned())];
         let config = Config::load(file, &overrides)?;
+        if self.tiered && config.tiering.is_none() {
+            return fail(format!(
+                "{} was made without --tiered. Name a new directory with --dir.",
+                dir.display()
+            ));
+        }
+        if let Ok(written) = Config::load(file, &[]) {
+            overrides.extend(tiered::moved(&config, &written.log_dirs[0], dir));
+        }
         let listeners = &config.listeners;
         let before = listeners.all.iter().find(|one| !listeners.is_controller(one));
         let is_secured = before.is_some_and(|one| one.protocol != SecurityProtocol::Plaintext);
@@ -125,7 +146,7 @@ impl Quickstart {
             ));
         }
         if self.host.is_none() && self.port.is_none() {
-            return Ok(config);
+            return Ok(Config::load(file, &overrides)?);
         }
         let (host, port) =
             before.map_or((LOCAL, DEFAULT_PORT), |one| (one.host.as_str(), one.port));
@@ -225,6 +246,9 @@ fn new_config(dir: &Path, text: &str) -> Result<Config, Failure> {
 fn format(dir: &Path, file: &Path, text: &str, config: &Config) -> Result<(), Failure> {
     fs::create_dir_all(dir)?;
     secured::write_private(file, text)?;
+    if config.tiering.is_some() {
+        fs::create_dir(tiered::store(dir))?;
+    }
     NewNode::latest(random_uuid()?.to_string(), config.node_id)?.write(dir, true)
 }
 
@@ -355,6 +379,17 @@ mod tests {
             assert_eq!(config.warnings, Vec::<String>::new());
             assert_eq!(config.check_served(), Ok(()));
         }
+    }
+
+    #[test]
+    fn a_store_moves_with_its_directory() {
+        let (old, new) = (Path::new("/a b"), Path::new("/c"));
+        let mut keys = parse_properties(properties("/a b", LOCAL, 9092, None).as_bytes()).unwrap();
+        keys.extend(tiered::properties(old));
+        let config = Config::from_properties(keys).unwrap();
+        assert_eq!(config.warnings, Vec::<String>::new());
+        assert_eq!(tiered::moved(&config, old, new).unwrap().1, "file:///c/remote");
+        assert_eq!(tiered::moved(&config, Path::new("/other"), new), None);
     }
 
     #[test]

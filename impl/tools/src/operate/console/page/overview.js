@@ -46,6 +46,16 @@ const DAMAGE_COLUMNS = [
 ];
 
 /** @type {Column[]} */
+const TIERING_COLUMNS = [
+  { title: "Broker", cell: (row) => row.broker },
+  { title: "Store", cell: store },
+  { title: "Partitions", kind: "number", cell: (row) => number(row.tieredPartitions) },
+  { title: "In the store", kind: "number", cell: (row) => size(row.remoteBytes) },
+  { title: "To upload", kind: "number", cell: (row) => size(row.backlogBytes) },
+  { title: "Segments to upload", kind: "number", cell: (row) => number(row.backlogSegments) },
+];
+
+/** @type {Column[]} */
 const VOTER_COLUMNS = [
   { title: "Id", cell: (voter) => known(voter.id) },
   { title: "Address", kind: "name", cell: (voter) => titled(voter.address) },
@@ -96,6 +106,7 @@ export function showOverview(page) {
     ],
     unlessEmpty("Reassignments", REASSIGNMENT_COLUMNS, data.reassignments),
     unlessEmpty("Hanging transactions", TRANSACTION_COLUMNS, data.hangingTransactions),
+    data.tieredStorage.length > 0 && card("Tiered storage", table(TIERING_COLUMNS, data.tieredStorage)),
     damage(data.brokers),
   ]);
 }
@@ -143,6 +154,12 @@ function finding({ sentence, command }) {
 function disk({ path, failed, totalBytes, freeBytes }) {
   const title = totalBytes === null ? path : `${path}: ${size(freeBytes)} of ${size(totalBytes)}`;
   return element("div", { title }, failed ? badge("bad", "failed") : size(freeBytes));
+}
+
+/** @param {any} row */
+function store({ enabled, error }) {
+  if (!enabled) return badge("bad", "not configured");
+  return error === null ? badge("good", "no error") : badge("bad", "failing");
 }
 
 /** @param {any[]} brokers */

@@ -1,0 +1,220 @@
+//! Queries the tiered storage of a broker, and describes its problems. Kafka lacks this API.
+
+use kraftig_client::{ConnectionError, HostPort};
+use kraftig_wire::messages::describe_tiering_request::DescribeTieringRequest;
+use kraftig_wire::messages::describe_tiering_response::{DescribeTieringResponse, TieredPartition};
+use serde::Serialize;
+
+use super::findings::{Commands, START_COMMAND};
+use super::nodes::{NoResult, Stage};
+use super::{Finding, Survey};
+use crate::common::offset_range::OffsetRange;
+use crate::common::words::{bytes, choose, count, list, shortened, subject};
+
+/// Maximum number of partitions that a broker lists.
+const MAX_PARTITIONS: i32 = 20;
+/// Maximum length of the error of a store in a sentence.
+const MAX_ERROR_CHARS: usize = 300;
+
+/// The store of a broker, and the sums of the tiered partitions that it leads.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct TieredStorage {
+    pub(crate) broker: i32,
+    pub(crate) enabled: bool,
+    /// Why requests to the store fail.
+    pub(crate) error: Option<String>,
+    pub(crate) tiered_partitions: i32,
+    /// Number of partitions for which the metadata of their remote segments is not loaded.
+    pub(crate) waiting_partitions: i32,
+    pub(crate) partitions_with_gap: i32,
+    /// Number of segments that are due for an upload.
+    pub(crate) backlog_segments: i64,
+    pub(crate) backlog_bytes: i64,
+    pub(crate) remote_segments: i64,
+    pub(crate) remote_bytes: i64,
+    pub(crate) deleting_segments: i64,
+    /// Those with a gap, then those with the largest backlog.
+    pub(crate) partitions: Vec<PartitionBacklog>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct PartitionBacklog {
+    topic: String,
+    partition: i32,
+    backlog_segments: i64,
+    backlog_bytes: i64,
+    /// Offsets of its log that no segment has.
+    gap: Option<OffsetRange>,
+}
+
+/// Returns `None` if the broker lacks the API, or has neither a store nor tiered partitions.
+pub(super) async fn query(
+    stage: Stage<'_>,
+    address: &HostPort,
+    broker: i32,
+) -> Result<Option<TieredStorage>, NoResult> {
+    let request = DescribeTieringRequest { max_partitions: MAX_PARTITIONS };
+    let response = match stage.send(address, &request).await {
+        Err(NoResult::Connection(ConnectionError::NotServed(_))) => return Ok(None),
+        result => result?,
+    };
+    NoResult::check(response.error_code)?;
+    let is_used = response.is_enabled || response.tiered_partitions > 0;
+    Ok(is_used.then(|| described(broker, &response)))
+}
+
+fn described(broker: i32, response: &DescribeTieringResponse) -> TieredStorage {
+    let partition = |it: &TieredPartition| PartitionBacklog {
+        topic: it.topic_name.to_string(),
+        partition: it.partition_index,
+        backlog_segments: it.backlog_segments,
+        backlog_bytes: it.backlog_bytes,
+        gap: (it.gap_end_offset >= 0).then_some(OffsetRange {
+            start_offset: it.gap_start_offset,
+            end_offset: it.gap_end_offset,
+        }),
+    };
+    TieredStorage {
+        broker,
+        enabled: response.is_enabled,
+        error: response.store_error.as_ref().map(ToString::to_string),
+        tiered_partitions: response.tiered_partitions,
+        waiting_partitions: response.waiting_partitions,
+        partitions_with_gap: response.partitions_with_gap,
+        backlog_segments: response.backlog_segments,
+        backlog_bytes: response.backlog_bytes,
+        remote_segments: response.remote_segments,
+        remote_bytes: response.remote_bytes,
+        deleting_segments: response.deleting_segments,
+        partitions: response.partitions.iter().map(partition).collect(),
+    }
+}
+
+fn sum(all: &[TieredStorage], value: fn(&TieredStorage) -> i64) -> i64 {
+    all.iter().map(value).fold(0, i64::saturating_add)
+}
+
+/// Returns the sums of all brokers in one line, or `None` without tiered storage.
+pub(crate) fn summary(all: &[TieredStorage]) -> Option<String> {
+    let stored = bytes(sum(all, |it| it.remote_bytes));
+    let backlog = match sum(all, |it| it.backlog_segments) {
+        0 => "nothing".to_owned(),
+        segments => {
+            let size = bytes(sum(all, |it| it.backlog_bytes));
+            format!("{size} in {}", count(segments, "segment"))
+        }
+    };
+    (!all.is_empty()).then(|| format!("{stored} in the store; {backlog} to upload"))
+}
+
+pub(super) fn problems(survey: &Survey, commands: &Commands<'_>) -> Vec<Finding> {
+    let all = &survey.tiered_storage;
+    let brokers = |is_affected: fn(&TieredStorage) -> bool| -> Vec<i32> {
+        all.iter().filter(|it| is_affected(it)).map(|it| it.broker).collect()
+    };
+    let mut problems = Vec::new();
+    let with_gap = sum(all, |it| it.partitions_with_gap.into());
+    if with_gap > 0 {
+        let gaps = all.iter().flat_map(|it| &it.partitions).filter_map(|it| {
+            it.gap.map(|offsets| format!("{}-{} ({offsets})", it.topic, it.partition))
+        });
+        let sentence = format!(
+            "Records of {} are neither on the leader's disk nor in the store: {}. Consumers stop \
+             there.",
+            count(with_gap, "partition"),
+            list(gaps)
+        );
+        let command = commands.tool("status", "--json");
+        problems.push(Finding { kind: "remote-records-missing", sentence, command });
+    }
+    if let Some(error) = all.iter().find_map(|it| it.error.as_deref()) {
+        let sentence = format!(
+            "The store fails for {}: {}. Segments that are not uploaded stay on the disks.",
+            subject("broker", &brokers(|it| it.error.is_some())),
+            shortened(error.trim_end_matches('.'), MAX_ERROR_CHARS)
+        );
+        let command = commands.tool("status", "--watch");
+        problems.push(Finding { kind: "store-failing", sentence, command });
+    }
+    let disabled = brokers(|it| !it.enabled);
+    if !disabled.is_empty() {
+        let sentence = format!(
+            "{} {} tiered partitions without a store. Set kraftig.remote.storage.url there, and \
+             restart.",
+            subject("Broker", &disabled),
+            choose(disabled.len(), "leads", "lead")
+        );
+        let command = START_COMMAND.to_owned();
+        problems.push(Finding { kind: "store-missing", sentence, command });
+    }
+    problems
+}
+
+/// Partitions also wait briefly after a start, and after their creation.
+pub(super) fn note(survey: &Survey, commands: &Commands<'_>) -> Option<Finding> {
+    let waiting =
+        |it: &TieredStorage| if it.enabled { i64::from(it.waiting_partitions) } else { 0 };
+    let waiting = sum(&survey.tiered_storage, waiting);
+    (waiting > 0).then(|| Finding {
+        kind: "tiering-waiting",
+        sentence: format!(
+            "Uploads and remote reads of {} wait until __remote_log_metadata exists and is read.",
+            count(waiting, "partition")
+        ),
+        command: commands.tool("topics", "--describe --topic __remote_log_metadata"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn findings(response: &DescribeTieringResponse) -> Vec<Finding> {
+        let tiered_storage = vec![described(2, response)];
+        let survey = Survey { tiered_storage, ..Survey::default() };
+        let address = HostPort { host: "a".to_owned(), port: 1 };
+        let commands = Commands { broker: &address, command_config: None };
+        problems(&survey, &commands).into_iter().chain(note(&survey, &commands)).collect()
+    }
+
+    #[test]
+    fn a_backlog_is_shown_and_is_no_problem() {
+        let response = DescribeTieringResponse {
+            is_enabled: true,
+            backlog_segments: 2,
+            backlog_bytes: 2048,
+            remote_bytes: 7,
+            ..DescribeTieringResponse::default()
+        };
+        assert!(findings(&response).is_empty());
+        let line = summary(&[described(1, &response)]);
+        assert_eq!(line.as_deref(), Some("7 B in the store; 2.0 KiB in 2 segments to upload"));
+        assert_eq!(summary(&[]), None);
+    }
+
+    #[test]
+    fn gaps_errors_and_brokers_without_a_store_are_problems() {
+        let partition = TieredPartition {
+            topic_name: "t".into(),
+            gap_start_offset: 5,
+            gap_end_offset: 9,
+            ..TieredPartition::default()
+        };
+        let mut response = DescribeTieringResponse {
+            is_enabled: true,
+            store_error: Some("no such bucket".into()),
+            waiting_partitions: 1,
+            partitions_with_gap: 1,
+            partitions: vec![partition],
+            ..DescribeTieringResponse::default()
+        };
+        let found = findings(&response);
+        let kinds: Vec<_> = found.iter().map(|it| it.kind).collect();
+        assert_eq!(kinds, ["remote-records-missing", "store-failing", "tiering-waiting"]);
+        assert!(found[0].sentence.contains("t-0") && found[1].sentence.contains("no such bucket"));
+        response.is_enabled = false;
+        assert_eq!(findings(&response).last().map(|it| it.kind), Some("store-missing"));
+    }
+}
