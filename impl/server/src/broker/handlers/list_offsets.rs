@@ -1,6 +1,11 @@
 //! `ListOffsets` (key 2): returns offsets by time, and the start and end of logs.
 
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
 use kraftig_host::hash::HashMap;
+use kraftig_host::task::spawn_in;
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::list_offsets_request::{
     ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic,
@@ -8,31 +13,101 @@ use kraftig_wire::messages::list_offsets_request::{
 use kraftig_wire::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
 };
+use tokio::task::JoinSet;
+use tokio::time::sleep;
 
-use crate::storage::{Reader, ReplicaManager, TopicRef, Wanted};
+use crate::broker::Broker;
+use crate::storage::{Partition, Reader, ReplicaManager, TopicRef, Wanted};
 
 /// The first version whose clients know `OFFSET_NOT_AVAILABLE`.
 const NOT_AVAILABLE_VERSION: i16 = 5;
+/// Maximum number of partitions that a request searches in tiered storage at the same time.
+const MAX_SEARCHES: usize = 4;
 
 /// The negative timestamps, their meaning, and the first version with each.
 const SPECIAL: [(i64, i16, Wanted); 6] = [
     (-1, 1, Wanted::Latest),
     (-2, 1, Wanted::Earliest),
     (-3, 7, Wanted::MaxTimestamp),
-    // The earliest offset on local disks (KIP-405). Without tiered storage this is the log start
-    // offset.
-    (-4, 8, Wanted::Earliest),
-    // The latest offset in tiered storage (KIP-1005), and the earliest one that is not in tiered
-    // storage (KIP-1023).
-    (-5, 9, Wanted::Tiered),
-    (-6, 11, Wanted::Tiered),
+    (-4, 8, Wanted::EarliestLocal),
+    (-5, 9, Wanted::LastTiered),
+    (-6, 11, Wanted::EarliestUntiered),
 ];
 
-/// Returns the requested offsets.
+/// A search by time that needs tiered storage.
+struct RemoteSearch {
+    partition: Arc<Partition>,
+    wanted: Wanted,
+    epoch: i32,
+}
+
+/// Returns the requested offsets. Waits for searches in tiered storage, until the timeout of the
+/// request (KIP-1075).
+pub async fn handle_with_tiers(
+    broker: &Broker,
+    version: i16,
+    request: ListOffsetsRequest,
+) -> ListOffsetsResponse {
+    let reader = Reader::of_list_offsets(request.replica_id, request.isolation_level);
+    let timeout = u64::try_from(request.timeout_ms).ok().filter(|ms| *ms > 0);
+    let mut searches = Vec::new();
+    let mut listed = list(&broker.replicas, version, request, &mut searches);
+    if !searches.is_empty() {
+        let default = broker.config.tiering.as_ref().map(|it| it.list_offsets_timeout);
+        let timeout = timeout.map(Duration::from_millis).or(default).unwrap_or_default();
+        let results = Box::pin(search_all(searches, reader, timeout)).await;
+        let partitions = listed.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+        let remote =
+            partitions.filter(|it| it.error_code == ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE.0);
+        for (partition, found) in remote.zip(results) {
+            *partition = response(version, partition.partition_index, found);
+        }
+    }
+    listed
+}
+
+/// Returns the results of the searches, in their order.
+async fn search_all(
+    searches: Vec<RemoteSearch>,
+    reader: Reader,
+    timeout: Duration,
+) -> Vec<Result<Found, ErrorCode>> {
+    let mut results = vec![Err(ErrorCode::REQUEST_TIMED_OUT); searches.len()];
+    let (mut queued, mut running) = (searches.into_iter().enumerate(), JoinSet::new());
+    let mut timer = pin!(sleep(timeout));
+    loop {
+        let free = MAX_SEARCHES - running.len();
+        for (index, RemoteSearch { partition, wanted, epoch }) in queued.by_ref().take(free) {
+            spawn_in(&mut running, async move {
+                (index, partition.search(wanted, epoch, reader).await)
+            });
+        }
+        let finished = tokio::select! {
+            biased;
+            finished = running.join_next() => finished,
+            () = &mut timer => None,
+        };
+        let Some(Ok((index, found))) = finished else { return results };
+        results[index] = found;
+    }
+}
+
+/// Returns the requested offsets without waiting. A search by time that needs tiered storage has
+/// the error `OFFSET_MOVED_TO_TIERED_STORAGE`.
 pub fn handle(
     replicas: &ReplicaManager,
     version: i16,
     request: ListOffsetsRequest,
+) -> ListOffsetsResponse {
+    list(replicas, version, request, &mut Vec::new())
+}
+
+/// Like [`handle`], and adds a search for each partition with that error.
+fn list(
+    replicas: &ReplicaManager,
+    version: i16,
+    request: ListOffsetsRequest,
+    searches: &mut Vec<RemoteSearch>,
 ) -> ListOffsetsResponse {
     let reader = Reader::of_list_offsets(request.replica_id, request.isolation_level);
     let topics = request.topics.into_iter().map(|topic| {
@@ -45,7 +120,7 @@ pub fn handle(
         }
         let responses = partitions.iter().filter_map(|requested| {
             let found = match times.insert(requested.partition_index, 0) {
-                Some(1) => find(replicas, version, reader, &name, requested),
+                Some(1) => find(replicas, version, reader, &name, requested, searches),
                 Some(2..) => Err(ErrorCode::INVALID_REQUEST),
                 _ => return None,
             };
@@ -64,6 +139,7 @@ fn find(
     reader: Reader,
     topic: &str,
     requested: &ListOffsetsPartition,
+    searches: &mut Vec<RemoteSearch>,
 ) -> Result<Found, ErrorCode> {
     let wanted = if requested.timestamp >= 0 {
         Wanted::Timestamp(requested.timestamp)
@@ -74,9 +150,12 @@ fn find(
         special.ok_or(ErrorCode::UNSUPPORTED_VERSION)?.2
     };
     let partition = replicas.find(TopicRef::Name(topic), requested.partition_index)?;
-    partition
-        .directory
-        .try_access(|| partition.find(wanted, requested.current_leader_epoch, reader))?
+    let epoch = requested.current_leader_epoch;
+    let found = partition.directory.try_access(|| partition.find(wanted, epoch, reader))?;
+    if found == Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE) {
+        searches.push(RemoteSearch { partition, wanted, epoch });
+    }
+    found
 }
 
 fn response(

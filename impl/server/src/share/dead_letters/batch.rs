@@ -35,6 +35,8 @@ pub(super) struct Letters<'a> {
     next: Offset,
     /// Whether the next dead letter has to wait for another batch.
     is_closed: bool,
+    /// Whether the next records are being downloaded from tiered storage.
+    pub(super) lacks_download: bool,
     /// The last compressed batch that was read.
     pub(super) decompressed: Option<Decompressed>,
 }
@@ -48,7 +50,16 @@ pub(crate) struct Decompressed {
 impl<'a> Letters<'a> {
     pub(super) fn new(report: Report<'a>, topic: Arc<str>, max_size: usize, now: i64) -> Self {
         let (builder, next) = (BatchBuilder::new(0, -1, now), report.records.first);
-        Self { report, topic, max_size, builder, next, is_closed: false, decompressed: None }
+        Self {
+            report,
+            topic,
+            max_size,
+            builder,
+            next,
+            is_closed: false,
+            lacks_download: false,
+            decompressed: None,
+        }
     }
 
     /// Adds the dead letters for the records that one read returns.
@@ -60,6 +71,7 @@ impl<'a> Letters<'a> {
         }
         let reader = Reader { isolation: Isolation::Uncommitted, may_follow: true };
         let read = partition.read_verified(self.next.0, READ_BYTES, reader).ok();
+        self.lacks_download = read.as_ref().is_some_and(|it| it.is_remote && it.slice.is_none());
         if let Some(bytes) = read.and_then(|read| read.slice?.read().ok()) {
             self.copy(bytes);
         }

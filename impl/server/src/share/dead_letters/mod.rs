@@ -36,7 +36,8 @@ use produce::Producer;
 const MAX_CONCURRENT_BATCHES: usize = 8;
 /// Delay before the second attempt to write a batch. It doubles with each attempt.
 const FIRST_RETRY_DELAY: Duration = Duration::from_millis(125);
-/// Time for which a dead letter waits while its topic cannot be written.
+/// Time for which a dead letter waits while its topic cannot be written, or for the download of
+/// its record from tiered storage.
 const RETRY_TIME: Duration = Duration::from_secs(16);
 
 /// The dead letters of all share partitions that this broker leads.
@@ -106,6 +107,8 @@ enum Failure {
     Creation(Arc<str>, ErrorCode),
     #[error("Cannot write to topic {0}: {1}")]
     Write(Arc<str>, ErrorCode),
+    #[error("The records are being downloaded")]
+    Download,
 }
 
 impl Failure {
@@ -160,7 +163,7 @@ impl DeadLetters {
     pub(crate) async fn report(&self, key: &Key, queued: Queued, outage: &mut Option<Outage>) {
         let (Key { group, topic, partition, .. }, Queued { records, cause, since }) = (key, queued);
         let mut report = Report { group, topic: *topic, partition: *partition, records, cause };
-        let mut delay = FIRST_RETRY_DELAY;
+        let (mut delay, mut download_wait) = (FIRST_RETRY_DELAY, Duration::ZERO);
         while report.records.first <= report.records.last {
             if let Some(Outage { began, failure }) = outage {
                 let remaining = RETRY_TIME.saturating_sub(since.max(*began).elapsed());
@@ -170,11 +173,16 @@ impl DeadLetters {
                 sleep(delay.min(remaining)).await;
                 delay *= 2;
             }
-            match self.attempt(report).await {
+            match self.attempt(report, download_wait < RETRY_TIME).await {
                 Ok(next) => {
                     let count = next.0.abs_diff(report.records.first.0);
                     self.written.fetch_add(count, Ordering::Relaxed);
                     (report.records.first, delay, *outage) = (next, FIRST_RETRY_DELAY, None);
+                    download_wait = Duration::ZERO;
+                }
+                Err(Failure::Download) => {
+                    sleep(FIRST_RETRY_DELAY).await;
+                    download_wait += FIRST_RETRY_DELAY;
                 }
                 Err(failure) if failure.is_retriable() => {
                     tracing::debug!("Dead letters of group {group} are delayed: {failure}");
@@ -196,8 +204,9 @@ impl DeadLetters {
         cache.remove(at).map(|(_, batch)| batch)
     }
 
-    /// Writes one batch, and returns the first offset that it does not report.
-    async fn attempt(&self, report: Report<'_>) -> Result<Offset, Failure> {
+    /// Writes one batch, and returns the first offset that it does not report. Unless it
+    /// `may_wait`, records that are not downloaded yet get dead letters with only headers.
+    async fn attempt(&self, report: Report<'_>, may_wait: bool) -> Result<Offset, Failure> {
         let _permit = self.permits.acquire().await;
         let (config, image) = (self.broker.dynamic.current(), self.broker.metadata.load_full());
         let (prefix, creates) =
@@ -213,6 +222,9 @@ impl DeadLetters {
         let failure = |error| Failure::Write(to.name.clone(), error);
         let leader = to.leader.ok_or_else(|| failure(ErrorCode::LEADER_NOT_AVAILABLE))?;
         let letters = self.letters(&image, report, &to).await;
+        if letters.lacks_download && may_wait {
+            return Err(Failure::Download);
+        }
         let (batch, next) =
             letters.finish().ok_or_else(|| failure(ErrorCode::MESSAGE_TOO_LARGE))?;
         self.requests.fetch_add(1, Ordering::Relaxed);

@@ -47,6 +47,8 @@ pub(super) struct Cursor {
     aborted: Vec<Aborted>,
     high_watermark: Offset,
     last_stable: Offset,
+    /// Whether the slice is in the cache of tiered storage. An idle group must not occupy that.
+    is_remote: bool,
 }
 
 /// The first batches of a cursor.
@@ -133,7 +135,7 @@ impl SharePartition {
         }
     }
 
-    /// Returns `None` if no batch is visible or fits.
+    /// Returns `None` if no batch is visible or fits, or while the batches are downloaded.
     fn read(
         &self,
         cursor: Option<Cursor>,
@@ -165,6 +167,7 @@ impl SharePartition {
             aborted: aborted.collect(),
             high_watermark: Offset(read.high_watermark),
             last_stable: Offset(read.last_stable_offset),
+            is_remote: read.is_remote,
         }))
     }
 
@@ -271,7 +274,7 @@ impl Cursor {
     fn advance(self, scan: &Scan, next: Offset) -> Option<Self> {
         let is_known = (self.from..=scan.until(self.from)).contains(&next);
         let slice = self.slice.range(scan.position_of(next)..usize::MAX).filter(|_| is_known)?;
-        Some(Self { from: next, slice, ..self })
+        (!self.is_remote).then_some(Self { from: next, slice, ..self })
     }
 }
 
@@ -323,6 +326,7 @@ mod tests {
                 aborted: Vec::new(),
                 high_watermark: Offset(high_watermark),
                 last_stable: Offset(high_watermark),
+                is_remote: false,
             };
             let scan = cursor.scan(Wanted { from, end: Offset(10), isolation, budget });
             assert_eq!(scan.ok().map(|it| it.batches.len()), count);

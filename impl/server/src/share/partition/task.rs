@@ -53,7 +53,7 @@ impl SharePartition {
         while let Some(job) = jobs.recv().await {
             let event = match job {
                 Job::Send(request) => self.send(request).await,
-                Job::Resolve => Event::Resolved(self.resolve()),
+                Job::Resolve => Event::Resolved(self.resolve().await),
             };
             let is_load = matches!(event, Event::Loaded(Ok(_)));
             self.apply(event);
@@ -103,23 +103,20 @@ impl SharePartition {
     }
 
     /// Finds the offset for `share.auto.offset.reset`.
-    fn resolve(&self) -> Result<Offset, Error> {
-        let image = self.shared.broker.metadata.load();
+    async fn resolve(&self) -> Result<Offset, Error> {
+        let reset =
+            Settings::new(&self.shared.broker.metadata.load(), &self.key.group).offset_reset();
         let reader = Reader { isolation: Isolation::Uncommitted, may_follow: false };
-        let find = |wanted| {
-            let find = || self.log.find(wanted, self.leader_epoch, reader);
-            self.log.directory.try_access(find)?.map(|found| found.map(|it| Offset(it.offset)))
-        };
-        let found = match Settings::new(&image, &self.key.group).offset_reset() {
-            ShareOffsetReset::Earliest => find(Wanted::Earliest),
+        let is_earliest = matches!(reset, ShareOffsetReset::Earliest);
+        let limit = if is_earliest { Wanted::Earliest } else { Wanted::Latest };
+        let mut found = self.log.search(limit, self.leader_epoch, reader).await;
+        if let (ShareOffsetReset::ByDuration(ms), Ok(end)) = (reset, found) {
+            let wanted = Wanted::Timestamp(unix_ms().saturating_sub(ms).max(0));
             // Without a record of that age, the group begins at the end from before the search.
-            ShareOffsetReset::ByDuration(ms) => find(Wanted::Latest).and_then(|end| {
-                Ok(find(Wanted::Timestamp(unix_ms().saturating_sub(ms).max(0)))?.or(end))
-            }),
-            _ => find(Wanted::Latest),
-        };
+            found = self.log.search(wanted, self.leader_epoch, reader).await.map(|it| it.or(end));
+        }
         match found {
-            Ok(Some(offset)) => Ok(offset),
+            Ok(Some(found)) => Ok(Offset(found.offset)),
             Err(ErrorCode::CORRUPT_MESSAGE | ErrorCode::INVALID_RECORD) => {
                 Err(Error::UnknownServerError)
             }

@@ -12,6 +12,7 @@ use kraftig_wire::batch::BatchError;
 
 use super::lead::code;
 use super::{LazyLog, Partition, State};
+use crate::storage::remote_reads::{Generation, Query, Served};
 
 /// The result of a search by time. The inner error is a record that is too large.
 type Searched = Result<Result<Option<TimestampedOffset>, BatchError>, LogError>;
@@ -38,6 +39,9 @@ pub(crate) struct Readable {
     pub(crate) nearer: Option<NodeId>,
     /// Whether the records are omitted, because their segment is still being verified.
     pub(crate) is_unverified: bool,
+    /// Whether the offset is only in tiered storage. The records are omitted until they are
+    /// downloaded, and the slice occupies memory of the cache until it is dropped.
+    pub(crate) is_remote: bool,
     /// Whether a follower may have received the slice before: see [`Partition::sent_again`].
     pub(crate) may_be_repeated: bool,
     /// The value of [`Partition::changes`] at the time of the read.
@@ -65,17 +69,23 @@ pub(crate) enum Wanted {
     MaxTimestamp,
     /// The first record with this timestamp or a later one.
     Timestamp(i64),
-    /// An offset in tiered storage, which is not supported.
-    Tiered,
+    /// The first local record with this timestamp or a later one, or else with the maximum one.
+    Local(Option<i64>),
+    /// The local start (KIP-405).
+    EarliestLocal,
+    /// The last offset in tiered storage (KIP-1005).
+    LastTiered,
+    /// The first offset that is not in tiered storage (KIP-1023).
+    EarliestUntiered,
 }
 
 #[mutable]
 impl Partition {
     /// Reads from `offset`. `epoch` is the leader epoch of the reader, or -1. Returns no records
-    /// while their segment is being verified, and notifies the waiters afterwards.
+    /// while their segment is being verified or downloaded, and notifies the waiters afterwards.
     pub(crate) fn read(
         &self,
-        offset: i64,
+        mut offset: i64,
         epoch: i32,
         max_bytes: usize,
         min_one_batch: bool,
@@ -84,7 +94,7 @@ impl Partition {
         let mut search = None;
         loop {
             let read =
-                self.read_with(&mut search, offset, epoch, max_bytes, min_one_batch, reader)?;
+                self.read_with(&mut search, &mut offset, epoch, max_bytes, min_one_batch, reader)?;
             let Some(readable) = read else {
                 // The search in old segments may read from the disk, so it runs without the lock.
                 search = search.map(FetchSearch::run);
@@ -99,7 +109,7 @@ impl Partition {
     }
 
     /// Reads at least one batch in any leader epoch, if there is one. Blocks until its segment is
-    /// verified.
+    /// verified, but does not wait for a download.
     pub(crate) fn read_verified(
         &self,
         offset: i64,
@@ -111,15 +121,18 @@ impl Partition {
             if !readable.is_unverified {
                 return Ok(readable);
             }
-            self.verify_for_read(offset, reader.isolation.lists_aborted())?;
+            // The read may have continued at the local start.
+            let local_start = self.with_log(|log, _| log.start_offset()).unwrap_or(offset);
+            self.verify_for_read(offset.max(local_start), reader.isolation.lists_aborted())?;
         }
     }
 
-    /// Returns `None` if `search` has to run first.
+    /// Returns `None` if `search` has to run first, or if it has advanced `from` over remote
+    /// offsets without records.
     fn read_with(
         &self,
         search: &mut Option<FetchSearch>,
-        offset: i64,
+        from: &mut i64,
         epoch: i32,
         max_bytes: usize,
         min_one_batch: bool,
@@ -127,9 +140,21 @@ impl Partition {
     ) -> Result<Option<Readable>, ErrorCode> {
         let mut guard = self.lock();
         let state = &mut *guard;
+        let (offset, generation) = (*from, state.generation());
         let (log, ends) = self.log_to_read(state, reader, (epoch >= 0).then_some(epoch))?;
         let end = reader.isolation.visible_end(ends).0;
         let lists_aborted = reader.isolation.lists_aborted();
+        if (log.start_offset()..log.local_start()).contains(&offset) {
+            if reader.isolation == Isolation::None {
+                return Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE);
+            }
+            let query = Query { offset, end, max_bytes, min_one_batch, lists_aborted };
+            let readable = self.read_remote(log, generation, ends, query)?;
+            if readable.is_none() {
+                (*from, *search) = (log.local_start(), None);
+            }
+            return Ok(readable);
+        }
         let is_unverified = log.is_unverified(offset, end, lists_aborted);
         let fetched = if is_unverified {
             Ok(Some(Fetched::default()))
@@ -164,13 +189,46 @@ impl Partition {
             purges,
             nearer: None,
             is_unverified,
+            is_remote: false,
             may_be_repeated: state.has_repeated_fetch,
             changes: self.changes(),
         }))
     }
 
+    /// Reads below the local start. Returns `None` if there is no batch up to it.
+    fn read_remote(
+        &self,
+        log: &LazyLog,
+        generation: Generation,
+        ends: Ends,
+        query: Query,
+    ) -> Result<Option<Readable>, ErrorCode> {
+        let Some(log) = log.lineage() else { return Ok(None) };
+        // Before the lookups: a download or a catalog arrives without the lock of the partition.
+        let changes = self.changes();
+        let has_catalog = self.cluster.catalogs.get(self.key()).is_some();
+        let served =
+            self.cluster.remote_reads.read((self.key(), generation), log, has_catalog, query)?;
+        Ok(served.map(|Served { slice, available, continues, aborted, .. }| Readable {
+            slice,
+            available,
+            continues,
+            high_watermark: ends.high_watermark.0,
+            last_stable_offset: ends.last_stable_offset.0,
+            log_start: log.start.0,
+            aborted: query.lists_aborted.then_some(aborted),
+            diverging: None,
+            purges: None,
+            nearer: None,
+            is_unverified: false,
+            is_remote: true,
+            may_be_repeated: false,
+            changes,
+        }))
+    }
+
     /// Returns the log and its ends if the replica serves a reader with this leader epoch.
-    fn log_to_read<'a>(
+    pub(super) fn log_to_read<'a>(
         &self,
         state: &'a mut State,
         reader: Reader,
@@ -220,13 +278,15 @@ impl Partition {
             purges: None,
             nearer: None,
             is_unverified: false,
+            is_remote: false,
             may_be_repeated: false,
             changes: self.changes(),
         }
     }
 
     /// Finds an offset. `None` if there is no such record. Fails on a new leader until it knows its
-    /// high watermark (KIP-207).
+    /// high watermark (KIP-207). A search by time in a log with a remote part fails with
+    /// `OFFSET_MOVED_TO_TIERED_STORAGE`, and needs [`search`](Self::search).
     pub(crate) fn find(
         &self,
         wanted: Wanted,
@@ -238,22 +298,31 @@ impl Partition {
             let mut guard = self.lock();
             let state = &mut *guard;
             let (current, max_record_bytes) = (state.epoch(), state.config.max_record_bytes);
+            let is_tiered = state.config.tiering.is_some();
             let is_known = state.replica.knows_end(reader.isolation);
             let (log, ends) = self.log_to_read(state, reader, (epoch != -1).then_some(epoch))?;
             let end = reader.isolation.visible_end(ends).0;
             let at = |offset, leader_epoch| {
                 Some(TimestampedOffset { offset, timestamp: -1, leader_epoch })
             };
+            let with_epoch = |offset| at(offset, log.epoch_at(offset).unwrap_or(-1));
             let timestamp = match wanted {
-                Wanted::Earliest => {
-                    let start = log.start_offset();
-                    return Ok(at(start, log.epoch_at(start).unwrap_or(-1)));
-                }
+                Wanted::Earliest => return Ok(with_epoch(log.start_offset())),
+                Wanted::EarliestLocal => return Ok(with_epoch(log.local_start())),
                 Wanted::Latest if is_known => return Ok(at(end, current)),
                 Wanted::Latest => return Err(ErrorCode::OFFSET_NOT_AVAILABLE),
-                Wanted::Tiered => return Ok(None),
+                Wanted::LastTiered | Wanted::EarliestUntiered if is_tiered => {
+                    return Ok(self.tiered_offset(log, wanted).and_then(with_epoch));
+                }
+                Wanted::LastTiered | Wanted::EarliestUntiered => return Ok(None),
+                Wanted::MaxTimestamp | Wanted::Timestamp(_)
+                    if log.start_offset() < log.local_start() =>
+                {
+                    return Err(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE);
+                }
                 Wanted::MaxTimestamp => None,
                 Wanted::Timestamp(timestamp) => Some(timestamp),
+                Wanted::Local(timestamp) => timestamp,
             };
             let no_record = if is_known { Ok(None) } else { Err(ErrorCode::OFFSET_NOT_AVAILABLE) };
             let Some(log) = log.built_mut() else { return no_record };
@@ -275,6 +344,16 @@ impl Partition {
             // The search may read a lot from the disk, so it runs without the lock.
             let found = search.run_with_limit(max_record_bytes);
             searched = Some((search, found));
+        }
+    }
+
+    /// Returns one of the two offsets at the tiered end. They are unknown without a catalog.
+    fn tiered_offset(&self, log: &LazyLog, wanted: Wanted) -> Option<i64> {
+        let catalog = self.cluster.catalogs.get(self.key())?;
+        match (wanted, log.lineage()) {
+            (Wanted::LastTiered, lineage) => catalog.last_tiered(lineage?).map(|offset| offset.0),
+            (_, Some(lineage)) => Some(catalog.tiered_end(lineage).0),
+            (_, None) => Some(log.start_offset()),
         }
     }
 
