@@ -47,7 +47,7 @@ pub(super) static TIERED: Section = Section {
         key("remote.log.reader.max.pending.tasks", Int, Value("100"), AtLeast(1), ReadOnly,
             TakesEffect("Maximum number of queued downloads.")),
         key("follower.fetch.last.tiered.offset.enable", Boolean, Value("false"), Any, ClusterWide,
-            AtStart("An empty replica copies only the records that are not in the store yet (KIP-1023).")),
+            TakesEffect("An empty replica copies only the records that are not in the store yet (KIP-1023).")),
         internal("kraftig.remote.storage.cache.bytes", Long, Value("67108864"), AtLeast(16 << 20), ReadOnly,
             TakesEffect("Memory for downloaded records.")),
         internal("kraftig.remote.storage.request.timeout.ms", Int, Value("30000"), AtLeast(1), ReadOnly,
