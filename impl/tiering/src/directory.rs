@@ -40,7 +40,7 @@ impl Store for Directory {
         let (root, key) = (self.root.clone(), key.to_owned());
         self.reads.run(move |_| {
             let path = root.path_of(&key)?;
-            read(&path, range).map_err(|error| root.error("read", &path, &error))
+            read(&path, &range).map_err(|error| root.error("read", &path, &error))
         })
     }
 
@@ -238,7 +238,7 @@ fn draft_of(object: &Path) -> PathBuf {
     path.into()
 }
 
-fn read(path: &Path, range: Range<u64>) -> io::Result<Bytes> {
+fn read(path: &Path, range: &Range<u64>) -> io::Result<Bytes> {
     let mut file = File::open(path)?;
     let end = range.end.min(file.metadata()?.len());
     let start = range.start.min(end);

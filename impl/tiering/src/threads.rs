@@ -92,12 +92,12 @@ mod tests {
         let (reports, mut reported) = tokio::sync::mpsc::unbounded_channel();
         let mut releases = Vec::new();
         for _ in 0..MAX_THREADS {
-            let (release, released) = mpsc::channel::<()>();
+            let (release, blocker) = mpsc::channel::<()>();
             releases.push(release);
             let reports = reports.clone();
             let task = tokio::spawn(threads.run(move |caller| {
                 reports.send(caller.check().is_ok()).unwrap();
-                let _ = released.recv();
+                let _ = blocker.recv();
                 reports.send(caller.check().is_ok()).unwrap();
                 Ok(())
             }));

@@ -1,4 +1,4 @@
-//! Connections to an OAuth server, with the same certificate checks as those between nodes.
+//! Connections to an OAuth server or to S3, with the same certificate checks as between nodes.
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -46,6 +46,13 @@ pub(super) fn agent(config: Config, settings: &Settings) -> Result<Agent, Settin
         ().chain(TcpConnector::default()).chain(tls),
         DefaultResolver::default(),
     ))
+}
+
+/// Returns an HTTP client that trusts the CAs of the operating system. It is public only for the
+/// client of S3.
+#[doc(hidden)]
+pub fn https_agent(config: Config) -> Result<Agent, SettingError> {
+    agent(config, &Settings::default())
 }
 
 /// Returns the options `ssl.*` of the login module, as in Kafka. If they name no trust store, that
