@@ -19,6 +19,7 @@ mod replicas;
 mod sessions;
 mod shown;
 mod strays;
+mod tiers;
 mod transactions;
 
 use std::collections::BTreeMap;

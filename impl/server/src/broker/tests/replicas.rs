@@ -167,7 +167,7 @@ async fn a_partition_that_appears_during_a_fetch_is_checked_for_divergence() {
     );
 }
 
-fn next(node: &Node) -> FetchPosition {
+pub(super) fn next(node: &Node) -> FetchPosition {
     match partition(node).next_fetch(NodeId(2)) {
         Next::Fetch { position, .. } => position,
         other => panic!("{other:?}"),
@@ -269,7 +269,7 @@ async fn a_new_leader_does_not_know_the_high_watermark_yet() {
         (Wanted::MaxTimestamp, not_available, Ok(Some(0))),
         (Wanted::Timestamp(0), not_available, Ok(Some(0))),
         (Wanted::Timestamp(i64::MAX), not_available, Ok(None)),
-        (Wanted::Tiered, Ok(None), Ok(None)),
+        (Wanted::LastTiered, Ok(None), Ok(None)),
     ] {
         assert_eq!(find(wanted, Isolation::Uncommitted), to_consumers, "{wanted:?}");
         assert_eq!(find(wanted, Isolation::None), to_others, "{wanted:?}");

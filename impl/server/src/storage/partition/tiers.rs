@@ -201,6 +201,13 @@ impl Partition {
         }
     }
 
+    /// Whether this replica leads, and has a segment to upload. Unlike
+    /// [`backlog`](Self::backlog), this does not pass all remote segments.
+    pub(crate) fn has_due_upload(&self, now: i64) -> bool {
+        let snapshot = self.leader_snapshot(&mut self.lock(), now);
+        snapshot.is_some_and(|snapshot| snapshot.tiers().next_upload().is_some())
+    }
+
     /// Returns the next upload of a leader, and the opened files of its segment. Flushes and
     /// verifies the segment first.
     pub(crate) fn begin_upload(&self, now: i64) -> Result<Option<(Upload, Export)>, ErrorCode> {
@@ -275,18 +282,6 @@ impl Partition {
             backlog.gap = gap.map(|gap| (gap.offsets.start.0, gap.offsets.end.0));
         }
         Some(backlog)
-    }
-
-    /// Calls `look` under the lock. Returns `None` if the topic is not tiered, if the log is not
-    /// built, or if the catalog is not loaded.
-    pub(crate) fn with_remote<T>(
-        &self,
-        look: impl FnOnce(&Catalog, Lineage<'_>) -> T,
-    ) -> Option<T> {
-        let state = self.lock();
-        let catalog = self.catalog(&state)?;
-        let log = state.log.as_ref()?.lineage()?;
-        Some(look(&catalog, log))
     }
 
     /// Adds the replica to the [tiered](ReplicaManager::tiered) ones, or removes it.
