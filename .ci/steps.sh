@@ -3,7 +3,7 @@
 # runs in the gate, or with the marker `slow` in a part. A step that has passed with the same inputs is skipped, unless its line begins with `always`.
 
 # shellcheck disable=SC2034 # .ci/run goes through them
-parts=(gate code models simulation clients faults directories kafka load) # each is a function part_NAME
+parts=(gate code models simulation clients faults directories kafka tiering load) # each is a function part_NAME
 
 # system_steps MARKERS FOLDER...: for each folder of tests/, a step without Apache Kafka, and one with it.
 system_steps() {
@@ -42,7 +42,7 @@ gate_binaries() { # the gate measures nothing, so it takes programs that are slo
 }
 
 gate_system() { # these tests mostly wait
-    system_steps 'not slow' operations clients faults quorum security kafka
+    system_steps 'not slow' operations clients faults quorum security tiering kafka
 }
 
 gate_code() {
@@ -131,6 +131,7 @@ gate_models() {
 # ---------- steps that several parts need
 downloads() {
     always step 'python packages' python_packages
+    always step 'MinIO' python -m tests.harness.minio
     always step_with_kafka 'Apache Kafka' tests/kafka/apache/kafka install
 }
 
@@ -301,6 +302,11 @@ part_kafka() {
     needs
     system_steps slow kafka/compare kafka/mixed
     with_earlier_kafka kafka/mixed
+}
+
+part_tiering() {
+    needs
+    always system_steps slow tiering
 }
 
 part_load() {
