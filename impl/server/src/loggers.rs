@@ -7,7 +7,7 @@
 use std::sync::atomic::{AtomicU8, Ordering};
 
 use tracing::level_filters::LevelFilter;
-use tracing::{Metadata, callsite};
+use tracing::{Level, Metadata, callsite};
 
 /// The root logger, from which all others inherit.
 pub const ROOT: &str = "root";
@@ -50,7 +50,9 @@ const INFO: u8 = 4;
 /// rebuilds its cache.
 pub fn is_enabled(metadata: &Metadata<'_>) -> bool {
     let name = metadata.target().replace("::", ".");
-    *metadata.level() <= level_of(&name).1
+    // The client of S3 reports each retry. The node reports a failing store only once.
+    let level = if name.starts_with("object_store") { Level::DEBUG } else { *metadata.level() };
+    level <= level_of(&name).1
 }
 
 /// Returns the most verbose level of all loggers.
