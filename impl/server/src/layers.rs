@@ -5,8 +5,8 @@ use std::path::Path;
 
 /// The modules, the lowest layer first. `ARCHITECTURE.md` lists them in this order.
 const LAYERS: &str = "config loggers summary warnings trace threads net quorum controller quotas storage \
-                      broker replication repair coordinator share telemetry api metrics documentation \
-                      signals node dev";
+                      broker tiering replication repair coordinator share telemetry api metrics \
+                      documentation signals node dev";
 
 /// Returns the top-level modules that a file imports. `depth` is the depth of its own module below
 /// the root, and thus the number of `super::` that lead to the root.

@@ -27,6 +27,7 @@ pub mod storage;
 mod summary;
 mod telemetry;
 mod threads;
+mod tiering;
 mod trace;
 mod warnings;
 

@@ -52,6 +52,7 @@ use crate::quotas::{self, ClientUsage};
 use crate::share::Leader;
 use crate::storage::now_ms;
 use crate::telemetry::Telemetry;
+use crate::tiering::Tiering;
 use authorizer::{Access, OF_BROKERS_SINCE};
 pub(crate) use describe_tiering::describe_tiering;
 use handler::{Api, Call, Handler, Listeners};
@@ -77,6 +78,8 @@ pub(crate) struct Services {
     pub(crate) observer: Option<Observer>,
     /// Receives the metrics of clients, if the node has a metrics page.
     pub(crate) telemetry: Option<Telemetry>,
+    /// Tiered storage, if the node is a broker that has it enabled.
+    pub(crate) tiering: Option<Arc<Tiering>>,
 }
 
 impl Services {

@@ -9,6 +9,7 @@ use kraftig_host::sync::lock;
 use kraftig_host::task::spawn;
 use kraftig_spec::controller::max_replication_factor;
 use kraftig_spec::controller::{GROUPS_TOPIC, Image, SHARE_STATE_TOPIC};
+use kraftig_spec::tiering::METADATA_TOPIC;
 use kraftig_wire::messages::create_topics_request::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
@@ -18,7 +19,7 @@ use kraftig_wire::{ErrorCode, Message, Str, encode_request_frame};
 use tokio::task::JoinHandle;
 
 use super::{Broker, TRANSACTIONS_TOPIC};
-use crate::config::Config;
+use crate::config::{Config, TieringConfig};
 use crate::controller::handlers::create_topics;
 use crate::controller::{ControllerError, ControllerHandle, ControllerRequest, NoAnswer, envelope};
 use crate::net::RequestContext;
@@ -116,6 +117,9 @@ fn creating(broker: &Broker) -> MutexGuard<'_, HashSet<String>> {
 /// Returns a topic with the defaults of this broker. The controller chooses the numbers of
 /// partitions and replicas of an ordinary topic, unless this broker sets them.
 fn topic(config: &Config, name: &str) -> CreatableTopic {
+    if let (METADATA_TOPIC, Some(tiering)) = (name, &config.tiering) {
+        return remote_metadata_topic(tiering);
+    }
     let value = |key: &str| config.value(key).map(Str::from);
     let number = |key: &str| config.value(key).and_then(|value| value.parse().ok());
     let internal = |prefix: &str, configs: &[(&'static str, Option<Str>)]| CreatableTopic {
@@ -172,6 +176,33 @@ fn topic(config: &Config, name: &str) -> CreatableTopic {
         },
     };
     CreatableTopic { name: Str::from(name), ..topic }
+}
+
+/// Returns the topic with the records about remote segments. Local segments are deleted because of
+/// these records, so no default of the brokers may lose one.
+fn remote_metadata_topic(config: &TieringConfig) -> CreatableTopic {
+    let (min_isr, retention_ms) =
+        (config.metadata_min_isr.to_string(), config.metadata_retention_ms.to_string());
+    let configs = [
+        ("cleanup.policy", "delete"),
+        ("flush.messages", "1"),
+        ("min.insync.replicas", min_isr.as_str()),
+        ("remote.storage.enable", "false"),
+        ("retention.bytes", "-1"),
+        ("retention.ms", retention_ms.as_str()),
+        ("unclean.leader.election.enable", "false"),
+    ];
+    let configs = configs.map(|(name, value)| CreatableTopicConfig {
+        name: Str::from_static(name),
+        value: Some(Str::from(value)),
+    });
+    CreatableTopic {
+        name: Str::from_static(METADATA_TOPIC),
+        num_partitions: config.metadata_partitions,
+        replication_factor: config.metadata_replicas,
+        configs: configs.into(),
+        ..CreatableTopic::default()
+    }
 }
 
 /// Topics to create. The request of a client is forwarded with its identity, so that the controller

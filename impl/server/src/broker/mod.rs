@@ -8,6 +8,7 @@ pub mod handlers;
 pub mod leaders;
 pub(crate) mod log_reports;
 pub(crate) mod observe;
+mod own_produce;
 mod peer;
 pub mod producer_ids;
 pub(crate) mod streams_topics;

@@ -27,6 +27,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use kraftig_log::disk;
+use kraftig_tiering::Stores;
 
 use crate::api::Services;
 use crate::config::Config;
@@ -46,6 +47,8 @@ pub struct ServerOptions {
     pub trace: Option<PathBuf>,
     /// The directory for the traces of the quorum, the controller and the broker.
     pub trace_dir: Option<PathBuf>,
+    /// Opens the store of tiered storage. Without it, the store must be a directory.
+    pub stores: Option<Arc<dyn Stores>>,
 }
 
 /// The names of the trace files.

@@ -11,6 +11,7 @@ use kraftig_log::meta_properties::Ensemble;
 use kraftig_spec::broker::trace::Line;
 use kraftig_spec::controller::Image;
 use kraftig_spec::controller::record::RegisterController;
+use kraftig_tiering::Store;
 use tokio::sync::mpsc::Receiver;
 use tokio::task::JoinHandle;
 
@@ -37,6 +38,7 @@ use crate::quorum::{QuorumEvent, QuorumHandle};
 use crate::share::Leader;
 use crate::storage::ReplicaManager;
 use crate::telemetry::Telemetry;
+use crate::tiering::Tiering;
 use crate::trace::BrokerTrace;
 
 /// A node whose quorum and controller run, and whose listeners are bound but not served.
@@ -61,6 +63,7 @@ impl Parts {
         let security = Arc::new(block_in_place(|| Security::new(&config))?);
         let settings = Arc::new(settings(&config, &ensemble));
         let first_records = bootstrap::records(&config, &settings)?;
+        let store = tiered::open_store(&config, options.stores.as_deref())?;
         let bound = bind(&config)?;
         let listener = metrics::bind(&config)?;
         ensemble.assign_directory_ids()?;
@@ -109,7 +112,7 @@ impl Parts {
         let registration =
             is_broker.then(|| registration(&config, &bound, &settings)).transpose()?;
         let broker = Broker::new(config, dynamic, settings, metadata, replicas, handle, quorum);
-        let services = services(&Arc::new(broker), listener.is_some(), is_traced);
+        let services = services(&Arc::new(broker), store, listener.is_some(), is_traced);
         let metrics = Metrics::serve(listener, services.clone())?;
         let (controller_listeners, listeners) = bound.into_iter().partition(Bound::is_controller);
         let lifecycle = core.zip(registration).map(|(core, registration)| {
@@ -153,7 +156,12 @@ fn open_tracers(
 }
 
 /// Creates the coordinators, and connects them to the broker.
-fn services(broker: &Arc<Broker>, has_metrics: bool, is_traced: bool) -> Arc<Services> {
+fn services(
+    broker: &Arc<Broker>,
+    store: Option<Arc<dyn Store>>,
+    has_metrics: bool,
+    is_traced: bool,
+) -> Arc<Services> {
     let share_state = Arc::new(share_state::Coordinator::new(broker.clone()));
     let persister = Arc::new(Persister::new(broker.clone(), share_state.clone()));
     let shares = Leader::new(broker.clone(), persister.clone());
@@ -164,6 +172,9 @@ fn services(broker: &Arc<Broker>, has_metrics: bool, is_traced: bool) -> Arc<Ser
     let requests = Requests::new(has_metrics);
     let observer = is_traced.then(Observer::default);
     let telemetry = has_metrics.then(Telemetry::new);
+    let tiering = broker.config.tiering.clone().zip(store);
+    let tiering =
+        tiering.map(|(config, store)| Arc::new(Tiering::new(broker.clone(), config, store)));
     let broker = broker.clone();
     Arc::new(Services {
         broker,
@@ -174,6 +185,7 @@ fn services(broker: &Arc<Broker>, has_metrics: bool, is_traced: bool) -> Arc<Ser
         requests,
         observer,
         telemetry,
+        tiering,
     })
 }
 

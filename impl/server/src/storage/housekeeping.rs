@@ -138,6 +138,12 @@ impl ReplicaManager {
         }
     }
 
+    /// Runs `work` like a periodic job: a shutdown waits for it, and it does not run after one.
+    pub(crate) fn while_serving<T>(&self, work: impl FnOnce() -> T) -> Option<T> {
+        let serving = lock(&self.serving);
+        (*serving).then(work)
+    }
+
     /// Writes a checkpoint in each log directory.
     fn checkpoint(&self, kind: Kind) {
         let offsets = |partition: Arc<Partition>| Some((partition.clone(), partition.offsets()?));

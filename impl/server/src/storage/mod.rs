@@ -71,17 +71,17 @@ use recovery::{Contents, Found, Opening, Replicas};
 use scrub::Scrub;
 use topic_config::TopicConfig;
 
-pub(crate) use catalogs::Catalogs;
+pub(crate) use catalogs::{Catalogs, Prefix, RemotePartition};
 pub(crate) use cluster::Key;
 pub(crate) use flush::flush;
 pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 pub(crate) use observe::{describe_batches, trace_shutdown_files};
 pub(crate) use partition::{
-    Appended, Backlog, Commit, FetchPosition, Leadership, Next, Offered, Partition, Readable,
-    ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
+    Aborts, Appended, Backlog, Commit, FetchPosition, Leadership, Located, Next, Offered,
+    Partition, Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
 };
 pub use recovery::OpenError;
-pub(crate) use remote_reads::RemoteReads;
+pub(crate) use remote_reads::{Download, RemoteJob, RemoteReads, Search, Window};
 use trace::Tracer;
 pub(crate) use traffic::{COUNTS, Count, Extent, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};

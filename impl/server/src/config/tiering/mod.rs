@@ -57,7 +57,7 @@ pub struct TieringConfig {
     pub copy_bytes_per_second: u64,
     /// `remote.log.manager.fetch.max.bytes.per.second`: at least 1. It can change at any time.
     pub fetch_bytes_per_second: u64,
-    /// The number of partitions of a new `__remote_log_metadata`.
+    /// The number of partitions of `__remote_log_metadata`. The topic must have that many.
     pub metadata_partitions: i32,
     /// Its replication factor.
     pub metadata_replicas: i16,

@@ -91,12 +91,13 @@ impl Lifecycle {
         self.tasks.extend([
             spawn(directories::assign(self.broker.clone())),
             spawn(log_reports::report(self.broker.clone())),
-            spawn(replication::run(self.broker.clone())),
+            spawn(replication::run(self.broker.clone(), self.services.tiering.clone())),
             spawn(repair::run(self.broker.clone())),
             spawn(self.services.coordinator.clone().run()),
             spawn(self.services.transactions.clone().run()),
             spawn(self.services.share_state.clone().run()),
         ]);
+        self.tasks.extend(self.services.tiering.clone().map(|tiering| spawn(tiering.run())));
         self.serve_clients()
     }
 

@@ -3,7 +3,6 @@
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use kraftig_host::clock::Instant;
 use kraftig_host::hash::HashMap;
 use kraftig_host::sync::lock;
 use kraftig_spec::share::dead_letters::Destination;
@@ -11,11 +10,8 @@ use kraftig_spec::types::NodeId;
 use kraftig_wire::messages::produce_request::{
     PartitionProduceData, ProduceRequest, TopicProduceData,
 };
-use kraftig_wire::messages::produce_response::ProduceResponse;
-use kraftig_wire::{ErrorCode, Message, Str};
+use kraftig_wire::{ErrorCode, Str};
 
-use crate::broker::handlers::produce;
-use crate::broker::leaders::Leaders;
 use crate::broker::{Broker, Peer};
 
 /// The idle connections to other brokers. Each has at most as many as there were concurrent
@@ -49,7 +45,7 @@ impl Producer {
             topic_data: vec![topic],
         };
         let response = if leader == broker.id() {
-            append(broker, request).await
+            broker.produce_locally(request).await
         } else {
             let idle = lock(&self.idle).get_mut(&leader).and_then(Vec::pop);
             let mut peer = idle.unwrap_or_else(|| Peer::new(broker, leader));
@@ -68,15 +64,4 @@ impl Producer {
         let result = response.responses.first().and_then(|it| it.partition_responses.first());
         result.map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |result| ErrorCode(result.error_code))
     }
-}
-
-/// Handles the request on this broker.
-async fn append(broker: &Broker, request: ProduceRequest) -> ProduceResponse {
-    let Broker { replicas, transactions, metadata, config, .. } = broker;
-    let leaders = Leaders { metadata, listener: &config.listeners.inter_broker_name };
-    let (version, requests) = (ProduceRequest::MAX_VERSION, vec![request]);
-    let appended = produce::append_all(replicas, transactions, leaders, None, version, requests);
-    let Some(mut appended) = appended.await.pop() else { return ProduceResponse::default() };
-    appended.wait(replicas, leaders, Instant::now()).await;
-    appended.response
 }

@@ -84,7 +84,7 @@ impl Partition {
     }
 
     /// Notifies all waiters.
-    pub(super) fn wake(&self) {
+    pub(crate) fn wake(&self) {
         self.notify(|_| true);
     }
 

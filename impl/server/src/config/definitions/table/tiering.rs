@@ -78,7 +78,7 @@ pub(super) static TIERED: Section = Section {
         internal("rsm.config.chunk.size", Int, Value("4194304"), Between(1, 1_073_741_823), ReadOnly,
             TakesEffect("Size of the chunks in which the plugin reads the segments that this broker uploads.")),
         internal("rlmm.config.remote.log.metadata.topic.num.partitions", Int, Value("50"), AtLeast(1), ReadOnly,
-            TakesEffect("Number of partitions with which `__remote_log_metadata` is created.")),
+            TakesEffect("Number of partitions of `__remote_log_metadata`. A topic with another number is not used.")),
         internal("rlmm.config.remote.log.metadata.topic.replication.factor", Short, Value("3"), AtLeast(1), ReadOnly,
             TakesEffect("Its replication factor. Nothing is uploaded until there are that many brokers.")),
         internal("rlmm.config.remote.log.metadata.topic.min.isr", Short, Value("2"), AtLeast(1), ReadOnly,

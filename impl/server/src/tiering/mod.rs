@@ -1,0 +1,179 @@
+//! The driver of [tiered storage](kraftig_spec::tiering): it reads and writes the records about
+//! remote segments, and uploads, downloads and removes their objects.
+//!
+//! The decisions are made under the lock of a partition, in `storage`. No call of the store is made
+//! there, so a store that hangs delays only the tasks of this layer.
+
+mod janitor;
+mod metadata;
+mod problems;
+mod quota;
+pub(crate) mod read;
+mod removal;
+mod schedule;
+mod state;
+mod upload;
+
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use kraftig_host::sync::lock;
+use kraftig_host::task::spawn_blocking;
+use kraftig_spec::controller::{Image, topic_config};
+use kraftig_spec::tiering::{RemoteSegment, is_tiered};
+use kraftig_spec::types::{Offset, TopicId};
+use kraftig_tiering::{Name, Objects, Store, StoreError};
+use kraftig_wire::ErrorCode;
+use tokio::time::sleep;
+
+use crate::broker::Broker;
+use crate::config::TieringConfig;
+use crate::storage::Key;
+use metadata::MetadataTopic;
+use problems::{Activity, Problems};
+use quota::Quota;
+
+/// The limits of the interval at which local retention is applied, and uploads begin.
+const MIN_TICK: Duration = Duration::from_millis(10);
+const MAX_TICK: Duration = Duration::from_secs(1);
+/// The limits of the delay after a failure.
+const MIN_BACKOFF: Duration = Duration::from_millis(500);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
+
+/// Tiered storage on a broker that has it enabled.
+pub(crate) struct Tiering {
+    pub(crate) broker: Arc<Broker>,
+    pub(crate) objects: Objects,
+    pub(crate) counters: Counters,
+    /// The configuration at the start.
+    config: TieringConfig,
+    topic: MetadataTopic,
+    problems: Mutex<Problems>,
+    copy_quota: Mutex<Quota>,
+}
+
+/// The numbers of operations on the store since the start, and of their bytes.
+#[derive(Debug, Default)]
+pub(crate) struct Counters {
+    pub(crate) copies: AtomicU64,
+    pub(crate) copied_bytes: AtomicU64,
+    pub(crate) failed_copies: AtomicU64,
+    pub(crate) deletions: AtomicU64,
+    pub(crate) failed_deletions: AtomicU64,
+    pub(crate) fetches: AtomicU64,
+    pub(crate) fetched_bytes: AtomicU64,
+    pub(crate) failed_fetches: AtomicU64,
+}
+
+/// The leadership of this broker for a tiered partition, in one image.
+#[derive(Clone, Copy, Debug)]
+struct Leading {
+    leader_epoch: i32,
+    /// The end offset of the image.
+    metadata_end: Offset,
+}
+
+impl Tiering {
+    pub(crate) fn new(broker: Arc<Broker>, config: TieringConfig, store: Arc<dyn Store>) -> Self {
+        let prefix = config.prefix.clone();
+        Self {
+            objects: Objects::new(store, prefix, config.chunk_bytes, config.request_timeout),
+            counters: Counters::default(),
+            topic: MetadataTopic::new(broker.clone(), &config),
+            problems: Mutex::default(),
+            copy_quota: Mutex::default(),
+            broker,
+            config,
+        }
+    }
+
+    /// Runs until it is dropped. The broker must have caught up with the cluster's metadata.
+    pub(crate) async fn run(self: Arc<Self>) {
+        tokio::join!(
+            self.check_store(),
+            self.follow_metadata_topic(),
+            self.tend_and_upload(),
+            self.delete_unneeded(),
+            self.delete_orphans(),
+            read::run(self.clone()),
+        );
+    }
+
+    /// Reports a wrong place or wrong credentials before the first segment is complete.
+    async fn check_store(&self) {
+        let mut backoff = Backoff::default();
+        loop {
+            let checked = self.objects.check().await;
+            lock(&self.problems).note(Activity::Check, checked.as_ref().err());
+            if checked.is_ok() {
+                return;
+            }
+            sleep(backoff.next_delay()).await;
+        }
+    }
+
+    /// Notes the result of a download. A lasting error is logged once, and so is its end.
+    pub(crate) fn note<T>(&self, result: &Result<T, StoreError>) {
+        lock(&self.problems).note(Activity::Download, result.as_ref().err());
+    }
+
+    /// Returns an error of the store or of the metadata topic that has not passed.
+    pub(crate) fn last_error(&self) -> Option<String> {
+        lock(&self.problems).current()
+    }
+
+    fn tick(&self) -> Duration {
+        self.config.task_interval.clamp(MIN_TICK, MAX_TICK)
+    }
+
+    /// Whether a topic exists in `image`, and is tiered.
+    fn is_tiered_in(&self, image: &Image, id: TopicId) -> bool {
+        image.topics.get(&id).is_some_and(|topic| {
+            let (settings, name) = (&self.broker.settings, &topic.name);
+            is_tiered(name, &|key: &str| {
+                topic_config::effective(image, settings, name, key).unwrap_or_default()
+            })
+        })
+    }
+
+    /// Returns `None` unless the partition is tiered, and this broker leads it.
+    fn leading(&self, (topic_id, index): Key) -> Option<Leading> {
+        let image = self.broker.metadata.load();
+        let partition = image.topics.get(&topic_id)?.partitions.get(&index)?;
+        (partition.leader == Some(self.broker.id()) && self.is_tiered_in(&image, topic_id))
+            .then_some(Leading { leader_epoch: partition.leader_epoch, metadata_end: image.end })
+    }
+}
+
+/// Returns the name of a segment's objects.
+pub(crate) fn name(topic: &Arc<str>, key: Key, segment: &RemoteSegment) -> Name {
+    let (TopicId(topic_id), partition) = key;
+    Name {
+        topic: topic.clone(),
+        topic_id: topic_id.0,
+        partition,
+        base: segment.offsets.start.0,
+        id: segment.id.0.0,
+        custom: segment.custom.clone(),
+    }
+}
+
+/// Runs `work`, which may wait for a disk, on another thread.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, ErrorCode> + Send + 'static,
+) -> Result<T, ErrorCode> {
+    // An error is a panic, which has been logged.
+    spawn_blocking(work).await.unwrap_or(Err(ErrorCode::UNKNOWN_SERVER_ERROR))
+}
+
+/// The delays after consecutive failures.
+#[derive(Clone, Copy, Debug, Default)]
+struct Backoff(Duration);
+
+impl Backoff {
+    fn next_delay(&mut self) -> Duration {
+        self.0 = (self.0 * 2).clamp(MIN_BACKOFF, MAX_BACKOFF);
+        self.0
+    }
+}

@@ -1,0 +1,272 @@
+//! Copies a segment to the store.
+//!
+//! ```text
+//! commit CopyStarted -> send the parts -> still copying? -> make visible -> commit CopyFinished
+//! ```
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use kraftig_host::clock::Instant;
+use kraftig_host::sync::lock;
+use kraftig_host::task::spawn_blocking;
+use kraftig_log::meta_properties::random_uuid;
+use kraftig_log::{Export, Exported};
+use kraftig_spec::tiering::{Record, RemoteSegment, SegmentId, SegmentState, Upload};
+use kraftig_tiering::{Description, Indexes, PART_BYTES, StoreError, Writer};
+use kraftig_wire::ErrorCode;
+use tokio::task::JoinHandle;
+use tokio::time::sleep;
+
+use super::problems::Activity;
+use super::{Backoff, Leading, MAX_TICK, Tiering, blocking, metadata, name};
+use crate::storage::{Key, Partition, now_ms};
+
+/// Number of failures after which the last check of a copy is given up, and its parts with it.
+const MAX_FAILED_SYNCS: usize = 4;
+
+/// A copy whose first record may be committed. A retry continues with it if it can.
+#[derive(Debug)]
+pub(super) struct Started {
+    upload: Upload,
+    leader_epoch: i32,
+    segment: RemoteSegment,
+    at: Instant,
+    at_ms: i64,
+    /// The checksums of the indexes that an earlier attempt has sent.
+    sent_indexes: Option<[u32; 5]>,
+    /// Whether all objects exist.
+    is_stored: bool,
+}
+
+/// Why an attempt has ended. It has been logged if that is needed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stop {
+    /// There is nothing to copy, or this copy must not be completed.
+    Obsolete,
+    /// The segment cannot be read. A retry needs another id, because a repair may change it.
+    Unreadable,
+    /// The store or the metadata topic has failed.
+    Unavailable,
+}
+
+/// The next part of a segment, or the indexes after the last one.
+enum Read {
+    Part(Box<Export>, Bytes),
+    End(Exported),
+}
+
+impl Tiering {
+    /// Uploads the next segment of a partition. `started` is the copy of the previous attempt, and
+    /// becomes that of this one.
+    pub(super) async fn upload_next(
+        &self,
+        partition: &Arc<Partition>,
+        started: &mut Option<Started>,
+    ) -> Result<(), Stop> {
+        let (topic, key) = (&partition.topic, partition.key());
+        let leading = self.leading(key).ok_or(Stop::Obsolete)?;
+        let source = partition.clone();
+        let (upload, export) = match blocking(move || source.begin_upload(now_ms())).await {
+            Ok(Some(next)) => next,
+            Ok(None) | Err(ErrorCode::NOT_LEADER_OR_FOLLOWER) => return Err(Stop::Obsolete),
+            Err(_) => return Err(Stop::Unreadable),
+        };
+        let catalog = self.broker.replicas.catalogs().get(key);
+        let former = started.take().filter(|copy| {
+            copy.upload == upload
+                && self.is_wanted(key, copy)
+                && catalog.is_some_and(|catalog| catalog.is_copying(copy.segment.id))
+        });
+        let copy = if let Some(former) = former {
+            started.insert(former)
+        } else {
+            let copy = started.insert(Started::new(upload, leading)?);
+            let added = vec![Record::Added(copy.segment.clone())];
+            self.topic.write(topic, key, added).await.map_err(unavailable)?;
+            copy
+        };
+        if !copy.is_stored {
+            self.store(partition, copy, export).await?;
+            copy.is_stored = true;
+        }
+        let finished = vec![Record::change(&copy.segment, SegmentState::CopyFinished)];
+        self.topic.write(topic, key, finished).await.map_err(unavailable)?;
+        self.counters.copies.fetch_add(1, Ordering::Relaxed);
+        self.counters.copied_bytes.fetch_add(copy.segment.size, Ordering::Relaxed);
+        tracing::debug!("Uploaded offsets {:?} of {topic}-{}", copy.segment.offsets, key.1);
+        Ok(())
+    }
+
+    /// Whether a copy may continue. A broker without a controller may have been replaced without
+    /// its knowledge, also as the leader of the metadata topic. It continues only while the settle
+    /// time of a deletion would cover its writes.
+    fn is_wanted(&self, key: Key, copy: &Started) -> bool {
+        self.leading(key).is_some_and(|leading| leading.leader_epoch == copy.leader_epoch)
+            && (copy.at.elapsed() < self.config.settle / 4
+                || self.broker.quorum.status().is_following)
+    }
+
+    /// Writes the objects of a copy.
+    async fn store(
+        &self,
+        partition: &Arc<Partition>,
+        copy: &mut Started,
+        export: Export,
+    ) -> Result<(), Stop> {
+        let mut writer =
+            self.objects.writer(name(&partition.topic, partition.key(), &copy.segment));
+        let indexes = match self.prepare(partition, copy, export, &mut writer).await {
+            Ok(indexes) => indexes,
+            Err(stop) => {
+                if let Err(error) = writer.abort().await {
+                    tracing::debug!("Cannot discard the parts of an upload: {error}");
+                }
+                return Err(stop);
+            }
+        };
+        let description = Description {
+            end: copy.segment.offsets.end.0,
+            newest_ms: copy.segment.newest_ms,
+            broker_id: self.broker.id().0,
+            event_ms: copy.at_ms,
+            epochs: copy.segment.epochs.clone(),
+            size: copy.segment.size,
+        };
+        writer.finish(indexes, description).await.map_err(|error| self.upload_failed(&error))?;
+        lock(&self.problems).end(Activity::Upload);
+        Ok(())
+    }
+
+    /// Sends the parts, which makes nothing visible, and checks that the copy may be completed.
+    async fn prepare(
+        &self,
+        partition: &Arc<Partition>,
+        copy: &mut Started,
+        export: Export,
+        writer: &mut Writer,
+    ) -> Result<Indexes, Stop> {
+        let mut reading = read_next(partition.clone(), Box::new(export));
+        let Exported { offsets, times, producers, epochs, aborted } = loop {
+            match reading.await.ok().flatten().ok_or(Stop::Unreadable)? {
+                Read::Part(export, part) => {
+                    reading = read_next(partition.clone(), export);
+                    self.wait_for_quota(partition.key(), copy, part.len()).await?;
+                    writer.add(part).await.map_err(|error| self.upload_failed(&error))?;
+                }
+                Read::End(exported) => break exported,
+            }
+        };
+        let indexes = Indexes { offsets, times, producers, epochs, aborted };
+        self.confirm(partition.key(), copy).await?;
+        if !copy.may_send(&indexes) {
+            return Err(Stop::Obsolete);
+        }
+        Ok(indexes)
+    }
+
+    /// Waits until a part may be sent.
+    async fn wait_for_quota(&self, key: Key, copy: &Started, bytes: usize) -> Result<(), Stop> {
+        while self.is_wanted(key, copy) {
+            let config = self.broker.dynamic.current();
+            let rate = config.tiering.as_ref().unwrap_or(&self.config).copy_bytes_per_second;
+            let delay = lock(&self.copy_quota).delay(bytes, rate, Instant::now());
+            let Some(delay) = delay else { return Ok(()) };
+            sleep(delay.min(MAX_TICK)).await;
+        }
+        Err(Stop::Obsolete)
+    }
+
+    /// Checks with the latest records that no broker has begun to delete a copy.
+    async fn confirm(&self, key: Key, copy: &Started) -> Result<(), Stop> {
+        let (mut backoff, mut failures) = (Backoff::default(), 0);
+        loop {
+            match self.sync(key).await {
+                Ok(catalog) if catalog.is_copying(copy.segment.id) && self.is_wanted(key, copy) => {
+                    return Ok(());
+                }
+                Ok(_) => return Err(Stop::Obsolete),
+                Err(error) if failures == MAX_FAILED_SYNCS => return Err(unavailable(error)),
+                Err(_) => failures += 1,
+            }
+            sleep(backoff.next_delay()).await;
+        }
+    }
+
+    fn upload_failed(&self, error: &StoreError) -> Stop {
+        lock(&self.problems).note(Activity::Upload, Some(error));
+        Stop::Unavailable
+    }
+}
+
+impl Started {
+    fn new(upload: Upload, leading: Leading) -> Result<Self, Stop> {
+        let id = random_uuid().map_err(|error| {
+            tracing::error!("Cannot name a remote segment: {error}");
+            Stop::Unavailable
+        })?;
+        Ok(Self {
+            segment: upload.started(SegmentId(id), leading.metadata_end),
+            upload,
+            leader_epoch: leading.leader_epoch,
+            at: Instant::now(),
+            at_ms: now_ms(),
+            sent_indexes: None,
+            is_stored: false,
+        })
+    }
+
+    /// Whether no other indexes were sent under this id. A failed write may complete late, and the
+    /// manifest of one attempt would then describe the indexes of another. These differ, for
+    /// example, when the log start offset has removed a leader epoch.
+    fn may_send(&mut self, indexes: &Indexes) -> bool {
+        let Indexes { offsets, times, producers, epochs, aborted } = indexes;
+        let aborted = aborted.clone().unwrap_or_default();
+        let checksums = [offsets, times, producers, epochs, &aborted];
+        let checksums = checksums.map(|index| crc_fast::crc32_iscsi(index));
+        *self.sent_indexes.get_or_insert(checksums) == checksums
+    }
+}
+
+/// Starts to read on another thread. The result is `None` after an error, which the partition has
+/// handled.
+fn read_next(partition: Arc<Partition>, mut export: Box<Export>) -> JoinHandle<Option<Read>> {
+    spawn_blocking(move || {
+        let read = match export.read(PART_BYTES) {
+            Ok(Some(part)) => Ok(Read::Part(export, part)),
+            Ok(None) => export.finish().map(Read::End),
+            Err(error) => Err(error),
+        };
+        read.map_err(|error| partition.failed(error)).ok()
+    })
+}
+
+fn unavailable(error: ErrorCode) -> Stop {
+    metadata::log_error(error);
+    Stop::Unavailable
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_spec::tiering::LocalSegment;
+    use kraftig_spec::types::Offset;
+
+    use super::*;
+
+    #[test]
+    fn an_id_is_never_used_for_other_indexes() {
+        let (base, end) = (Offset(0), Offset(10));
+        let segment =
+            LocalSegment { base, end, size: 1, newest_ms: 0, has_aborted: false, has_hole: false };
+        let upload = Upload { segment, offsets: base..end, epochs: vec![(0, 0)] };
+        let mut copy =
+            Started::new(upload, Leading { leader_epoch: 0, metadata_end: end }).unwrap();
+        let mut may_send = |epochs: &'static str| {
+            let [offsets, times, producers] = [(); 3].map(|()| Bytes::new());
+            let epochs = Bytes::from(epochs);
+            copy.may_send(&Indexes { offsets, times, producers, epochs, aborted: None })
+        };
+        assert_eq!([may_send("0 0"), may_send("0 5"), may_send("0 0")], [true, false, true]);
+    }
+}
