@@ -1,4 +1,4 @@
-//! The rate of uploads (KIP-956).
+//! The rate of uploads or downloads (KIP-956).
 
 use std::time::Duration;
 

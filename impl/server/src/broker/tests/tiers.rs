@@ -8,7 +8,9 @@ use kraftig_spec::types::Epoch;
 
 use super::replicas::{answer, change, copy_from_leader, fetch_as_replica, next, partition};
 use super::*;
-use crate::storage::{FetchPosition, Prefix, RemotePartition};
+use crate::storage::{
+    FetchPosition, Isolation, Prefix, Reader, RemoteJob, RemotePartition, Wanted,
+};
 
 /// Each segment has one batch of three records.
 const SMALL_SEGMENTS: (&str, &str) = ("internal.segment.bytes", "150");
@@ -176,4 +178,44 @@ async fn a_divergence_below_the_local_start_restarts_at_the_log_start_offset() {
     answer(&node, Fetched::Diverging(EpochEnd { epoch: Epoch(1), end: Offset(4) }), &[]);
     assert_eq!((starts(&node), next(&node).offset), ((1, 1), 1));
     assert!(partition(&node.after_crash()).damage().is_none());
+}
+
+const CONSUMER: Reader = Reader { isolation: Isolation::Uncommitted, may_follow: false };
+
+#[tokio::test]
+async fn a_read_below_the_local_start_requests_a_download_and_is_notified() {
+    let (node, _) = tiered_leader().await;
+    let (partition, reads) = (partition(&node), node.replicas.remote_reads());
+    reads.open(1);
+    let read = |offset| partition.read(offset, -1, 1000, true, CONSUMER);
+    let remote = read(4).unwrap();
+    assert!(remote.is_remote && remote.slice.is_none() && remote.log_start == 0);
+    assert!(read(6).unwrap().slice.is_some());
+    let Some(RemoteJob::Download(download)) = reads.begin() else { panic!("no download") };
+    assert_eq!(partition.locate(4).unwrap().unwrap().piece.offsets, Offset(4)..Offset(6));
+    partition.downloaded(download, Err(ErrorCode::KAFKA_STORAGE_ERROR));
+    assert_ne!(partition.changes(), remote.changes);
+}
+
+#[tokio::test]
+async fn offsets_are_listed_in_both_tiers() {
+    let (node, _) = tiered_leader().await;
+    let (partition, reads) = (partition(&node), node.replicas.remote_reads());
+    reads.open(1);
+    let find = |wanted| partition.find(wanted, -1, CONSUMER).unwrap().unwrap().offset;
+    let all =
+        [Wanted::Earliest, Wanted::EarliestLocal, Wanted::LastTiered, Wanted::EarliestUntiered];
+    assert_eq!(all.map(find), [0, 6, 5, 6]);
+    // The largest timestamp of a segment may be outside of its piece.
+    let find_nothing = async {
+        for start in [0, 3] {
+            reads.wait_for_job().await;
+            let Some(RemoteJob::Search(search)) = reads.begin() else { panic!("no search") };
+            assert_eq!(search.piece.offsets.start, Offset(start));
+            search.reply.send(Ok(None)).unwrap();
+        }
+    };
+    let (found, ()) =
+        tokio::join!(partition.search(Wanted::Timestamp(0), -1, CONSUMER), find_nothing);
+    assert_eq!(found.unwrap().unwrap().offset, 6);
 }

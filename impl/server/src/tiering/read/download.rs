@@ -4,18 +4,17 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use kraftig_host::task::spawn_blocking;
 use kraftig_log::AbortedTransaction;
 use kraftig_log::remote::parse_aborted;
 use kraftig_spec::types::Offset;
 use kraftig_tiering::Index;
-use kraftig_wire::ErrorCode;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::reader::SegmentReader;
 use super::scan::Batches;
 use super::{Downloader, Problem, WINDOW_BYTES};
 use crate::storage::{Aborts, Download, Located, Partition, TopicRef, Window};
+use crate::tiering::blocking;
 
 /// Minimum number of bytes that a window counts for. It limits the number of windows.
 const MIN_WINDOW_BYTES: usize = 16 << 10;
@@ -104,8 +103,7 @@ impl Downloader {
         let (mut aborted, mut from) = (Vec::new(), offsets.start);
         loop {
             let (replica, wanted) = (partition.clone(), offsets.clone());
-            let next = spawn_blocking(move || replica.aborts_from(from, &wanted)).await;
-            let next = next.unwrap_or(Err(ErrorCode::KAFKA_STORAGE_ERROR));
+            let next = blocking(move || replica.aborts_from(from, &wanted)).await;
             let piece = match next.map_err(Problem::Refused)? {
                 Aborts::Remote(piece) => piece,
                 Aborts::Local(local) => {

@@ -1,20 +1,21 @@
 //! Runs the downloads and searches that readers have queued in [`RemoteReads`].
 //!
-//! A job starts when it has a slot, when the fetch quota permits, and when the cache has memory for
-//! a window. The memory is released when the window is evicted and no response refers to it.
+//! A job starts when the cache has memory for a window. The memory is released when the window is
+//! evicted and no response refers to it.
 
 mod download;
 mod indexes;
-mod quota;
 mod reader;
 mod scan;
 mod search;
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use kraftig_host::clock::Instant;
+use kraftig_host::sync::lock;
 use kraftig_host::task::spawn_in;
 use kraftig_spec::types::Offset;
 use kraftig_tiering::StoreError;
@@ -23,11 +24,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::Tiering;
+use super::quota::Quota;
+use super::{MAX_TICK, Tiering};
 use crate::storage::{RemoteJob, RemoteReads};
 use crate::warnings::warn_occasionally;
 use indexes::IndexCache;
-use quota::Quota;
 
 /// Maximum number of jobs that run at the same time.
 const MAX_JOBS: usize = 4;
@@ -48,7 +49,7 @@ struct Downloader {
     /// Maximum size of a batch in bytes. No checksum covers the field with the size.
     max_batch_bytes: usize,
     indexes: IndexCache,
-    quota: Quota,
+    quota: Mutex<Quota>,
 }
 
 /// Why a job has failed.
@@ -67,18 +68,17 @@ enum Problem {
 
 /// Runs until it is dropped, which ends all jobs.
 pub(crate) async fn run(tiering: Arc<Tiering>) {
-    let config = &tiering.broker.config;
-    let Some(tiered) = &config.tiering else { return };
-    let cache_bytes = tiered.cache_bytes.min(Semaphore::MAX_PERMITS);
+    let max_request_bytes = tiering.broker.config.sockets.request_max_bytes as usize;
+    let cache_bytes = tiering.config.cache_bytes.min(Semaphore::MAX_PERMITS);
     let downloader = Arc::new(Downloader {
         tiering: tiering.clone(),
         memory: Arc::new(Semaphore::new(cache_bytes)),
         cache_bytes,
-        max_batch_bytes: cache_bytes.max(config.sockets.request_max_bytes as usize),
+        max_batch_bytes: cache_bytes.max(max_request_bytes),
         indexes: IndexCache::default(),
-        quota: Quota::new(),
+        quota: Mutex::default(),
     });
-    downloader.reads().open(tiered.reader_max_pending);
+    downloader.reads().open(tiering.config.reader_max_pending);
     tokio::select! {
         biased;
         () = downloader.expire() => {}
@@ -106,7 +106,6 @@ impl Downloader {
                 jobs.join_next().await;
             }
             self.reads().wait_for_job().await;
-            self.wait_for_quota().await;
             let memory = self.reserve(JOB_BYTES, false).await;
             // The job is chosen last, because a more urgent one may have been queued meanwhile.
             let Some(job) = self.reads().begin() else { continue };
@@ -120,16 +119,15 @@ impl Downloader {
         }
     }
 
-    /// Waits until `remote.log.manager.fetch.max.bytes.per.second` permits another read.
-    async fn wait_for_quota(&self) {
-        while let Some(delay) = self.quota.delay(self.bytes_per_second()) {
-            sleep(delay).await;
+    /// Waits until `remote.log.manager.fetch.max.bytes.per.second` permits a read.
+    async fn wait_for_quota(&self, bytes: usize) {
+        loop {
+            let config = self.tiering.broker.dynamic.current();
+            let rate = config.tiering.as_ref().map_or(u64::MAX, |it| it.fetch_bytes_per_second);
+            let delay = lock(&self.quota).delay(bytes, rate, Instant::now());
+            let Some(delay) = delay else { return };
+            sleep(delay.min(MAX_TICK)).await;
         }
-    }
-
-    fn bytes_per_second(&self) -> u64 {
-        let config = self.tiering.broker.dynamic.current();
-        config.tiering.as_ref().map_or(u64::MAX, |it| it.fetch_bytes_per_second)
     }
 
     /// Waits for memory of the cache, at most for all of it. The caller must hold none.
@@ -151,9 +149,10 @@ impl Downloader {
             return *error;
         }
         self.tiering.counters.failed_fetches.fetch_add(1, Ordering::Relaxed);
-        warn_occasionally!(
-            "Cannot read {topic}-{partition} from the remote storage: {problem}. Clients retry"
-        );
+        // `Tiering::note` has logged an error of the store.
+        if !matches!(problem, Problem::Store(_)) {
+            warn_occasionally!("Cannot read {topic}-{partition}: {problem}. Its clients retry");
+        }
         ErrorCode::KAFKA_STORAGE_ERROR
     }
 }

@@ -83,9 +83,7 @@ impl<'a> SegmentReader<'a> {
         if len == 0 {
             return Ok(Bytes::new());
         }
-        if self.held_bytes > 0 {
-            downloader.wait_for_quota().await;
-        }
+        downloader.wait_for_quota(len).await;
         let reserved = self.memory.num_permits();
         if len.min(downloader.cache_bytes) > reserved {
             // Two jobs that retain their memory could wait for each other.
@@ -99,7 +97,6 @@ impl<'a> SegmentReader<'a> {
         let bytes = bytes?;
         tiering.counters.fetches.fetch_add(1, Ordering::Relaxed);
         tiering.counters.fetched_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-        downloader.quota.add(bytes.len() as u64, downloader.bytes_per_second());
         if bytes.len() != len {
             let end = from + bytes.len() as u64;
             return Err(self.opened.damaged(format!("its object ends at position {end}")));
