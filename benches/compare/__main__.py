@@ -18,7 +18,7 @@ from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from benches.compare import acls, creations, groups, load, one_node, replication, shares, tls, tools, transactions
+from benches.compare import acls, creations, groups, load, one_node, replication, shares, tiering, tls, tools, transactions
 from benches.compare.rows import TABLES
 from benches.measuring import Result, has_errors
 from benches.report import KINDS, MACHINE, attempt, check_built, command_line, finish, print_comparison, save
@@ -34,6 +34,7 @@ WITH_OWN_NODES: dict[str, Measure] = {
     "copies": replication.measure,
     "transactions": transactions.measure,
     "shares": shares.measure,
+    "tiering": tiering.measure,
     "tls": tls.measure,
     "acls": acls.measure,
     "tools": tools.measure,

@@ -73,6 +73,11 @@ TABLES: dict[str, tuple[str, list[tuple]]] = {
         ("`batch_optimized`, one consumer", "records/s", "shares_batch_optimized", RATE, None),
         ("`record_limit` with 10 records a fetch, one consumer", "records/s", "shares_record_limit", RATE, None),
     ]),
+    "tiering": ("Tiered storage", [
+        ("upload, CPU of the node", "s/GB", "tiering", "upload_cpu_s_per_gb", Mark(1 / 2)),
+        ("fetch from the store, with a client that only counts records", "MB/s", "tiering", "read_mb_per_s", Mark(2, at_least=True)),
+        ("fetch from the store, CPU of the node", "s/GB", "tiering", "read_cpu_s_per_gb", None),
+    ]),
     "tls": ("TLS", [
         ("produce 100 B, CPU of the node", PER_MILLION, "tls_produce:100", CPU, Mark(1 / 2)),
         ("produce 1 KiB, CPU of the node", PER_MILLION, "tls_produce:1024", CPU, Mark(1 / 2)),
