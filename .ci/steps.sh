@@ -99,6 +99,8 @@ gate_models() {
     step 'model repair' model repair
     step 'model repair, compaction' model repair --brokers 2 --stops 1 --damages 2 --with flips,cuts,compaction
     step 'mutants of repair' mutants repair
+    step 'model tiering' model tiering
+    step 'mutants of tiering' mutants tiering
     step 'model moves' model moves --writes 2 --stops 3 --failures 2
     step 'mutants of moves' mutants moves
     step 'model cluster' model cluster
@@ -248,6 +250,7 @@ part_models() {
     step 'liveness of transactions' transaction_liveness
     step 'liveness of cleanup' cleanup_liveness
     step 'liveness of repairs' repair_liveness
+    step 'tiering: other faults, and liveness' tiering_searches
     step 'liveness of moves' moves_liveness
     step 'liveness of share groups' share_liveness
     step 'liveness of streams groups' streams_liveness
@@ -276,6 +279,7 @@ part_simulation() {
     local first=$((SRANDOM + 1000000)) # new at every run
     always step "simulation of 500 clusters from seed $first" "$KRAFTIG_SIMULATE" --cluster --seeds 500 --first-seed "$first" --keep-going
     step 'simulation of 3000 clusters with damage' "$KRAFTIG_SIMULATE" --cluster --damage --seeds 3000 --keep-going
+    step 'simulation of 1000 clusters with tiering' "$KRAFTIG_SIMULATE" --cluster --tiering --seeds 1000 --keep-going
     step 'simulation beyond the guarantees' "$KRAFTIG_SIMULATE" --cluster --seeds 300 --beyond-guarantees
     step 'simulation finds the known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --seeds 1000
     step 'histories find most known bugs' "$KRAFTIG_SIMULATE" --cluster --known-bugs --no-replay

@@ -120,6 +120,17 @@ repair_liveness() {
     "$KRAFTIG_CHECK" live repair --brokers 2 --min-insync 1 --damages 2 --with flips,cuts,losses
 }
 
+tiering_searches() {
+    local with
+    "$KRAFTIG_CHECK" live tiering --mutants
+    "$KRAFTIG_CHECK" live tiering
+    "$KRAFTIG_CHECK" check tiering --brokers 3 --with outages,former-leaders,retention,last-tiered
+    for with in failures,delays,late-records deletions,kafka,replacements failures,disabling lost-epochs,deletions outages,unclean,deletions; do
+        "$KRAFTIG_CHECK" check tiering --with "$with"
+        "$KRAFTIG_CHECK" live tiering --with "$with"
+    done
+}
+
 moves_liveness() {
     "$KRAFTIG_CHECK" live moves --mutants
     "$KRAFTIG_CHECK" live moves

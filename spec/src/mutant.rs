@@ -24,6 +24,7 @@ pub(crate) mod names {
     pub(crate) use crate::sasl::mutant::Mutant::*;
     pub(crate) use crate::sender::mutant::Mutant::*;
     pub(crate) use crate::share::mutant::Mutant::*;
+    pub(crate) use crate::tiering::mutant::Mutant::*;
     pub(crate) use crate::transaction::mutant::Mutant::*;
 }
 

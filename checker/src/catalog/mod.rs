@@ -26,6 +26,7 @@ mod sender;
 mod share;
 mod share_group;
 mod streams_group;
+mod tiering;
 mod transaction;
 
 use clap::{ArgMatches, Args, Command};
@@ -68,6 +69,7 @@ pub(crate) static ALL: &[Model] = &[
     client::MODEL,
     cleanup::MODEL,
     repair::MODEL,
+    tiering::MODEL,
     moves::MODEL,
     coordinator::MODEL,
     authorizer::MODEL,

@@ -142,6 +142,7 @@ impl Replica {
                     }
                     Fetched::Diverging(at) => format!("epoch {} ends at {}", at.epoch, at.end),
                     Fetched::OutOfRange { .. } => "out of range".to_owned(),
+                    Fetched::Tiered { end, .. } => format!("in tiered storage up to {end}"),
                 };
                 let leader = self.known.as_ref().and_then(|known| known.leader);
                 NodeStep {
@@ -172,6 +173,11 @@ impl Replica {
                 Effect::HighWatermark(offset) => self.high_watermark = offset,
                 Effect::Truncate(to) | Effect::Restart(to) => {
                     step.drawing = step.drawing.note(lane(node), format!("truncates to {to}"));
+                    step.is_routine = false;
+                }
+                Effect::Bootstrap { end, .. } => {
+                    self.high_watermark = end;
+                    step.drawing = step.drawing.note(lane(node), format!("continues at {end}"));
                     step.is_routine = false;
                 }
                 _ => {}

@@ -69,6 +69,7 @@ fn a_property_whose_events_are_off_is_left_out() {
         ("client", "OnlyCommittedIsReturned", " --transactions 0", ""),
         ("cleanup", "DeletedStaysDeleted", "", " --with deletions"),
         ("repair", "ReadersAgree", "", " --with flips,compaction"),
+        ("tiering", "RetentionKeepsBytes", " --with deletions", ""),
         ("coordinator", "AcknowledgedSurvives", " --epochs 1", ""),
         ("sasl", "ServerIsProved", " --connections 1", ""),
         ("sender", "WrittenInOrder", " --records 1", ""),

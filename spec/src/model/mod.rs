@@ -29,6 +29,7 @@ pub mod sender;
 pub mod share;
 pub mod share_group;
 pub mod streams_group;
+pub mod tiering;
 pub mod transaction;
 
 pub use kit::checked::Checked;

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use kraftig_mutable::mutable;
+
 use super::catalog::Catalog;
 use super::lineage::Lineage;
 use super::segment::RemoteSegment;
@@ -27,6 +29,7 @@ pub struct LeaderStarts {
     pub local_start: Offset,
 }
 
+#[mutable]
 impl LeaderStarts {
     /// Returns the segments behind which the leader has all records on its disk. With
     /// `follower.fetch.last.tiered.offset.enable`, the follower `prefers_last` (KIP-1023).

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use kraftig_mutable::mutable;
+
 use super::lineage::Lineage;
 use super::segment::{Record, RemoteSegment, SegmentId, SegmentState, intersection};
 use crate::partition::Epochs;
@@ -32,6 +34,7 @@ pub struct Piece {
     pub segment: Option<Arc<RemoteSegment>>,
 }
 
+#[mutable]
 impl Catalog {
     /// Applies the next record. Returns whether it has changed anything.
     pub fn apply(&mut self, record: Record) -> bool {

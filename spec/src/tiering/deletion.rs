@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::Catalog;
@@ -36,6 +37,7 @@ pub enum Removal {
     RemoveAndFinish,
 }
 
+#[mutable]
 impl Removal {
     /// Returns the next step. `since_ms` is the time since this process has removed the objects.
     pub fn next(since_ms: Option<u64>, settle_ms: u64) -> Self {
@@ -47,6 +49,7 @@ impl Removal {
     }
 }
 
+#[mutable]
 impl Catalog {
     /// Returns the segments whose deletion a leader starts, in this order. `low_watermark` is its
     /// [acknowledged](crate::partition::Replica::low_watermark) log start offset, which a former

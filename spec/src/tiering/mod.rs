@@ -29,9 +29,15 @@ mod bootstrap;
 mod catalog;
 mod deletion;
 mod lineage;
+#[cfg(feature = "mutants")]
+pub mod mutant;
 mod policy;
 mod segment;
 mod tiers;
+pub mod trace;
+
+#[cfg(all(test, not(feature = "model")))]
+mod tests;
 
 pub use bootstrap::LeaderStarts;
 pub use catalog::{Catalog, Piece};

@@ -1,5 +1,9 @@
 //! The configuration of a tiered topic.
 
+use serde::{Deserialize, Serialize};
+
+use kraftig_mutable::mutable;
+
 use super::lineage::Lineage;
 use crate::cleanup::Retention;
 use crate::controller::{GROUPS_TOPIC, SHARE_STATE_TOPIC, TRANSACTIONS_TOPIC};
@@ -27,7 +31,8 @@ pub fn start_without_tiering(log: Lineage<'_>) -> Offset {
 }
 
 /// What a tiered topic uploads and retains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct Policy {
     /// Whether segments are uploaded: the opposite of `remote.log.copy.disable`.
     pub copies: bool,
@@ -41,6 +46,7 @@ pub struct Policy {
     pub lag_bytes: i64,
 }
 
+#[mutable]
 impl Policy {
     /// Returns the policy of a topic if it [is tiered](is_tiered).
     pub fn of(topic: &str, value: &dyn Fn(&str) -> String) -> Option<Self> {

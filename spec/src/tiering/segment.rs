@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
 use crate::types::{Offset, Uuid};
@@ -63,6 +64,7 @@ pub struct RemoteSegment {
     pub custom: Option<Vec<u8>>,
 }
 
+#[mutable]
 impl RemoteSegment {
     /// Whether it may be read.
     pub fn is_finished(&self) -> bool {

@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::ops::Range;
 
+use kraftig_mutable::mutable;
 use serde::{Deserialize, Serialize};
 
 use super::catalog::{Catalog, Piece};
@@ -175,6 +176,7 @@ impl Tiers<'_> {
 
 /// Returns a piece for retention, and its largest timestamp. The size of a part of a segment is
 /// estimated by its offsets. A gap has none, so it expires with the next piece.
+#[mutable]
 fn remote_part(piece: &Piece) -> (Segment, i64) {
     let count = |offsets: &Range<Offset>| u128::from(offsets.end.0.abs_diff(offsets.start.0));
     let (size, newest_ms) = piece.segment.as_ref().map_or((0, 0), |segment| {

@@ -126,6 +126,7 @@ fn response((outcome, batch): (Fetched, Option<Batch>)) -> String {
         }
         Fetched::Diverging(at) => format!("epoch {} ends at {}", at.epoch, at.end),
         Fetched::OutOfRange { .. } => "out of range".to_owned(),
+        Fetched::Tiered { end, .. } => format!("in tiered storage up to {end}"),
     }
 }
 

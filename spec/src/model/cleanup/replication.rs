@@ -79,6 +79,7 @@ impl Step<'_> {
                 Effect::DeleteBefore(start) => own.log.delete_before(narrow(start)),
                 Effect::StorePurged(purged) => own.log.store_purged(purged),
                 Effect::Answer(it) => answer = Some(it),
+                Effect::Bootstrap { .. } => unreachable!("no log of this model is tiered"),
                 Effect::HighWatermark(_) | Effect::Leads | Effect::LeadsNoMore => {}
             }
         }

@@ -46,6 +46,7 @@ impl Successors<'_> {
                 Effect::Restart(_) => (node.log, node.flushed) = (Records::default(), 0),
                 Effect::HighWatermark(to) => covers(state, id, to, replica.is_leader()),
                 Effect::Answer(it) => answer = Some(it),
+                Effect::Bootstrap { .. } => unreachable!("no log of this model is tiered"),
                 Effect::DeleteBefore(_)
                 | Effect::StorePurged(_)
                 | Effect::Leads

@@ -65,6 +65,7 @@ impl Step<'_> {
                 Effect::DeleteBefore(start) => log.delete_before(narrow(start)),
                 Effect::StorePurged(purged) => log.store_purged(purged),
                 Effect::Answer(it) => answer = Some(it),
+                Effect::Bootstrap { .. } => unreachable!("no log of this model is tiered"),
                 Effect::HighWatermark(_) | Effect::Leads | Effect::LeadsNoMore => {}
             }
         }

@@ -1,0 +1,124 @@
+//! The safety properties of tiered storage, each with its sentence and its check.
+
+use super::actions::{Action, Step};
+use super::bounds::{Bounds, Switch};
+use super::log::{Log, wide};
+use super::state::{Change, RemoteCopy, State, index_of};
+use crate::tiering::{Catalog, SegmentState};
+
+properties! {
+    /// A property of a step.
+    pub enum Property;
+
+    checks {
+        /// Checks a step, and the state after it.
+        step(step: &Step<'_>),
+    }
+
+    /// Each member of the ISR can read each committed record from its log start offset on, except
+    /// those deleted by a leader of Kafka, after an unclean election, or after disabling.
+    RecordsAreReadable {
+        step: |step| lost_record(step.bounds, &step.after).is_none(),
+    }
+
+    /// Only retention, a request, disabling or an unclean election raises a log start offset.
+    StartHasCause {
+        step: |Step { after, .. }| {
+            let limit = start_limit(after);
+            after.nodes.iter().all(|node| node.log.start <= limit)
+        },
+    }
+
+    /// Retention leaves at least retention.bytes.
+    RetentionKeepsBytes {
+        step: |step| {
+            let Action::Expire(id) = step.action else { return true };
+            let log = &step.after.node(id).log;
+            log.end() - log.start >= step.bounds.retained
+        },
+    }
+
+    /// A bootstrap installs the leader epochs that a copy of the leader's records would have.
+    BootstrapEqualsReplay {
+        step: |step| step.bootstrapped.as_ref().is_none_or(|log| is_replay(&step.after, log)),
+    }
+
+    /// A segment whose deletion has finished has no objects.
+    ObjectsAreTracked {
+        step: |step| leaked_copy(&step.after).is_none(),
+    }
+}
+
+/// Returns the record that a fetch returns, once its broker has applied all records.
+fn read(state: &State, catalog: &Catalog, log: &Log, offset: u8) -> Option<u8> {
+    if offset >= log.local_start {
+        return log.record(offset);
+    }
+    let segment = catalog.pieces(log.lineage(), wide(offset)).next()?.segment?;
+    let copy = state.copy(index_of(&segment));
+    copy.record(offset).filter(|_| copy.has_objects)
+}
+
+/// Returns the members of the ISR and the offsets at which they do not read the committed record.
+pub(super) fn unreadable(state: &State) -> Vec<(u8, u8)> {
+    let (catalog, mut found) = (state.latest_catalog(), Vec::new());
+    for id in state.metadata.isr.iter() {
+        let log = &state.node(id).log;
+        for (offset, record) in state.history.records.iter().enumerate().skip(log.start.into()) {
+            if read(state, &catalog, log, offset as u8) != Some(*record) {
+                found.push((id, offset as u8));
+            }
+        }
+    }
+    found
+}
+
+/// Returns a member of the ISR, and an offset that it cannot read although it should.
+pub(super) fn lost_record(bounds: Bounds, state: &State) -> Option<(u8, u8)> {
+    let is_unclean = state.history.has_unclean_election;
+    let is_excused = |id: u8, offset: u8| {
+        let is_released = offset < state.history.released;
+        offset < state.node(id).log.local_start
+            && ((is_unclean || bounds.has(Switch::Kafka)) && is_released
+                || (is_unclean || !state.is_tiered) && has_deleted_copy(state, offset))
+    };
+    unreadable(state).into_iter().find(|(id, offset)| !is_excused(*id, *offset))
+}
+
+/// Whether a copy of a committed record was finished, and its deletion has started.
+fn has_deleted_copy(state: &State, offset: u8) -> bool {
+    let record = state.history.records.get(usize::from(offset)).copied();
+    state.remote().any(|(index, copy, committed)| {
+        let finished = Change { copy: index, state: SegmentState::CopyFinished };
+        committed != finished.state
+            && state.changes.contains(&finished)
+            && copy.record(offset) == record
+    })
+}
+
+/// Returns the highest log start offset that has a cause.
+pub(super) fn start_limit(state: &State) -> u8 {
+    let released = state.history.released;
+    if state.is_tiered && !state.history.has_unclean_election {
+        return released;
+    }
+    state.copies.iter().map(RemoteCopy::end).fold(released, u8::max)
+}
+
+/// An uploader stores no epochs below its own log start offset, which may be above that of a later
+/// leader. After an unclean election, those of another history may take their place.
+fn is_replay(state: &State, log: &Log) -> bool {
+    let history = &state.history;
+    (log.start..log.end()).all(|offset| match log.epoch_at(offset) {
+        None => offset < start_limit(state),
+        Some(epoch) => {
+            history.records.get(usize::from(offset)) == Some(&epoch)
+                || history.has_unclean_election && offset < history.released
+        }
+    })
+}
+
+pub(super) fn leaked_copy(state: &State) -> Option<u8> {
+    let mut deleted = state.remote().filter(|(.., it)| *it == SegmentState::DeleteFinished);
+    deleted.find(|(_, copy, _)| copy.has_objects).map(|(index, ..)| index)
+}
