@@ -1,8 +1,7 @@
 //! The configuration of a tiered topic.
 
-use serde::{Deserialize, Serialize};
-
 use kraftig_mutable::mutable;
+use serde::{Deserialize, Serialize};
 
 use super::lineage::Lineage;
 use crate::cleanup::Retention;
