@@ -1,11 +1,12 @@
 //! Retention: which segments are removed because of their age, or of the size of the log.
 
 use kraftig_mutable::mutable;
+use serde::{Deserialize, Serialize};
 
 use crate::types::Offset;
 
 /// The retention of a log. A negative value is no limit.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Retention {
     /// `retention.ms`.
     pub ms: i64,

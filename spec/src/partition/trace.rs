@@ -15,8 +15,8 @@ use serde::{Deserialize, Serialize};
 use super::event::{Effect, Event};
 use crate::cleanup::{Purged, Retention, Segment};
 use crate::producer::{AbortedTransaction, Entry, Producer};
-use crate::repair;
 use crate::types::{DirectoryId, Epoch, NodeId, Offset, TopicId};
+use crate::{repair, tiering};
 
 /// The format of these lines. That of the whole trace is [`crate::trace::FORMAT`].
 pub const FORMAT: u32 = 1;
@@ -130,13 +130,35 @@ pub enum TraceRecord {
         /// What has happened.
         line: repair::trace::Line,
     },
+    /// The local start of a replica, or a decision about its tiers.
+    Tiering {
+        /// The replica.
+        replica: u64,
+        /// What has happened.
+        line: tiering::trace::Line,
+    },
+    /// A record has changed the catalog of a partition. The line precedes each decision with that
+    /// catalog. A catalog that is loaded again repeats its records.
+    #[serde(rename_all = "camelCase")]
+    Catalog {
+        /// The topic.
+        topic_id: TopicId,
+        /// The partition.
+        partition: i32,
+        /// The record.
+        change: tiering::Record,
+    },
 }
 
 impl TraceRecord {
     /// Returns the number of the replica that the line is about.
     pub fn replica(&self) -> Option<u64> {
         match self {
-            Self::Partitions { .. } | Self::Gap | Self::Start { .. } | Self::Checkpoint(_) => None,
+            Self::Partitions { .. }
+            | Self::Gap
+            | Self::Start { .. }
+            | Self::Checkpoint(_)
+            | Self::Catalog { .. } => None,
             Self::Opened(Opened { replica, .. })
             | Self::Log { replica, .. }
             | Self::FlushMessages { replica, .. }
@@ -151,7 +173,8 @@ impl TraceRecord {
             | Self::Purged { replica, .. }
             | Self::Compacted(Compacted { replica, .. })
             | Self::Moved { replica, .. }
-            | Self::Repair { replica, .. } => Some(*replica),
+            | Self::Repair { replica, .. }
+            | Self::Tiering { replica, .. } => Some(*replica),
         }
     }
 }
@@ -212,7 +235,7 @@ pub struct Step {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LogSummary {
-    /// The offset of the first record.
+    /// The log start offset. A tiered log may have a later [local start](tiering::trace::Line).
     pub start: Offset,
     /// The offset after the last record.
     pub end: Offset,

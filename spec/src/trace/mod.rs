@@ -7,7 +7,7 @@
 //!
 //! The last line of a process may be incomplete. Format 1 has only [`Line::Partition`]. Format 2
 //! lacks the settings, what is removed from the logs, and the checkpoints. Format 3 lacks damage
-//! and its repair.
+//! and its repair. Only a broker with tiered storage writes the lines about it.
 
 pub(crate) mod base64;
 mod digest;

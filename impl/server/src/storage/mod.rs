@@ -307,6 +307,12 @@ impl ReplicaManager {
         Some((&tracer.trace, tracer.marker_requests.fetch_add(1, Ordering::Relaxed)))
     }
 
+    /// The same for a Produce request that this broker sends to itself.
+    pub(crate) fn trace_of_own_write(&self) -> Option<(&BrokerTrace, u64)> {
+        let tracer = self.cluster.tracer.get()?;
+        Some((&tracer.trace, tracer.own_writes.fetch_add(1, Ordering::Relaxed)))
+    }
+
     /// Returns the time of a monotonic clock in milliseconds.
     pub(crate) fn clock(&self) -> i64 {
         self.cluster.clock()

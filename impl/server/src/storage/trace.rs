@@ -11,9 +11,11 @@ use kraftig_spec::controller::Topic;
 use kraftig_spec::partition::trace::{
     Loaded, LogSummary, Opened, Step, StoredSegment, TraceRecord,
 };
-use kraftig_spec::partition::{Effect, Event, Log as _, Replica};
+use kraftig_spec::partition::{Effect, Epochs, Event, Log as _, Replica};
 use kraftig_spec::repair::trace::{Damage, Decision, Line as RepairLine};
 use kraftig_spec::repair::{Condition, Containment, Holes, Situation, Verdict};
+use kraftig_spec::tiering::trace::{Inputs, Line as TieringLine};
+use kraftig_spec::tiering::{LocalExpiry, RemoteSegment, Tiers, Upload};
 use kraftig_spec::trace::{Line, settings};
 use kraftig_spec::types::{DirectoryId, Epoch, NodeId, Offset};
 
@@ -22,17 +24,23 @@ use super::partition::{LazyLog, View};
 use super::topic_config::TopicConfig;
 use crate::trace::BrokerTrace;
 
+/// The number of the first Produce request that a broker sends to itself. The requests of its
+/// listeners count from 0, and never reach it.
+const FIRST_OWN_WRITE: u64 = 1 << 52;
+
 /// The trace of a node's partitions.
 #[derive(Debug)]
 pub(super) struct Tracer {
     pub(super) trace: BrokerTrace,
     replicas: AtomicU64,
     pub(super) marker_requests: AtomicU64,
+    pub(super) own_writes: AtomicU64,
 }
 
 impl Tracer {
     pub(super) fn new(trace: BrokerTrace) -> Self {
-        Self { trace, replicas: AtomicU64::new(0), marker_requests: AtomicU64::new(0) }
+        let own_writes = AtomicU64::new(FIRST_OWN_WRITE);
+        Self { trace, replicas: AtomicU64::new(0), marker_requests: AtomicU64::new(0), own_writes }
     }
 
     pub(super) fn write(&self, records: impl IntoIterator<Item = TraceRecord>) {
@@ -58,6 +66,7 @@ impl Tracer {
             replica: number,
             log: None,
             epochs: Vec::new(),
+            local_start: None,
             change: None,
             batches: None,
             flush_messages: i64::MAX,
@@ -95,6 +104,8 @@ pub(super) struct Traced {
     /// The state of the log at the last call of `compare`, with its epochs.
     log: Option<LogSummary>,
     epochs: Vec<(i32, i64)>,
+    /// Its local start, if that is above its log start offset.
+    local_start: Option<Offset>,
     /// The change of the log that is not written yet.
     change: Option<TraceRecord>,
     /// The number of truncations of the log and its end, as far as its batches are traced.
@@ -165,7 +176,7 @@ impl Traced {
     /// Traces the segments of the log if retention may remove any at the time `now`.
     pub(super) fn look_at_segments(&self, log: &Log, high_watermark: Offset, now: i64) {
         let Some(retention) = self.retention else { return };
-        let (segments, start) = (log.describe_segments(), Offset(log.start_offset()));
+        let (segments, start) = (log.describe_segments(), Offset(log.log_start()));
         if StoredSegment::expired_end(&segments, retention, (start, high_watermark), now).is_some()
         {
             self.tracer.write([TraceRecord::Segments { replica: self.replica, now, segments }]);
@@ -212,7 +223,11 @@ impl Traced {
             epochs: None,
         });
         let has_epochs = self.epochs != *boundaries;
-        if log == self.log && !has_epochs {
+        let local_start = Some(view.local_start()).filter(|it| *it > view.start());
+        if std::mem::replace(&mut self.local_start, local_start) != local_start {
+            let line = TieringLine::LocalStart(local_start);
+            self.tracer.write([TraceRecord::Tiering { replica: self.replica, line }]);
+        } else if log == self.log && !has_epochs {
             return;
         }
         self.log.clone_from(&log);
@@ -327,6 +342,44 @@ impl Traced {
     fn write_repair(&mut self, line: RepairLine) {
         self.write();
         self.tracer.write([TraceRecord::Repair { replica: self.replica, line }]);
+    }
+}
+
+/// The decisions of tiered storage ([`kraftig_spec::tiering::trace`]), before they are executed.
+impl Traced {
+    pub(super) fn upload(&mut self, tiers: &Tiers<'_>, upload: &Upload) {
+        let (inputs, upload) = (Inputs::of(tiers), upload.clone());
+        self.write_tiering(TieringLine::Upload { inputs, upload });
+    }
+
+    pub(super) fn local_expiry(&mut self, tiers: &Tiers<'_>, expiry: LocalExpiry) {
+        self.write_tiering(TieringLine::LocalExpiry { inputs: Inputs::of(tiers), expiry });
+    }
+
+    pub(super) fn remote_retention(&mut self, tiers: &Tiers<'_>, start: Offset) {
+        self.write_tiering(TieringLine::TotalRetention { inputs: Inputs::of(tiers), start });
+    }
+
+    pub(super) fn start_after_deletions(&mut self, start: Offset) {
+        self.write_tiering(TieringLine::AfterDeletions(start));
+    }
+
+    pub(super) fn untiered(&mut self, start: Offset) {
+        self.write_tiering(TieringLine::Untiered(start));
+    }
+
+    pub(super) fn completed_epochs(&mut self, epochs: &Epochs) {
+        self.write_tiering(TieringLine::CompletedEpochs(epochs.entries().to_vec()));
+    }
+
+    pub(super) fn unneeded(&mut self, low_watermark: Offset, segments: &[Arc<RemoteSegment>]) {
+        let segments = segments.iter().map(|segment| segment.id).collect();
+        self.write_tiering(TieringLine::Unneeded { low_watermark, segments });
+    }
+
+    fn write_tiering(&mut self, line: TieringLine) {
+        self.write();
+        self.tracer.write([TraceRecord::Tiering { replica: self.replica, line }]);
     }
 }
 

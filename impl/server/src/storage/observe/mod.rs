@@ -1,7 +1,8 @@
 //! Traces what is really stored: record batches, what a compaction removes, checkpoints, the
-//! replicas that an image requires, and the files of a clean shutdown.
+//! replicas that an image requires, the records of catalogs, and the files of a clean shutdown.
 
 mod batches;
+mod catalogs;
 mod checkpoints;
 mod compaction;
 mod metadata;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use kraftig_host::sync::lock;
 use kraftig_log::{Export, Log, LogError};
+use kraftig_mutable::mutable;
 use kraftig_spec::tiering::{
     Catalog, Lineage, LocalSegment, Policy, RemoteSegment, Tiers, Upload, start_without_tiering,
 };
@@ -72,6 +73,7 @@ impl ReplicaManager {
     }
 }
 
+#[mutable]
 impl Partition {
     /// Applies local retention. If it `reviews`, it also passes all remote segments to raise the
     /// log start offset, and rolls an expired active segment. Returns whether the log start offset
@@ -111,7 +113,7 @@ impl Partition {
         let (Some(catalog), Some(log)) = (self.catalog(state), log) else { return };
         let Some(start) = catalog.start_after_deletions(log) else { return };
         if let Some(traced) = &mut state.traced {
-            traced.start_after_deletions(&catalog, log, start);
+            traced.start_after_deletions(start);
         }
         if self.change_tiers(state, |log| log.raise_start(start.0, now)) {
             drop(guard);
@@ -249,7 +251,7 @@ impl Partition {
             (state.replica.known().leader_epoch, Offset(low_watermark));
         let segments = catalog.unneeded(log, leader_epoch, low_watermark);
         if let Some(traced) = state.traced.as_mut().filter(|_| !segments.is_empty()) {
-            traced.unneeded(&catalog, log, low_watermark, &segments);
+            traced.unneeded(low_watermark, &segments);
         }
         segments
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use kraftig_log::AbortedTransaction;
 use kraftig_log::remote::parse_aborted;
+use kraftig_mutable::mutable;
 use kraftig_spec::types::Offset;
 use kraftig_tiering::Index;
 use tokio::sync::OwnedSemaphorePermit;
@@ -31,6 +32,7 @@ impl AsRef<[u8]> for Counted {
     }
 }
 
+#[mutable]
 impl Downloader {
     pub(super) async fn download(&self, download: Download, memory: OwnedSemaphorePermit) {
         let (topic_id, index) = download.key;
