@@ -13,7 +13,8 @@
 //! * [`Cases`] shows how many cases each rule has checked, and how many it has excused.
 //! * Each protocol has a folder with its rules. [`quorum`] and [`controller`] read traces of their
 //!   own. [`broker_trace`] reads the trace of a broker, and passes its lines to `lifecycle`,
-//!   `partition`, `client`, `cleanup`, `coordinator`, `group`, `transaction` and `share`.
+//!   `partition`, `client`, `cleanup`, `tiering`, `coordinator`, `group`, `transaction` and
+//!   `share`.
 //! * `repair` has the rules for damaged replicas, and reads what [`note_tampering`] has written.
 //! * `settings` derives the settings that these steps have to use. `clocks` compares their times.
 //!
@@ -37,6 +38,7 @@ mod partition;
 mod repair;
 mod settings;
 mod share;
+mod tiering;
 mod traces;
 mod transaction;
 
@@ -54,7 +56,7 @@ pub use repair::tampered::note_tampering;
 pub use traces::Traces;
 
 /// The name and the sentence of each rule of the replay, by subject.
-pub const RULES: [(&str, &[(&str, &str)]); 14] = [
+pub const RULES: [(&str, &[(&str, &str)]); 15] = [
     ("Every trace", broker_trace::RULES),
     ("Quorum", quorum::RULES),
     ("Controller", controller::RULES),
@@ -63,6 +65,7 @@ pub const RULES: [(&str, &[(&str, &str)]); 14] = [
     ("Writes and reads", client::RULES),
     ("Cleanup and checkpoints", cleanup::RULES),
     ("Damage and repair", repair::RULES),
+    ("Tiered storage", tiering::RULES),
     ("Coordinators", coordinator::RULES),
     ("Groups", group::RULES),
     ("Transactions", transaction::RULES),

@@ -43,7 +43,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Err(format!("--mutant {name}: no such bug in impl/*/src/*/known_bugs.txt").into());
     }
     let config = Config::from_properties(config::read(&config, &[], &mut Vec::new())?)?;
-    let options = ServerOptions { trace: None, trace_dir };
+    let options = ServerOptions { trace_dir, ..ServerOptions::default() };
     run_then(config, options, |_| println!("ready"))?;
     Ok(())
 }

@@ -26,6 +26,7 @@ use crate::lifecycle::Lifecycles;
 use crate::partition::{Durability, Partitions, Replicas};
 use crate::settings::Settings;
 use crate::share::Shares;
+use crate::tiering::Tiering;
 use crate::transaction::Transactions;
 use crate::{Checked, Deviation, ReplayError, Trace};
 use node::Node;
@@ -92,6 +93,7 @@ struct Parts {
     groups: Groups,
     transactions: Transactions,
     shares: Shares,
+    tiering: Tiering,
 }
 
 impl Parts {
@@ -109,6 +111,7 @@ impl Parts {
         self.groups.observe(at, line, &self.coordinators, &self.settings)?;
         self.transactions.observe(at, line, &self.coordinators)?;
         self.shares.observe(at, line, &self.coordinators, &self.settings)?;
+        self.tiering.observe(at, line)?;
         self.cleanup.observe(at, line, partitions, &self.coordinators)
     }
 

@@ -33,7 +33,9 @@ impl RecoveryPoint {
             TraceRecord::Step(step) => {
                 for effect in &step.effects {
                     match effect {
-                        Effect::Truncate(to) | Effect::Restart(to) => self.truncated_to = Some(*to),
+                        Effect::Truncate(to)
+                        | Effect::Restart(to)
+                        | Effect::Bootstrap { start: to, .. } => self.truncated_to = Some(*to),
                         Effect::Append => self.check_lowered(running)?,
                         _ => {}
                     }

@@ -98,7 +98,7 @@ impl Compactions {
         for effect in &step.effects {
             match effect {
                 Effect::Truncate(to) => self.truncate(*to),
-                Effect::Restart(_) => self.truncate(Offset::ZERO),
+                Effect::Restart(_) | Effect::Bootstrap { .. } => self.truncate(Offset::ZERO),
                 _ => {}
             }
         }
@@ -145,12 +145,12 @@ impl Compactions {
     }
 }
 
-/// Whether a replica has no record and no open transaction.
+/// Whether a replica has no local record and no open transaction.
 fn has_nothing_to_cancel(running: &Running) -> bool {
     let has_transaction = running.batches.producers().is_some_and(|state| {
         state.producers().values().any(|it| it.current_transaction_first_offset >= 0)
     });
-    !has_transaction && running.log.iter().all(|log| log.start == log.end)
+    !has_transaction && running.log.iter().all(|log| log.local_start == log.end)
 }
 
 fn check_removed(

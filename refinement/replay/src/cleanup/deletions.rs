@@ -1,5 +1,5 @@
-//! Checks a leader's acknowledgements of `DeleteRecords`, and the replicas that it adds to the ISR,
-//! against the log start offsets in their fetches.
+//! Checks a leader's acknowledgements of `DeleteRecords`, its deletions of remote segments, and the
+//! replicas that it adds to the ISR, against the log start offsets in their fetches.
 
 use std::collections::HashMap;
 
@@ -78,6 +78,30 @@ impl Deletions {
         let reported = self.start_of(follower, watched);
         Rule::JoinsWithLeadersStart.require(start <= reported, || {
             format!("the log starts at {start}, and that of {follower}, which joins, at {reported}")
+        })
+    }
+
+    /// Checks the offset below which a leader deletes remote segments. It is read before the lock
+    /// of that decision, so it may be from the previous metadata.
+    pub(super) fn check_low_watermark(
+        &self,
+        start: Offset,
+        watched: &Watched,
+        running: &Running,
+    ) -> Result<(), Deviation> {
+        let has_start = |id: &NodeId| {
+            let is_own = *id == running.replica.id();
+            start <= if is_own { watched.reached.start } else { self.start_of(*id, watched) }
+        };
+        let is_justified = watched.known.iter().flatten().any(|known| {
+            known.leader_epoch == running.epoch() && candidates(known).iter().all(has_start)
+        });
+        Rule::RemoteDeletionAwaitsCandidates.require(is_justified, || {
+            format!(
+                "remote segments are deleted up to {start}, and a replica that can be elected has \
+                 not reported that: {:?}",
+                running.replica.known()
+            )
         })
     }
 

@@ -17,9 +17,10 @@ use std::collections::HashMap;
 
 use kraftig_spec::partition::client_trace::{self, Partition, Topic};
 use kraftig_spec::partition::trace::{Checkpoint, Opened, TraceRecord};
-use kraftig_spec::partition::{Effect, Event};
+use kraftig_spec::partition::{Effect, Event, Known};
 use kraftig_spec::share::state::Effect as ShareEffect;
 use kraftig_spec::share::trace::Line as ShareLine;
+use kraftig_spec::tiering::trace::Line as TieringLine;
 use kraftig_spec::trace::Line;
 use kraftig_spec::types::{DirectoryId, NodeId, Offset};
 
@@ -48,11 +49,15 @@ deviations! {
     /// from this leader since the last purge.
     FollowerMissesNoPurge,
     /// The log start offset rises only for expired segments, a `DeleteRecords` in progress, the
-    /// leader's log start offset, a restart of the log, or the pruning of a share coordinator.
+    /// leader's log start offset, a restart of the log, the pruning of a share coordinator, or
+    /// remote records that are deleted or no longer tiered.
     StartHasCause,
     /// `DeleteRecords` is acknowledged only after each replica that can be elected has reported the
     /// new log start offset.
     DeletionAwaitsCandidates,
+    /// A leader deletes remote segments only below a log start offset that each replica that can be
+    /// elected has reported, or because others replace them.
+    RemoteDeletionAwaitsCandidates,
     /// A replica joins the ISR only after it has reported the leader's log start offset.
     JoinsWithLeadersStart,
     /// After an acknowledged `DeleteRecords`, no leader that is elected cleanly has these records.
@@ -90,6 +95,8 @@ struct Watched {
     compactions: Compactions,
     start: Start,
     recovery_point: RecoveryPoint,
+    /// Its previous and its current metadata.
+    known: [Option<Known>; 2],
 }
 
 /// The highest offsets of a replica since it was opened. Another thread may use an offset some time
@@ -206,6 +213,7 @@ impl Node {
             compactions: Compactions::new(purged_end.unwrap_or_default()),
             start: Start::default(),
             recovery_point: RecoveryPoint::default(),
+            known: [None, None],
         };
         self.replicas.insert(opened.replica, watched);
     }
@@ -257,11 +265,15 @@ impl Watched {
             TraceRecord::Moved { directory, .. } => self.directory = *directory,
             TraceRecord::Step(step) => match step.event {
                 Event::Known(_) | Event::Altered(_) => {
+                    self.known = [self.known[1].take(), Some(running.replica.known().clone())];
                     deletions.add_state(number, &self.name, running);
                 }
                 Event::Add(id) => deletions.check_join(id, self, running)?,
                 _ => {}
             },
+            TraceRecord::Tiering { line: TieringLine::Unneeded { low_watermark, .. }, .. } => {
+                deletions.check_low_watermark(*low_watermark, self, running)?;
+            }
             _ => {}
         }
         Ok(())

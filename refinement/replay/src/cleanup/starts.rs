@@ -3,6 +3,7 @@
 use kraftig_spec::cleanup::Retention;
 use kraftig_spec::partition::trace::{Step, StoredSegment, TraceRecord};
 use kraftig_spec::partition::{Effect, Event, Fetched};
+use kraftig_spec::tiering::trace::Line as TieringLine;
 use kraftig_spec::types::Offset;
 
 use super::Rule;
@@ -42,6 +43,14 @@ impl Start {
                 self.allow(expired.unwrap_or_default());
             }
             TraceRecord::Step(step) => self.step(step),
+            // The rules of tiered storage have repeated these decisions.
+            TraceRecord::Tiering {
+                line:
+                    TieringLine::TotalRetention { start, .. }
+                    | TieringLine::AfterDeletions(start)
+                    | TieringLine::Untiered(start),
+                ..
+            } => self.allow(*start),
             _ => {}
         }
         let now = running.log.as_ref().map(|log| log.start);
@@ -67,7 +76,7 @@ impl Start {
             self.allow(log_start);
         }
         for effect in &step.effects {
-            if let Effect::Restart(start) = effect {
+            if let Effect::Restart(start) | Effect::Bootstrap { start, .. } = effect {
                 self.allow(*start);
             }
         }

@@ -1,12 +1,12 @@
 //! Checks the fetches of a follower: what it sends, and what it passes on to its core.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use kraftig_spec::partition::client_trace::{
     FetchRequest, FetchResponse, ListedOffset, Partition, Position, Read, Served,
 };
 use kraftig_spec::partition::{FetchAnswer, Fetched};
-use kraftig_spec::types::{NodeId, Offset};
+use kraftig_spec::types::{Epoch, NodeId, Offset};
 use kraftig_wire::ErrorCode;
 
 use super::Rule;
@@ -14,9 +14,15 @@ use super::timeline::Context;
 use crate::Deviation;
 use crate::partition::Key;
 
-/// The last fetch of each partition from each leader. That of a former leader may still complete.
 #[derive(Default)]
-pub(super) struct Fetches(HashMap<Key, BTreeMap<NodeId, Exchange>>);
+pub(super) struct Fetches {
+    /// The last fetch of each partition from each leader. That of a former leader may still
+    /// complete.
+    last: HashMap<Key, BTreeMap<NodeId, Exchange>>,
+    /// The leader epoch and the offset of each fetch that was referred to tiered storage, with the
+    /// leader's log start offset. Later fetches may overtake its bootstrap.
+    moved: HashSet<(Key, Option<Epoch>, Offset, Offset)>,
+}
 
 #[derive(Debug)]
 struct Exchange {
@@ -47,7 +53,7 @@ impl Fetches {
             if let Some(key) = context.key(partition) {
                 let exchange =
                     Exchange { position: *position, response: None, start: None, end: None };
-                self.0.entry(key).or_default().insert(leader, exchange);
+                self.last.entry(key).or_default().insert(leader, exchange);
             }
         }
         Ok(())
@@ -73,10 +79,17 @@ impl Fetches {
         offsets: &[(Partition, ListedOffset)],
     ) {
         for (partition, listed) in offsets {
-            match (self.exchange(context, leader, partition), listed.timestamp) {
-                (Some(exchange), ListedOffset::EARLIEST) => exchange.start = Some(listed.offset),
-                (Some(exchange), ListedOffset::LATEST) => exchange.end = Some(listed.offset),
+            let Some(exchange) = self.exchange(context, leader, partition) else { continue };
+            match listed.timestamp {
+                ListedOffset::EARLIEST => exchange.start = Some(listed.offset),
+                ListedOffset::LATEST => exchange.end = Some(listed.offset),
                 _ => {}
+            }
+            if exchange.response == Some(Read::Error(ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE.0))
+                && let Some((key, start)) = context.key(partition).zip(exchange.start)
+            {
+                let Position { leader_epoch, offset, .. } = exchange.position;
+                self.moved.insert((key, leader_epoch, offset, start));
             }
         }
     }
@@ -87,14 +100,17 @@ impl Fetches {
         leader: NodeId,
         partition: &Partition,
     ) -> Option<&mut Exchange> {
-        self.0.get_mut(&context.key(partition)?)?.get_mut(&leader)
+        self.last.get_mut(&context.key(partition)?)?.get_mut(&leader)
     }
 
     /// Checks that the node has received the response that a core receives.
     pub(super) fn check_event(&self, key: Key, answer: &FetchAnswer) -> Result<(), Deviation> {
-        let exchanges = self.0.get(&key);
-        let was_received =
-            exchanges.is_some_and(|all| all.values().any(|it| it.results_in(answer)));
+        let exchanges = self.last.get(&key);
+        let was_received = if let Fetched::Tiered { log_start, .. } = answer.outcome {
+            self.moved.contains(&(key, Some(answer.leader_epoch), answer.offset, log_start))
+        } else {
+            exchanges.is_some_and(|all| all.values().any(|it| it.results_in(answer)))
+        };
         Rule::EventWasReceived.require(was_received, || {
             format!("the core receives {answer:?}, and the last fetches are {exchanges:?}")
         })

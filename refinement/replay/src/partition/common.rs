@@ -131,6 +131,7 @@ impl Common {
                     // The follower requests the start and end offset of the leader's log
                     // afterwards.
                     Fetched::OutOfRange { .. } => true,
+                    Fetched::Tiered { end, .. } => end <= term.end,
                 });
                 (!was_given).then(|| {
                     format!(

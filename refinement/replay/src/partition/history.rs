@@ -259,6 +259,8 @@ impl History {
         self.loaded_at = log.end;
         if doubts_aborted && is_continued && self.aborted_from < EVERYWHERE {
             self.keep_aborted(&loaded.aborted, log);
+        } else if log.has_remote_part() && !doubts_aborted {
+            self.add_local_aborted(&loaded.aborted, log.local_start, is_continued);
         } else {
             self.aborted.clone_from(&loaded.aborted);
             self.aborted_from = if doubts_aborted { log.end } else { Offset::ZERO };
@@ -269,14 +271,30 @@ impl History {
         Ok(())
     }
 
+    /// Continues with the `loaded` aborted transactions of a tiered log. Those with a marker below
+    /// its local start are known only if the batches from before are `continued`.
+    fn add_local_aborted(
+        &mut self,
+        loaded: &[AbortedTransaction],
+        local_start: Offset,
+        continued: bool,
+    ) {
+        let is_local = |it: &AbortedTransaction| it.last_offset >= local_start.0;
+        self.aborted.retain(|it| continued && !is_local(it));
+        self.aborted.extend(loaded.iter().copied().filter(is_local));
+        self.aborted_from =
+            if continued { self.aborted_from.min(local_start) } else { local_start };
+    }
+
     /// Continues with the aborted transactions from before the damage, which readers must receive.
     fn keep_aborted(&mut self, loaded: &[AbortedTransaction], log: &ReplicaLog) {
         self.aborted.retain(|it| it.last_offset < log.end.0);
         self.aborted_from = self.aborted_from.min(log.end);
         let in_log = |all: &[AbortedTransaction]| -> Vec<_> {
-            all.iter().filter(|it| it.last_offset >= log.start.0).map(identity).collect()
+            all.iter().filter(|it| it.last_offset >= log.local_start.0).map(identity).collect()
         };
-        let is_rebuilt = self.aborted_from <= log.start && in_log(&self.aborted) == in_log(loaded);
+        let is_rebuilt =
+            self.aborted_from <= log.local_start && in_log(&self.aborted) == in_log(loaded);
         self.doubts.aborted &= !is_rebuilt;
     }
 

@@ -6,11 +6,14 @@ use kraftig_spec::cleanup::Purged;
 use kraftig_spec::partition::Epochs;
 use kraftig_spec::partition::trace::LogSummary;
 use kraftig_spec::partition::{self, EpochEnd};
+use kraftig_spec::tiering::Lineage;
 use kraftig_spec::types::{Epoch, Offset};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ReplicaLog {
     pub(crate) start: Offset,
+    /// The first offset on the disk.
+    pub(crate) local_start: Offset,
     pub(crate) end: Offset,
     /// All lower offsets are flushed.
     pub(crate) flushed: Offset,
@@ -26,7 +29,11 @@ pub(crate) struct ReplicaLog {
 
 impl ReplicaLog {
     /// Creates the log from a line. If the line contains no epochs, those of `before` are used.
-    pub(crate) fn new(summary: LogSummary, before: Option<&Self>) -> Result<Self, String> {
+    pub(crate) fn new(
+        summary: LogSummary,
+        local_start: Option<Offset>,
+        before: Option<&Self>,
+    ) -> Result<Self, String> {
         let LogSummary { start, end, flushed, safe_end, compacted, epochs } = summary;
         if start < Offset::ZERO
             || start > end
@@ -37,12 +44,24 @@ impl ReplicaLog {
                 "no log begins at {start}, ends at {end}, is flushed up to {flushed} and safe up to {safe_end}"
             ));
         }
+        let local_start = local_start.unwrap_or(start);
+        if !(start..=end).contains(&local_start) {
+            return Err(format!("no log from {start} to {end} has the local start {local_start}"));
+        }
         let epochs = match epochs {
             Some(epochs) => epochs.into_iter().map(|(epoch, start)| (epoch.0, start.0)).collect(),
             None => before.map_or(Vec::new(), |before| before.epochs.clone()),
         };
-        let mut log =
-            Self { start, end, flushed, safe_end, compacted, epochs, presumed: Vec::new() };
+        let mut log = Self {
+            start,
+            local_start,
+            end,
+            flushed,
+            safe_end,
+            compacted,
+            epochs,
+            presumed: Vec::new(),
+        };
         if let Some(before) = before {
             log.presume_like(before, Offset::ZERO);
         }
@@ -93,6 +112,15 @@ impl ReplicaLog {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.start == self.end
+    }
+
+    pub(crate) fn has_remote_part(&self) -> bool {
+        self.start < self.local_start
+    }
+
+    pub(crate) fn lineage(&self) -> Lineage<'_> {
+        let Self { start, local_start, end, .. } = *self;
+        Lineage { epochs: &self.epochs, start, local_start, end }
     }
 
     /// Returns the epoch of the record at an offset, if it is known.
@@ -168,6 +196,10 @@ pub(crate) struct View<'a> {
 impl partition::Log for View<'_> {
     fn start(&self) -> Offset {
         self.log.map_or(Offset::ZERO, |log| log.start)
+    }
+
+    fn local_start(&self) -> Offset {
+        self.log.map_or(Offset::ZERO, |log| log.local_start)
     }
 
     fn end(&self) -> Offset {

@@ -15,7 +15,8 @@ use std::path::Path;
 use kraftig_spec::partition::Event;
 use kraftig_spec::partition::trace::{Opened, Step, TraceRecord};
 use kraftig_spec::repair::trace::{Damage, Line as RepairLine};
-use kraftig_spec::types::{NodeId, TopicId};
+use kraftig_spec::tiering::trace::Line as TieringLine;
+use kraftig_spec::types::{NodeId, Offset, TopicId};
 
 use crate::Deviation;
 use crate::broker_trace::{self, NodeReplayed};
@@ -73,6 +74,8 @@ pub(crate) struct Replicas {
     pub(crate) traces_repair: bool,
     /// The damage of the replica that is about to be opened, by its number.
     found: HashMap<u64, Damage>,
+    /// The same for its local start.
+    local_starts: HashMap<u64, Option<Offset>>,
     tampered: Tampered,
     /// The replicas since the last start, by number.
     open: HashMap<u64, (Key, Running)>,
@@ -92,6 +95,7 @@ impl Replicas {
             traces_cleanup: false,
             traces_repair: false,
             found: HashMap::new(),
+            local_starts: HashMap::new(),
             tampered: Tampered::default(),
             open: HashMap::new(),
             log_owners: HashMap::new(),
@@ -158,6 +162,7 @@ impl Replicas {
                 }
                 self.open.clear();
                 self.found.clear();
+                self.local_starts.clear();
                 self.tampered.restart();
             }
             TraceRecord::Checkpoint(checkpoint) => self.tampered.checkpoint(checkpoint),
@@ -170,6 +175,16 @@ impl Replicas {
                 }
                 (None, _) => return Err(unknown()),
             },
+            TraceRecord::Tiering { replica, line: TieringLine::LocalStart(start) } => {
+                if let Some((_, running)) = self.open.get_mut(replica) {
+                    running.local_start = *start;
+                } else {
+                    self.local_starts.insert(*replica, *start);
+                }
+            }
+            TraceRecord::Tiering { replica, .. } if !self.open.contains_key(replica) => {
+                return Err(unknown());
+            }
             record => return self.of_replica(record, partitions),
         }
         Ok(())
@@ -277,7 +292,8 @@ impl Replicas {
         let name = format!("{}-{}", opened.topic, opened.partition);
         let damage = self.found.remove(&number).unwrap_or_default();
         let found = self.tampered.open(&name, &opened, damage);
-        let running = Running::open(self.id, opened, left, found, self.traces_cleanup)
+        let local_start = self.local_starts.remove(&number).flatten();
+        let running = Running::open(self.id, opened, local_start, left, found, self.traces_cleanup)
             .map_err(|why| Rule::LogSurvives.broken(why).of(name))?;
         if is_first {
             self.log_owners.insert(key, number);

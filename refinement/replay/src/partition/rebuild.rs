@@ -24,7 +24,7 @@ pub(super) struct Rebuilt<'a> {
     state: State,
     aborted: Vec<AbortedTransaction>,
     expired_before: Option<i64>,
-    /// The log has all batches from this offset on, exactly as they were traced.
+    /// The disk has all batches from this offset on, exactly as they were traced.
     intact_from: Offset,
 }
 
@@ -41,7 +41,7 @@ impl<'a> Rebuilt<'a> {
         let mut state = State::default();
         let aborted = state.rebuild(base, entries, log.end.0);
         let unchanged_from = history.unchanged_from().min(log.end);
-        let intact_from = history.known_from().max(log.start).max(unchanged_from);
+        let intact_from = history.known_from().max(log.local_start).max(unchanged_from);
         Self { history, log, state, aborted, expired_before, intact_from }
     }
 
@@ -133,7 +133,7 @@ impl<'a> Rebuilt<'a> {
         }
         let (expected, found) = (expected.entries(), self.log.epochs());
         let Some(((first, from), later)) = expected.split_first() else {
-            if !self.log.is_empty() {
+            if self.log.local_start < self.log.end {
                 Rule::EpochsEqualRebuild.excused("no batch of the log is known unchanged");
             }
             return Ok(is_in_doubt);

@@ -23,6 +23,8 @@ pub(crate) struct Running {
     directory: DirectoryId,
     pub(crate) replica: Replica,
     pub(crate) log: Option<ReplicaLog>,
+    /// The local start for the next line that shows its log.
+    pub(super) local_start: Option<Offset>,
     pub(crate) batches: History,
     pub(crate) repair: Repair,
     /// `flush.messages`.
@@ -44,6 +46,9 @@ pub(crate) struct Running {
     truncated: Option<ReplicaLog>,
     /// The log before a truncation that has failed. The disk may have any first part of it.
     before_failed_truncation: Option<ReplicaLog>,
+    /// The offsets of a log that replaces a tiered one, until a line shows it. After a failure, the
+    /// disk may have it all the same, or an empty log at its start.
+    replacement: Option<Range<Offset>>,
     is_closed: bool,
 }
 
@@ -56,6 +61,8 @@ pub(crate) enum Change {
     Truncate(Offset),
     /// Replace the log by an empty one at this offset.
     Restart(Offset),
+    /// Replace the log by one whose records are all in tiered storage.
+    Bootstrap { start: Offset, end: Offset },
 }
 
 /// The state of a replica when its node stops.
@@ -65,6 +72,7 @@ pub(crate) struct Disk {
     log: ReplicaLog,
     batches: History,
     pending: Option<Change>,
+    replacement: Option<Range<Offset>>,
     /// The epoch in which the replica is the leader, so that it may have appended more records.
     leads: Option<Epoch>,
     is_closed: bool,
@@ -78,12 +86,13 @@ impl Running {
     pub(crate) fn open(
         node: NodeId,
         opened: Opened,
+        local_start: Option<Offset>,
         left: Option<&mut Disk>,
         found: Found,
         traces_cleanup: bool,
     ) -> Result<Self, String> {
         let Opened { topic, partition, directory, high_watermark, log, .. } = opened;
-        let mut log = log.map(|log| ReplicaLog::new(log, None)).transpose()?;
+        let mut log = log.map(|log| ReplicaLog::new(log, local_start, None)).transpose()?;
         if let Some(log) = &mut log {
             presume_untraced(log, left.as_deref().map(|left| &left.log));
         }
@@ -110,6 +119,7 @@ impl Running {
             directory,
             replica: Replica::new(node, high_watermark),
             log,
+            local_start,
             batches,
             repair: Repair::new(found),
             flush_messages: i64::MAX,
@@ -121,6 +131,7 @@ impl Running {
             cut_short: false,
             truncated: None,
             before_failed_truncation: None,
+            replacement: None,
             is_closed: false,
         })
     }
@@ -129,9 +140,9 @@ impl Running {
         self.replica.known().leader_epoch
     }
 
-    /// Returns the offsets of its log.
+    /// Returns the offsets on its disk.
     pub(super) fn offsets(&self) -> Range<Offset> {
-        self.log.as_ref().map_or(Offset::ZERO..Offset::ZERO, |log| log.start..log.end)
+        self.log.as_ref().map_or(Offset::ZERO..Offset::ZERO, |log| log.local_start..log.end)
     }
 
     /// Notes that a test damages one of its files.
@@ -223,8 +234,17 @@ impl Running {
         log: Option<LogSummary>,
         is_mixed: bool,
     ) -> Result<(), String> {
-        let mut log = log.map(|log| ReplicaLog::new(log, self.log.as_ref())).transpose()?;
-        let pending = self.pending.take();
+        let log = log.map(|log| ReplicaLog::new(log, self.local_start, self.log.as_ref()));
+        let mut log = log.transpose()?;
+        let (pending, has_failed) = match (self.pending.take(), &log) {
+            (Some(Change::Bootstrap { start, end }), Some(now)) => {
+                (after_bootstrap(&(start..end), now)?, now.end != end)
+            }
+            (pending, _) => (pending, false),
+        };
+        if matches!(pending, Some(Change::Restart(_))) && !has_failed {
+            self.replacement = None;
+        }
         match (pending, &self.log, &mut log) {
             (Some(Change::Append(_)), Some(before), Some(now)) => {
                 presume_copied(before, now, &mut self.batches, is_mixed);
@@ -233,7 +253,8 @@ impl Running {
             _ => {}
         }
         if let (Some(before), Some(now)) = (&self.log, &log) {
-            self.cut_short = matches!(pending, Some(Change::Append(end)) if now.end < end);
+            self.cut_short =
+                has_failed || matches!(pending, Some(Change::Append(end)) if now.end < end);
             let leads = self.replica.is_leader().then(|| self.epoch());
             follows(before, now, pending, leads)?;
             self.check_offsets(before, now)?;
@@ -242,7 +263,7 @@ impl Running {
         self.truncated = self.log.as_ref().filter(|_| is_truncated).cloned();
         if let Some(log) = &log {
             self.batches.resize(log);
-            self.repair.resize(&(log.start..log.end));
+            self.repair.resize(&(log.local_start..log.end));
             if matches!(pending, Some(Change::Restart(_))) {
                 self.batches.forget(log.end);
             }
@@ -278,9 +299,12 @@ impl Running {
     pub(crate) fn check_ready(&self, event: &Event) -> Result<(), String> {
         match self.pending {
             _ if *event == Event::NotAppended => Ok(()),
-            Some(Change::Append(end) | Change::Truncate(end) | Change::Restart(end)) => {
-                Err(format!("the log was to end at {end} before this"))
-            }
+            Some(
+                Change::Append(end)
+                | Change::Truncate(end)
+                | Change::Restart(end)
+                | Change::Bootstrap { end, .. },
+            ) => Err(format!("the log was to end at {end} before this")),
             None if self.cut_short => Err("the log ends before what was to be appended".to_owned()),
             None => Ok(()),
         }
@@ -305,12 +329,22 @@ impl Running {
                 Fetched::Records { end, .. } | Fetched::PurgedRecords { end, .. } => {
                     Some(Change::Append(end))
                 }
-                Fetched::Diverging(_) | Fetched::OutOfRange { .. } => None,
+                Fetched::Diverging(_) | Fetched::OutOfRange { .. } | Fetched::Tiered { .. } => None,
             },
             (Effect::Truncate(to), _) => Some(Change::Truncate(*to)),
             (Effect::Restart(at), _) => Some(Change::Restart(*at)),
+            (Effect::Bootstrap { start, end }, _) => {
+                Some(Change::Bootstrap { start: *start, end: *end })
+            }
             _ => None,
         });
+        match self.pending {
+            Some(Change::Bootstrap { start, end }) => self.replacement = Some(start..end),
+            Some(Change::Restart(at)) if self.log.iter().any(ReplicaLog::has_remote_part) => {
+                self.replacement = Some(at..at);
+            }
+            _ => {}
+        }
         Ok(())
     }
 
@@ -332,6 +366,7 @@ impl Running {
             log,
             batches: self.batches,
             pending,
+            replacement: self.replacement,
             leads,
             is_closed: self.is_closed,
             high_watermark: self.replica.high_watermark(),
@@ -345,6 +380,25 @@ impl Running {
         let log = self.log.as_ref().filter(|_| *self.replica.role() == Role::Follower)?;
         Some((self.epoch(), log.end, log.last_epoch()))
     }
+}
+
+/// Returns the change that a bootstrap of these `offsets` has made. A failed one leaves an empty
+/// log at their start, or the old log.
+fn after_bootstrap(offsets: &Range<Offset>, now: &ReplicaLog) -> Result<Option<Change>, String> {
+    if is_replacement(offsets, now) {
+        Ok(Some(Change::Restart(now.end)))
+    } else if now.end < offsets.end {
+        Ok(None)
+    } else {
+        Err(format!("{offsets:?} were to be in tiered storage, and the log is {:?}", now.lineage()))
+    }
+}
+
+/// Whether a log has exactly these offsets in tiered storage and no others, or is empty at their
+/// start.
+fn is_replacement(offsets: &Range<Offset>, log: &ReplicaLog) -> bool {
+    let has_end = log.is_empty() || log.end == offsets.end;
+    log.start == offsets.start && log.local_start == log.end && has_end
 }
 
 /// Presumes the epochs of the gaps that a follower has copied, unless the first batch of each epoch
@@ -394,7 +448,7 @@ fn follows(
     let (least, most) = match pending {
         Some(Change::Append(end)) => (before.end, end),
         Some(Change::Truncate(to)) => (Offset::ZERO, to.min(before.end)),
-        Some(Change::Restart(at)) => (at, at),
+        Some(Change::Restart(at) | Change::Bootstrap { end: at, .. }) => (at, at),
         None if leads.is_some() => (before.end, Offset(i64::MAX)),
         None => (before.end, before.end),
     };
@@ -450,10 +504,15 @@ impl Disk {
             return Ok(History::default());
         }
         Rule::LogSurvives.checked();
+        if self.replacement.as_ref().is_some_and(|offsets| is_replacement(offsets, log)) {
+            return Ok(History::default());
+        }
         let has_other_epochs = found.may_have_other_epochs() && log.presume_differences(&self.log);
         self.may_be(log, found.shortened_to(log.end))?;
-        // A high watermark below the log start offset is raised to it.
-        if high_watermark > self.high_watermark.max(log.start) && !found.has(File::HighWatermarks) {
+        // A high watermark below the local start is raised to it.
+        if high_watermark > self.high_watermark.max(log.local_start)
+            && !found.has(File::HighWatermarks)
+        {
             return Err(format!(
                 "finds the high watermark {high_watermark}, and knew none beyond {}",
                 self.high_watermark
@@ -486,7 +545,7 @@ impl Disk {
             Some(Change::Truncate(_)) => (Offset::ZERO, log.end),
             Some(Change::Append(end)) => (log.flushed, *end),
             None if self.leads.is_some() => (log.flushed, Offset(i64::MAX)),
-            None => (log.flushed, log.end),
+            None | Some(Change::Bootstrap { .. }) => (log.flushed, log.end),
         };
         let least = shortened.map_or(least, |to| to.min(least));
         if found.end < least {
@@ -522,7 +581,7 @@ mod tests {
             "replica": 0, "topic": "t", "topicId": id, "partition": 0, "directory": id,
             "highWatermark": 0, "log": log(5),
         });
-        Running::open(NodeId(1), from_value(opened).unwrap(), left, Found::default(), true)
+        Running::open(NodeId(1), from_value(opened).unwrap(), None, left, Found::default(), true)
     }
 
     #[test]
@@ -535,6 +594,22 @@ mod tests {
         let failure = json!({"replica": 0, "event": "notAppended"});
         running.step(&from_value(failure).unwrap()).unwrap();
         assert!(open(running.leaves().as_mut()).is_ok());
+    }
+
+    #[test]
+    fn an_interrupted_bootstrap_leaves_the_old_log_an_empty_one_or_the_new_one() {
+        let may_find = |start: i64, local_start: i64, end: i64| {
+            let mut running = open(None).unwrap();
+            running.pending = Some(Change::Bootstrap { start: Offset(2), end: Offset(9) });
+            running.replacement = Some(Offset(2)..Offset(9));
+            let log = json!({"start": start, "end": end, "flushed": end, "safeEnd": end});
+            let local_start = Some(Offset(local_start));
+            let mut log = ReplicaLog::new(from_value(log).unwrap(), local_start, None).unwrap();
+            running.leaves().unwrap().reopen(&mut log, Offset::ZERO, &Found::default()).is_ok()
+        };
+        assert!(may_find(0, 0, 5) && may_find(2, 2, 2) && may_find(2, 9, 9));
+        assert!(!may_find(9, 9, 9), "the remote records are lost");
+        assert!(!may_find(2, 7, 7));
     }
 
     #[test]

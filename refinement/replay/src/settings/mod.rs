@@ -199,8 +199,9 @@ impl Process {
         self.sources.require(rule, Version::default(), &used, &|it, key| it.of_node(key))
     }
 
-    /// Compares the settings at each step, and before retention is applied. A replica traces a
-    /// change of its settings under its lock, and the node publishes an image only afterwards.
+    /// Compares the settings at each step, and at each decision about retention or tiers. A replica
+    /// traces a change of its settings under its lock, and the node publishes an image only
+    /// afterwards.
     fn of_replica(
         &mut self,
         at: &At<'_>,
@@ -240,6 +241,16 @@ impl Process {
                 replica.uses("min.insync.replicas", running.replica.known().min_isr as i64);
                 let checked = replica.compare(&self.sources, position);
                 return checked.map_err(|deviation| deviation.of(&running.name));
+            }
+            TraceRecord::Tiering { line, .. } => {
+                let (used, topic) = (topics::used_by_tiers(line), &replica.topic);
+                if !used.is_empty() {
+                    let (rule, sources) = (Rule::ReplicaUsesSettings, &self.sources);
+                    let oldest = sources.applied_before(position);
+                    return sources
+                        .require(rule, oldest, &used, &|it, key| it.of_topic(topic, key))
+                        .map_err(|deviation| deviation.of(topic));
+                }
             }
             _ => {}
         }

@@ -29,6 +29,7 @@ pub(crate) mod repair;
 pub(crate) mod settings;
 pub(crate) mod share;
 pub(crate) mod streams_group;
+pub(crate) mod tiering;
 pub(crate) mod transaction;
 
 pub(crate) fn named(name: &str) -> Scenario {
@@ -40,6 +41,7 @@ pub(crate) fn named(name: &str) -> Scenario {
         cleanup::ALL,
         recovery::ALL,
         repair::ALL,
+        tiering::ALL,
         group::ALL,
         transaction::ALL,
         share::ALL,
