@@ -14,7 +14,7 @@ use tokio::task::{JoinHandle, spawn_local};
 use super::anomaly::Anomaly;
 use super::plan::{self, Plan};
 use super::settings::Settings;
-use super::world::{Lifetime, broker_address};
+use super::world::{Bucket, Lifetime, broker_address};
 
 /// The run, as its workloads and its nemesis see it. Clones refer to the same run.
 #[derive(Clone)]
@@ -23,6 +23,7 @@ pub(crate) struct Context(Rc<Shared>);
 struct Shared {
     seed: u64,
     settings: Settings,
+    bucket: Bucket,
     has_faults: watch::Sender<bool>,
     lifetimes: watch::Sender<Vec<Lifetime>>,
     /// The first one.
@@ -39,6 +40,7 @@ impl Context {
         Self(Rc::new(Shared {
             seed: plan.seed,
             settings: plan.settings.clone(),
+            bucket: Bucket::new(plan::random(plan.seed, "bucket")),
             has_faults: watch::Sender::new(true),
             lifetimes: watch::Sender::default(),
             anomaly: RefCell::default(),
@@ -50,6 +52,11 @@ impl Context {
 
     pub(crate) fn settings(&self) -> &Settings {
         &self.0.settings
+    }
+
+    /// Returns the store. Only a seed with tiered storage uses it.
+    pub(crate) fn bucket(&self) -> &Bucket {
+        &self.0.bucket
     }
 
     /// Returns random numbers for a purpose, other ones with each call.

@@ -22,6 +22,8 @@ pub(crate) struct Choices {
     pub(crate) workloads: Option<Vec<Workload>>,
     /// Whether every seed has damaged files. By default the seed decides.
     pub(crate) has_damage: bool,
+    /// Whether every seed has tiered storage. By default the seed decides.
+    pub(crate) has_tiering: bool,
 }
 
 /// The input of a run. Equal plans result in equal runs.
@@ -97,6 +99,20 @@ mod tests {
         let has = |name: &str, level: i16| all.iter().any(|it| it.settings.feature(name) == level);
         assert!((29..=33).all(|level| has("metadata.version", level)));
         assert!(has("share.version", 1) && has("share.version", 2));
+    }
+
+    #[test]
+    fn tiering_is_in_some_seeds_and_only_adds_keys_and_faults() {
+        let always = Choices { has_tiering: true, ..Choices::default() };
+        let mut tiered = 0;
+        for seed in 1..=500 {
+            let (usual, with) = (Plan::new(seed, &Choices::default()), Plan::new(seed, &always));
+            tiered += usize::from(usual.settings.has_tiering());
+            assert!(with.settings.has_tiering() && with.faults.len() >= usual.faults.len());
+            let properties = usual.settings.properties.clone();
+            assert_eq!(Settings { properties, ..with.settings }, usual.settings);
+        }
+        assert!((60..140).contains(&tiered), "{tiered}");
     }
 
     #[test]

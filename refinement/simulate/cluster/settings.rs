@@ -20,6 +20,9 @@ pub(crate) const SASL_USER: &str = "admin";
 const DYNAMIC_QUORUM_SINCE: MetadataVersion = MetadataVersion(21);
 /// One seed of this many has damaged files, if the guarantees cover its other faults.
 const SEEDS_PER_DAMAGE: u8 = 3;
+/// One seed of this many has tiered storage.
+const SEEDS_PER_TIERING: u8 = 5;
+const STORE_URL: &str = "kraftig.remote.storage.url";
 
 /// How severe the faults are.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -86,6 +89,7 @@ pub(crate) fn pick<T: Copy>(random: &mut Rng, values: &[T]) -> T {
 impl Settings {
     pub(crate) fn new(choices: &Choices, random: &mut Rng) -> Self {
         let of_damage = &mut plan::random(random.get_seed(), "damage");
+        let of_tiering = &mut plan::random(random.get_seed(), "tiering");
         // Drawn even if the user has chosen, so that the rest of the settings remain.
         let (mut workloads, count) = (Workload::some(random), pick(random, &[3, 3, 3, 4, 4, 5]));
         // The topics of an administrator are not damaged.
@@ -124,6 +128,9 @@ impl Settings {
         }
         if workloads.contains(&Workload::Cleanup) {
             properties.extend(key_map(&mut plan::random(random.get_seed(), "key map")));
+        }
+        if of_tiering.u8(..SEEDS_PER_TIERING) == 0 || choices.has_tiering {
+            properties.extend(tiering(&properties, of_tiering));
         }
         let properties = properties.into_iter();
         Self {
@@ -172,6 +179,11 @@ impl Settings {
     /// Returns whether there are ACLs, delegation tokens, and a further listener with SASL.
     pub(crate) fn has_security(&self) -> bool {
         self.properties.contains_key("authorizer.class.name")
+    }
+
+    /// Returns whether the brokers have tiered storage.
+    pub(crate) fn has_tiering(&self) -> bool {
+        self.properties.contains_key(STORE_URL)
     }
 
     /// Returns the replication factor of all topics that have no own.
@@ -391,6 +403,28 @@ fn streams_groups(others: &Keys, random: &mut Rng) -> Keys {
         "group.streams.assignment.interval.ms" = pick(random, &[0, 0, 1000]),
         "group.streams.num.standby.replicas" = pick(random, &[0, 1, 1]),
     }
+}
+
+/// The nodes open the [bucket](super::world::Bucket) of the run, and never connect to the endpoint.
+fn tiering(others: &Keys, random: &mut Rng) -> Keys {
+    let other = |key| value(others, key);
+    let mut keys = keys! {
+        "rsm.config.storage.s3.endpoint.url" = "http://127.0.0.1:9000",
+        "rsm.config.storage.aws.access.key.id" = "simulated",
+        "rsm.config.storage.aws.secret.access.key" = "simulated",
+        "kraftig.remote.storage.request.timeout.ms" = 500,
+        // It covers the three writes of an upload, a pause of their node, and a late effect.
+        "kraftig.remote.storage.settle.ms" = 8000,
+        "remote.list.offsets.request.timeout.ms" = 1000,
+        "remote.log.manager.task.interval.ms" = pick(random, &[200, 500]),
+        "follower.fetch.last.tiered.offset.enable" = random.bool(),
+        "rlmm.config.remote.log.metadata.topic.num.partitions" = pick(random, &[1, 1, 2]),
+        "rlmm.config.remote.log.metadata.topic.replication.factor" =
+            other("default.replication.factor"),
+        "rlmm.config.remote.log.metadata.topic.min.isr" = other("min.insync.replicas"),
+    };
+    keys.push((STORE_URL, "s3://simulated/".to_owned()));
+    keys
 }
 
 fn producer_expiration(workloads: &[Workload], random: &mut Rng) -> Keys {

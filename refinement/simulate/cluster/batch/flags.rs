@@ -32,12 +32,15 @@ pub(crate) struct Flags {
     /// Damage files of replicas in every seed. By default about a third of the seeds do.
     #[arg(long, conflicts_with = "beyond_guarantees")]
     damage: bool,
+    /// Use tiered storage in every seed. By default about a fifth of the seeds do.
+    #[arg(long)]
+    tiering: bool,
     /// The clients of every seed. By default each seed chooses.
     #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
     workloads: Option<Vec<Workload>>,
     /// Run the settings and faults in this file. --traces and --shrink write such files.
     #[arg(long, value_name = "FILE",
-          conflicts_with_all = ["seeds", "first_seed", "nodes", "workloads", "beyond_guarantees", "damage", "keep_going"])]
+          conflicts_with_all = ["seeds", "first_seed", "nodes", "workloads", "beyond_guarantees", "damage", "tiering", "keep_going"])]
     plan: Option<PathBuf>,
     /// Continue after a failed seed, and list all that fail.
     #[arg(long)]
@@ -76,6 +79,7 @@ impl Flags {
             ("--no-replay", self.no_replay),
             ("--beyond-guarantees", self.beyond_guarantees),
             ("--damage", self.damage),
+            ("--tiering", self.tiering),
             ("--workloads", self.workloads.is_some()),
             ("--keep-going", self.keep_going),
             ("--max-excused", self.max_excused.is_some()),
@@ -128,7 +132,13 @@ impl Options {
         let mut options = Self {
             first_seed: cli.first_seed,
             seeds: cli.seeds,
-            choices: Choices { mode, nodes, workloads, has_damage: flags.damage },
+            choices: Choices {
+                mode,
+                nodes,
+                workloads,
+                has_damage: flags.damage,
+                has_tiering: flags.tiering,
+            },
             plan_file: None,
             bug: bug.transpose()?,
             replays: !flags.no_replay,
@@ -185,6 +195,9 @@ impl Options {
             }
             if self.choices.has_damage {
                 add("--damage");
+            }
+            if self.choices.has_tiering {
+                add("--tiering");
             }
         }
         if let Some(bug) = &self.bug {

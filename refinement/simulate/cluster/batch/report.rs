@@ -144,6 +144,9 @@ impl<'a> Report<'a> {
         if options.choices.has_damage {
             simulation += ", with damage";
         }
+        if options.choices.has_tiering {
+            simulation += ", with tiered storage";
+        }
         row(text, "simulation", &simulation)?;
         if let Some(bug) = &options.bug {
             row(text, "fault", &format!("{}, on purpose", bug.name()))?;
@@ -215,6 +218,7 @@ impl<'a> Report<'a> {
             "fault": options.bug,
             "beyond_guarantees": options.choices.mode == Mode::Beyond,
             "damage": options.choices.has_damage,
+            "tiering": options.choices.has_tiering,
             "replay": options.replays,
             "failed_seed": study.map(|study| study.plan.seed),
             "found_by": failure.map(|failure| failure.found_by.name()),

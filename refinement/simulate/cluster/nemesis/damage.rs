@@ -231,8 +231,8 @@ impl Victim {
         let is_covered = harm != Harm::Revert
             || match (&segment, kind) {
                 (Some(segment), _) => segment.is_listed || current.starts_with(&content),
-                // Only the manifest has an exact log start offset.
-                (None, FileKind::Manifest) => start_line(current) == start_line(&content),
+                // Only the manifest has the exact log start offset and local start.
+                (None, FileKind::Manifest) => start_lines(current) == start_lines(&content),
                 (None, _) => true,
             };
         let path = path.to_owned();
@@ -305,8 +305,10 @@ impl Victim {
     }
 }
 
-fn start_line(manifest: &[u8]) -> Option<&[u8]> {
-    manifest.split(|byte| *byte == b'\n').find(|line| line.starts_with(b"start: "))
+fn start_lines(manifest: &[u8]) -> Vec<&[u8]> {
+    let keys = ["start: ", "log_start: ", "restart_at: "];
+    let is_start = |line: &&[u8]| keys.iter().any(|key| line.starts_with(key.as_bytes()));
+    manifest.split(|byte| *byte == b'\n').filter(is_start).collect()
 }
 
 #[cfg(test)]

@@ -189,6 +189,9 @@ kinds! {
     /// The followers crash, and then the leader ends. Its log loses its end, and it returns first.
     /// With `min.insync.replicas=1` it is the only candidate.
     DamagedLeader "damaged_leader": 0, None, 1000..2500, 3000;
+    /// For one broker or for all, the store of tiered segments is slow, fails, hangs, completes
+    /// failed writes later, or flips bits of downloaded batches.
+    FailingStore "failing_store": 0, None, 500..3500, 0;
 }
 
 impl Kind {

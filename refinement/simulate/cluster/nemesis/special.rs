@@ -20,6 +20,9 @@ const SEEDS_PER_MOVE: u8 = 2;
 const SEEDS_PER_OVERTAKEN_CHANGE: u8 = 6;
 /// One seed of this many has a replaced disk, if the guarantees cover that.
 const SEEDS_PER_REPLACEMENT: u8 = 2;
+/// A seed with tiered storage has each of these faults of its store with a probability of 1/2.
+const MAX_STORE_FAULTS: u8 = 4;
+const SEEDS_PER_STORE_FAULT: u8 = 2;
 /// The time until logs have closed segments.
 const FIRST_DAMAGE_MS: u64 = 2000;
 /// No damage is planned this close to the end of the faults, so that they also strike its repair.
@@ -67,6 +70,11 @@ pub(crate) fn add_special(faults: &mut Vec<Planned>, settings: &Settings, seed: 
         let random = &mut random(seed, "interrupted compactions");
         let at_ms = settings.faults_ms - random.u64(2000..3000);
         faults.push(planned(Kind::InterruptedCompaction, at_ms, random));
+    }
+    if settings.has_tiering() {
+        let random = &mut random(seed, "store faults");
+        let fault = |_| sometimes(Kind::FailingStore, SEEDS_PER_STORE_FAULT, settings, random);
+        faults.extend((0..MAX_STORE_FAULTS).filter_map(fault));
     }
     faults.sort_by_key(|fault| fault.at_ms);
 }
@@ -138,6 +146,7 @@ mod tests {
             Kind::DamagedFile,
             Kind::DamagedPair,
             Kind::DamagedLeader,
+            Kind::FailingStore,
         ] {
             assert!(kinds.contains(&kind), "{kind:?}");
         }

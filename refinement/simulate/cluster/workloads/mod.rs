@@ -13,6 +13,7 @@ mod metadata;
 mod records;
 mod router;
 mod shares;
+mod tiering;
 mod topics;
 mod transactions;
 
@@ -32,12 +33,13 @@ pub(super) use damage::REPAIRS;
 pub(super) use metadata::observe_replication;
 
 /// The name and the sentence of each rule of the histories, by subject.
-pub(super) const RULES: [(&str, &[(&str, &str)]); 9] = [
+pub(super) const RULES: [(&str, &[(&str, &str)]); 10] = [
     ("Elections of the quorum", elections::RULES),
     ("Metadata", metadata::RULES),
     ("Records", records::RULES),
     ("Compaction and deletion", cleanup::RULES),
     ("Damage", damage::RULES),
+    ("Tiered storage", tiering::RULES),
     ("Transactions", transactions::RULES),
     ("Groups", groups::RULES),
     ("Share groups", shares::RULES),
@@ -127,7 +129,11 @@ pub(crate) fn start(context: &Context) -> Vec<Process> {
         cleanup::compare_coordinator_logs(&own).await;
     });
     let workloads = context.settings().workloads.iter().map(|workload| workload.start(context));
-    workloads.chain([health.process]).collect()
+    let mut processes: Vec<Process> = workloads.chain([health.process]).collect();
+    if context.settings().has_tiering() {
+        processes.push(context.spawn(tiering::NAME, tiering::run(context.clone())).process);
+    }
+    processes
 }
 
 /// Sleeps for a random time in milliseconds, or until the faults end.

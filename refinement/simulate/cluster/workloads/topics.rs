@@ -1,5 +1,6 @@
 //! Creates the topics of workloads, and reads their partitions without a consumer.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use kraftig_wire::{ErrorCode, Str, Uuid};
 use tokio::time::sleep;
 
 use super::brokers::Brokers;
+use super::tiering;
 use crate::cluster::context::Context;
 use crate::cluster::settings::pick;
 use crate::requests;
@@ -22,6 +24,10 @@ pub(super) const LATEST: i64 = -1;
 pub(super) const EARLIEST: i64 = -2;
 /// The replica id in `ListOffsets` for which followers respond, too, and with their log end offset.
 const DEBUGGER: i32 = -2;
+/// The time for which a fetch waits for the download of remote records.
+const DOWNLOAD_MS: i32 = 500;
+/// Maximum size of the records of a batch after their decompression.
+const MAX_BATCH_BYTES: usize = 1 << 20;
 
 /// A topic that exists.
 #[derive(Clone, Debug)]
@@ -39,8 +45,24 @@ pub(super) struct ReplicaLog {
     pub(super) batches: Vec<Batch>,
 }
 
+impl ReplicaLog {
+    /// Returns the values of the records by offset. A damaged batch has none.
+    pub(super) fn values(&self) -> BTreeMap<i64, Vec<u8>> {
+        let mut values = BTreeMap::new();
+        for batch in self.batches.iter().filter(|batch| batch.verify_crc().is_ok()) {
+            let Ok(records) = batch.records(MAX_BATCH_BYTES) else { continue };
+            for record in &records {
+                let Ok(record) = record else { break };
+                values.insert(record.offset, record.value.unwrap_or_default().to_vec());
+            }
+        }
+        values
+    }
+}
+
 impl Topic {
-    /// Creates a topic with the default replication factor. Tries until a broker lists it.
+    /// Creates a topic with the default replication factor. Tries until a broker lists it. The seed
+    /// decides whether it is [tiered](tiering::configs).
     pub(super) async fn create(
         context: &Context,
         name: &str,
@@ -61,7 +83,8 @@ impl Topic {
         let mut request = requests::create(&[name], partitions);
         request.timeout_ms = 1000;
         request.topics[0].replication_factor = replication_factor;
-        request.topics[0].configs = requests::topic_configs(configs);
+        let configs = [configs, &tiering::configs(context, name, configs)[..]].concat();
+        request.topics[0].configs = requests::topic_configs(&configs);
         let (mut brokers, mut random) = (Brokers::new(name), context.random(name));
         loop {
             let node = pick(&mut random, &context.settings().brokers());
@@ -112,8 +135,9 @@ impl Topic {
     ) -> Option<ReplicaLog> {
         let start = self.log_offset(brokers, node, partition, EARLIEST).await?;
         let (mut read, mut offset) = (Vec::new(), start);
+        let mut request = self.fetch(Vec::new());
         loop {
-            let request = self.fetch(vec![position(partition, offset)]);
+            request.topics[0].partitions = vec![position(partition, offset)];
             let data: PartitionData =
                 brokers.send(node, &request).await?.responses.pop()?.partitions.pop()?;
             if data.error_code != 0 {
@@ -127,7 +151,10 @@ impl Topic {
                 return Some(ReplicaLog { start, high_watermark, batches: read });
             }
             if read.len() == before {
-                return None;
+                if request.max_wait_ms == DOWNLOAD_MS {
+                    return None;
+                }
+                request.max_wait_ms = DOWNLOAD_MS;
             }
         }
     }

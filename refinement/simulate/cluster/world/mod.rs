@@ -1,5 +1,6 @@
-//! The machines of a run: a host of turmoil for each node, and one for all clients.
+//! The machines of a run: a host of turmoil for each node, one for all clients, and the store.
 
+mod bucket;
 mod format;
 mod lifetime;
 mod node;
@@ -18,6 +19,7 @@ use turmoil::{Builder, Sim};
 use super::anomaly::Anomaly;
 use super::context::Context;
 use super::settings::NodeSettings;
+pub(crate) use bucket::{Bucket, MAX_STORE_DELAY, StoreFault, Symptom};
 pub(crate) use format::{CLUSTER_ID, CONTROLLER_LISTENER, directory_id};
 pub(crate) use lifetime::Lifetime;
 pub(crate) use node::{Node, RULES, Stage};

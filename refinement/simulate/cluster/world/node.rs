@@ -286,7 +286,8 @@ impl Node {
         self.0.stop.replace(Some(stop));
         let mut stopped = pin!(stopped);
         let config = Config::from_properties(format::properties(self.0.context.settings(), self))?;
-        let options = ServerOptions { trace: None, trace_dir: self.0.traces.clone() };
+        let stores = Some(self.0.context.bucket().stores_of(self.0.settings.id));
+        let options = ServerOptions { trace: None, trace_dir: self.0.traces.clone(), stores };
         let started = kraftig_server::Node::start_until(config, options, &mut stopped).await?;
         let ControlFlow::Continue(mut node) = started else { return Ok(()) };
         self.note(|lifetime| lifetime.was_ready = true);

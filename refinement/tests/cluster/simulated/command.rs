@@ -100,6 +100,16 @@ fn a_few_seeds_with_damage_are_clean() {
 }
 
 #[test]
+fn a_few_seeds_with_tiering_are_clean() {
+    let directory = tempfile::tempdir().unwrap();
+    let flags = "--cluster --tiering --seeds 4 --workloads records";
+    let Simulated { json, text } = simulate(directory.path(), flags, &[0]);
+    assert_eq!(json["seeds"], 4, "{text}");
+    assert!(json["counts"]["store_writes"].as_u64() > Some(0), "{text}");
+    assert!(json["rules"]["replay"]["TieringStep"]["checked"].as_u64() > Some(0), "{text}");
+}
+
+#[test]
 fn a_rule_that_excuses_too_many_cases_makes_a_batch_vacuous() {
     let directory = tempfile::tempdir().unwrap();
     // Beyond the guarantees, each election is excused.
@@ -195,6 +205,7 @@ fn wrong_usage_is_explained() {
         ("--cluster --first-seed 18446744073709551615 --seeds 2", "exceed the last seed"),
         ("--shrink", "--shrink needs --cluster"),
         ("--damage", "--damage needs --cluster"),
+        ("--tiering", "--tiering needs --cluster"),
         ("--cluster --damage --beyond-guarantees", "cannot be used with"),
         ("--max-excused 5", "--max-excused needs --cluster"),
         ("--cluster --max-excused 101", "0..=100"),

@@ -9,6 +9,7 @@ mod network;
 mod processes;
 mod quorum;
 mod replication;
+mod store;
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -59,6 +60,7 @@ pub(super) async fn run(fault: Rc<Fault>) {
         Kind::DamagedFile => damage::damaged_file(fault).await,
         Kind::DamagedPair => damage::damaged_pair(fault).await,
         Kind::DamagedLeader => damage::damaged_leader(fault).await,
+        Kind::FailingStore => store::failing_store(fault).await,
     };
 }
 
