@@ -73,8 +73,8 @@ pub(crate) use flush::flush;
 pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 pub(crate) use observe::{describe_batches, trace_shutdown_files};
 pub(crate) use partition::{
-    Appended, Commit, FetchPosition, Leadership, Next, Offered, Partition, Readable, ReplicaFetch,
-    Source, Taken, Visible, Waiter, Wanted,
+    Appended, Commit, FetchPosition, Next, Offered, Partition, Readable, ReplicaFetch, Source,
+    Taken, Visible, Waiter, Wanted,
 };
 pub use recovery::OpenError;
 use trace::Tracer;
