@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from tests.harness import cleanup, traces
+from tests.harness import cleanup, image, traces
 from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG
 from tests.harness.steps import as_subtests
@@ -88,3 +88,11 @@ def node(server, tmp_path):
     yield node.start()
     if node.alive():
         node.stop()
+
+
+@pytest.fixture(scope="session")
+def image_tree(tmp_path_factory):
+    """The files of the image: `image_tree.container(tmp_path / "name", env={...})` runs commands in a copy of them."""
+    if not image.are_permitted():
+        pytest.skip("containers need namespaces")
+    return image.ImageTree(tmp_path_factory.mktemp("image") / "root")

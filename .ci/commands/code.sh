@@ -18,6 +18,8 @@ packages() { # installs kcat, libfaketime, a browser; and Java, Maven, venv, ip 
     command -v shellcheck >/dev/null || missing+=(shellcheck)
     command -v npm >/dev/null || missing+=(npm)
     command -v musl-gcc >/dev/null || missing+=(musl-tools)
+    command -v bash-static >/dev/null || missing+=(bash-static)
+    dpkg-query -s busybox-static >/dev/null 2>&1 || missing+=(busybox-static)
     python3 -c 'import ensurepip, venv' || missing+=(python3-venv)
     [ ${#missing[@]} -eq 0 ] && return 0
     [ "$(id -u)" -eq 0 ] || root=(sudo)

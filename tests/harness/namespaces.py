@@ -25,7 +25,7 @@ def are_permitted() -> bool:
     return subprocess.run(["unshare", "--net", "true"], capture_output=True, check=False).returncode == 0
 
 
-def _enter_new_network() -> None:
+def enter_new_network() -> None:
     """Moves this thread into a new network namespace until the test ends. The threads and processes that it starts inherit the namespace."""
     libc, original = ctypes.CDLL(None, use_errno=True), open("/proc/thread-self/ns/net")
     defer(original.close)
@@ -43,7 +43,7 @@ class Links:
     """Has the interface of `links.Links`."""
 
     def __init__(self, nodes, _pairs):
-        _enter_new_network()
+        enter_new_network()
         self.holders = {}  # node -> a process that keeps its namespace alive
         self.nodes = list(nodes)
         sh("ip", "link", "add", "hub", "type", "bridge")
