@@ -306,6 +306,7 @@ part_kafka() {
 part_load() {
     needs
     always step 'benches run' cargo bench -q -- --test
+    always step 'start of a cluster for a test' python -m benches.dev_start --rounds 3
     always step_with_kafka 'prepared requests beside Kafka' python -m benches.requests --only . --rounds 1 --scale 0.2
     always step_with_kafka 'compaction beside Kafka' python -m benches.compaction --keys 200000 --rounds 1
     rm -f "$logs/compare.json"

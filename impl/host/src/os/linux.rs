@@ -152,6 +152,11 @@ pub(super) fn end_with_parent() -> io::Result<()> {
     set_parent_process_death_signal(Some(Signal::KILL)).or_else(|_| portable::end_with_parent())
 }
 
+pub(super) fn continue_when_parent_ends() {
+    // If the kernel refuses, the rule for orphaned process groups remains.
+    let _ = set_parent_process_death_signal(Some(Signal::CONT));
+}
+
 pub(super) fn current_thread() -> ThreadId {
     ThreadId(rustix::thread::gettid().as_raw_nonzero().get())
 }

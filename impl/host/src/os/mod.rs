@@ -170,6 +170,13 @@ pub fn end_with_parent() -> io::Result<()> {
     selected!(end_with_parent())
 }
 
+/// Lets this process continue if it is stopped when the thread that started it ends, where the
+/// system can. Every system does so for a process group that becomes orphaned, but a group is not
+/// orphaned if its new parent is in the same session, as in a container.
+pub fn continue_when_parent_ends() {
+    selected!(continue_when_parent_ends());
+}
+
 /// Identifies a thread among the running ones of this process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ThreadId(i32);

@@ -201,6 +201,8 @@ pub fn mark_signals_handled() {
     ARE_SIGNALS_HANDLED.store(true, Ordering::Relaxed);
 }
 
+pub(super) fn continue_when_parent_ends() {}
+
 pub(super) fn start_write_back(_: &File, _: Range<u64>) {}
 
 pub(super) fn drop_cached_range(_: &File, _: u64, _: Option<NonZero<u64>>) {}

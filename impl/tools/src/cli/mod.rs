@@ -131,13 +131,19 @@ Examples:
 Example:
   kraftig playground")]
     Playground(playground::Playground),
-    /// Run a temporary node for a test, on free ports, until its parent process ends
+    /// Run a temporary node or cluster for a test, on free ports, until its parent process ends
     ///
-    /// Prints a line of JSON when the node is ready: `bootstrap_servers` is the address for
-    /// clients. The node is its own cluster, and its data is deleted when it stops.
+    /// Prints a line of JSON when it is ready: `bootstrap_servers` is the address for clients. The
+    /// data is deleted at the end.
+    ///
+    /// With --brokers, --controllers or --topic, each node is a process. The cluster then reads
+    /// commands from the standard input, unless that is a terminal, and responds to each with a
+    /// line of JSON: `kill ID`, `stop ID`, `pause ID`, `resume ID`, `restart ID`, `wait` and
+    /// `status`.
     #[command(after_help = "\
-Example:
-  kraftig dev --override num.partitions=3")]
+Examples:
+  kraftig dev --override num.partitions=3
+  kraftig dev --brokers 3 --topic orders:6")]
     Dev(dev::Dev),
     /// Run a node with the environment variables of the image apache/kafka
     ///

@@ -8,6 +8,7 @@ mod console;
 mod console_consumer;
 mod consumer_groups;
 mod delays;
+mod dev;
 mod dump_log;
 mod json;
 mod metadata_shell;

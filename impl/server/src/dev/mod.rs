@@ -1,11 +1,14 @@
-//! Nodes for tests. Each is a separate cluster on free ports, and its data is deleted with it.
+//! Nodes and clusters for tests. They listen on free ports, and their data is deleted with them.
 //!
-//! A test suite starts one for each test, in its own process:
+//! A [`DevCluster`] has several processes, which a test can kill, pause and restart. A [`DevNode`]
+//! is a cluster of one node in the test's own process:
 //!
 //! ```no_run
 //! let node = kraftig_server::dev::DevNode::start(&[("num.partitions", "3")]).unwrap();
 //! println!("connect to {}", node.bootstrap_servers());
 //! ```
+
+mod cluster;
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -20,11 +23,13 @@ use kraftig_log::meta_properties::{MetaProperties, Version, random_uuid};
 use kraftig_log::{bootstrap, bootstrap::BootstrapError};
 use kraftig_spec::collect::CollectTree as _;
 use kraftig_spec::controller::{MetadataVersion, Record, bootstrap_records};
-use kraftig_spec::types::DirectoryId;
+use kraftig_spec::types::{DirectoryId, NodeId};
 use tokio::sync::oneshot;
 
 use crate::config::{self, Config, Properties};
 use crate::{Node, NodeError, ServerOptions, threads};
+
+pub use cluster::{DevCluster, DevClusterBuilder};
 
 /// The name of the listener for clients.
 const CLIENTS: &str = "PLAINTEXT";
@@ -63,6 +68,13 @@ fn place() -> PathBuf {
 const PREFIX: &str = "kraftig-dev-";
 /// Minimum age of an abandoned directory. A younger one may not be locked yet.
 const MIN_ABANDONED_AGE: Duration = Duration::from_mins(1);
+/// Maximum number of attempts to delete a directory in which a node still creates files.
+const REMOVE_ATTEMPTS: usize = 10;
+
+/// Returns whether the path has the name of a [`DevDirectory`].
+fn has_prefix(path: &Path) -> bool {
+    path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(PREFIX.as_bytes()))
+}
 
 /// Locks a directory until the process ends for any reason. Returns `None` if another process holds
 /// the lock.
@@ -80,7 +92,7 @@ fn remove_abandoned(place: &Path, min_age: Duration) {
     };
     for entry in entries.flatten() {
         let path = entry.path();
-        if entry.file_name().as_encoded_bytes().starts_with(PREFIX.as_bytes())
+        if has_prefix(&path)
             && entry.metadata().is_ok_and(is_old)
             && let Some(_owner) = try_lock_dir(&path)
             && let Ok(_node) = DirLock::acquire(&path)
@@ -91,7 +103,26 @@ fn remove_abandoned(place: &Path, min_age: Duration) {
     }
 }
 
-/// A formatted log directory, which is deleted on drop.
+/// Returns the configuration of a test node with this log directory. `properties` override the
+/// defaults of test nodes.
+pub fn configure(log_dir: &Path, properties: &[(&str, &str)]) -> Result<Config, NodeError> {
+    let set = DEFAULTS.iter().chain(properties);
+    let mut all: Properties =
+        set.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect_tree();
+    all.insert("log.dirs".to_owned(), log_dir.to_string_lossy().into_owned());
+    let mut warnings = Vec::new();
+    config::resolve(&mut all, &mut warnings)?;
+    let mut config = Config::from_properties(all)?;
+    config.warnings.splice(..0, warnings);
+    if config.log_dirs != [log_dir] {
+        let why =
+            format!("{} has a comma or is no UTF-8 text: choose another TMPDIR", log_dir.display());
+        return Err(std::io::Error::other(why).into());
+    }
+    Ok(config)
+}
+
+/// The directory of a test node or cluster, which is deleted on drop.
 #[derive(Debug)]
 pub struct DevDirectory {
     path: PathBuf,
@@ -105,29 +136,30 @@ impl DevDirectory {
     /// Creates a directory, and the configuration of a node that uses it as `log.dirs`.
     /// `properties` override the defaults of test nodes.
     pub fn create(properties: &[(&str, &str)]) -> Result<(Self, Config), NodeError> {
+        let directory = Self::create_empty()?;
+        let config = configure(&directory.path, properties)?;
+        directory.format(&directory.path, config.node_id)?;
+        Ok((directory, config))
+    }
+
+    /// Creates a directory for a new cluster, whose nodes get log directories below it.
+    pub fn create_empty() -> Result<Self, NodeError> {
         let cluster_id = random_uuid()?.to_string();
         let place = place();
         remove_abandoned(&place, MIN_ABANDONED_AGE);
         let path = place.join(format!("{PREFIX}{cluster_id}"));
-        let set = DEFAULTS.iter().chain(properties);
-        let mut all: Properties =
-            set.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect_tree();
-        all.insert("log.dirs".to_owned(), path.to_string_lossy().into_owned());
-        let mut warnings = Vec::new();
-        config::resolve(&mut all, &mut warnings)?;
-        let mut config = Config::from_properties(all)?;
-        config.warnings.splice(..0, warnings);
-        if config.log_dirs != [&*path] {
-            let why = format!(
-                "{} has a comma or is no UTF-8 text: choose another TMPDIR",
-                path.display()
-            );
-            return Err(std::io::Error::other(why).into());
-        }
         disk::create_dir_durably(&path)?;
-        let directory = Self { _owner: try_lock_dir(&path), path, cluster_id };
-        directory.format(&config)?;
-        Ok((directory, config))
+        Ok(Self { _owner: try_lock_dir(&path), path, cluster_id })
+    }
+
+    /// Deletes the directory of a process that has ended without dropping it. Does nothing if the
+    /// path does not have the name of such a directory.
+    pub fn remove(path: &Path) {
+        for _ in 0..REMOVE_ATTEMPTS {
+            if !has_prefix(path) || fs::remove_dir_all(path).is_ok() {
+                return;
+            }
+        }
     }
 
     /// Returns the path.
@@ -135,22 +167,24 @@ impl DevDirectory {
         &self.path
     }
 
-    fn format(&self, config: &Config) -> Result<(), NodeError> {
+    /// Creates and formats the log directory of a node of this cluster.
+    pub fn format(&self, log_dir: &Path, node_id: NodeId) -> Result<(), NodeError> {
+        disk::create_dir_durably(log_dir)?;
         let features = bootstrap_records(MetadataVersion::DEFAULT);
         let levels = features.iter().filter_map(|record| match record {
             Record::FeatureLevel { name, feature_level } => Some((name.as_str(), *feature_level)),
             _ => None,
         });
         let failed =
-            |source: BootstrapError| NodeError::Bootstrap { path: self.path.clone(), source };
-        bootstrap::write(&self.path, &bootstrap::feature_records(levels), 0).map_err(failed)?;
+            |source: BootstrapError| NodeError::Bootstrap { path: log_dir.to_owned(), source };
+        bootstrap::write(log_dir, &bootstrap::feature_records(levels), 0).map_err(failed)?;
         let properties = MetaProperties {
             version: Version::V1,
             cluster_id: Some(self.cluster_id.clone()),
-            node_id: Some(config.node_id),
+            node_id: Some(node_id),
             directory_id: Some(DirectoryId(random_uuid()?)),
         };
-        Ok(properties.write(&self.path)?)
+        Ok(properties.write(log_dir)?)
     }
 }
 
@@ -276,6 +310,17 @@ mod tests {
             [left, owned, locked, other].map(|path| path.exists()),
             [false, true, true, true]
         );
+    }
+
+    #[test]
+    fn only_directories_of_tests_can_be_removed() {
+        let place = tempfile::tempdir().unwrap();
+        for (name, remains) in [("kraftig-dev-a", false), ("data", true)] {
+            let path = place.path().join(name);
+            fs::create_dir_all(path.join("node-1")).unwrap();
+            DevDirectory::remove(&path);
+            assert_eq!(path.exists(), remains);
+        }
     }
 
     #[test]

@@ -1,0 +1,166 @@
+//! The nodes of a cluster: their start, the commands of a test, and their end.
+
+use kraftig_server::dev::{DevDirectory, configure};
+use kraftig_tools_common::output::{Failure, fail};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use super::ports::Ports;
+use super::process::{Process, State};
+use super::readiness::{self, Running, Wait};
+use super::settings::{Settings, Topic, is_controller};
+
+/// Dropping a cluster kills its nodes, and then deletes its directory.
+pub(super) struct Cluster {
+    nodes: Vec<Process>,
+    directory: DevDirectory,
+    _ports: Ports,
+}
+
+impl Cluster {
+    /// Starts the nodes, creates the topics, and waits until all of them are ready.
+    pub(super) async fn start(settings: &Settings<'_>) -> Result<Self, Failure> {
+        let mut cluster = Self::format(settings)?;
+        // Brokers that find no active controller would log warnings, and retry after a delay.
+        cluster.start_nodes(is_controller).await?;
+        cluster.wait(&[]).await?;
+        cluster.start_nodes(|id| !is_controller(id)).await?;
+        if !settings.topics.is_empty() {
+            let first = &cluster.nodes[0];
+            let broker = readiness::connect(first.id, first.port).await?;
+            readiness::create_topics(&broker, settings.topics).await?;
+        }
+        cluster.wait(settings.topics).await?;
+        cluster.nodes.iter_mut().try_for_each(Process::check_not_ended)?;
+        Ok(cluster)
+    }
+
+    /// Checks the configuration of each node, and formats its log directory.
+    fn format(settings: &Settings<'_>) -> Result<Self, Failure> {
+        settings.check()?;
+        let ports = Ports::reserve(&settings.ids())?;
+        let directory = DevDirectory::create_empty()?;
+        let mut nodes = Vec::new();
+        for &(id, port) in &ports.of_nodes {
+            let log_dir = directory.path().join(format!("node-{id}"));
+            let properties = settings.properties(id, port, &ports.of_nodes);
+            let mut all: Vec<(&str, &str)> =
+                properties.iter().map(|(key, value)| (*key, value.as_str())).collect();
+            all.extend_from_slice(settings.overrides);
+            let config = configure(&log_dir, &all)?;
+            config.check_served()?;
+            directory.format(&log_dir, config.node_id)?;
+            nodes.push(Process::new(id, port, log_dir, properties));
+        }
+        Ok(Self { nodes, directory, _ports: ports })
+    }
+
+    /// Starts the selected nodes at the same time, and waits until each of them responds.
+    async fn start_nodes(&mut self, is_selected: fn(i32) -> bool) -> Result<(), Failure> {
+        for node in self.nodes.iter_mut().filter(|node| is_selected(node.id)) {
+            node.spawn()?;
+        }
+        for node in self.nodes.iter_mut().filter(|node| is_selected(node.id)) {
+            wait_for_response(node).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the node whose id a command has.
+    pub(super) fn node(&mut self, id: &str) -> Result<&mut Process, Failure> {
+        let number = id.parse::<i32>().ok();
+        let ids: Vec<i32> = self.nodes.iter().map(|node| node.id).collect();
+        let node = self.nodes.iter_mut().find(|node| Some(node.id) == number);
+        node.ok_or_else(|| Failure(format!("No node has the id {id}. The ids are {ids:?}.")))
+    }
+
+    /// Shuts a node down cleanly, and waits for its end.
+    pub(super) async fn stop(&mut self, id: &str) -> Result<(), Failure> {
+        let node = self.node(id)?;
+        node.signal(Signal::TERM);
+        node.signal(Signal::CONT);
+        let wait = Wait::begin();
+        while node.state() != State::Ended {
+            wait.retry("The node is still shutting down.").await?;
+        }
+        Ok(())
+    }
+
+    /// Starts a node again. Waits until it responds, unless it is a broker that cannot register.
+    pub(super) async fn restart(&mut self, id: &str) -> Result<(), Failure> {
+        let has_majority = self.has_majority();
+        let node = self.node(id)?;
+        node.spawn()?;
+        if has_majority || is_controller(node.id) {
+            wait_for_response(node).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until a controller is active, `topics` exist, and the leaders and in-sync replicas of
+    /// all partitions are the running ones.
+    pub(super) async fn wait(&mut self, topics: &[Topic]) -> Result<(), Failure> {
+        let wait = Wait::begin();
+        loop {
+            if !self.has_majority() {
+                return fail("No majority of the controllers is running. Restart or resume them.");
+            }
+            let (controllers, brokers) = self.running();
+            let checked = async {
+                readiness::check_controllers(&controllers).await?;
+                readiness::check_brokers(&brokers, topics).await
+            };
+            let Err(Failure(unmet)) = checked.await else { return Ok(()) };
+            wait.retry(&unmet).await?;
+        }
+    }
+
+    /// Returns the controllers and the brokers that are neither paused nor ended.
+    fn running(&mut self) -> (Running, Running) {
+        let nodes = self.nodes.iter_mut();
+        let running = nodes
+            .filter_map(|node| (node.state() == State::Running).then_some((node.id, node.port)));
+        running.partition(|(id, _)| is_controller(*id))
+    }
+
+    fn has_majority(&mut self) -> bool {
+        let voters = self.nodes.iter().filter(|node| is_controller(node.id)).count();
+        self.running().0.len() > voters / 2
+    }
+
+    /// Returns the addresses, paths and states that every response has.
+    pub(super) fn describe(&mut self) -> Value {
+        let nodes: Vec<Value> = self.nodes.iter_mut().map(Process::describe).collect();
+        let addresses = |of_controllers: bool| {
+            let selected = self.nodes.iter().filter(|it| is_controller(it.id) == of_controllers);
+            selected.map(Process::address).collect::<Vec<_>>().join(",")
+        };
+        json!({
+            "bootstrap_servers": addresses(false),
+            "bootstrap_controllers": addresses(true),
+            "cluster_id": self.directory.cluster_id,
+            "directory": self.directory.path(),
+            "pid": std::process::id(),
+            "nodes": nodes,
+        })
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        // Otherwise each node would log the end of those that are killed before it.
+        for node in &self.nodes {
+            node.signal(Signal::STOP);
+        }
+    }
+}
+
+/// Waits until a node responds to requests. Fails if it ends.
+async fn wait_for_response(node: &mut Process) -> Result<(), Failure> {
+    let wait = Wait::begin();
+    while let Err(Failure(unmet)) = readiness::connect(node.id, node.port).await {
+        node.check_not_ended()?;
+        wait.retry(&unmet).await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,151 @@
+//! The shape of a cluster, and the configuration of its nodes.
+
+use std::str::FromStr;
+
+use kraftig_tools_common::output::{Failure, fail};
+
+use super::ports::HOST;
+
+/// Above the ids of all brokers.
+const FIRST_CONTROLLER: i32 = 101;
+/// Maximum number of replicas that a topic has by default.
+const MAX_DEFAULT_REPLICAS: i32 = 3;
+/// The keys that differ between nodes, or by which the supervisor reaches them.
+const RESERVED_KEYS: [&str; 11] = [
+    "advertised.listeners",
+    "broker.id",
+    "controller.listener.names",
+    "controller.quorum.bootstrap.servers",
+    "controller.quorum.voters",
+    "listeners",
+    "log.dir",
+    "log.dirs",
+    "metadata.log.dir",
+    "node.id",
+    "process.roles",
+];
+
+/// A topic that is created at the start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Topic {
+    pub(super) name: String,
+    pub(super) partitions: i32,
+    /// `None` stands for `default.replication.factor`.
+    pub(super) replicas: Option<i16>,
+}
+
+impl Topic {
+    /// The controller checks the name.
+    fn parse(text: &str) -> Option<Self> {
+        let mut parts = text.splitn(3, ':');
+        let name = parts.next().filter(|name| !name.is_empty())?.to_owned();
+        let partitions = parts.next()?.parse::<i32>().ok().filter(|count| *count > 0)?;
+        let replicas = match parts.next() {
+            Some(count) => Some(count.parse::<i16>().ok().filter(|count| *count > 0)?),
+            None => None,
+        };
+        Some(Self { name, partitions, replicas })
+    }
+}
+
+impl FromStr for Topic {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        Self::parse(text).ok_or("write a name and positive numbers, such as orders:6 or orders:6:2")
+    }
+}
+
+/// Returns whether the node with this id is a controller. The others are brokers.
+pub(super) fn is_controller(id: i32) -> bool {
+    id >= FIRST_CONTROLLER
+}
+
+/// Returns `process.roles` of a node.
+pub(super) fn role(id: i32) -> &'static str {
+    if is_controller(id) { "controller" } else { "broker" }
+}
+
+/// The cluster that the command line describes.
+pub(super) struct Settings<'a> {
+    pub(super) brokers: i32,
+    pub(super) controllers: i32,
+    pub(super) topics: &'a [Topic],
+    pub(super) overrides: &'a [(&'a str, &'a str)],
+}
+
+impl Settings<'_> {
+    /// Fails if an override has a reserved key.
+    pub(super) fn check(&self) -> Result<(), Failure> {
+        match self.overrides.iter().find(|(key, _)| RESERVED_KEYS.contains(key)) {
+            Some((key, _)) => fail(format!(
+                "--override {key}: kraftig dev sets this key for each node of a cluster. Remove the flag."
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the ids of all nodes, in ascending order.
+    pub(super) fn ids(&self) -> Vec<i32> {
+        (1..=self.brokers).chain(FIRST_CONTROLLER..FIRST_CONTROLLER + self.controllers).collect()
+    }
+
+    /// Returns the keys of a node, without the overrides. `ports` has the port of each id.
+    pub(super) fn properties(
+        &self,
+        id: i32,
+        port: u16,
+        ports: &[(i32, u16)],
+    ) -> Vec<(&'static str, String)> {
+        let listener = if is_controller(id) { "CONTROLLER" } else { "PLAINTEXT" };
+        let voters = ports.iter().filter(|(voter, _)| is_controller(*voter));
+        let voters: Vec<_> = voters.map(|(voter, port)| format!("{voter}@{HOST}:{port}")).collect();
+        let replicas = self.brokers.min(MAX_DEFAULT_REPLICAS);
+        // With several brokers, writes continue while one of them is down.
+        let min_in_sync = (replicas - 1).max(1);
+        let mut properties = vec![
+            ("node.id", id.to_string()),
+            ("process.roles", role(id).to_owned()),
+            ("listeners", format!("{listener}://{HOST}:{port}")),
+            ("controller.quorum.voters", voters.join(",")),
+            ("default.replication.factor", replicas.to_string()),
+            ("min.insync.replicas", min_in_sync.to_string()),
+            ("offsets.topic.replication.factor", replicas.to_string()),
+            ("transaction.state.log.replication.factor", replicas.to_string()),
+            ("transaction.state.log.min.isr", min_in_sync.to_string()),
+            ("share.coordinator.state.topic.replication.factor", replicas.to_string()),
+            ("share.coordinator.state.topic.min.isr", min_in_sync.to_string()),
+        ];
+        if id == FIRST_CONTROLLER && self.controllers > 1 {
+            // By default, the first election begins after more than a second.
+            properties.push(("controller.quorum.election.timeout.ms", "200".to_owned()));
+        }
+        properties
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_topic_has_a_name_and_positive_numbers() {
+        let topic = |replicas| Some(Topic { name: "a.b".to_owned(), partitions: 6, replicas });
+        assert_eq!(Topic::parse("a.b:6"), topic(None));
+        assert_eq!(Topic::parse("a.b:6:2"), topic(Some(2)));
+        for text in ["", "a", "a:", ":6", "a:0", "a:-1", "a:6:", "a:6:0", "a:6:2:1", "a:6:40000"] {
+            assert_eq!(Topic::parse(text), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn writes_survive_the_loss_of_one_of_several_brokers() {
+        for (brokers, expected) in [(1, ["1", "1"]), (2, ["2", "1"]), (5, ["3", "2"])] {
+            let settings = Settings { brokers, controllers: 1, topics: &[], overrides: &[] };
+            let properties = settings.properties(1, 9092, &[(1, 9092), (101, 9093)]);
+            let found = ["default.replication.factor", "min.insync.replicas"]
+                .map(|name| properties.iter().find(|(key, _)| *key == name).unwrap().1.as_str());
+            assert_eq!(found, expected);
+        }
+    }
+}
