@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::kafka;
 
 /// The release whose tools this program replaces.
-pub(crate) const KAFKA_VERSION: &str = "4.2.0";
+pub(crate) const KAFKA_VERSION: &str = "4.4.0";
 /// The scripts that are not in the table of [`kafka`], and their commands.
 const SCRIPTS_OUTSIDE_TABLE: [(&str, &[&str]); 6] = [
     ("dump-log", &["dump-log"]),

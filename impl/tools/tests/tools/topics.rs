@@ -145,7 +145,7 @@ fn links_have_the_names_of_scripts() {
     assert!(kraftig(&["install-tools"], new.to_str()).status.success());
     assert!(new.join("kafka-topics.sh").exists());
     let version = Command::new(foreign).arg("--version").output().unwrap();
-    assert_eq!(String::from_utf8(version.stdout).unwrap(), "4.2.0\n");
+    assert_eq!(String::from_utf8(version.stdout).unwrap(), "4.4.0\n");
     let id = Command::new(dir.path().join("kafka-storage")).arg("random-uuid").output().unwrap();
     assert_eq!(id.stdout.len(), 23);
 }
