@@ -124,5 +124,19 @@ def test_a_stopped_replica_is_not_compared(tmp_path):
     assert (partition["result"], findings(partition), partition["agreeing"]) == ("incomplete", [("unread", None, [[EDITED]])], [[LEADER, FOLLOWER]])
 
 
+@pytest.mark.slow
+def test_a_frozen_broker_is_not_compared_after_the_timeout(tmp_path):
+    """The broker is not fenced, and the client's own timeout is longer than the test may take."""
+    cluster = replicas.cluster_of(tmp_path, "kkk")
+    replicas.write(cluster, "t")
+    file = tmp_path / "client.properties"
+    file.write_text(f"default.api.timeout.ms={10 * replicas.LIMIT_MS}\n")
+    cluster[EDITED].pause()
+    # On a busy machine, the timeout may be too short for the other brokers.
+    partition = until("two replicas agree", lambda: (found := compared(cluster, "t", "--command-config", file, timeout_ms=0))["agreeing"] == [[LEADER, FOLLOWER]] and found)
+    assert (partition["result"], findings(partition)) == ("incomplete", [("unread", None, [[EDITED]])])
+    has(partition["findings"][0]["message"], "has not responded within 2000 ms")
+
+
 def test_compaction_under_load_causes_no_alarm(tmp_path):
     replicas.check_equal_under_load(replicas.cluster_of(tmp_path, "kkk"))

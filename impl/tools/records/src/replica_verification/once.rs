@@ -8,6 +8,7 @@ use std::time::Duration;
 use kraftig_client::Client;
 use kraftig_tools_common::output::Output;
 use kraftig_tools_common::time::now_ms;
+use tokio::time;
 
 use super::batches::{Batches, Summary};
 use super::bounds::Offsets;
@@ -22,6 +23,8 @@ use super::report::{Finding, Kind, Report, Side, Verdict, members, named, sides}
 const MAX_ATTEMPTS: usize = 3;
 /// Time in which a replica that is not in sync has to catch up. There may be thousands of them.
 const OUT_OF_SYNC_TIMEOUT: Duration = Duration::from_millis(200);
+/// Minimum timeout for a request, so that replicas are also read with `--timeout-ms 0`.
+const MIN_RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Settings {
     pub(super) fetch_bytes: i32,
@@ -30,6 +33,12 @@ pub(super) struct Settings {
     pub(super) by_key: bool,
     pub(super) max_key_bytes: usize,
     pub(super) json: bool,
+}
+
+impl Settings {
+    fn response_timeout(&self) -> Duration {
+        self.timeout.max(MIN_RESPONSE_TIMEOUT)
+    }
 }
 
 /// Compares the partitions one after the other, and prints the results.
@@ -41,14 +50,18 @@ pub(super) async fn run(
 ) -> ExitCode {
     let mut printer = Printer::new(settings.json);
     let mut unreachable = BTreeMap::new();
+    let mut has_metadata_timed_out = false;
     for mut partition in partitions {
         let mut report = compare(client, &partition, settings, &mut unreachable).await;
         // An election, a reassignment or a new `cleanup.policy` may have caused the findings.
         for _ in 1..MAX_ATTEMPTS {
-            if report.verdict() == Verdict::Equal {
+            if report.verdict() == Verdict::Equal || has_metadata_timed_out {
                 break;
             }
-            let Some(current) = changed(client, &partition).await else { break };
+            let found =
+                time::timeout(settings.response_timeout(), changed(client, &partition)).await;
+            has_metadata_timed_out = found.is_err();
+            let Ok(Some(current)) = found else { break };
             partition = current;
             report = compare(client, &partition, settings, &mut unreachable).await;
         }
@@ -79,8 +92,8 @@ async fn compare(
         }
         let is_in_sync = partition.in_sync.contains(&id);
         let timeout = if is_in_sync { settings.timeout } else { OUT_OF_SYNC_TIMEOUT };
-        let fetch_bytes = settings.fetch_bytes;
-        replicas.push(Replica { client, partition, id, timeout, fetch_bytes });
+        let (response_timeout, fetch_bytes) = (settings.response_timeout(), settings.fetch_bytes);
+        replicas.push(Replica { client, partition, id, timeout, response_timeout, fetch_bytes });
     }
     let mut comparison = Comparison { partition, replicas, report, unreachable };
     let highest = comparison.catch_up().await;

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use kraftig_client::{Client, Error};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_response::PartitionData;
-use tokio::time::sleep;
+use tokio::time::error::Elapsed;
+use tokio::time::{sleep, timeout};
 
 use super::bounds::Offsets;
 use super::cluster::{self, Partition};
@@ -49,6 +50,8 @@ pub(super) struct Replica<'a> {
     pub(super) id: i32,
     /// Time for which it may lag or respond with an error.
     pub(super) timeout: Duration,
+    /// Timeout for a request to its broker, including the retries of the client.
+    pub(super) response_timeout: Duration,
     pub(super) fetch_bytes: i32,
 }
 
@@ -98,16 +101,25 @@ impl Replica<'_> {
         max_bytes: i32,
         end: i64,
     ) -> Result<(i64, PartitionData), Trouble> {
-        let Self { client, partition, id, .. } = self;
+        let Self { client, partition, id, response_timeout, .. } = self;
+        let no_response = |_: Elapsed| {
+            let ms = response_timeout.as_millis();
+            Trouble::Unreachable(format!("Its broker has not responded within {ms} ms."))
+        };
         let since = Instant::now();
         loop {
+            let offsets = [(partition, offset)];
             let mut results =
-                cluster::fetch(client, id, &[(partition, offset)], max_bytes, true).await;
+                timeout(response_timeout, cluster::fetch(client, id, &offsets, max_bytes, true))
+                    .await
+                    .map_err(no_response)?;
             let why = match results.swap_remove(0) {
                 Ok(data) if data.last_stable_offset >= end => return Ok((offset, data)),
                 Ok(_) => "Its last stable offset has decreased.".to_owned(),
                 Err(error) if cluster::is_out_of_range(&error) => {
-                    match cluster::log_start(client, id, partition).await {
+                    let found =
+                        timeout(response_timeout, cluster::log_start(client, id, partition)).await;
+                    match found.map_err(no_response)? {
                         Ok(start) if start > offset => {
                             offset = start;
                             continue;
