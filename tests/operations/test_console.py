@@ -3,6 +3,7 @@
 import base64
 import json
 import select
+import signal
 import socket
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
@@ -25,6 +26,7 @@ from tests.operations.console_page import Console
 HTML = """<img src=x onerror="alert(1)"><marquee>&amp;'"""
 GROUP = f"readers/../?a=b#{HTML}"
 VALUES = "summary .value"
+PROGRESS = ".search p"
 START_S = 1_700_000_000
 
 
@@ -106,6 +108,43 @@ def record_positions(console):
     console.shows(".notice", "There is no partition 3. Choose one from 0 to 2.")
 
 
+def searching(console):
+    console.open("records", topic="orders", text="ORDER")
+    for state, last in [("Paused: 50 matches in 50 of 120", 70), ("Paused: 100 matches in 100 of 120", 20)]:
+        console.shows(PROGRESS, state)
+        console.shows(VALUES, values(range(119, last - 1, -1)))
+        console.click(".search button", "Continue")
+    console.shows(PROGRESS, "Complete: 120 matches in 120 of 120 offsets")
+    console.enter("[name=text]", "r 11")
+    console.shows(VALUES, values([*range(119, 109, -1), 11]))
+    console.enter("[name=start]", "offset")
+    console.shows(VALUES, values([11, *range(110, 120)]))
+    console.enter("[name=text]", "r .1")
+    console.shows(PROGRESS, "Complete: 0 matches in 120 of 120 offsets")
+    console.enter("[name=text]", "x" * 201)
+    console.shows(".notice", "Write at most 200 characters.")
+    console.open("records", topic="notes", key=HTML, text=HTML[1:])
+    console.shows(VALUES, [HTML])
+    console.check_page("search")
+    console.enter("[name=key]", HTML[1:])
+    console.shows(PROGRESS, "Complete: 0 matches in 5 of 5 offsets")
+
+
+def sizes(console, node):
+    def on_disk(pattern):
+        return sum(file.stat().st_size for file in node.dirs[0].glob(f"{pattern}/*.log"))
+
+    def reported():
+        topic = console.data("topic", topic="orders")
+        return [row["size"] for row in (topic["topic"], *topic["partitions"]["rows"])]
+
+    expected = [{"bytes": size, "allReplicasBytes": size} for size in map(on_disk, ("orders-*", "orders-0", "orders-1", "orders-2"))]
+    until("the sizes are those of the segments", lambda: reported() == expected, every_s=0.2)
+    console.open("topics", filter="es", sort="size")
+    console.shows("td:last-child", [f"{on_disk('notes-0')} B"])
+    assert [row["name"] for row in console.data("topics", sort="size")["rows"] if not row["internal"]] == ["orders", "notes"]
+
+
 def record_formats(console):
     console.open("records", topic="notes")
     console.shows(VALUES, ["null", "00 ff 41", "a\\u202eb", '{"id":12345678901234567890,"tags":["a, b"],"none":{}}', HTML])
@@ -183,9 +222,9 @@ def test_pages(browser, node, step):
     until("the member has its partitions", lambda: member.poll(0.1) or member.assignment())
     member.commit(offsets=[TopicPartition("orders", index, offset) for index, offset in enumerate([10, 0, 0])], asynchronous=False)
     console = Console.of(browser, node.bootstrap)
-    for check in (overview, topics, record_positions, record_formats, groups):
+    for check in (overview, topics, record_positions, searching, record_formats, groups):
         step(check.__name__, check, console)
-    for with_node in (following, metadata_log, unknown_names):
+    for with_node in (sizes, following, metadata_log, unknown_names):
         step(with_node.__name__, with_node, console, node)
     member.close()
 
@@ -465,8 +504,83 @@ def test_transaction_markers(node):
     console = Console.of(None, node.bootstrap)
     for position, offsets in [({}, [4, 2, 0]), ({"offset": 1}, [2, 4])]:
         records = console.data("records", topic="orders", **position)["records"]
-        assert [(record["offset"], record["transactional"]) for record in records] == [(offset, True) for offset in offsets]
+        assert [record["offset"] for record in records] == offsets
     assert console.request("/api/record?topic=orders&partition=0&offset=1")[0] == 404
+
+
+def check_marks(console, node):
+    """Transactions end before and behind an open one."""
+    def write(producer, value, end=None):
+        producer.begin_transaction()
+        producer.produce("payments", value)
+        assert producer.flush(LIMIT_S) == 0
+        if end:
+            end(producer, LIMIT_S)
+
+    def outcomes(**position):
+        records = console.data("records", topic="payments", **position)["records"]
+        return [record["transaction"] for record in records]
+
+    create_topic(node.bootstrap, "payments")
+    settings = {"bootstrap.servers": node.bootstrap, "transaction.timeout.ms": 900_000, "log_level": 0}
+    fast, slow = (Producer({**settings, "transactional.id": name}) for name in ("fast", "slow"))
+    for producer in (fast, slow):
+        producer.init_transactions(LIMIT_S)
+    produce(node.bootstrap, "payments", [{"value": "a", "headers": [("origin", "Paris")]}])
+    write(fast, "b", Producer.abort_transaction)
+    write(fast, "c", Producer.commit_transaction)
+    write(slow, "d")
+    write(fast, "e", Producer.abort_transaction)
+    write(fast, "f", Producer.commit_transaction)
+    expected = [None, "aborted", "committed", "open", "aborted", "committed"]
+    until("the markers are written", lambda: outcomes(offset=0) == expected)
+    assert (outcomes(), outcomes(text="e")) == (expected[::-1], ["aborted"])
+    assert (outcomes(text="origin"), outcomes(text="paris")) == ([None], [None])
+    console.open("records", topic="payments", start="offset")
+    console.shows(VALUES, ["a", "abortedb", "c", "opend", "abortede", "f"])
+    console.check_page("transactions")
+    slow.abort_transaction(LIMIT_S)
+    expected[3] = "aborted"
+    until("the open transaction is aborted", lambda: outcomes(offset=0) == expected)
+    console.click("summary", "opend")
+    console.shows(".whole .note", "Its transaction was aborted.")
+    console.shows(".record .badge", ["aborted"] * 3)
+
+
+def test_marks_of_transactions(browser, node):
+    check_marks(Console.of(browser, node.bootstrap), node)
+
+
+@pytest.mark.slow
+def test_a_long_search(browser, node):
+    """A search needs several requests for 100 MB. Each is bounded, and continues the previous one."""
+    create_topic(node.bootstrap, "large", 2)
+    produce(node.bootstrap, "large", [{"value": "x" * 100_000 + ("needle" if index % 333 == 0 else ""), "partition": index % 2} for index in range(1000)])
+    console = Console.of(browser, node.bootstrap)
+    for position, cursor in [({}, "before"), ({"offset": 0}, "after")]:
+        found, read, steps = [], 0, 0
+        while True:
+            step = console.data("records", topic="large", text="needle", **position)
+            found += [(record["partition"], record["offset"]) for record in step["records"]]
+            read, steps = read + step["readOffsets"], steps + 1
+            assert read + step["remainingOffsets"] == 1000
+            assert step["fetchedBytes"] < (64 + 4) << 20  # the limit, and one response
+            if not step["hasMore"]:
+                break
+            position = {cursor: ",".join(f"{index}:{offset}" for index, offset in step["next"].items())}
+        assert (sorted(found), read, steps > 1) == ([(0, 0), (0, 333), (1, 166), (1, 499)], 1000, True)
+
+    console.open("records", topic="large")
+    console.shows(VALUES, "xxx")
+    console.process.send_signal(signal.SIGSTOP)  # the search cannot end before it is stopped
+    console.enter("[name=text]", "needle")
+    console.click(".search button", "Stop")
+    console.shows(PROGRESS, "Stopped: 0 matches")
+    console.process.send_signal(signal.SIGCONT)
+    while console.texts(".search button"):  # on a slow machine, it pauses
+        console.click(".search button", "Continue")
+        until("the search ends", lambda: console.texts(".search button") != ["Stop"])
+    console.shows(PROGRESS, "Complete: 4 matches in 1,000 of 1,000 offsets")
 
 
 @pytest.mark.slow
@@ -532,6 +646,7 @@ def test_apache_kafka(browser, tmp_path):
     for path, parameters, selector, expected in [
         ("", {}, ".verdict h1", ["Healthy"]),
         ("records", {"topic": "orders"}, VALUES, values(range(59, 9, -1))),
+        ("records", {"topic": "orders", "text": "r 5"}, VALUES, values([*range(59, 49, -1), 5])),
         ("partitions", {"topic": "orders"}, ".stack > .card td:last-child", ["20"] * 3),
         ("settings", {"topic": "orders"}, "tbody tr:first-child td", ["retention.ms", "-1", "topic"]),
         ("group", {"group": "readers"}, "td.number", ["0", "5", "15"]),
@@ -540,3 +655,5 @@ def test_apache_kafka(browser, tmp_path):
         console.open(path, **parameters)
         console.shows(selector, expected)
         console.check_page(f"kafka-{path or 'overview'}")
+    until("the topic has a size", lambda: console.data("topic", topic="orders")["topic"]["size"]["allReplicasBytes"])
+    check_marks(console, node)

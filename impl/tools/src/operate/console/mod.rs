@@ -11,6 +11,7 @@ mod overview;
 mod query;
 mod records;
 mod routes;
+mod sizes;
 mod timeline;
 mod topics;
 
@@ -208,9 +209,11 @@ impl Server {
             Err(error) => return error,
         };
         let site = Site::new(&cluster, self.access);
+        let sizes = Box::pin(site.sizes.run(&site.monitor, &cluster.options));
         let tasks = async {
             tokio::select! {
                 never = site.monitor.run(&cluster) => match never {},
+                never = sizes => match never {},
                 never = http::serve(listener, &site) => match never {},
             }
         };

@@ -13,7 +13,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 use super::Cluster;
-use crate::operate::survey::{BrokerState, Limits, Survey, Surveyor};
+use crate::operate::survey::{Broker, BrokerState, Limits, Survey, Surveyor};
 
 /// Delay between two surveys.
 const SURVEY_PAUSE: Duration = Duration::from_secs(2);
@@ -134,8 +134,12 @@ impl Monitor {
 }
 
 fn online_brokers(survey: &Survey) -> Vec<HostPort> {
-    let online = survey.brokers.iter().filter(|broker| broker.state == BrokerState::Online);
-    online.filter_map(|broker| address(broker.address.as_deref()?).ok()).collect()
+    survey.brokers.iter().filter_map(online_address).collect()
+}
+
+/// Returns the address of a broker, if it has responded and is not fenced.
+pub(super) fn online_address(broker: &Broker) -> Option<HostPort> {
+    address(broker.address.as_deref()?).ok().filter(|_| broker.state == BrokerState::Online)
 }
 
 /// Returns a client that gives up early, because the page repeats its requests.

@@ -11,17 +11,21 @@ use super::access::Access;
 use super::http::{HttpError, Response};
 use super::monitor::Monitor;
 use super::query::Query;
+use super::records::Search;
+use super::sizes::SizeMonitor;
 use super::timeline::Timeline;
 use super::{Cluster, groups, overview, records, topics};
 
 /// Maximum number of lists of records that are read at the same time. Each may hold a large batch.
 const MAX_LISTS: usize = 4;
+/// Maximum number of searches at the same time. They take longer, and must not hold up the lists.
+const MAX_SEARCHES: usize = 2;
 /// Maximum number of whole records in memory. Each remains there until its client has received it.
 const MAX_WHOLE_RECORDS: usize = 4;
 
 const SCRIPT: &str = "text/javascript";
 /// The path, the media type and the content of each file of the page.
-const FILES: [(&str, &str, &str); 16] = [
+const FILES: [(&str, &str, &str); 17] = [
     ("/", "text/html", include_str!("page/index.html")),
     ("/icon.svg", "image/svg+xml", include_str!("page/icon.svg")),
     ("/style.css", "text/css", include_str!("page/style.css")),
@@ -35,6 +39,7 @@ const FILES: [(&str, &str, &str); 16] = [
     ("/plot.js", SCRIPT, include_str!("page/plot.js")),
     ("/record.js", SCRIPT, include_str!("page/record.js")),
     ("/records.js", SCRIPT, include_str!("page/records.js")),
+    ("/search.js", SCRIPT, include_str!("page/search.js")),
     ("/timeline.js", SCRIPT, include_str!("page/timeline.js")),
     ("/topics.js", SCRIPT, include_str!("page/topics.js")),
     ("/widgets.js", SCRIPT, include_str!("page/widgets.js")),
@@ -43,9 +48,11 @@ const FILES: [(&str, &str, &str); 16] = [
 /// The state that all requests share.
 pub(super) struct Site {
     pub(super) monitor: Monitor,
+    pub(super) sizes: SizeMonitor,
     access: Access,
     timeline: Mutex<Timeline>,
     list_permits: Semaphore,
+    search_permits: Semaphore,
     record_permits: Arc<Semaphore>,
 }
 
@@ -53,9 +60,11 @@ impl Site {
     pub(super) fn new(cluster: &Cluster, access: Access) -> Self {
         Self {
             monitor: Monitor::new(),
+            sizes: SizeMonitor::default(),
             access,
             timeline: Mutex::new(Timeline::new(cluster)),
             list_permits: Semaphore::new(MAX_LISTS),
+            search_permits: Semaphore::new(MAX_SEARCHES),
             record_permits: Arc::new(Semaphore::new(MAX_WHOLE_RECORDS)),
         }
     }
@@ -91,12 +100,15 @@ impl Site {
         match name {
             "health" => Ok(overview::health(survey)),
             "overview" => Ok(overview::describe(survey, &self.monitor.history())),
-            "topics" => topics::list(survey, query),
-            "topic" => topics::describe(&snapshot, query).await,
+            "topics" => topics::list(survey, &self.sizes.latest(), query),
+            "topic" => topics::describe(&snapshot, &self.sizes.latest(), query).await,
             "settings" => topics::settings(&snapshot, query).await,
             "records" => {
-                let _permit = self.list_permits.acquire().await;
-                records::list(&snapshot, query).await
+                let search = Search::parse(query)?;
+                let permits =
+                    if search.is_some() { &self.search_permits } else { &self.list_permits };
+                let _permit = permits.acquire().await;
+                records::list(&snapshot, query, search.as_ref()).await
             }
             "record" => records::describe(&snapshot, query).await,
             "groups" => groups::list(survey, query),

@@ -17,6 +17,7 @@ use super::groups;
 use super::http::HttpError;
 use super::monitor::Snapshot;
 use super::query::Query;
+use super::sizes::Sizes;
 use crate::operate::survey::{Partition, PartitionState, Survey, Topic};
 
 /// The type of a topic as a resource of configurations.
@@ -25,17 +26,18 @@ pub(super) const TOPIC_RESOURCE: i8 = 2;
 const MAX_GROUPS: usize = 100;
 
 /// Returns a page of the topics that match a filter.
-pub(super) fn list(survey: &Survey, query: &Query) -> Result<Value, HttpError> {
+pub(super) fn list(survey: &Survey, sizes: &Sizes, query: &Query) -> Result<Value, HttpError> {
     require_topics(survey)?;
     let matches = query.filter();
     let mut topics: Vec<&Topic> = survey.topics.iter().filter(|it| matches(&it.name)).collect();
     match query.get("sort") {
         Some("rate") => sort_by_rate(&mut topics),
         Some("partitions") => topics.sort_by_key(|topic| Reverse(topic.partitions.len())),
+        Some("size") => topics.sort_by_cached_key(|topic| Reverse(sizes.of_topic(topic).bytes)),
         Some("state") => topics.sort_by_cached_key(|topic| Reverse(severity(worst_state(topic)))),
         _ => topics.sort_by_key(|topic| topic.internal),
     }
-    Ok(query.page(&topics)?.to_json(|topic| summary(topic)))
+    Ok(query.page(&topics)?.to_json(|topic| summary_with_size(topic, sizes)))
 }
 
 /// Fails if the survey has reached no broker. An empty table would look like an empty cluster.
@@ -71,6 +73,12 @@ pub(super) fn summary(topic: &Topic) -> Value {
     })
 }
 
+fn summary_with_size(topic: &Topic, sizes: &Sizes) -> Value {
+    let mut row = summary(topic);
+    row["size"] = json!(sizes.of_topic(topic));
+    row
+}
+
 fn worst_state(topic: &Topic) -> PartitionState {
     let states = topic.partitions.iter().map(|partition| partition.state);
     states.max_by_key(|state| severity(*state)).unwrap_or(PartitionState::Healthy)
@@ -98,7 +106,11 @@ pub(super) fn selected<'a>(survey: &'a Survey, query: &Query) -> Result<&'a Topi
 }
 
 /// Returns a page of a topic's partitions, and the groups that read the topic.
-pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value, HttpError> {
+pub(super) async fn describe(
+    snapshot: &Snapshot,
+    sizes: &Sizes,
+    query: &Query,
+) -> Result<Value, HttpError> {
     let Snapshot { survey, client } = snapshot;
     let topic = selected(survey, query)?;
     let page = query.page(&topic.partitions)?;
@@ -111,6 +123,7 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
         let start = starts.get(&(name.clone(), partition.index)).and_then(|it| it.as_ref().ok());
         let mut row = json!(partition);
         row["startOffset"] = json!(start);
+        row["size"] = json!(sizes.of_partition(&topic.name, partition));
         row
     };
     let readers = survey.groups.iter();
@@ -118,7 +131,7 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
     let readers: Vec<Value> = readers.take(MAX_GROUPS).map(groups::summary).collect();
     Ok(json!({
         "timeMs": survey.time_ms,
-        "topic": summary(topic),
+        "topic": summary_with_size(topic, sizes),
         "partitions": page.to_json(row),
         "groups": readers,
     }))

@@ -4,7 +4,7 @@ import { errorNotice, request } from "./api.js";
 import { decode, preview, render } from "./bytes.js";
 import { element, update } from "./dom.js";
 import { count, dateTime, size } from "./format.js";
-import { note, omitted } from "./widgets.js";
+import { badge, note, omitted } from "./widgets.js";
 
 /** @typedef {import("./bytes.js").Field} Field */
 
@@ -12,6 +12,25 @@ import { note, omitted } from "./widgets.js";
 const FIRST_LENGTH = 16 << 10;
 /** Time for the browser to start a download. */
 const DOWNLOAD_MS = 60_000;
+/**
+ * The mark in the list, if any, and the explanation for each outcome of a transaction.
+ * @type {Record<string, {mark?: [import("./widgets.js").Tone, string], text: string}>}
+ */
+const OUTCOMES = {
+  committed: { text: "Its transaction was committed." },
+  aborted: {
+    mark: ["bad", "aborted"],
+    text: "Its transaction was aborted. Consumers with read_committed skip it.",
+  },
+  open: {
+    mark: ["doubt", "open"],
+    text: "Its transaction is open. Consumers with read_committed wait for its end.",
+  },
+  unknown: {
+    mark: ["plain", "outcome unknown"],
+    text: "Its transaction may be aborted. The broker reports that when earlier ones have ended.",
+  },
+};
 
 export class RecordRow {
   /**
@@ -42,6 +61,8 @@ export class RecordRow {
     const parameters = { topic: this.page.parameters.topic, partition, offset };
     try {
       this.whole = await request("record", parameters, this.page.signal);
+      // The transaction may have ended since the list was read.
+      this.record.transaction = this.whole.transaction;
     } catch (error) {
       this.error = error;
     }
@@ -49,13 +70,14 @@ export class RecordRow {
   }
 
   draw() {
-    const { timestamp, partition, offset, key, value } = this.record;
+    const { timestamp, partition, offset, key, value, transaction } = this.record;
+    const mark = OUTCOMES[transaction]?.mark;
     const summary = element("summary.columns", {}, [
       element("span.time", {}, dateTime(timestamp)),
       element("span.partition.number", {}, partition),
       element("span.offset.number", {}, offset),
       element("code.key", {}, this.line(key)),
-      element("code.value", {}, this.line(value)),
+      element("code.value", {}, mark && badge(...mark), this.line(value)),
       element("span.size.number", {}, size(value?.size)),
     ]);
     update(this.element, [summary, this.element.open && element("div.whole", {}, this.details())]);
@@ -70,13 +92,13 @@ export class RecordRow {
   details() {
     if (this.error) return errorNotice(this.error);
     if (!this.whole) return note("Loading…");
-    const { headers, transactional } = this.whole;
+    const { headers, transaction } = this.whole;
     const header = (/** @type {{key: Field, value: Field | null}} */ { key, value }) => [
       element("dt", {}, preview(key, "auto")),
       element("dd", {}, this.line(value)),
     ];
     return [
-      transactional && note("Written in a transaction, which may be open or aborted."),
+      transaction && note(OUTCOMES[transaction].text),
       this.field("key", "Key"),
       this.field("value", "Value"),
       headers.total > 0 && [

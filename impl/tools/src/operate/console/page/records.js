@@ -1,9 +1,10 @@
-// The records of a topic: the last ones, or those from an offset or a time.
+// The records of a topic: the last ones, or those from an offset or a time, and searches in them.
 
 import { errorNotice, remember, repeat, request } from "./api.js";
 import { element, update } from "./dom.js";
 import { dateTime } from "./format.js";
 import { RecordRow } from "./record.js";
+import { Search } from "./search.js";
 import { showTopicHeading } from "./topics.js";
 import { empty } from "./widgets.js";
 
@@ -46,17 +47,22 @@ function toolbar(page, reload, redraw) {
     offset: element("input", { name: "offset", ...whole, value: parameters.offset ?? 0 }),
     time: element("input", { name: "time", type: "datetime-local", step: 1, value: time }),
     partition: element("input", { name: "partition", ...whole, value: parameters.partition }),
+    key: element("input", { name: "key", type: "search", value: parameters.key }),
+    text: element("input", { name: "text", type: "search", value: parameters.text }),
     format: element("select", { name: "format" }, options(FORMATS, parameters.format)),
     follow: element("input", { name: "follow", type: "checkbox", checked: parameters.follow }),
   };
   inputs.partition.placeholder = "all";
+  inputs.key.placeholder = "is exactly";
+  inputs.text.placeholder = "in key, value or headers";
+  const canFollow = () => inputs.start.value === "last" && !inputs.key.value && !inputs.text.value;
   const label = (/** @type {keyof typeof inputs} */ name) =>
     element(`label.${name}`, {}, element("span", {}, name), inputs[name]);
   const labels = { offset: label("offset"), time: label("time"), follow: label("follow") };
   const showInputs = () => {
     labels.offset.hidden = inputs.start.value !== "offset";
     labels.time.hidden = inputs.start.value !== "time";
-    labels.follow.hidden = inputs.start.value !== "last";
+    labels.follow.hidden = !canFollow();
   };
   const apply = (/** @type {Event} */ event) => {
     event.preventDefault();
@@ -67,8 +73,10 @@ function toolbar(page, reload, redraw) {
       offset: start === "offset" ? inputs.offset.value : "",
       time: start === "time" ? inputs.time.value : "",
       partition: inputs.partition.value,
+      key: inputs.key.value,
+      text: inputs.text.value,
       format: inputs.format.value === "auto" ? "" : inputs.format.value,
-      follow: start === "last" && inputs.follow.checked ? "yes" : "",
+      follow: canFollow() && inputs.follow.checked ? "yes" : "",
     });
     // The records stay when the user stops following, or changes the format.
     const hasStopped = event.target === inputs.follow && !inputs.follow.checked;
@@ -77,8 +85,8 @@ function toolbar(page, reload, redraw) {
   };
   showInputs();
   return element("form.toolbar", { onchange: apply, onsubmit: apply, novalidate: true }, [
-    [label("start"), labels.offset, labels.time, label("partition"), label("format")],
-    labels.follow,
+    [label("start"), labels.offset, labels.time, label("partition")],
+    [label("key"), label("text"), label("format"), labels.follow],
     element("button.reload", {}, "Reload"),
   ]);
 }
@@ -98,10 +106,11 @@ class RecordList {
     this.page = page;
     this.controller = new AbortController();
     this.signal = AbortSignal.any([page.signal, this.controller.signal]);
-    const { start, offset, time } = page.parameters;
+    const { start, offset, time, key, text } = page.parameters;
     const timeMs = Math.max(Date.parse(time) || 0, 0);
     /** The parameters of the first request, if the list has the oldest record first. */
     this.from = { offset: { offset: offset ?? 0 }, time: { time: timeMs } }[start];
+    this.search = key || text ? new Search({ key, text }) : null;
     /** @type {RecordRow[]} */
     this.rows = [];
     /** @type {Cursor} The position after the last row. */
@@ -116,6 +125,12 @@ class RecordList {
     const titles = ["Time", "Partition", "Offset", "Key", "Value", "Size"];
     const head = titles.map((title) => element(`span.${title.toLowerCase()}`, {}, title));
     target.replaceChildren(this.notices, element("div.columns", {}, head), this.body, this.footer);
+    if (this.search) {
+      target.prepend(this.search.element);
+      update(this.footer, null);
+      this.search.start(this.signal, (signal) => this.searchOnce(signal));
+      return;
+    }
     repeat(this.signal, async () => {
       if (!this.isLoaded) await this.loadFirst();
       else if (page.parameters.follow && !this.from) await this.follow();
@@ -125,15 +140,18 @@ class RecordList {
   /**
    * Requests records and displays any errors. Returns `null` if there is no result.
    * @param {import("./api.js").Parameters} position
+   * @param {AbortSignal} signal
    */
-  async request(position) {
+  async request(position, signal = this.signal) {
     const { topic, partition } = this.page.parameters;
     try {
-      const result = await request("records", { topic, partition, ...position }, this.signal);
-      update(this.notices, warnings(result));
+      const parameters = { topic, partition, ...this.search?.terms, ...position };
+      const result = await request("records", parameters, signal);
+      // A search shows its progress instead.
+      update(this.notices, warnings(result.errors, result.isCutShort && !this.search));
       return result;
     } catch (error) {
-      update(this.notices, errorNotice(error));
+      if (!signal.aborted) update(this.notices, errorNotice(error));
       return null;
     }
   }
@@ -149,10 +167,27 @@ class RecordList {
     this.append(result);
   }
 
+  /** Returns the parameters for the records after the last row. */
+  further() {
+    return { [this.from ? "after" : "before"]: encode(this.next) };
+  }
+
+  /**
+   * Sends the next request of a search, and returns its result.
+   * @param {AbortSignal} signal
+   */
+  async searchOnce(signal) {
+    const result = await this.request(this.isLoaded ? this.further() : (this.from ?? {}), signal);
+    if (!result) return null;
+    this.isLoaded ||= Object.keys(result.next).length > 0;
+    this.append(result);
+    return result;
+  }
+
   /** @param {HTMLButtonElement} button */
   async loadMore(button) {
     button.disabled = true;
-    const result = await this.request({ [this.from ? "after" : "before"]: encode(this.next) });
+    const result = await this.request(this.further());
     button.disabled = false;
     if (result) this.append(result);
   }
@@ -206,6 +241,7 @@ class RecordList {
   }
 
   drawFooter() {
+    if (this.search) return;
     const isFollowing = this.page.parameters.follow && !this.from;
     const none = isFollowing ? "Waiting for records…" : "No records.";
     const onclick = (/** @type {any} */ event) => this.loadMore(event.currentTarget);
@@ -219,9 +255,10 @@ class RecordList {
 
 /**
  * Returns a notice for each reason why a result lacks records.
- * @param {{errors: Record<string, string>, isCutShort: boolean}} result
+ * @param {Record<string, string>} errors
+ * @param {boolean} isCutShort
  */
-function warnings({ errors, isCutShort }) {
+function warnings(errors, isCutShort) {
   /** @type {Map<string, string[]>} */
   const partitions = new Map();
   for (const [partition, message] of Object.entries(errors)) {

@@ -2,13 +2,19 @@
 
 import { href, live } from "./api.js";
 import { element } from "./dom.js";
-import { count, known, number } from "./format.js";
+import { count, known, number, size } from "./format.js";
 import { collect, plot } from "./plot.js";
 import { GROUP_COLUMNS, TOPIC_COLUMNS } from "./widgets.js";
 import { badge, card, empty, filterInput, pager, partitionBadge, table, tabs } from "./widgets.js";
 
 /** @typedef {import("./api.js").Page} Page */
 /** @typedef {import("./widgets.js").Column} Column */
+
+/** @type {Column[]} */
+const SIZE_COLUMNS = [
+  { title: "Size", kind: "number", sort: "size", cell: (row) => size(row.size.bytes) },
+  { title: "All replicas", kind: "number", cell: (row) => size(row.size.allReplicasBytes) },
+];
 
 /** @type {Column[]} */
 const SETTING_COLUMNS = [
@@ -23,7 +29,7 @@ export function showTopics(page) {
   page.root.append(element("div.heading", {}, element("h1", {}, "Topics"), filter));
   const refresh = live(page, "topics", (topics) => {
     if (topics.total > 0) {
-      const rows = table(TOPIC_COLUMNS, topics.rows, page);
+      const rows = table([...TOPIC_COLUMNS, ...SIZE_COLUMNS], topics.rows, page);
       return card(count(topics.total, "topic"), rows, pager(page, topics));
     }
     const command = element("code", {}, "kraftig topics --create");
@@ -57,7 +63,7 @@ export function showPartitions(page) {
         card("Groups that read this topic", readers),
       ]),
       card(
-        count(partitions.total, "partition"),
+        [count(partitions.total, "partition"), element("small", {}, size(topic.size.bytes))],
         table(partitionColumns(topic.name), partitions.rows),
         pager(page, partitions),
       ),
@@ -77,6 +83,7 @@ function partitionColumns(topic) {
     { title: "Leader", cell: ({ leader }) => known(leader) },
     { title: "Replicas", cell: ({ replicas }) => replicas.join(", ") },
     { title: "In sync", cell: ({ isr }) => isr.join(", ") || "–" },
+    ...SIZE_COLUMNS,
     { title: "Start offset", kind: "number", cell: ({ startOffset }) => number(startOffset) },
     { title: "End offset", kind: "number", cell: ({ endOffset }) => number(endOffset) },
   ];

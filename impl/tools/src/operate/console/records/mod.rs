@@ -5,6 +5,8 @@
 
 mod reader;
 mod scan;
+mod search;
+mod transactions;
 
 use std::collections::BTreeMap;
 
@@ -16,6 +18,7 @@ use serde_json::{Value, json};
 
 use self::reader::{Detail, Reader};
 use self::scan::{Direction, Scan};
+pub(super) use self::search::Search;
 use super::http::HttpError;
 use super::monitor::Snapshot;
 use super::query::{Query, missing};
@@ -35,8 +38,13 @@ type Errors = BTreeMap<i32, String>;
 /// Returns the start of some records.
 ///
 /// With `offset`, `time` or the cursor `after`, they are the first records from there on. Otherwise
-/// they are the last ones between the cursors `since` and `before`, the newest first.
-pub(super) async fn list(snapshot: &Snapshot, query: &Query) -> Result<Value, HttpError> {
+/// they are the last ones between the cursors `since` and `before`, the newest first. With a
+/// `search`, only its matches are returned.
+pub(super) async fn list(
+    snapshot: &Snapshot,
+    query: &Query,
+    search: Option<&Search>,
+) -> Result<Value, HttpError> {
     let topic = topics::selected(&snapshot.survey, query)?;
     let (offline, online): (Vec<&Partition>, Vec<&Partition>) = selected_partitions(topic, query)?
         .iter()
@@ -68,7 +76,8 @@ pub(super) async fn list(snapshot: &Snapshot, query: &Query) -> Result<Value, Ht
         Some((*index, Scan::new(start.min(end)..end, direction)))
     };
     let scans = offsets.partitions.iter().filter_map(scan).collect();
-    let reader = Reader::new(&snapshot.client, offsets.topic, Detail::PREVIEW, scans).await?;
+    let reader =
+        Reader::new(&snapshot.client, offsets.topic, Detail::PREVIEW, search, scans).await?;
     let mut result = reader.read(MAX_RECORDS).await?;
     result.errors.extend(offsets.errors);
     Ok(json!({
@@ -76,6 +85,9 @@ pub(super) async fn list(snapshot: &Snapshot, query: &Query) -> Result<Value, Ht
         "next": result.next,
         "hasMore": result.has_more,
         "isCutShort": result.is_cut_short,
+        "readOffsets": result.read_offsets,
+        "remainingOffsets": result.remaining_offsets,
+        "fetchedBytes": result.fetched_bytes,
         "errors": result.errors,
         "ends": ends,
     }))
@@ -87,7 +99,7 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
     let index: i32 = query.number("partition")?.ok_or_else(|| missing("partition"))?;
     let offset: i64 = query.number("offset")?.ok_or_else(|| missing("offset"))?;
     let scan = Scan::new(offset..offset.saturating_add(1), Direction::Forward);
-    let reader = Reader::new(&snapshot.client, topic, Detail::WHOLE, [(index, scan)].into());
+    let reader = Reader::new(&snapshot.client, topic, Detail::WHOLE, None, [(index, scan)].into());
     let mut result = reader.await?.read(1).await?;
     if let Some(error) = result.errors.remove(&index) {
         return Err(HttpError::new(Status::BadGateway, error));

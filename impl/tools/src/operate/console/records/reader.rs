@@ -7,14 +7,16 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use kraftig_client::{Client, Error, Partition, Results, check};
-use kraftig_wire::batch::{BatchError, BatchHeader, Record, StoredHeader};
+use kraftig_wire::batch::{BatchError, Record, StoredHeader};
 use kraftig_wire::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
-use kraftig_wire::messages::fetch_response::FetchResponse;
+use kraftig_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use kraftig_wire::{Str, Uuid};
 use serde_json::{Value, json};
 use tokio::task::yield_now;
 
 use super::scan::{Row, Scan};
+use super::search::Search;
+use super::transactions::{self, OpenTransactions, Outcome, Outcomes};
 use super::{Cursor, Errors};
 use crate::operate::console::topics;
 
@@ -42,7 +44,7 @@ impl Detail {
     pub(super) const PREVIEW: Self = Self { max_field_bytes: 256, max_headers: 0 };
     pub(super) const WHOLE: Self = Self { max_field_bytes: 16 << 20, max_headers: 100 };
 
-    fn to_json(self, partition: i32, batch: &BatchHeader, record: &Record<'_>) -> Value {
+    fn to_json(self, partition: i32, record: &Record<'_>, outcome: Option<Outcome>) -> Value {
         let headers = record.headers.iter().take(self.max_headers).map(|header| {
             json!({
                 "key": field(Some(header.key), MAX_HEADER_BYTES),
@@ -57,7 +59,7 @@ impl Detail {
             "key": field(record.key, self.max_field_bytes),
             "value": field(record.value, self.max_field_bytes),
             "headers": { "total": record.headers.len(), "rows": headers },
-            "transactional": batch.is_transactional(),
+            "transaction": outcome,
         })
     }
 }
@@ -80,6 +82,11 @@ pub(super) struct Listing {
     /// Whether a limit was reached, so that records of some partitions may belong among these.
     pub(super) is_cut_short: bool,
     pub(super) errors: Errors,
+    /// Number of offsets by which the position has moved, in all partitions.
+    pub(super) read_offsets: i64,
+    /// Number of offsets beyond the position.
+    pub(super) remaining_offsets: i64,
+    pub(super) fetched_bytes: usize,
 }
 
 pub(super) struct Reader<'a> {
@@ -87,9 +94,13 @@ pub(super) struct Reader<'a> {
     topic: Str,
     topic_id: Uuid,
     detail: Detail,
+    search: Option<&'a Search>,
     /// The partitions without an error.
     scans: BTreeMap<i32, Scan<Value>>,
-    fetched_bytes: usize,
+    /// The last stable offsets, from the responses to `read_committed` fetches.
+    last_stable: Cursor,
+    /// For the partitions that are read beyond their last stable offset.
+    open_transactions: BTreeMap<i32, OpenTransactions>,
     deadline: Instant,
     listing: Listing,
 }
@@ -99,6 +110,7 @@ impl<'a> Reader<'a> {
         client: &'a Client,
         topic: Str,
         detail: Detail,
+        search: Option<&'a Search>,
         scans: BTreeMap<i32, Scan<Value>>,
     ) -> Result<Self, Error> {
         let ids = topics::names_by_id(client, Some(&topic)).await?;
@@ -107,8 +119,10 @@ impl<'a> Reader<'a> {
             topic,
             topic_id: ids.into_keys().next().unwrap_or_default(),
             detail,
+            search,
             scans,
-            fetched_bytes: 0,
+            last_stable: Cursor::new(),
+            open_transactions: BTreeMap::new(),
             deadline: Instant::now() + MAX_DURATION,
             listing: Listing::default(),
         })
@@ -116,6 +130,7 @@ impl<'a> Reader<'a> {
 
     /// Reads up to `count` records.
     pub(super) async fn read(mut self, count: usize) -> Result<Listing, Error> {
+        let total_offsets = self.remaining_offsets();
         while self.listing.records.len() < count {
             let needed = count - self.listing.records.len();
             let scans = self.scans.iter_mut();
@@ -123,8 +138,9 @@ impl<'a> Reader<'a> {
                 .filter_map(|(index, scan)| Some((*index, scan.next_fetch(needed)?)))
                 .collect();
             if !offsets.is_empty() {
-                if self.fetched_bytes < MAX_FETCHED_BYTES && Instant::now() < self.deadline {
-                    self.fetch(&offsets, needed).await?;
+                if self.listing.fetched_bytes < MAX_FETCHED_BYTES && Instant::now() < self.deadline
+                {
+                    self.fetch(offsets, needed).await?;
                     continue;
                 }
                 self.listing.is_cut_short = true;
@@ -135,22 +151,47 @@ impl<'a> Reader<'a> {
         }
         self.listing.next.extend(self.scans.iter().map(|(index, scan)| (*index, scan.position())));
         self.listing.has_more = self.scans.values().any(Scan::has_more);
+        self.listing.remaining_offsets += self.remaining_offsets();
+        self.listing.read_offsets = total_offsets - self.listing.remaining_offsets;
         Ok(self.listing)
     }
 
-    /// Fetches partitions from these offsets, and adds the records to their scans.
-    async fn fetch(&mut self, offsets: &Cursor, needed: usize) -> Result<(), Error> {
+    fn remaining_offsets(&self) -> i64 {
+        self.scans.values().map(Scan::remaining).fold(0, i64::saturating_add)
+    }
+
+    /// Fetches some of these partitions from their offsets, and adds the records to their scans.
+    ///
+    /// Only a `read_committed` fetch lists the aborted transactions, but it ends at the last stable
+    /// offset. The partitions beyond that offset are fetched when no others remain.
+    async fn fetch(&mut self, mut offsets: Cursor, needed: usize) -> Result<(), Error> {
+        let is_stable =
+            |index: &i32, offset: i64| self.last_stable.get(index).is_none_or(|end| offset < *end);
+        let read_committed = offsets.iter().any(|(index, offset)| is_stable(index, *offset));
+        if read_committed {
+            offsets.retain(|index, offset| is_stable(index, *offset));
+        } else {
+            self.find_open_transactions(&offsets).await;
+        }
         let mut has_progress = false;
-        for ((_, index), result) in self.send(offsets).await? {
+        for ((_, index), result) in self.send(&offsets, read_committed).await? {
             if has_progress && Instant::now() >= self.deadline {
                 break;
             }
             let Some(mut scan) = self.scans.remove(&index) else { continue };
             let before = scan.wanted(needed);
             let added = match result {
-                Ok(bytes) => {
-                    self.fetched_bytes += bytes.len();
-                    self.add_batches(index, &mut scan, bytes, needed).await.map_err(|error| {
+                Ok(data) => {
+                    self.listing.fetched_bytes += data.records.as_ref().map_or(0, Bytes::len);
+                    let outcomes = if read_committed {
+                        self.last_stable.insert(index, data.last_stable_offset);
+                        Outcomes::stable(&data)
+                    } else {
+                        Outcomes::unstable(&data, self.open_transactions.get(&index))
+                    };
+                    let bytes = data.records.unwrap_or_default();
+                    let added = self.add_batches(index, &mut scan, bytes, &outcomes, needed).await;
+                    added.map_err(|error| {
                         format!("Cannot read a batch after offset {}: {error}", before.start)
                     })
                 }
@@ -159,6 +200,7 @@ impl<'a> Reader<'a> {
             has_progress |= added.is_err() || scan.wanted(needed) != before;
             if let Err(message) = added {
                 self.listing.next.insert(index, scan.position());
+                self.listing.remaining_offsets += scan.remaining();
                 self.listing.errors.insert(index, message);
             } else {
                 self.scans.insert(index, scan);
@@ -166,15 +208,29 @@ impl<'a> Reader<'a> {
         }
         // A response has at least one batch if any of its partitions has one.
         if !has_progress {
-            for (_, scan) in self.scans.iter_mut().filter(|(index, _)| offsets.contains_key(index))
-            {
-                scan.skip_to(i64::MAX);
+            for (index, scan) in &mut self.scans {
+                if offsets.contains_key(index) {
+                    let end = self.last_stable.get(index).filter(|_| read_committed);
+                    scan.skip_to(end.copied().unwrap_or(i64::MAX));
+                }
             }
         }
         Ok(())
     }
 
-    async fn send(&self, offsets: &Cursor) -> Result<Results<Bytes>, Error> {
+    /// Requests the open transactions of these partitions, once for each.
+    async fn find_open_transactions(&mut self, offsets: &Cursor) {
+        let is_new = |index: &i32| !self.open_transactions.contains_key(index);
+        let indexes: Vec<i32> = offsets.keys().copied().filter(is_new).collect();
+        let found = transactions::find_open(self.client, &self.topic, &indexes).await;
+        self.open_transactions.extend(found);
+    }
+
+    async fn send(
+        &self,
+        offsets: &Cursor,
+        read_committed: bool,
+    ) -> Result<Results<PartitionData>, Error> {
         let share = (FETCH_BYTES / offsets.len()).clamp(MIN_PARTITION_BYTES, MAX_PARTITION_BYTES);
         let partition = |(_, index): &Partition| FetchPartition {
             partition: *index,
@@ -184,6 +240,7 @@ impl<'a> Reader<'a> {
         };
         let request = |partitions: &[Partition]| FetchRequest {
             max_bytes: FETCH_BYTES as i32,
+            isolation_level: read_committed.into(),
             topics: vec![FetchTopic {
                 topic: self.topic.clone(),
                 topic_id: self.topic_id,
@@ -194,9 +251,8 @@ impl<'a> Reader<'a> {
         let results = |response: FetchResponse| {
             let partitions = response.responses.into_iter().flat_map(|topic| topic.partitions);
             let results = partitions.map(|data| {
-                let records = data.records.unwrap_or_default();
-                let result = check(data.error_code, None).map(|()| records);
-                ((self.topic.clone(), data.partition_index), result)
+                let partition = (self.topic.clone(), data.partition_index);
+                (partition, check(data.error_code, None).map(|()| data))
             });
             results.collect::<Vec<_>>()
         };
@@ -209,8 +265,10 @@ impl<'a> Reader<'a> {
         index: i32,
         scan: &mut Scan<Value>,
         mut rest: Bytes,
+        outcomes: &Outcomes<'_>,
         needed: usize,
     ) -> Result<(), BatchError> {
+        let mut is_first = true;
         while !scan.wanted(needed).is_empty() {
             let header = match StoredHeader::parse(&rest) {
                 Ok(header) if header.size() <= rest.len() => header,
@@ -221,12 +279,19 @@ impl<'a> Reader<'a> {
             let bytes = rest.split_to(header.size());
             header.verify_crc(&bytes)?;
             let batch = header.to_batch(&bytes, MAX_BATCH_BYTES)?;
+            if is_first && self.search.is_some() {
+                scan.fit_window(batch.header().base_offset);
+            }
+            is_first = false;
             if !batch.header().is_control() {
+                let outcome = outcomes.of(batch.header());
                 for record in &batch.records(MAX_BATCH_BYTES)? {
                     let record = record?;
                     let Record { offset, timestamp, .. } = record;
-                    if scan.wanted(needed).contains(&offset) {
-                        let record = self.detail.to_json(index, batch.header(), &record);
+                    if scan.wanted(needed).contains(&offset)
+                        && self.search.is_none_or(|search| search.matches(&record))
+                    {
+                        let record = self.detail.to_json(index, &record, outcome);
                         scan.add(Row { offset, timestamp, record }, needed);
                     }
                 }

@@ -2,10 +2,14 @@
 //!
 //! Kafka only reads forward. A backward scan therefore reads windows of offsets, the newest first.
 //! The first window has one offset, because records may be large. Each further one is twice as
-//! wide, which also crosses the gaps of a compacted log in a few steps.
+//! wide, which also crosses the gaps of a compacted log in a few steps. A search reads
+//! many records for each that it adds, and so has [other windows](Scan::fit_window).
 
 use std::collections::VecDeque;
 use std::ops::Range;
+
+/// The factor by which the windows of a search grow.
+const SEARCH_GROWTH: i64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Direction {
@@ -31,6 +35,8 @@ pub(super) struct Scan<T> {
     width: i64,
     /// Whether the current window has had a record.
     has_records: bool,
+    /// Whether [`Self::fit_window`] has set the width.
+    is_search: bool,
     /// The fetched records that have not been taken, by offset.
     rows: VecDeque<Row<T>>,
 }
@@ -41,7 +47,15 @@ impl<T> Scan<T> {
             Direction::Forward => (offsets, 0..0),
             Direction::Backward => (0..0, offsets),
         };
-        Self { direction, window, earlier, width: 1, has_records: false, rows: VecDeque::new() }
+        Self {
+            direction,
+            window,
+            earlier,
+            width: 1,
+            has_records: false,
+            is_search: false,
+            rows: VecDeque::new(),
+        }
     }
 
     /// Returns the offset to fetch, if the next record is unknown. `needed` is the maximum number
@@ -51,7 +65,8 @@ impl<T> Scan<T> {
             return None;
         }
         if self.window.is_empty() && !self.earlier.is_empty() {
-            let width = if self.has_records { self.width.min(needed as i64) } else { self.width };
+            let is_dense = self.has_records && !self.is_search;
+            let width = if is_dense { self.width.min(needed as i64) } else { self.width };
             let start = self.earlier.end.saturating_sub(width).max(self.earlier.start);
             self.window = start..self.earlier.end;
             self.earlier.end = start;
@@ -59,6 +74,25 @@ impl<T> Scan<T> {
             self.has_records = false;
         }
         (!self.window.is_empty()).then_some(self.window.start)
+    }
+
+    /// Adapts the windows of a backward search to a Fetch response that starts at `base_offset`.
+    ///
+    /// A window is extended to the start of its first batch, so that no batch is read twice.
+    /// Windows grow only until one needs several fetches, because the next request of the page
+    /// repeats an unfinished window.
+    pub(super) fn fit_window(&mut self, base_offset: i64) {
+        if self.earlier.is_empty() {
+            return;
+        }
+        let is_first_fetch = self.window.start == self.earlier.end;
+        if is_first_fetch {
+            self.window.start = base_offset.clamp(self.earlier.start, self.earlier.end);
+            self.earlier.end = self.window.start;
+        }
+        let growth = if is_first_fetch { SEARCH_GROWTH } else { 1 };
+        self.width = (self.window.end - self.earlier.end).saturating_mul(growth);
+        self.is_search = true;
     }
 
     /// Returns the offsets whose records may be added. It is empty if no more are needed.
@@ -120,6 +154,14 @@ impl<T> Scan<T> {
         }
     }
 
+    /// Returns the number of offsets beyond the [position](Self::position).
+    pub(super) fn remaining(&self) -> i64 {
+        match self.direction {
+            Direction::Forward => self.window.end - self.position(),
+            Direction::Backward => self.position() - self.earlier.start,
+        }
+    }
+
     pub(super) fn has_more(&self) -> bool {
         !(self.rows.is_empty() && self.window.is_empty() && self.earlier.is_empty())
     }
@@ -169,6 +211,50 @@ mod tests {
                 assert_eq!(read(&log, 10, Direction::Backward, size).0, reversed);
             }
         }
+    }
+
+    /// Searches a log backward for multiples of `step`, in requests of at most `max_fetches`
+    /// fetches. Each fetch returns one batch of 100 records. Returns the matches, and the number of
+    /// fetches.
+    fn search(end: i64, step: i64, max_fetches: usize) -> (Vec<i64>, usize) {
+        let (mut offsets, mut taken, mut fetches) = (0..end, Vec::new(), 0);
+        while !offsets.is_empty() {
+            let mut scan = Scan::new(offsets.clone(), Direction::Backward);
+            let limit = fetches + max_fetches;
+            for needed in (1..=50).rev() {
+                while let Some(from) = scan.next_fetch(needed).filter(|_| fetches < limit) {
+                    fetches += 1;
+                    let base_offset = from - from % 100;
+                    scan.fit_window(base_offset);
+                    for offset in base_offset..base_offset + 100 {
+                        if offset % step == 0 && scan.wanted(needed).contains(&offset) {
+                            scan.add(Row { offset, timestamp: 0, record: offset }, needed);
+                        }
+                    }
+                    scan.skip_to(base_offset + 100);
+                }
+                taken.extend(scan.take());
+            }
+            assert!(scan.position() < offsets.end, "a request has made no progress");
+            assert_eq!(scan.remaining(), scan.position());
+            offsets.end = scan.position();
+        }
+        (taken, fetches)
+    }
+
+    #[test]
+    fn an_interrupted_search_finds_each_match_once() {
+        for step in [1, 7, 150, 5000] {
+            let expected: Vec<i64> = (0..2345).rev().filter(|offset| offset % step == 0).collect();
+            for max_fetches in [1, 2, 3, 7, 100] {
+                assert_eq!(search(2345, step, max_fetches).0, expected, "{step} {max_fetches}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_search_fetches_each_batch_once() {
+        assert_eq!(search(10_000, 333, 1000).1, 100);
     }
 
     #[test]
