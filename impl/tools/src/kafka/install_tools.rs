@@ -12,7 +12,7 @@ use kraftig_tools_common::output::{Failure, Output, fail};
 
 use crate::kafka::names;
 
-/// The configurations in `config/kraft` of Kafka's archive.
+/// The configurations in `config/kraft` of the archive of Kafka 3, which have static voters.
 const CONFIGS: [(&str, &str); 3] = [
     ("server.properties", include_str!("../../../../config/kraft/server.properties")),
     ("controller.properties", include_str!("../../../../config/kraft/controller.properties")),
@@ -24,7 +24,8 @@ pub(crate) struct InstallTools {
     /// A directory, such as /usr/local/bin. It is created if necessary
     dir: PathBuf,
     /// Arrange DIR like Kafka's archive: the links in bin, and configurations to start from in
-    /// config/kraft. Existing configurations are not changed
+    /// config (dynamic voters, as in Kafka 4) and config/kraft (static voters, as in Kafka 3).
+    /// Existing configurations are not changed
     #[arg(long)]
     with_config: bool,
 }
@@ -60,20 +61,30 @@ fn install_configs(dir: &Path, out: &mut Output) -> Result<(), Failure> {
     let configs = dir.join("config/kraft");
     fs::create_dir_all(&configs).map_err(|error| cannot_create(&configs, &error))?;
     for (name, text) in CONFIGS {
-        let path = configs.join(name);
-        match File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes())) {
-            Ok(()) => out.line(path.display()),
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(cannot_create(&path, &error)),
-        }
+        install_config(&configs.join(name), text, out)?;
+        install_config(&dir.join("config").join(name), &with_dynamic_voters(text), out)?;
     }
-    // Confluent's archive has the same files in etc/kafka/kraft.
+    // Confluent's archive has the same files in etc/kafka.
     let etc = dir.join("etc");
     let link = etc.join("kafka");
     match fs::create_dir_all(&etc).and_then(|()| symlink("../config", &link)) {
         Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(cannot_create(&link, &error)),
         _ => Ok(()),
     }
+}
+
+/// Converts one of [`CONFIGS`] to its counterpart in the archive of Kafka 4.
+fn with_dynamic_voters(text: &str) -> String {
+    text.replace("controller.quorum.voters=1@", "controller.quorum.bootstrap.servers=")
+}
+
+fn install_config(path: &Path, text: &str, out: &mut Output) -> Result<(), Failure> {
+    match File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes())) {
+        Ok(()) => out.line(path.display()),
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+        Err(error) => return Err(cannot_create(path, &error)),
+    }
+    Ok(())
 }
 
 /// Creates the links in a directory. Adds files that are not links to kraftig to `foreign`.

@@ -11,18 +11,27 @@ use kraftig_server::quorum::mark_blank;
 use kraftig_spec::types::{DirectoryId, ReplicaKey};
 use kraftig_tools_common::output::{Failure, Output, fail};
 
-use crate::kafka::storage::{NewNode, scram};
+use crate::kafka::storage::{DynamicQuorum, NewNode, scram};
+
+/// The settings of a first start that are not part of the node's configuration.
+#[derive(Default)]
+pub(crate) struct NewCluster {
+    /// The cluster id if the user has set none.
+    pub(crate) default_id: Option<&'static str>,
+    /// Values of `--add-scram`.
+    pub(crate) scram_users: Vec<String>,
+    /// Required for a controller without static voters.
+    pub(crate) quorum: Option<DynamicQuorum>,
+}
 
 /// Formats the log directories of a node that has never been started. If any directory is formatted
 /// or damaged, none is formatted: an empty one may belong to a disk that is not mounted, and the
 /// start rejects it. `cluster_id` must match the directories. Without it, the cluster id is
-/// `by_default`, or a new one if the node is a cluster by itself. `scram_users` are values of
-/// `--add-scram`.
+/// the default of `cluster`, or a new one if the node is a cluster by itself.
 pub(crate) fn format_new(
     config: &Config,
     cluster_id: Option<&str>,
-    by_default: Option<&str>,
-    scram_users: &[String],
+    cluster: &NewCluster,
     out: &mut Output,
 ) -> Result<(), Failure> {
     config.check_served()?;
@@ -38,12 +47,12 @@ pub(crate) fn format_new(
             metadata.display()
         ));
     }
-    if config.roles.controller && config.voters.is_empty() {
+    if config.roles.controller && config.voters.is_empty() && cluster.quorum.is_none() {
         return fail(
-            "The log directories are not formatted, and controller.quorum.voters is not set. Set it, or format the directories yourself: kraftig storage format --standalone begins a quorum whose voters can change.",
+            "The log directories are not formatted, and controller.quorum.voters is not set. Set it, or format the directories yourself: kraftig storage format --standalone begins a quorum whose voters can change. For kraftig container, set KAFKA_INITIAL_CONTROLLERS=ID@HOST:PORT:DIRECTORY,... to begin one, or KAFKA_CONTROLLER_QUORUM_AUTO_JOIN_ENABLE=true to join one.",
         );
     }
-    let cluster_id = match cluster_id.or(by_default) {
+    let cluster_id = match cluster_id.or(cluster.default_id) {
         Some(id) => id.to_owned(),
         None if is_alone(config) => random_uuid()?.to_string(),
         None => {
@@ -53,7 +62,10 @@ pub(crate) fn format_new(
         }
     };
     let mut node = NewNode::latest(cluster_id, config.node_id)?;
-    node.credentials = scram::records(scram_users, node.version)?;
+    node.credentials = scram::records(&cluster.scram_users, node.version)?;
+    if let Some(quorum) = &cluster.quorum {
+        node.set_dynamic_quorum(config, quorum)?;
+    }
     tracing::info!(
         target: "kraftig::first_start",
         "No log directory is formatted, so node {} starts as a new node of cluster {}. If it has run before, stop it: its disk may not be mounted",
@@ -61,7 +73,7 @@ pub(crate) fn format_new(
         node.cluster_id
     );
     node.format(&directories, metadata, false, out)?;
-    if config.is_one_of_many_voters() {
+    if config.is_one_of_many_voters() || node.is_one_of_many_initial_voters() {
         let directory = MetaProperties::read(metadata)?.directory_id.unwrap_or(DirectoryId::ABSENT);
         mark_blank(&log, ReplicaKey { id: config.node_id, directory })?;
         tracing::info!(
@@ -125,9 +137,24 @@ mod tests {
         {
             let base = tempfile::tempdir().unwrap();
             let config = controller(base.path(), voters);
-            assert!(format_new(&config, ID, None, &[], &mut Output::new()).is_ok());
+            assert!(format_new(&config, ID, &NewCluster::default(), &mut Output::new()).is_ok());
             let marks = base.path().join(METADATA_DIR_NAME).join("kraftig-history");
             assert_eq!(marks.exists(), is_marked, "{voters}");
+        }
+    }
+
+    #[test]
+    fn only_one_of_three_or_more_initial_controllers_is_marked_as_blank() {
+        for (ids, is_marked) in [(1..2, false), (1..3, false), (1..4, true), (2..5, false)] {
+            let voters: Vec<String> =
+                ids.map(|id| format!("{id}@a:{id}:{}", random_uuid().unwrap())).collect();
+            let quorum = Some(DynamicQuorum::InitialControllers(voters.join(",")));
+            let cluster = NewCluster { quorum, ..NewCluster::default() };
+            let base = tempfile::tempdir().unwrap();
+            let config = controller(base.path(), "\ncontroller.quorum.bootstrap.servers=a:1");
+            assert!(format_new(&config, ID, &cluster, &mut Output::new()).is_ok());
+            let marks = base.path().join(METADATA_DIR_NAME).join("kraftig-history");
+            assert_eq!(marks.exists(), is_marked, "{voters:?}");
         }
     }
 
@@ -138,7 +165,8 @@ mod tests {
         fs::create_dir(&log).unwrap();
         fs::write(log.join("00000000000000000000.log"), "").unwrap();
         let config = controller(base.path(), "1@a:2");
-        let Failure(why) = format_new(&config, ID, None, &[], &mut Output::new()).unwrap_err();
+        let Failure(why) =
+            format_new(&config, ID, &NewCluster::default(), &mut Output::new()).unwrap_err();
         assert!(why.contains("has run before"), "{why}");
         assert!(!base.path().join(FILE_NAME).exists());
     }
@@ -154,7 +182,8 @@ mod tests {
         let dirs = format!("{0}/a,{0}/b", base.path().display());
         let text = format!("controller.listener.names=C\nlog.dirs={dirs}\n{lines}");
         let config = Config::from_properties(parse_properties(text.as_bytes()).unwrap()).unwrap();
-        format_new(&config, id, None, &[], &mut Output::new()).map_err(|Failure(why)| why)?;
+        format_new(&config, id, &NewCluster::default(), &mut Output::new())
+            .map_err(|Failure(why)| why)?;
         Ok(files.map(|file| file.exists()))
     }
 

@@ -14,7 +14,7 @@ use kraftig_server::{Node, ServerOptions};
 use kraftig_tools_common::logging::Logging;
 use kraftig_tools_common::output::{Failure, Output};
 
-use first_start::format_new;
+use first_start::{NewCluster, format_new};
 
 #[derive(Subcommand)]
 pub(crate) enum Server {
@@ -96,10 +96,10 @@ impl Server {
         }
         start.logging.start("info", config.node_id);
         if start.format_new {
-            format_new(&config, cluster_id_variable().as_deref(), None, &[], out)?;
+            format_new(&config, cluster_id_variable().as_deref(), &NewCluster::default(), out)?;
         }
         let options = ServerOptions { trace: start.trace, trace_dir: start.trace_dir };
-        run(config, options, |_| {})
+        run_as_kafka(config, options)
     }
 }
 
@@ -127,6 +127,24 @@ pub(crate) fn parse_override(text: &str) -> Result<(String, String), String> {
 /// After a clean shutdown by a signal, a JVM exits with this value plus the signal's number: 143
 /// for SIGTERM. Scripts for Kafka depend on it.
 const SIGNAL_STATUS_BASE: u8 = 128;
+
+/// Like [`run`]. When the node is ready, logs the words of Kafka's log for which Testcontainers and
+/// start scripts wait.
+pub(crate) fn run_as_kafka(config: Config, options: ServerOptions) -> Result<ExitCode, Failure> {
+    let (id, is_broker) = (config.node_id, config.roles.broker);
+    run(config, options, |_| {
+        if is_broker {
+            tracing::info!(
+                target: "kraftig::server",
+                "The broker accepts requests. Transitioning from RECOVERY to RUNNING"
+            );
+        }
+        tracing::info!(
+            target: "kraftig::server",
+            "[KafkaRaftServer nodeId={id}] Kafka Server started"
+        );
+    })
+}
 
 /// Runs a node until a signal stops it. Calls `ready` when the node is ready.
 pub(crate) fn run(

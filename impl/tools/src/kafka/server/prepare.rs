@@ -10,7 +10,7 @@ use kraftig_tools_common::logging::Logging;
 use kraftig_tools_common::output::{Failure, Output};
 
 use super::cluster_id_variable;
-use super::first_start::{format_new, unformatted};
+use super::first_start::{NewCluster, format_new, unformatted};
 
 #[derive(Args)]
 pub(crate) struct Prepare {
@@ -31,7 +31,7 @@ impl Prepare {
         self.logging.start("info", config.node_id);
         let cluster_id = cluster_id_variable();
         if disk::exists(&self.if_exists)? {
-            format_new(&config, cluster_id.as_deref(), None, &[], out)?;
+            format_new(&config, cluster_id.as_deref(), &NewCluster::default(), out)?;
         } else if !unformatted(&config, cluster_id.as_deref())?.is_empty() {
             // The start that follows reports the error.
             tracing::warn!(

@@ -168,13 +168,7 @@ impl Format {
             _ if self.standalone => voters::standalone(config, DirectoryId(random_uuid()?))?,
             _ => return Ok(None),
         };
-        let Some(listener) = config.listeners.controller_names.first() else {
-            return fail("No controller listener has a name: set controller.listener.names.");
-        };
-        Ok(Some(Founding {
-            directory_id: voters.get(&config.node_id).map(|voter| voter.directory_id),
-            voters: voters::record(&voters, listener),
-        }))
+        Founding::new(config, &voters).map(Some)
     }
 
     /// Returns whether the quorum is dynamic, or `None` for a broker whose configuration does not
@@ -227,6 +221,29 @@ pub(crate) struct Founding {
     directory_id: Option<DirectoryId>,
 }
 
+impl Founding {
+    fn new(config: &Config, voters: &InitialVoters) -> Result<Self, Failure> {
+        let Some(listener) = config.listeners.controller_names.first() else {
+            return fail("No controller listener has a name: set controller.listener.names.");
+        };
+        Ok(Self {
+            directory_id: voters.get(&config.node_id).map(|voter| voter.directory_id),
+            voters: voters::record(voters, listener),
+        })
+    }
+}
+
+/// How a controller that formats itself becomes a member of a dynamic quorum.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum DynamicQuorum {
+    /// As with `--standalone`.
+    Standalone,
+    /// As with `--initial-controllers` and this value. A controller that is not listed joins.
+    InitialControllers(String),
+    /// As with `--no-initial-controllers`.
+    Join,
+}
+
 /// The first level whose directories have the bootstrap records in their first snapshot, and no
 /// `bootstrap.checkpoint` (KIP-1170). Kafka 4.3 would not read them there.
 const BOOTSTRAP_SNAPSHOT_FROM: MetadataVersion = MetadataVersion(31);
@@ -246,6 +263,36 @@ impl NewNode {
             quorum: None,
             is_controller: true,
         })
+    }
+
+    /// Makes the node a controller of a dynamic quorum.
+    pub(crate) fn set_dynamic_quorum(
+        &mut self,
+        config: &Config,
+        quorum: &DynamicQuorum,
+    ) -> Result<(), Failure> {
+        let voters = match quorum {
+            DynamicQuorum::Standalone => voters::standalone(config, DirectoryId(random_uuid()?))?,
+            DynamicQuorum::InitialControllers(text) => voters::parse(text).map_err(|Failure(why)| {
+                Failure(format!(
+                    "{why} The initial controllers are {text}. Write them as ID@HOST:PORT:DIRECTORY,... with directory ids from kraftig storage random-uuid."
+                ))
+            })?,
+            DynamicQuorum::Join => InitialVoters::new(),
+        };
+        self.levels = features::resolve(self.version, &features::Levels::new(), Some(true))?;
+        if voters.contains_key(&self.node_id) {
+            self.quorum = Some(Founding::new(config, &voters)?);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the node is an initial voter of a dynamic quorum in which a majority can
+    /// elect a leader without the other voters.
+    pub(crate) fn is_one_of_many_initial_voters(&self) -> bool {
+        self.quorum
+            .as_ref()
+            .is_some_and(|quorum| quorum.directory_id.is_some() && quorum.voters.voters.len() > 2)
     }
 
     /// Formats those of `directories` that are not formatted.

@@ -18,7 +18,7 @@ use kraftig_log::meta_properties::random_uuid;
 use kraftig_server::config::Config;
 use kraftig_tools_common::output::{Failure, Output};
 
-pub(crate) use format::{Format, NewNode, missing_id};
+pub(crate) use format::{DynamicQuorum, Format, NewNode, missing_id};
 
 #[derive(Subcommand)]
 pub(crate) enum Storage {

@@ -1,9 +1,12 @@
 //! `kraftig container`: runs a node with the environment variables of the image apache/kafka.
 
 mod bitnami;
+mod commands;
+mod quorum;
 mod secrets;
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -15,10 +18,13 @@ use kraftig_tools_common::logging::Logging;
 use kraftig_tools_common::output::{Failure, Output};
 
 use crate::kafka::server;
-use crate::kafka::server::first_start::format_new;
+use crate::kafka::server::first_start::{NewCluster, format_new};
 
 #[derive(Args)]
 pub(crate) struct Container {
+    /// Print the configuration as a properties file, passwords included, instead of running a node
+    #[arg(long)]
+    print_config: bool,
     #[command(flatten)]
     logging: Logging,
 }
@@ -31,7 +37,8 @@ const CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 /// image.
 const CLUSTER_IDS: [&str; 3] = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 /// Variables of images that do not set a key.
-const OTHER_VARIABLES: [&str; 16] = [
+const OTHER_VARIABLES: [&str; 17] = [
+    quorum::INITIAL_CONTROLLERS,
     CLUSTER_IDS[1],
     CLUSTER_IDS[2],
     "KAFKA_ENABLE_KRAFT",
@@ -51,7 +58,7 @@ const OTHER_VARIABLES: [&str; 16] = [
 ];
 const ROOT_LEVEL: &str = "KAFKA_LOG4J_ROOT_LOGLEVEL";
 const LOGGERS: &str = "KAFKA_LOG4J_LOGGERS";
-/// The configuration without any variable.
+/// The configuration of a node whose variables do not describe a cluster.
 const DEFAULTS: [(&str, &str); 12] = [
     ("process.roles", "broker,controller"),
     ("node.id", "1"),
@@ -66,8 +73,8 @@ const DEFAULTS: [(&str, &str); 12] = [
     ("share.coordinator.state.topic.replication.factor", "1"),
     ("share.coordinator.state.topic.min.isr", "1"),
 ];
-/// The volume of Confluent's image.
-const CONFLUENT_DATA: &str = "/var/lib/kafka/data";
+/// The path of the volume in the images of Apache and Confluent.
+const DATA_VOLUME: &str = "/var/lib/kafka/data";
 
 type Variables = BTreeMap<String, String>;
 
@@ -78,9 +85,14 @@ impl Container {
         let text = |(name, value): (std::ffi::OsString, std::ffi::OsString)| {
             Some((name.into_string().ok()?, value.into_string().ok()?))
         };
-        let variables: Variables = std::env::vars_os().filter_map(text).collect();
-        let started = self.start(&variables, out);
-        started.map_err(|Failure(message)| match message.split_once('\n') {
+        let mut variables: Variables = std::env::vars_os().filter_map(text).collect();
+        commands::resolve(&mut variables)?;
+        let result = if self.print_config {
+            print_config(&variables, out)
+        } else {
+            self.start(&variables, out)
+        };
+        result.map_err(|Failure(message)| match message.split_once('\n') {
             // The first line is Kafka's own message.
             Some((rule, rest)) => Failure(format!("{rule}\n{}", with_variables(rest, &variables))),
             None => Failure(message),
@@ -98,9 +110,30 @@ impl Container {
                 "The users of SCRAM keep their passwords of the first start. To change one: kraftig configs --alter --user NAME"
             );
         }
-        format_new(&config, cluster_id.map(String::as_str), Some(CLUSTER_ID), &users, out)?;
-        server::run(config, ServerOptions::default(), |_| {})
+        let cluster = NewCluster {
+            default_id: Some(CLUSTER_ID),
+            scram_users: users,
+            quorum: quorum::dynamic_quorum(&config, variables),
+        };
+        format_new(&config, cluster_id.map(String::as_str), &cluster, out)?;
+        server::run_as_kafka(config, ServerOptions::default())
     }
+}
+
+/// Prints the configuration if it is valid.
+fn print_config(variables: &Variables, out: &mut Output) -> Result<ExitCode, Failure> {
+    let mut warnings = Vec::new();
+    let (properties, _) = properties(variables, Path::new("/"), &mut warnings)?;
+    let mut text = String::new();
+    for (key, value) in &properties {
+        kraftig_log::properties::store(&mut text, key, value);
+    }
+    Config::from_properties(properties)?;
+    for warning in &warnings {
+        out.warn(format!("Warning: {warning}"));
+    }
+    out.write_unescaped(&text);
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Returns the configuration, and the users of SCRAM for the first start. Mounted files are below
@@ -109,17 +142,31 @@ fn configuration(variables: &Variables, root: &Path) -> Result<(Config, Vec<Stri
     let mut warnings = Vec::new();
     let (properties, users) = properties(variables, root, &mut warnings)?;
     let mut config = Config::from_properties(properties)?;
-    if !config.is_set("log.dirs") && !config.is_set("log.dir") && Path::new(CONFLUENT_DATA).exists()
+    if !config.is_set("log.dirs")
+        && !config.is_set("log.dir")
+        && is_mount_point(Path::new(DATA_VOLUME))
     {
         warnings.push(format!(
-            "log.dirs is not set, so data is lost with the container: log.dirs={CONFLUENT_DATA} uses the volume that is mounted there"
+            "log.dirs is not set, so data is lost with the container: log.dirs={DATA_VOLUME} uses the volume that is mounted there"
         ));
+    }
+    if !config.voters.is_empty() && quorum::initial_controllers(variables).is_some() {
+        let name = quorum::INITIAL_CONTROLLERS;
+        warnings.push(format!("Ignoring {name}: controller.quorum.voters is set"));
     }
     config.warnings.splice(..0, warnings);
     for warning in &mut config.warnings {
         *warning = with_variables(warning, variables);
     }
     Ok((config, users))
+}
+
+/// Returns whether a directory is on another file system than its parent.
+fn is_mount_point(directory: &Path) -> bool {
+    match (directory.metadata(), directory.join("..").metadata()) {
+        (Ok(own), Ok(parent)) => own.dev() != parent.dev(),
+        _ => false,
+    }
 }
 
 /// Returns the configuration: that of the file, if there is one, overridden by the variables.
@@ -158,11 +205,23 @@ fn properties(
         let set: Vec<_> = set.into_iter().collect();
         return Ok((config::read(&file, &set, warnings)?, users));
     }
-    if set.is_empty() {
-        set.extend(DEFAULTS.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    if !set.keys().any(|key| describes_cluster(key)) {
+        for (key, value) in DEFAULTS {
+            // `log.dirs` would take precedence over `log.dir`.
+            if key != "log.dirs" || !set.contains_key("log.dir") {
+                set.entry(key.to_owned()).or_insert_with(|| value.to_owned());
+            }
+        }
     }
     config::resolve(&mut set, warnings)?;
     Ok((set, users))
+}
+
+/// Returns whether a key sets the identity of the node, its addresses or its controllers. With such
+/// a key, [`DEFAULTS`] could turn an incomplete member of a cluster into a cluster of its own.
+fn describes_cluster(key: &str) -> bool {
+    matches!(key, "process.roles" | "node.id" | "broker.id" | "listeners")
+        || ["advertised.", "controller.", "zookeeper."].iter().any(|start| key.starts_with(start))
 }
 
 /// Resolves the escapes in a value: the images write it into a properties file. A line break
@@ -306,6 +365,16 @@ mod tests {
         assert_eq!(config.warnings, Vec::<String>::new());
         assert_eq!(config.check_served(), Ok(()));
         assert_eq!(config.listeners.advertised_broker[0].to_string(), "PLAINTEXT://localhost:9092");
+    }
+
+    #[test]
+    fn defaults_apply_unless_a_variable_describes_the_cluster() {
+        let tuned = of(&[("KAFKA_LOG_DIR", "/data"), ("KAFKA_NUM_PARTITIONS", "3")]);
+        let config = Config::from_properties(tuned).unwrap();
+        assert_eq!(config.log_dirs, [Path::new("/data")]);
+        assert_eq!(config.topics.num_partitions, 3);
+        let member = of(&[("KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS", "a:9093")]);
+        assert!(!member.contains_key("process.roles"));
     }
 
     #[test]
