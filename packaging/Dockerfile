@@ -1,6 +1,6 @@
 # docker build -f packaging/Dockerfile -t kraftig .
 FROM rust:1.95-bookworm AS build
-RUN apt-get update && apt-get install -y --no-install-recommends bash-static busybox-static musl-tools
+RUN apt-get update && apt-get install -y --no-install-recommends busybox-static musl-tools netcat-openbsd
 COPY . /src
 RUN /src/packaging/rootfs /rootfs
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Required packages, lints, and static checks.
 
-packages() { # installs kcat, libfaketime, a browser; and Java, Maven, venv, ip if they are missing
+packages() { # installs kcat, libfaketime, a browser, Prometheus; and Java, Maven, venv, ip if they are missing
     local missing=() root=()
     command -v kcat >/dev/null || missing+=(kcat)
     command -v java >/dev/null || missing+=(default-jre-headless)
@@ -18,11 +18,16 @@ packages() { # installs kcat, libfaketime, a browser; and Java, Maven, venv, ip 
     command -v shellcheck >/dev/null || missing+=(shellcheck)
     command -v npm >/dev/null || missing+=(npm)
     command -v musl-gcc >/dev/null || missing+=(musl-tools)
-    command -v bash-static >/dev/null || missing+=(bash-static)
+    command -v nc.openbsd >/dev/null || missing+=(netcat-openbsd)
     dpkg-query -s busybox-static >/dev/null 2>&1 || missing+=(busybox-static)
+    command -v promtool >/dev/null && command -v prometheus >/dev/null || missing+=(prometheus)
     python3 -c 'import ensurepip, venv' || missing+=(python3-venv)
     [ ${#missing[@]} -eq 0 ] && return 0
     [ "$(id -u)" -eq 0 ] || root=(sudo)
+    # The tests start their own Prometheus. The package would start a service that listens on every interface.
+    if [[ " ${missing[*]} " == *' prometheus '* ]] && command -v systemctl >/dev/null; then
+        "${root[@]}" systemctl mask prometheus.service
+    fi
     "${root[@]}" apt-get -qq update
     "${root[@]}" apt-get -qq install -y --no-install-recommends "${missing[@]}"
 }

@@ -1,7 +1,7 @@
 """The installable packages run on any system: the image's root file system, the Debian package, and `cargo install`.
 
 Builds each of them from this clone. The root file system and the package run in otherwise empty directories, to detect dependencies on other files. Needs
-kcat, dpkg-deb, musl-gcc, and root or user namespaces for chroot.
+kcat, dpkg-deb, musl-gcc, busybox-static, netcat-openbsd, and root or user namespaces for chroot.
 """
 
 import json
@@ -48,14 +48,14 @@ def test_rootfs(tmp_path):
     """Uses the variables of the official image's compose file."""
     root, node = tmp_path / "rootfs", Packaged("kraftig", tmp_path / "container")
     run(ROOT / "packaging" / "rootfs", root, limit=BUILD_S)
-    eq([str(path.relative_to(root)) for path in root.rglob("*")], ["kraftig"], "files of the image")
+    assert "=>" not in run("ldd", root / "kraftig", ok=False).stdout, "the binary needs shared libraries"
     variables = dict(CLUSTER_ID=CLUSTER_ID, KAFKA_NODE_ID=1,
                      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP="CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,PLAINTEXT_HOST:PLAINTEXT",
                      KAFKA_ADVERTISED_LISTENERS=f"PLAINTEXT_HOST://{node.bootstrap}", KAFKA_PROCESS_ROLES="broker,controller",
                      KAFKA_CONTROLLER_QUORUM_VOTERS=f"1@{node.controller}", KAFKA_LISTENERS=f"CONTROLLER://{node.controller},PLAINTEXT_HOST://{node.bootstrap}",
                      KAFKA_INTER_BROKER_LISTENER_NAME="PLAINTEXT_HOST", KAFKA_CONTROLLER_LISTENER_NAMES="CONTROLLER",
                      KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1, KAFKA_LOG_DIRS="/tmp/kraft-combined-logs")
-    node.start_command = ["env", *(f"{key}={value}" for key, value in variables.items()), *chroot(root, "/kraftig", "container")]
+    node.start_command = ["env", *(f"{key}={value}" for key, value in variables.items()), *chroot(root, "/etc/kafka/docker/run")]
     serves(node)
     has((root / "tmp" / "kraft-combined-logs" / "meta.properties").read_text(), CLUSTER_ID)
 
