@@ -3,6 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 use crate::error::{DecodeError, DecodeErrorKind, EncodeError, EncodeErrorKind};
+use crate::error_code::ErrorCode;
 use crate::reader::Reader;
 
 /// A message of Kafka's protocol in all supported versions. After decoding, fields that do not
@@ -33,6 +34,10 @@ pub trait Message: Sized + Default {
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         None
     }
+
+    /// Calls `visit` with each error code of a response other than `NONE`, including those of its
+    /// topics, partitions and other parts.
+    fn for_each_error(&self, _visit: &mut dyn FnMut(ErrorCode)) {}
 }
 
 /// A request.
@@ -49,6 +54,14 @@ pub fn decode_all<M: Message>(bytes: Bytes, version: i16) -> Result<M, DecodeErr
     let message = M::decode(&mut r, version)?;
     r.finish().map_err(|error| error.within(M::NAME, version))?;
     Ok(message)
+}
+
+/// Implements [`Message::for_each_error`] for one field.
+#[inline]
+pub(crate) fn visit_error(code: i16, visit: &mut dyn FnMut(ErrorCode)) {
+    if code != ErrorCode::NONE.0 {
+        visit(ErrorCode(code));
+    }
 }
 
 /// Implements [`Message::decode`] for the given function that decodes the fields.

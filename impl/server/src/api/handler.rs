@@ -170,7 +170,15 @@ impl<'a> Call<'a> {
         {
             *field = throttle_ms;
         }
+        self.count_errors::<R>(&response);
         encode_response_frame(self.correlation_id, R::KEY, self.version, &response)
+    }
+
+    /// Counts the errors in the response, if metrics are enabled.
+    pub(super) fn count_errors<R: Request>(&self, response: &R::Response) {
+        if let Some(requests) = self.services.requests.of_api(R::KEY, self.context) {
+            requests.count_errors(response);
+        }
     }
 
     /// Returns the rights of the client, or `None` without an authorizer.

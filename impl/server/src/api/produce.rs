@@ -227,6 +227,9 @@ impl Reply<'_> {
             };
         }
         let response = produce.into_response(leaders);
+        if let Some(counting) = &self.counting {
+            counting.count_errors(&response);
+        }
         let frame = encode_response_frame(self.correlation_id, KEY, self.version, &response)?;
         if let Some(request) = &self.observed {
             request.responded(&self.services.broker, &frame.clone().into());

@@ -54,6 +54,7 @@ pub(super) async fn fetch(mut call: Call<'_>) -> Result<Option<Answer>, RequestE
         let _ = sessions.context(&end, true, &|_| None);
         return Ok(Some(call.encode::<FetchRequest>(FetchResponse::default())?.into()));
     }
+    call.count_errors::<FetchRequest>(&response);
     Answer::fetched(call.correlation_id, call.version, response, slices).map(Some)
 }
 

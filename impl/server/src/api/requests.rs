@@ -1,5 +1,6 @@
-//! Request counts and times per API.
+//! Request counts, times and errors per API.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
@@ -7,7 +8,7 @@ use std::time::Duration;
 use kraftig_host::clock::Instant;
 use kraftig_host::sync::lock;
 use kraftig_wire::messages::fetch_request::FetchRequest;
-use kraftig_wire::{Message, Request};
+use kraftig_wire::{ErrorCode, Message, Request};
 
 use super::handler::Api;
 use super::table;
@@ -31,6 +32,8 @@ pub(crate) struct ApiRequests {
     versions: Vec<AtomicU64>,
     /// Indexed by [`Phase`]. Allocated on first use, because most APIs are never used.
     times: OnceLock<[Times; PHASES]>,
+    /// Number of occurrences of each error in responses.
+    errors: Mutex<BTreeMap<ErrorCode, u64>>,
 }
 
 /// A part of a request's processing time.
@@ -59,6 +62,7 @@ impl Requests {
             min_version: *versions.start(),
             versions: versions.map(|_| AtomicU64::new(0)).collect(),
             times: OnceLock::new(),
+            errors: Mutex::default(),
         };
         let of_api = |api: &Api| {
             let name = if api.key == FetchRequest::KEY { "FetchConsumer" } else { api.name() };
@@ -83,11 +87,8 @@ impl Requests {
         version: i16,
         context: &RequestContext,
     ) -> Option<Counting<'_>> {
-        let (_, of_api) = &self.apis[self.apis.binary_search_by_key(&key, |(key, _)| *key).ok()?];
-        let is_of_replica = context.listener.is_controller && key == FetchRequest::KEY;
-        let requests = if is_of_replica { self.replica_fetches.as_ref()? } else { of_api };
         Some(Counting {
-            requests,
+            requests: self.of_api(key, context)?,
             version,
             arrived: context.arrived,
             begun: Instant::now(),
@@ -95,14 +96,39 @@ impl Requests {
         })
     }
 
+    /// Returns the metrics of a request's API, if they are enabled.
+    pub(super) fn of_api(&self, key: i16, context: &RequestContext) -> Option<&ApiRequests> {
+        let (_, of_api) = &self.apis[self.apis.binary_search_by_key(&key, |(key, _)| *key).ok()?];
+        let is_of_replica = context.listener.is_controller && key == FetchRequest::KEY;
+        if is_of_replica { self.replica_fetches.as_ref() } else { Some(of_api) }
+    }
+
+    /// Returns all APIs.
+    pub(crate) fn all(&self) -> impl Iterator<Item = &ApiRequests> {
+        self.apis.iter().map(|(_, api)| api).chain(&self.replica_fetches)
+    }
+
     /// Returns the APIs that have received requests.
     pub(crate) fn used(&self) -> impl Iterator<Item = &ApiRequests> {
-        let all = self.apis.iter().map(|(_, api)| api).chain(&self.replica_fetches);
-        all.filter(|api| api.versions().next().is_some())
+        self.all().filter(|api| api.versions().next().is_some())
     }
 }
 
 impl ApiRequests {
+    /// Counts the errors in a response. A response without errors takes no lock.
+    pub(super) fn count_errors(&self, response: &impl Message) {
+        response.for_each_error(&mut |error| self.count_error(error));
+    }
+
+    fn count_error(&self, error: ErrorCode) {
+        *lock(&self.errors).entry(error).or_default() += 1;
+    }
+
+    /// Returns the errors that responses have contained, with their numbers.
+    pub(crate) fn errors(&self) -> BTreeMap<ErrorCode, u64> {
+        lock(&self.errors).clone()
+    }
+
     /// Returns the versions that were used, with their numbers of requests.
     pub(crate) fn versions(&self) -> impl Iterator<Item = (i16, u64)> {
         let counts = self.versions.iter().map(|count| count.load(Ordering::Relaxed));
@@ -141,6 +167,11 @@ impl Counting<'_> {
     /// Adds time during which the request's handler has run.
     pub(super) fn add_local(&mut self, time: Duration) {
         self.local += time;
+    }
+
+    /// Counts the errors in the response.
+    pub(super) fn count_errors(&self, response: &impl Message) {
+        self.requests.count_errors(response);
     }
 }
 

@@ -43,6 +43,7 @@ async fn handle_fetch(mut call: Call<'_>) -> Result<Option<Answer>, RequestError
         fetched.response.throttle_time_ms = usage.respond();
     }
     let Fetched { response, records, slices } = fetched;
+    call.count_errors::<ShareFetchRequest>(&response);
     Answer::share_fetched(call.correlation_id, call.version, response, records, slices).map(Some)
 }
 

@@ -1,7 +1,9 @@
-//! The HTTP listener of `kraftig.metrics.listener`: `/metrics` for Prometheus, and `/ready`.
+//! The HTTP listener of `kraftig.metrics.listener`: `/metrics` for Prometheus, and the probes
+//! `/ready` and `/in-sync`.
 
 mod figures;
 mod http;
+mod in_sync;
 mod page;
 
 use std::io;
@@ -19,6 +21,7 @@ use crate::config::{Config, ConfigError};
 use crate::net::is_ipv4_only;
 use crate::quorum::Trouble;
 use crate::storage::COUNTS;
+use in_sync::InSync;
 
 /// HOST:PORT. Kafka does not have this key.
 const KEY: &str = "kraftig.metrics.listener";
@@ -82,8 +85,11 @@ struct Observed {
     /// is being deleted.
     traffic: Mutex<[u64; COUNTS]>,
     idle: figures::Idle,
+    disks: figures::Disks,
+    leaders: figures::Leaders,
     /// Permits for scrapes.
     scrapes: Semaphore,
+    in_sync: InSync,
 }
 
 impl Metrics {
@@ -95,7 +101,10 @@ impl Metrics {
         let stage = AtomicU8::new(Stage::Starting as u8);
         let scrapes = Semaphore::new(MAX_SCRAPES);
         let (traffic, idle) = (Mutex::default(), figures::Idle::new());
-        let observed = Arc::new(Observed { services, stage, traffic, idle, scrapes });
+        let (disks, leaders) = (figures::Disks::default(), figures::Leaders::default());
+        let in_sync = InSync::new();
+        let observed =
+            Arc::new(Observed { services, stage, traffic, idle, disks, leaders, scrapes, in_sync });
         let address = listener.as_ref().map(StdTcpListener::local_addr).transpose()?;
         let listener = listener.map(TcpListener::from_std).transpose()?;
         let task = listener.map(|listener| spawn(http::serve(listener, observed.clone())));
@@ -144,6 +153,16 @@ impl Observed {
         } else {
             None
         }
+    }
+
+    /// Fails with the reason unless the node is ready, and has been in sync since it became ready.
+    async fn check_in_sync(&self) -> Result<(), String> {
+        let problem = self.problem();
+        if problem.is_none() && self.is_ready() {
+            return self.in_sync.check(&self.services.broker).await;
+        }
+        self.in_sync.reset();
+        Err(problem.unwrap_or_else(|| "This node is starting, stopping or fenced".to_owned()))
     }
 
     /// Returns whether the node is ready. A fenced broker is not.

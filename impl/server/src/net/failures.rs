@@ -1,8 +1,9 @@
-//! Log lines for failed authentications: at most one per minute for each address and reason,
+//! Failed authentications. They are logged at most once per minute for each address and reason,
 //! because health checks of load balancers and misconfigured clients fail every few seconds.
 
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use kraftig_host::clock::Instant;
@@ -19,9 +20,14 @@ const MAX_REASONS: usize = 10;
 /// Maximum number of characters of a reason. It can contain names that the client has sent.
 const MAX_REASON_LENGTH: usize = 500;
 
-/// The failed authentications on a listener that were logged recently.
+/// The failed authentications on a listener.
 #[derive(Debug, Default)]
-pub(super) struct Failures(Mutex<HashMap<(IpAddr, String), Repeated>>);
+pub(super) struct Failures {
+    /// Those that were logged recently.
+    recent: Mutex<HashMap<(IpAddr, String), Repeated>>,
+    /// The number of refused authentications and re-authentications.
+    refusals: [AtomicU64; 2],
+}
 
 #[derive(Debug)]
 struct Repeated {
@@ -31,6 +37,16 @@ struct Repeated {
 }
 
 impl Failures {
+    /// Counts a client that was refused, as opposed to one that has disconnected or timed out.
+    pub(super) fn count_refusal(&self, is_reauthentication: bool) {
+        self.refusals[usize::from(is_reauthentication)].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns the number of refused authentications and re-authentications.
+    pub(super) fn refusals(&self) -> [u64; 2] {
+        self.refusals.each_ref().map(|count| count.load(Ordering::Relaxed))
+    }
+
     /// Logs a failed authentication of `peer`, unless the same was logged recently. `local` is the
     /// address that the client connected to. `action` is `authentication` or `re-authentication`.
     pub(super) fn report(
@@ -58,7 +74,7 @@ impl Failures {
 
     /// Counts a failure. Returns the number of failures since the last line if a new one is due.
     fn count(&self, ip: IpAddr, reason: &str, now: Instant) -> Option<u32> {
-        let mut entries = lock(&self.0);
+        let mut entries = lock(&self.recent);
         let is_recent = |entry: &Repeated| now.duration_since(entry.logged) < INTERVAL;
         let mut key = (ip, reason.to_owned());
         let is_of_host =

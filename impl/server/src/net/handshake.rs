@@ -43,7 +43,10 @@ pub(super) async fn accept(
         Ok(Ok(Err(error))) if is_end(&error) => {
             "the client disconnected during the TLS handshake, as health checks do".to_owned()
         }
-        Ok(Ok(Err(error))) => format!("SSL handshake failed: {error}"),
+        Ok(Ok(Err(error))) => {
+            listener.failures.count_refusal(false);
+            format!("SSL handshake failed: {error}")
+        }
         Ok(Err(_)) => format!("no TLS handshake within {} s", TIMEOUT.as_secs()),
         // `Limits` logs why it displaces connections.
         Err(_) => return None,

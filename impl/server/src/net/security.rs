@@ -117,6 +117,11 @@ impl Security {
         self.listeners.get(name).expect("every listener has a security protocol").clone()
     }
 
+    /// Returns each listener with its number of refused authentications and re-authentications.
+    pub(crate) fn refusals(&self) -> impl Iterator<Item = (&String, [u64; 2])> {
+        self.listeners.iter().map(|(name, listener)| (name, listener.failures.refusals()))
+    }
+
     /// Returns the security of connections to brokers.
     pub fn brokers(&self) -> &SharedSecurity {
         &self.brokers

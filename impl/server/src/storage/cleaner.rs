@@ -26,6 +26,21 @@ pub(crate) struct Cleaner {
     threads: Mutex<Threads>,
     claims: Mutex<Claims>,
     brake: Arc<Brake>,
+    /// Not part of `claims`, whose lock is held during disk I/O.
+    figures: Mutex<CleanerFigures>,
+}
+
+/// The metrics of the cleaner.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct CleanerFigures {
+    /// The end of the last search for a log to compact.
+    pub(crate) searched: Option<Instant>,
+    /// The highest dirty ratio in that search.
+    pub(crate) max_dirty_ratio: f64,
+    /// The number of partitions that it skipped because their compaction has failed.
+    pub(crate) uncleanable: usize,
+    /// The number of completed compactions.
+    pub(crate) compactions: u64,
 }
 
 /// The running threads. Their number follows the configuration.
@@ -96,7 +111,12 @@ impl Cleaner {
             threads: Mutex::default(),
             claims: Mutex::default(),
             brake: Arc::new(Brake::new(config.io_max_bytes_per_second)),
+            figures: Mutex::default(),
         }
+    }
+
+    pub(crate) fn figures(&self) -> CleanerFigures {
+        *lock(&self.figures)
     }
 
     /// Starts the threads, which end with the manager.
@@ -224,7 +244,10 @@ impl ReplicaManager {
         let mut claims = lock(&self.cleaner.claims);
         claims.busy.remove(&due.directory);
         match result {
-            Ok(()) => true,
+            Ok(()) => {
+                lock(&self.cleaner.figures).compactions += 1;
+                true
+            }
             Err(CompactionError::Ended) => false,
             Err(error @ CompactionError::RecordTooLarge { .. }) => {
                 let Partition { topic, topic_id, index, .. } = &*due.partition;
@@ -267,15 +290,17 @@ impl ReplicaManager {
         let mut claims = lock(&self.cleaner.claims);
         let now = now_ms();
         let mut dirtiest: Option<Due> = None;
+        let (mut max_dirty_ratio, mut uncleanable) = (0.0_f64, 0);
         let mut by_directory = HashMap::default();
         for partition in self.partitions() {
             let config = partition.config();
             let id = (partition.topic_id, partition.index);
-            if !config.compacted
-                || claims.is_uncleanable(id)
-                || is_moving(&partition)
-                || partition.is_contained()
-            {
+            if !config.compacted {
+                continue;
+            }
+            let is_uncleanable = claims.is_uncleanable(id);
+            uncleanable += usize::from(is_uncleanable);
+            if is_uncleanable || is_moving(&partition) || partition.is_contained() {
                 continue;
             }
             // After a crash, complete segments may be unflushed, and nothing else flushes them.
@@ -292,6 +317,9 @@ impl ReplicaManager {
                 let place = Arc::clone(&partition.directory);
                 dirty.map(|dirty| (dirty, log.directory().to_owned(), place, log.truncations()))
             });
+            if let Some(Ok((dirty, ..))) = &dirty {
+                max_dirty_ratio = max_dirty_ratio.max(dirty.ratio());
+            }
             match dirty {
                 Some(Ok((dirty, directory, place, truncations)))
                     if dirty.is_due(&config.compaction)
@@ -306,6 +334,9 @@ impl ReplicaManager {
             }
         }
         claims.busy.extend(dirtiest.as_ref().map(|due| due.directory.clone()));
+        let mut figures = lock(&self.cleaner.figures);
+        let searched = Some(Instant::now());
+        *figures = CleanerFigures { searched, max_dirty_ratio, uncleanable, ..*figures };
         dirtiest
     }
 

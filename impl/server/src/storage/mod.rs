@@ -73,12 +73,12 @@ pub(crate) use flush::flush;
 pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 pub(crate) use observe::{describe_batches, trace_shutdown_files};
 pub(crate) use partition::{
-    Appended, Commit, FetchPosition, Leadership, Next, Offered, Partition, Readable, ReplicaFetch,
-    Source, Taken, Visible, Waiter, Wanted,
+    Appended, Commit, Extent, FetchPosition, Figures, Leadership, Next, Offered, Partition,
+    Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
 };
 pub use recovery::OpenError;
 use trace::Tracer;
-pub(crate) use traffic::{COUNTS, Count, Extent, Traffic};
+pub(crate) use traffic::{COUNTS, Count, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
 
 /// A log directory of this node. If it is readable, it is formatted and locked.

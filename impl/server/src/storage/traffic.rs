@@ -1,15 +1,11 @@
 //! Metrics of the client traffic and the ISR changes of partitions.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 
-use kraftig_host::sync::lock;
 use kraftig_spec::partition::Known;
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
-
-use super::Partition;
-use super::partition::LazyLog;
 
 /// The counters of each partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,39 +135,6 @@ impl IsrChanges {
     /// Returns the number of shrinks, expansions and failures.
     pub(crate) fn counts(&self) -> [u64; 3] {
         [&self.shrinks, &self.expansions, &self.failures].map(|one| one.load(Ordering::Relaxed))
-    }
-}
-
-/// The size and the offsets of a log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Extent {
-    pub(crate) bytes: u64,
-    pub(crate) start_offset: i64,
-    pub(crate) end_offset: i64,
-}
-
-/// The extent of a log at the last scrape that could read it.
-#[derive(Debug, Default)]
-pub(super) struct LastExtent(Mutex<Option<Arc<Extent>>>);
-
-/// The extent that all logs without a record share.
-static EMPTY: LazyLock<Arc<Extent>> = LazyLock::new(Arc::default);
-
-impl Partition {
-    /// Returns the extent of the log, or `None` if there is no log or its directory is offline.
-    /// While the log is in use, such as by an append to a slow disk, this returns the last known
-    /// extent instead of waiting.
-    pub(crate) fn extent(&self) -> Option<Extent> {
-        let mut last = lock(&self.last_extent.0);
-        let extent = |log: &LazyLog| Extent {
-            bytes: log.size(),
-            start_offset: log.start_offset(),
-            end_offset: log.end_offset(),
-        };
-        if let Some(extent) = self.with_free_log(|log| log.map(extent)) {
-            *last = extent.map(|it| if it == **EMPTY { EMPTY.clone() } else { Arc::new(it) });
-        }
-        last.as_deref().copied().filter(|_| !self.directory.is_offline())
     }
 }
 

@@ -146,6 +146,15 @@ fn throttle_time(message: &Message) -> &'static str {
     }
 }
 
+/// Returns the function `for_each_error`, if the message is a response with error codes.
+fn for_each_error(message: &Message) -> String {
+    let visits = Emitter { message, structure: &message.structs[0] }.error_visits("self");
+    if message.kind != Kind::Response || visits.is_empty() {
+        return String::new();
+    }
+    format!("\nfn for_each_error(&self, visit: &mut dyn FnMut(crate::ErrorCode)) {{\n{visits}}}\n")
+}
+
 fn module_of(message: &Message) -> Result<String, String> {
     let name = message.name();
     let mut out = format!(
@@ -175,11 +184,12 @@ fn module_of(message: &Message) -> Result<String, String> {
          fn decode(r: &mut crate::Reader, version: i16) -> Result<Self, crate::DecodeError> {{\n\
          crate::message::decode(r, version, Self::read)\n}}\n\n\
          fn encode(&self, buf: &mut bytes::BytesMut, version: i16) -> Result<(), crate::EncodeError> {{\n\
-         crate::message::encode(self, buf, version, Self::write)\n}}\n{}}}",
+         crate::message::encode(self, buf, version, Self::write)\n}}\n{}{}}}",
         message.versions.min,
         message.versions.max,
         message.flexible_since(),
         throttle_time(message),
+        for_each_error(message),
     );
     if message.kind == Kind::Request {
         let response = name.replace("Request", "Response");

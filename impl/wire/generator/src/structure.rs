@@ -479,6 +479,32 @@ impl Emitter<'_> {
         ))
     }
 
+    /// Returns the statements that pass each error code in `value`, an expression of this struct,
+    /// to `visit`.
+    pub(crate) fn error_visits(&self, value: &str) -> String {
+        let mut out = String::new();
+        for field in self.written_fields() {
+            let path = format!("{value}.{}", snake(&field.name));
+            if field.kind == Type::Int(16) && field.name.ends_with("ErrorCode") {
+                let _ = writeln!(out, "crate::message::visit_error({path}, visit);");
+            }
+            let nested = field.kind.structure().and_then(|name| self.message.structure(name));
+            let Some(structure) = nested else { continue };
+            let nested = Emitter { message: self.message, structure };
+            let visits = nested.error_visits("part");
+            if visits.is_empty() {
+                continue;
+            }
+            let _ = match (matches!(field.kind, Type::Array(_)), self.optional(field)) {
+                (true, false) => writeln!(out, "for part in &{path} {{\n{visits}}}"),
+                (true, true) => writeln!(out, "for part in {path}.iter().flatten() {{\n{visits}}}"),
+                (false, true) => writeln!(out, "if let Some(part) = &{path} {{\n{visits}}}"),
+                (false, false) => write!(out, "{}", nested.error_visits(&path)),
+            };
+        }
+        out
+    }
+
     /// Returns the conversion to JSON.
     pub(crate) fn json(&self) -> Result<String, String> {
         let mut fields = String::new();

@@ -3,6 +3,7 @@
 mod allocations;
 mod batches;
 mod dispatch;
+mod errors;
 mod frames;
 mod golden;
 mod golden_files;

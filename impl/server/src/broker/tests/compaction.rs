@@ -278,5 +278,7 @@ async fn decompressed_records_are_limited() {
     fill(&node, 0).await;
     assert!(!node.replicas.compact_dirtiest().await);
     assert_eq!(node.replicas.uncleanable(), 1);
+    assert!(node.replicas.take_dirtiest().is_none());
+    assert_eq!(node.replicas.cleaner.figures().uncleanable, 1);
     assert_eq!(offsets(&node, 0).await.len(), 26);
 }

@@ -15,7 +15,7 @@ async fn look_at(node: &Node) {
         let _ = partition.find(wanted, -1, reader);
     }
     let _ = partition.end_of_epoch(LEADER_EPOCH, -1);
-    assert_eq!(partition.extent().map(|extent| extent.end_offset), Some(0));
+    assert_eq!(partition.figures().map(|figures| figures.extent.end_offset), Some(0));
     assert!(partition.is_empty());
     partition.drop_lagging();
     partition.flush_if_due(now_ms());

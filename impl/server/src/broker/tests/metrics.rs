@@ -37,9 +37,10 @@ async fn the_extent_of_a_log_in_use_is_the_last_known_one() {
     node.produce("t", batch(3)).await;
     let partition = node.replicas.find(TopicRef::Name("t"), 0).unwrap();
     let extent = Extent { bytes: batch(3).len() as u64, start_offset: 0, end_offset: 3 };
-    assert_eq!(partition.extent(), Some(extent));
+    let current = || partition.figures().map(|figures| figures.extent);
+    assert_eq!(current(), Some(extent));
     node.produce("t", batch(1)).await;
     // This simulates an append that waits for a slow disk.
-    assert_eq!(partition.with_log(|_, _| partition.extent()), Some(Some(extent)));
-    assert_eq!(partition.extent().unwrap().end_offset, 4);
+    assert_eq!(partition.with_log(|_, _| current()), Some(Some(extent)));
+    assert_eq!(current().unwrap().end_offset, 4);
 }

@@ -10,6 +10,7 @@ pub mod consumer_group_heartbeat;
 pub mod delete_groups;
 pub mod describe_groups;
 mod errors;
+mod figures;
 pub mod heartbeat;
 mod image;
 pub mod join_group;

@@ -85,6 +85,11 @@ impl<C: StateMachine> Partitions<C> {
     /// Returns all partitions that this broker leads.
     pub(crate) fn all(&self) -> Vec<Arc<Shard<C>>> {
         self.apply_metadata();
+        self.current()
+    }
+
+    /// The same without applying the latest metadata, which may wait for a disk.
+    pub(crate) fn current(&self) -> Vec<Arc<Shard<C>>> {
         let led = read_lock(&self.led);
         led.shards.values().cloned().collect()
     }

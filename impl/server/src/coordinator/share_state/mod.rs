@@ -102,10 +102,10 @@ impl Coordinator {
 
     /// Returns the current numbers.
     pub fn figures(&self) -> Figures {
-        let shards = self.partitions.all();
-        let starts = shards
-            .iter()
-            .filter_map(|shard| Some((shard.partition.index, shard.partition.offsets()?.start)));
+        let shards = self.partitions.current();
+        let starts = shards.iter().filter_map(|shard| {
+            Some((shard.partition.index, shard.partition.figures()?.extent.start_offset))
+        });
         Figures {
             writes: self.writes.load(Ordering::Relaxed),
             write_time: Duration::from_micros(self.write_micros.load(Ordering::Relaxed)),

@@ -9,6 +9,7 @@ pub mod add_partitions_to_txn;
 pub mod describe_transactions;
 pub mod end_txn;
 mod errors;
+mod figures;
 mod held;
 pub mod init_producer_id;
 pub mod list_transactions;

@@ -50,7 +50,7 @@ pub(super) struct Transactions {
     shared: Arc<Shared>,
     /// The leader epoch of the partition, which markers carry as the coordinator epoch.
     epoch: i32,
-    ids: Ids,
+    pub(super) ids: Ids,
     held: HeldRequests,
     /// Ids that are still to be checked for expiration.
     to_check: Vec<Text>,

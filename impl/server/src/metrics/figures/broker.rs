@@ -6,13 +6,12 @@ use std::sync::Arc;
 
 use kraftig_host::sync::lock;
 use kraftig_host::task::block_in_place;
-use kraftig_wire::messages::list_groups_request::ListGroupsRequest;
 
 use super::super::Observed;
 use super::super::page::Page;
+use super::backlog::Backlog;
 use super::cluster::Cluster;
 use crate::api::Services;
-use crate::coordinator::list_groups;
 use crate::storage::{COUNTS, Count, Extent, Partition};
 
 /// Reads a value of a log.
@@ -61,14 +60,11 @@ pub(super) async fn write(
 }
 
 fn groups(services: &Services, page: &mut Page<'_>) {
-    let listed = list_groups::handle(&services.coordinator, &ListGroupsRequest::default());
-    if listed.error_code != 0 {
-        // The number of groups is unknown while they are being loaded.
-        return;
-    }
+    // The number of groups is unknown while they are being loaded.
+    let Some(listed) = services.coordinator.listed_groups() else { return };
     let count = |kind: &str, state: Option<&str>| {
         let is_of_state = |group_state: &str| state.is_none_or(|state| state == group_state);
-        let groups = listed.groups.iter();
+        let groups = listed.iter();
         groups.filter(|group| &*group.group_type == kind && is_of_state(&group.group_state)).count()
     };
     page.metric(
@@ -269,10 +265,12 @@ async fn logs(
     page: &mut Page<'_>,
 ) -> io::Result<()> {
     let replicas = &services.broker.replicas;
+    let mut backlog = Backlog::new(&services.broker);
     let extents = block_in_place(|| {
         let extent = |partition: Arc<Partition>| {
-            let extent = partition.extent()?;
-            Some((partition.topic.clone(), partition.index, extent))
+            let figures = partition.figures()?;
+            backlog.add(&partition, &figures);
+            Some((partition.topic.clone(), partition.index, figures.extent))
         };
         let mut extents: Vec<_> = partitions.into_iter().filter_map(extent).collect();
         replicas.each_unused(|topic, index, directory| {
@@ -296,5 +294,5 @@ async fn logs(
             page.relieve().await?;
         }
     }
-    Ok(())
+    backlog.write(page).await
 }

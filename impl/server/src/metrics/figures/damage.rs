@@ -6,13 +6,15 @@ use super::super::page::Page;
 use crate::storage::{ReplicaManager, now_ms};
 
 pub(super) fn write(replicas: &ReplicaManager, page: &mut Page<'_>) {
-    let damages: Vec<_> = replicas.damaged().iter().filter_map(|it| it.damage()).collect();
+    let mut damaged = replicas.damaged();
+    damaged.retain(|partition| !partition.directory.is_offline());
+    let figures = damaged.iter().filter_map(|partition| partition.figures());
     page.metric("kraftig_log_damaged_replicas", "Replicas of this broker with damaged files")
-        .sample(&[], damages.len());
+        .sample(&[], damaged.len());
     page.metric("kraftig_log_withheld_replicas", "Damaged replicas that must not lead")
-        .sample(&[], damages.iter().filter(|damage| damage.is_withheld).count());
+        .sample(&[], figures.filter(|figures| figures.is_withheld).count());
     page.metric("kraftig_log_replicas_without_donor", "Damaged replicas that no other can repair")
-        .sample(&[], damages.iter().filter(|damage| damage.lacks_donor).count());
+        .sample(&[], damaged.iter().filter(|partition| partition.lacks_donor()).count());
     page.metric("kraftig_log_set_aside_bytes", "Bytes of records that were cut or given up")
         .sample(&[], replicas.set_aside().iter().map(|(_, bytes)| bytes).sum::<u64>());
     page.metric("kraftig_log_scrub_age_seconds", "Time since a log directory was last scrubbed");

@@ -1,15 +1,21 @@
 //! The metrics of a node. They have the names that the example rules of Prometheus' JMX exporter
 //! give to Kafka's metrics.
 
+mod backlog;
 mod broker;
+mod cleaner;
 mod clients;
 mod cluster;
 mod controller;
 mod damage;
+mod disks;
+mod lag;
+mod leaders;
 mod network;
 mod process;
 mod quotas;
 mod share;
+mod transactions;
 
 use std::io;
 
@@ -18,6 +24,8 @@ use kraftig_host::task::block_in_place;
 use super::Observed;
 use super::page::Page;
 use cluster::Cluster;
+pub(super) use disks::Disks;
+pub(super) use leaders::Leaders;
 pub(super) use network::Idle;
 
 /// Writes all metrics.
@@ -27,6 +35,7 @@ pub(super) async fn write(observed: &Observed, page: &mut Page<'_>) -> io::Resul
     block_in_place(|| process::write(page));
     network::write(observed, page);
     quotas::write(services, page).await?;
+    observed.disks.write(&services.broker.config, page).await;
     controller::quorum(services, page);
     // This takes long if there are many partitions.
     let cluster = block_in_place(|| {
@@ -38,10 +47,14 @@ pub(super) async fn write(observed: &Observed, page: &mut Page<'_>) -> io::Resul
     }
     if roles.broker {
         broker::write(observed, cluster, page).await?;
-        // This waits for the locks of damaged partitions.
-        block_in_place(|| damage::write(&services.broker.replicas, page));
-        // This waits for the locks of all share partitions.
-        block_in_place(|| share::write(services, page));
+        lag::write(observed, page).await?;
+        cleaner::write(&services.broker.replicas, page);
+        // This waits for the locks of coordinators and of all share partitions.
+        block_in_place(|| {
+            damage::write(&services.broker.replicas, page);
+            transactions::write(services, page);
+            share::write(services, page);
+        });
         if let Some(telemetry) = &services.telemetry {
             clients::write(telemetry, &services.broker, page).await?;
         }

@@ -17,7 +17,9 @@ const QUANTILES: [(&str, u64); 6] =
 
 pub(super) fn write(observed: &Observed, page: &mut Page<'_>) {
     requests(&observed.services, page);
+    errors(&observed.services, page);
     connections(&observed.services, page);
+    authentications(&observed.services, page);
     let idle = observed.idle.share(Busy::now());
     // The same threads read and process requests.
     for name in [
@@ -75,6 +77,33 @@ fn requests(services: &Services, page: &mut Page<'_>) {
                 page.sample(&[("request", &api.name), ("quantile", quantile)], ms);
             }
         }
+    }
+}
+
+fn errors(services: &Services, page: &mut Page<'_>) {
+    page.metric("kafka_network_requestmetrics_errors_total", "Errors in responses");
+    for api in services.requests.all() {
+        for (error, count) in api.errors() {
+            page.sample(&[("request", &api.name), ("error", &error)], count);
+        }
+    }
+}
+
+fn authentications(services: &Services, page: &mut Page<'_>) {
+    let security = &services.broker.dynamic.security;
+    page.metric(
+        "kafka_server_socket_server_metrics_failed_authentication_total",
+        "Connections that TLS or SASL has refused",
+    );
+    for (listener, [count, _]) in security.refusals() {
+        page.sample(&[("listener", listener)], count);
+    }
+    page.metric(
+        "kafka_server_socket_server_metrics_failed_reauthentication_total",
+        "Authenticated connections that SASL has refused later",
+    );
+    for (listener, [_, count]) in security.refusals() {
+        page.sample(&[("listener", listener)], count);
     }
 }
 

@@ -309,6 +309,7 @@ impl<'a, S: Service> Connection<'a, S> {
                 let is_renewal = authentication.is_reauthentication();
                 let action = if is_renewal { "re-authentication" } else { "authentication" };
                 let local = stream.tcp().local_addr().ok();
+                listener.failures.count_refusal(is_renewal);
                 listener.failures.report(action, context.peer, local, &reason);
                 slot.guard(sleep(delay)).await?;
                 if let Some(answer) = answer {

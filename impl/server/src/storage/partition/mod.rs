@@ -5,6 +5,7 @@ mod append;
 mod compact;
 mod damage;
 mod delayed_produce;
+mod figures;
 mod flush;
 mod follow;
 mod follower;
@@ -37,13 +38,15 @@ use super::cluster::{Cluster, Key};
 use super::location::Location;
 use super::topic_config::TopicConfig;
 use super::trace::Traced;
-use super::traffic::{LastExtent, Traffic};
+use super::traffic::Traffic;
 use crate::threads::wait;
 use crate::warnings::warn_occasionally;
 
 pub(crate) use append::{Appended, Offered, Source};
 pub(crate) use delayed_produce::Commit;
 use delayed_produce::DelayedProduces;
+use figures::LastFigures;
+pub(crate) use figures::{Extent, Figures};
 pub(crate) use follow::{FetchPosition, Next, Taken};
 use follower::Follower;
 pub(super) use lazy_log::LazyLog;
@@ -68,7 +71,7 @@ pub(crate) struct Partition {
     pub(crate) index: i32,
     pub(crate) directory: Location,
     pub(crate) traffic: Traffic,
-    pub(super) last_extent: LastExtent,
+    last_figures: LastFigures,
     cluster: Arc<Cluster>,
     /// The waiting fetches. They have their own lock, because a finished fetch removes itself and
     /// must not wait for a disk, as users of the state may.
@@ -163,7 +166,7 @@ impl Partition {
             index,
             directory,
             traffic: Traffic::default(),
-            last_extent: LastExtent::default(),
+            last_figures: LastFigures::default(),
             cluster,
             waiters: Mutex::default(),
             changes: AtomicU32::new(0),
@@ -317,11 +320,6 @@ impl Partition {
         let high_watermark = guard.high_watermark();
         let log = guard.log.as_mut().filter(|_| !self.directory.is_offline())?;
         Some(work(log.built_mut()?, high_watermark))
-    }
-
-    /// Calls `look` with the log, if there is one. Returns `None` if the partition is locked.
-    pub(super) fn with_free_log<T>(&self, look: impl FnOnce(Option<&LazyLog>) -> T) -> Option<T> {
-        self.lock_if_free().map(|state| look(state.log.as_ref()))
     }
 
     pub(crate) fn offsets(&self) -> Option<Offsets> {
