@@ -1,0 +1,13 @@
+# A configuration of Prometheus for one cluster. List the `kraftig.metrics.listener` of every node,
+# also of the controllers.
+global:
+  scrape_interval: 15s
+  evaluation_interval: 15s
+
+rule_files:
+  - alerts.yml
+
+scrape_configs:
+  - job_name: kraftig
+    static_configs:
+      - targets: ["localhost:9404"]
