@@ -45,7 +45,14 @@ async fn respond(mut exchange: Exchange, observed: &Observed) -> io::Result<()> 
             None if observed.is_ready() => (Status::Ok, "ready\n"),
             None => (Status::ServiceUnavailable, "not ready\n"),
         },
-        _ => (Status::NotFound, "There are /metrics and /ready.\n"),
+        "/in-sync" => match observed.check_in_sync().await {
+            Ok(()) => (Status::Ok, "in sync\n"),
+            Err(reason) => {
+                explanation = format!("not in sync\n{reason}\n");
+                (Status::ServiceUnavailable, explanation.as_str())
+            }
+        },
+        _ => (Status::NotFound, "There are /metrics, /ready and /in-sync.\n"),
     };
     exchange.respond(Head::plain(status), text).await?;
     exchange.finish().await

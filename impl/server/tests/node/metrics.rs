@@ -51,6 +51,7 @@ async fn metrics_count_client_traffic() {
     let (_dir, node) = fresh(&[(KEY, "127.0.0.1:0")]).await;
     let address = node.address("http").unwrap();
     assert_eq!(get(address, "/ready").await, ("HTTP/1.1 200 OK".into(), "ready\n".into()));
+    assert_eq!(get(address, "/in-sync").await, ("HTTP/1.1 200 OK".into(), "in sync\n".into()));
 
     let mut client = connect(&node, BROKER).await;
     let topic_id = client.call(7, &create(&["t", "other"], 2)).await.topics[0].topic_id;
