@@ -9,9 +9,9 @@ use kraftig_tools_common::client::address;
 use kraftig_tools_common::output::{Failure, Output};
 use tokio::runtime::Builder;
 
-use super::nodes::Nodes;
 use super::report::Report;
 use super::{cluster, files};
+use crate::operate::nodes::Nodes;
 
 #[derive(Args)]
 pub(crate) struct Check {

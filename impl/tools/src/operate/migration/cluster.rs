@@ -17,10 +17,10 @@ use kraftig_wire::messages::list_groups_request::ListGroupsRequest;
 use kraftig_wire::{ErrorCode, Str};
 
 use super::files::Local;
-use super::nodes::Nodes;
 use super::report::{Kind, Report};
 use super::rules::{self, SetKeys};
 use crate::common::words::count;
+use crate::operate::nodes::Nodes;
 use crate::operate::survey::{Cluster, NoResult, query_quorum};
 
 const TOPIC_RESOURCE: i8 = 2;

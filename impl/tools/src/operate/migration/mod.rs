@@ -4,7 +4,6 @@
 mod check;
 mod cluster;
 mod files;
-mod nodes;
 mod report;
 mod rules;
 mod wait;

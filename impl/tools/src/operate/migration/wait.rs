@@ -20,8 +20,8 @@ use kraftig_wire::messages::metadata_response::{MetadataResponse, MetadataRespon
 use tokio::runtime::Builder;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::nodes::Nodes;
 use crate::common::words::list;
+use crate::operate::nodes::Nodes;
 use crate::operate::survey::{Cluster, NoResult, Voter, VoterState, query_quorum};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

@@ -54,7 +54,7 @@ pub(super) fn is_absent(why: &NoResult) -> bool {
 }
 
 /// Returns the trouble that a voter reports.
-pub(super) async fn query(
+pub(crate) async fn query(
     stage: Stage<'_>,
     voter: &Voter,
     cluster_id: &str,

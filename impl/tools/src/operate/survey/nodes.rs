@@ -139,7 +139,7 @@ impl Stage<'_> {
 }
 
 /// Runs futures concurrently, and returns their results in the same order.
-pub(super) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
+pub(crate) async fn join_all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
     join_until(futures, |_| false).await
 }
 

@@ -1,0 +1,146 @@
+//! Queries the voters and the brokers for the decision.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use kraftig_client::HostPort;
+use kraftig_wire::messages::describe_configs_request::{
+    DescribeConfigsRequest, DescribeConfigsResource,
+};
+use kraftig_wire::messages::metadata_response::MetadataResponse;
+use kraftig_wire::{ErrorCode, Str};
+use tokio::time::Instant;
+
+use super::decision::{Observation, Partition, View};
+use crate::common::words::list;
+use crate::operate::nodes::Nodes;
+use crate::operate::survey::{
+    Cluster, NoResult, Quorum, Stage, VoterState, join_all, query_quorum, query_voter,
+};
+
+/// Maximum wait for the voters. Firewalls often drop the connections of clients to controllers.
+const VOTERS_TIMEOUT: Duration = Duration::from_secs(1);
+const TOPIC_RESOURCE: i8 = 2;
+
+/// Returns what the nodes report, or a sentence about what cannot be checked.
+pub(super) async fn observe(nodes: &Nodes, node: i32) -> Result<Observation, String> {
+    let cluster = nodes.cluster().await.map_err(|why| format!("No broker responds: {why}."))?;
+    // The quorum comes first, because it takes about a second, in which the ISRs may change.
+    let quorum = quorum(nodes, &cluster).await?;
+    let unfenced: Vec<_> = cluster.brokers.iter().filter(|(_, it)| !it.is_fenced).collect();
+    let queries: Vec<_> =
+        unfenced.iter().map(|(id, it)| view(nodes, **id, &it.address, node)).collect();
+    let results = join_all(queries).await;
+    let mut views = BTreeMap::new();
+    for ((&id, _), result) in unfenced.into_iter().zip(results) {
+        match result {
+            Ok(view) => {
+                views.insert(id, view);
+            }
+            // Only the node itself shows whether ACLs hide some of its topics.
+            Err(why) if id == node || why.is_denied() => {
+                return Err(failure(&format!("Broker {id}"), &why));
+            }
+            Err(_) => {}
+        }
+    }
+    if views.is_empty() {
+        return Err("No broker that is not fenced responds at its advertised address.".to_owned());
+    }
+    let registration = cluster.brokers.get(&node);
+    if let Some(broker) = registration.filter(|it| !it.is_fenced) {
+        check_visibility(nodes, node, &broker.address).await?;
+    }
+    Ok(Observation { quorum, is_broker: registration.is_some(), views })
+}
+
+fn failure(subject: &str, why: &NoResult) -> String {
+    let advice = if why.is_denied() {
+        " Use a user with Describe on the cluster, and Describe and DescribeConfigs on all topics."
+    } else {
+        ""
+    };
+    format!("{subject} {why}.{advice}")
+}
+
+/// Returns the quorum as its leader reports it, with the troubles of the followers.
+async fn quorum(nodes: &Nodes, cluster: &Cluster) -> Result<Quorum, String> {
+    let quorum = query_quorum(nodes.stage(), &cluster.contact).await;
+    let mut quorum = quorum.map_err(|why| failure("The active controller", &why))?;
+    let stage = Stage { deadline: Instant::now() + VOTERS_TIMEOUT, ..nodes.stage() };
+    let followers: Vec<_> =
+        quorum.voters.iter_mut().filter(|it| it.state == VoterState::Follower).collect();
+    let queries: Vec<_> = followers.iter().map(|it| query_voter(stage, it, &cluster.id)).collect();
+    let results = join_all(queries).await;
+    for (voter, result) in followers.into_iter().zip(results) {
+        match result {
+            Ok(trouble) => voter.trouble = trouble,
+            // A controller of Kafka fetches before it opens its listener, and cannot vote yet.
+            Err(why) if why.is_refused() => voter.state = VoterState::Unreachable,
+            // Clients often may not use the listener of controllers.
+            Err(_) => {}
+        }
+    }
+    Ok(quorum)
+}
+
+/// Returns the partitions of `node` according to the broker `id`.
+async fn view(nodes: &Nodes, id: i32, address: &HostPort, node: i32) -> Result<View, NoResult> {
+    let mut view = partitions_of(node, id, nodes.metadata(address).await?)?;
+    let topics: BTreeSet<&String> = view.keys().map(|(topic, _)| topic).collect();
+    if topics.is_empty() {
+        return Ok(view);
+    }
+    // Each broker is queried, because the default of a topic may be in the broker's file.
+    let resources = topics.into_iter().map(|topic| DescribeConfigsResource {
+        resource_type: TOPIC_RESOURCE,
+        resource_name: Str::from(topic),
+        configuration_keys: Some(vec![Str::from_static("min.insync.replicas")]),
+    });
+    let request = DescribeConfigsRequest { resources: resources.collect(), ..Default::default() };
+    let response = nodes.stage().send(address, &request).await?;
+    let mut values: BTreeMap<&str, usize> = BTreeMap::new();
+    for result in &response.results {
+        NoResult::check(result.error_code)?;
+        let value = result.configs.first().and_then(|it| it.value.as_ref()?.parse::<usize>().ok());
+        values.extend(value.map(|value| (result.resource_name.as_str(), value)));
+    }
+    for ((topic, _), partition) in &mut view {
+        let value = values.get(topic.as_str());
+        partition.min_isr = *value.ok_or(NoResult::Response(ErrorCode::INVALID_CONFIG))?;
+    }
+    Ok(view)
+}
+
+/// Returns the partitions of `node` in the response of the broker `id`, without their `min_isr`.
+fn partitions_of(node: i32, id: i32, metadata: MetadataResponse) -> Result<View, NoResult> {
+    if metadata.brokers.iter().all(|broker| broker.node_id != id) {
+        // It has been fenced since the first request.
+        return Err(NoResult::Response(ErrorCode::BROKER_NOT_AVAILABLE));
+    }
+    let mut view = View::new();
+    for topic in metadata.topics {
+        let name = topic.name.unwrap_or_default();
+        for it in topic.partitions.into_iter().filter(|it| it.replica_nodes.contains(&node)) {
+            let isr = if it.leader_id >= 0 { it.isr_nodes } else { Vec::new() };
+            let replication_factor = it.replica_nodes.len();
+            let partition = Partition { replication_factor, isr, min_isr: replication_factor };
+            view.insert((name.to_string(), it.partition_index), partition);
+        }
+    }
+    Ok(view)
+}
+
+/// Fails if the node stores topics that the user may not describe. Metadata omits them silently.
+async fn check_visibility(nodes: &Nodes, node: i32, address: &HostPort) -> Result<(), String> {
+    let failed = |why: NoResult| failure(&format!("Broker {node}"), &why);
+    let mut hidden = nodes.stored_topics(address).await.map_err(failed)?;
+    let metadata = nodes.metadata(address).await.map_err(failed)?;
+    for name in metadata.topics.into_iter().filter_map(|topic| topic.name) {
+        hidden.remove(&name);
+    }
+    if hidden.is_empty() {
+        return Ok(());
+    }
+    Err(format!("This user may not describe {}, or they are being deleted.", list(&hidden)))
+}

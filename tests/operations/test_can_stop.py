@@ -1,0 +1,90 @@
+"""`kraftig cluster can-stop`, with nodes of kraftig and of Apache Kafka."""
+
+import json
+
+import pytest
+
+from tests.harness.assertions import eq, has
+from tests.harness.cluster import Cluster
+from tests.harness.node import Node
+from tests.harness.programs import KRAFTIG, run
+from tests.harness.waiting import until
+
+WITH_KAFKA = [pytest.mark.slow, pytest.mark.kafka]
+
+
+def can_stop(broker, node_id, *flags):
+    return run(KRAFTIG, "cluster", "can-stop", node_id, "-b", broker.bootstrap, *flags, ok=False)
+
+
+def permits(broker, node_id):
+    """On a busy machine, a voter may seem to be absent."""
+    until(f"node {node_id} can stop", lambda: can_stop(broker, node_id).returncode == 0)
+
+
+def refuses(broker, node_id, *kinds):
+    """The command must not permit the stop even once. Returns the obstacles as soon as they are of these kinds."""
+    def obstacles():
+        result = can_stop(broker, node_id, "--json")
+        report = json.loads(result.stdout)
+        eq((result.returncode, report["nodeId"], report["canStop"]), (1, node_id, False), "the result")
+        return tuple(obstacle["kind"] for obstacle in report["obstacles"]) == kinds and report["obstacles"]
+    return until(f"the obstacles are {kinds}", obstacles)
+
+
+def create(cluster, topic, replicas):
+    with cluster[replicas[0]].connect() as client:
+        client.create_topic(topic, replicas=replicas)
+    cluster.in_sync(topic)
+
+
+@pytest.mark.parametrize("kinds", ["kkk", pytest.param("aaa", marks=WITH_KAFKA)])
+def test_only_one_of_three_nodes_can_stop(tmp_path, kinds):
+    with Cluster(tmp_path, combined=kinds, min_insync_replicas=2) as cluster:
+        create(cluster, "orders", [1, 2, 3])
+        permits(cluster[1], 3)
+        cluster.stop(3)
+        quorum, partitions = refuses(cluster[1], 2, "quorum", "under-min-isr")
+        has(quorum["sentence"], "needs 2 voters, and 1 would remain", "controller 3")
+        eq(partitions["partitions"], ["orders-0"], "the partitions")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kinds", ["kkk", pytest.param("aka", marks=WITH_KAFKA)])
+def test_separate_roles(tmp_path, kinds):
+    with Cluster(tmp_path, controllers=kinds, brokers=kinds, min_insync_replicas=2, broker_session_timeout_ms=600_000) as cluster:
+        broker = cluster[4]
+        create(cluster, "orders", [4, 5, 6])
+        refuses(broker, 9, "unknown-node")
+
+        cluster.stop(3)
+        refuses(broker, 1, "quorum")
+        for node_id in (3, 5):
+            permits(broker, node_id)
+        cluster.start(3)
+        permits(broker, 1)
+
+        # The metadata still lists a frozen broker as in sync.
+        cluster[6].pause()
+        refuses(broker, 5, "under-min-isr")
+        cluster[6].resume()
+        permits(broker, 5)
+
+        create(cluster, "pair", [4, 5])
+        eq(refuses(broker, 5, "too-few-replicas")[0]["partitions"], ["pair-0"], "the partitions")
+        permits(broker, 6)
+
+        cluster.kill(1, 2)
+        refuses(broker, 6, "no-quorum")
+
+
+def test_what_cannot_be_checked_does_not_pass(tmp_path):
+    node = Node("kraftig", tmp_path, authorizer_class_name="org.apache.kafka.metadata.authorizer.StandardAuthorizer", allow_everyone_if_no_acl_found="true")
+    has(refuses(node, 1, "unchecked")[0]["sentence"], "refuses connections")
+    node.format()
+    with node.start().connect() as client:
+        client.create_topic("secret")
+    refuses(node, 1, "quorum", "too-few-replicas")
+    has(can_stop(node, 1).stdout, "Do not stop node 1.")
+    run(KRAFTIG, "acls", "-b", node.bootstrap, "--add", "--allow-principal", "User:other", "--topic", "secret")
+    has(refuses(node, 1, "unchecked")[0]["sentence"], "secret")
