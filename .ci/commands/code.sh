@@ -13,6 +13,7 @@ packages() { # installs kcat, libfaketime, a browser, Prometheus; and Java, Mave
     command -v nft >/dev/null || missing+=(nftables)
     command -v openssl >/dev/null || missing+=(openssl)
     command -v pgrep >/dev/null || missing+=(procps)
+    command -v curl >/dev/null || missing+=(curl)
     command -v lsof >/dev/null || missing+=(lsof)
     command -v c++ >/dev/null || missing+=(g++)
     command -v shellcheck >/dev/null || missing+=(shellcheck)
