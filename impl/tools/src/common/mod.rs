@@ -10,4 +10,5 @@ pub(crate) mod offset_range;
 pub(crate) mod partition_file;
 pub(crate) mod scram;
 pub(crate) mod text_file;
+pub(crate) mod throttles;
 pub(crate) mod words;

@@ -17,6 +17,8 @@ use super::broker_api_versions;
 use crate::common::columns::pad;
 use crate::common::words::count;
 use crate::kafka::metadata_quorum::unregister_controller;
+use crate::operate::can_stop::CanStop;
+use crate::operate::replicas::{Balance, Drain, Replicate};
 
 const EXAMPLES: &str = "\
 Examples:
@@ -25,11 +27,12 @@ Examples:
   kraftig cluster list-endpoints --bootstrap-controller localhost:9093
   kraftig cluster unregister --bootstrap-server localhost:9092 --id 3
   kraftig cluster unregister-controller --bootstrap-controller localhost:9093 --id 4
-  kraftig cluster api-versions --bootstrap-controller localhost:9093";
+  kraftig cluster api-versions --bootstrap-controller localhost:9093
+  kraftig cluster balance --bootstrap-server localhost:9092";
 
-/// Print the id and the nodes of a cluster, and unregister nodes (kafka-cluster.sh)
+/// Print the id and the nodes of a cluster; balance, drain and unregister them (kafka-cluster.sh)
 ///
-/// The output is that of Kafka's tool.
+/// The commands that Kafka's tool has print its output.
 #[derive(Args)]
 #[group(skip)]
 #[command(after_help = EXAMPLES)]
@@ -83,6 +86,10 @@ enum Command {
         #[arg(long)]
         json: bool,
     },
+    Balance(Balance),
+    Drain(Drain),
+    Replicate(Replicate),
+    CanStop(CanStop),
 }
 
 /// The nodes to contact, and how.
@@ -139,6 +146,10 @@ impl Command {
                 });
                 Ok(())
             }
+            Self::Balance(command) => command.execute(out).await,
+            Self::Drain(command) => command.execute(out).await,
+            Self::Replicate(command) => command.execute(out).await,
+            Self::CanStop(command) => command.execute(out).await,
             Self::Unregister { nodes, id } => unregister(&nodes.client(out)?, id, out).await,
             Self::UnregisterController { nodes, id } => {
                 unregister_controller(&nodes.client(out)?, id).await?;

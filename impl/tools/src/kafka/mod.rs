@@ -25,7 +25,7 @@ mod log_dirs;
 pub(crate) mod metadata_quorum;
 pub(crate) mod metadata_shell;
 pub(crate) mod names;
-mod reassign_partitions;
+pub(crate) mod reassign_partitions;
 pub(crate) mod server;
 mod share_groups;
 pub(crate) mod storage;

@@ -17,19 +17,19 @@ use kraftig_wire::messages::incremental_alter_configs_request::{
     AlterConfigsResource, IncrementalAlterConfigsRequest,
 };
 use kraftig_wire::messages::list_partition_reassignments_request::ListPartitionReassignmentsRequest;
-pub(super) use kraftig_wire::messages::list_partition_reassignments_response::OngoingPartitionReassignment as Reassignment;
+pub(crate) use kraftig_wire::messages::list_partition_reassignments_response::OngoingPartitionReassignment as Reassignment;
 use kraftig_wire::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use kraftig_wire::{ErrorCode, Str, Uuid};
 
 use super::plan::{Assignment, Replica};
 
 /// The errors of partitions.
-pub(super) type Failures = BTreeMap<Partition, Error>;
+pub(crate) type Failures = BTreeMap<Partition, Error>;
 
-pub(super) struct Cluster {
-    pub(super) client: Client,
+pub(crate) struct Cluster {
+    pub(crate) client: Client,
     /// Whether the client knows brokers. Otherwise it knows controllers.
-    pub(super) knows_brokers: bool,
+    pub(crate) knows_brokers: bool,
 }
 
 impl Cluster {
@@ -73,7 +73,7 @@ impl Cluster {
     }
 
     /// Returns all active reassignments.
-    pub(super) async fn reassignments(&self) -> Result<BTreeMap<Partition, Reassignment>, Failure> {
+    pub(crate) async fn reassignments(&self) -> Result<BTreeMap<Partition, Reassignment>, Failure> {
         let request =
             ListPartitionReassignmentsRequest { timeout_ms: self.timeout_ms(), topics: None };
         let response = self.client.send(To::Controller, &request, |it| it.error_code).await?;
@@ -86,11 +86,11 @@ impl Cluster {
     }
 
     /// Starts reassignments, or cancels them where the new replicas are `None`. Returns the errors.
-    pub(super) async fn reassign<'a>(
+    pub(crate) async fn reassign<'a>(
         &self,
         partitions: impl Iterator<Item = (&'a Partition, Option<Vec<i32>>)>,
         allow_replication_factor_change: bool,
-    ) -> Result<Failures, Failure> {
+    ) -> Result<Failures, Error> {
         let mut topics: BTreeMap<Str, Vec<ReassignablePartition>> = BTreeMap::new();
         for ((topic, index), replicas) in partitions {
             let partition = ReassignablePartition { partition_index: *index, replicas };
@@ -105,7 +105,7 @@ impl Cluster {
                 .collect(),
         };
         let response = self.client.send(To::Controller, &request, |it| it.error_code).await?;
-        refuse(response.error_code, response.error_message.as_ref())?;
+        check(response.error_code, response.error_message.as_ref())?;
         let mut failures = Failures::new();
         for topic in response.responses {
             for it in topic.partitions {

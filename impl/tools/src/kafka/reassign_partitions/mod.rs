@@ -1,6 +1,6 @@
 //! `kraftig reassign-partitions`: the flags and the output of `kafka-reassign-partitions.sh`.
 
-mod cluster;
+pub(crate) mod cluster;
 mod directories;
 mod execute;
 mod generate;

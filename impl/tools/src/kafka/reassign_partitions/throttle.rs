@@ -12,16 +12,9 @@ use kraftig_wire::messages::incremental_alter_configs_request::{
 
 use super::cluster::{Cluster, Reassignment};
 use super::plan::{Assignment, Plan};
+use crate::common::throttles::{BROKER, RATES, REPLICAS, TOPIC};
 
-const LEADER_RATE: &str = "leader.replication.throttled.rate";
-const FOLLOWER_RATE: &str = "follower.replication.throttled.rate";
 const DIRECTORY_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
-const LEADER_REPLICAS: &str = "leader.replication.throttled.replicas";
-const FOLLOWER_REPLICAS: &str = "follower.replication.throttled.replicas";
-
-/// Resource types in requests for configurations.
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
 
 /// The brokers that send and receive the records of a partition.
 #[derive(Debug, PartialEq, Eq)]
@@ -71,16 +64,17 @@ pub(super) async fn limit_replication(
                 .collect();
             Some(replicas.into_iter().collect::<Vec<_>>().join(","))
         };
+        let [leaders, followers] = REPLICAS;
         let configs = [
-            config(LEADER_REPLICAS, replicas(|it| &it.sources)),
-            config(FOLLOWER_REPLICAS, replicas(|it| &it.destinations)),
+            config(leaders, replicas(|it| &it.sources)),
+            config(followers, replicas(|it| &it.destinations)),
         ];
         resource(TOPIC, topic, &configs)
     };
     cluster.alter_configs(To::Controller, topics.into_iter().map(of_topic).collect()).await?;
     let brokers = moves.values().flat_map(|it| it.sources.union(&it.destinations)).copied();
     let rate = rate.to_string();
-    let configs = [LEADER_RATE, FOLLOWER_RATE].map(|key| config(key, Some(rate.clone())));
+    let configs = RATES.map(|key| config(key, Some(rate.clone())));
     alter_brokers(cluster, &brokers.collect(), &configs, out).await?;
     out.line(format!("The inter-broker throttle limit was set to {rate} B/s"));
     Ok(())
@@ -113,7 +107,7 @@ pub(super) async fn clear(cluster: &Cluster, plan: &Plan, out: &mut Output) -> R
         plural(ids.len()),
         ids.join(",")
     ));
-    let configs = [LEADER_RATE, FOLLOWER_RATE, DIRECTORY_RATE].map(|key| config(key, None));
+    let configs = [RATES[0], RATES[1], DIRECTORY_RATE].map(|key| config(key, None));
     alter_brokers(cluster, &brokers, &configs, out).await?;
 
     let topics: BTreeSet<&Str> = plan.partitions.iter().map(|((topic, _), _)| topic).collect();
@@ -124,7 +118,7 @@ pub(super) async fn clear(cluster: &Cluster, plan: &Plan, out: &mut Output) -> R
         plural(topics.len()),
         topics.join(",")
     ));
-    let configs = [LEADER_REPLICAS, FOLLOWER_REPLICAS].map(|key| config(key, None));
+    let configs = REPLICAS.map(|key| config(key, None));
     let topics = topics.into_iter().map(|topic| resource(TOPIC, topic, &configs)).collect();
     Ok(cluster.alter_configs(To::Controller, topics).await?)
 }

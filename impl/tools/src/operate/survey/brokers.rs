@@ -132,6 +132,7 @@ async fn disks(stage: Stage<'_>, address: &HostPort) -> Result<Vec<Disk>, NoResu
         failed: directory.error_code != 0,
         total_bytes: known(directory.total_bytes),
         free_bytes: known(directory.usable_bytes),
+        is_cordoned: directory.is_cordoned,
     });
     Ok(disks.collect())
 }

@@ -11,7 +11,7 @@ use super::groups::MARKER_LAG;
 use super::nodes::NoResult;
 use super::{
     Broker, BrokerState, Finding, Group, Limits, PartitionState, Quorum, Survey, VoterState,
-    damage, elections, histories,
+    balance, damage, elections, histories,
 };
 use crate::common::words::{bytes, choose, count, list, quoted, shortened, subject};
 use crate::operate::quorum::TroubleKind;
@@ -124,6 +124,7 @@ pub(super) fn of(
     findings.lags();
     findings.timeouts(gaps, limits);
     findings.reassignments();
+    findings.notes.extend(balance::notes(survey, commands));
     (findings.problems, findings.notes)
 }
 

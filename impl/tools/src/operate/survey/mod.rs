@@ -8,6 +8,7 @@
 //! 3. Query the voters, and examine what looks wrong: elections, `min.insync.replicas`, lag, open
 //!    transactions.
 
+mod balance;
 mod brokers;
 mod controllers;
 mod damage;
@@ -33,10 +34,11 @@ use tokio::time::{Instant, timeout_at};
 
 pub(crate) use brokers::{Cluster, discover};
 use controllers::Rejections;
+pub(crate) use controllers::query as query_voter;
 use findings::Commands;
 use gaps::{Gaps, Subject};
 use groups::Candidate;
-pub(crate) use nodes::{NoResult, Pool, Stage};
+pub(crate) use nodes::{NoResult, Pool, Stage, join_all};
 use progress::Stalls;
 pub(crate) use quorum::query as query_quorum;
 use rates::Rates;
@@ -248,14 +250,16 @@ impl Run<'_> {
         let limit_ms = now_ms.saturating_sub(self.limits.max_lag.as_millis() as i64).max(0);
         let (brokers, topics) = (&survey.brokers, &mut survey.topics);
         let offsets = outside::suspects(&groups, &partitions);
-        let ((), bounds, waiting, (), failures, hanging) = tokio::join!(
+        let ((), bounds, waiting, (), failures, hanging, throttles) = tokio::join!(
             voters,
             outside::query(stage, cluster, &partitions, &offsets),
             elections::query(stage, &cluster.contact, &partitions, has_controller),
             partitions::mark_under_min_isr(stage, &cluster.contact, brokers, topics),
             progress::mark(stage, cluster, &partitions, &mut groups, limit_ms),
             transactions::find_hanging(stage, cluster, &partitions, is_administrator, now_ms),
+            balance::throttles(stage, cluster, brokers),
         );
+        survey.throttles = throttles;
         bounds.mark(&mut groups);
         for (broker, why) in failures {
             gaps.add(Subject::Groups, Some(broker), why);

@@ -2,7 +2,7 @@
 //!
 //! `None` stands for a value that is unknown. All texts may come from other nodes and clients.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -43,6 +43,9 @@ pub(crate) struct Survey {
     /// Sorted by broker.
     pub(crate) set_aside: Vec<SetAside>,
     pub(crate) reassignments: Option<Vec<Reassignment>>,
+    /// The keys of the replication throttles that are set for single brokers.
+    #[serde(skip)]
+    pub(crate) throttles: BTreeMap<i32, Vec<String>>,
     /// Sorted by id.
     pub(crate) groups: Vec<Group>,
     pub(crate) hanging_transactions: Option<Vec<HangingTransaction>>,
@@ -170,6 +173,8 @@ pub(crate) struct Disk {
     /// The size of its file system.
     pub(crate) total_bytes: Option<i64>,
     pub(crate) free_bytes: Option<i64>,
+    #[serde(skip)]
+    pub(crate) is_cordoned: bool,
 }
 
 /// What a broker has found in the files of its replicas.

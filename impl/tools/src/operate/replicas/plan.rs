@@ -1,0 +1,122 @@
+//! The planner's result, with the names of the partitions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kraftig_client::Partition as Key;
+use kraftig_planner::{Goal, Impossible};
+use kraftig_tools_common::output::{Failure, fail};
+
+use super::snapshot::{Snapshot, without};
+use crate::common::words::{bytes, count};
+
+/// The reassignment of a partition.
+pub(super) struct Change {
+    pub(super) key: Key,
+    pub(super) before: Vec<i32>,
+    pub(super) after: Vec<i32>,
+    /// The brokers that receive a copy.
+    pub(super) added: Vec<i32>,
+    /// The size of one replica.
+    pub(super) replica_bytes: i64,
+}
+
+impl Change {
+    fn new(snapshot: &Snapshot, partition: usize, before: Vec<i32>, after: Vec<i32>) -> Self {
+        let (key, added) = (snapshot.keys[partition].clone(), without(&after, &before));
+        Self { key, before, after, added, replica_bytes: snapshot.partitions[partition].bytes }
+    }
+
+    /// Returns the size of all its copies.
+    pub(super) fn bytes(&self) -> i64 {
+        self.replica_bytes * self.added.len() as i64
+    }
+}
+
+pub(super) struct Plan {
+    pub(super) goal: Goal,
+    /// The reassignments that were active already. The plan begins where they end.
+    pub(super) active: Vec<Change>,
+    pub(super) changes: Vec<Change>,
+    /// The final replicas of the partitions that change, or that need an election.
+    pub(super) targets: BTreeMap<Key, Vec<i32>>,
+    /// The number of partitions that get another leader.
+    pub(super) elections: usize,
+    pub(super) running_brokers: BTreeSet<i32>,
+}
+
+impl Plan {
+    pub(super) fn new(snapshot: &Snapshot, goal: Goal) -> Result<Self, Failure> {
+        let planned = kraftig_planner::plan(&snapshot.brokers, &snapshot.partitions, &goal)
+            .map_err(|why| Failure(explain(why, snapshot, &goal) + " Nothing was changed."))?;
+        let mut planned = planned.into_iter().peekable();
+        let (mut active, mut changes, mut targets) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut elections = 0;
+        for (partition, (key, state)) in snapshot.keys.iter().zip(&snapshot.states).enumerate() {
+            let replicas = &snapshot.partitions[partition].replicas;
+            let mut target = None;
+            if let Some(it) = snapshot.active.get(key) {
+                let before = without(&it.replicas, &it.adding_replicas);
+                active.push(Change::new(snapshot, partition, before, replicas.clone()));
+                target = Some(replicas.clone());
+            }
+            if let Some(it) = planned.next_if(|it| it.partition == partition) {
+                if state.leader_id < 0 {
+                    return fail(format!(
+                        "{} has no leader, so its replicas cannot move. See kraftig status. Nothing was changed.",
+                        snapshot.name(partition)
+                    ));
+                }
+                changes.push(Change::new(
+                    snapshot,
+                    partition,
+                    replicas.clone(),
+                    it.replicas.clone(),
+                ));
+                target = Some(it.replicas);
+            }
+            let can_lead_instead =
+                |id: &i32| *id != state.leader_id && state.isr_nodes.contains(id);
+            if matches!(goal, Goal::Balance) && replicas.first().is_some_and(can_lead_instead) {
+                target.get_or_insert_with(|| replicas.clone());
+            }
+            if let Some(target) = target {
+                elections += usize::from(target.first() != Some(&state.leader_id));
+                targets.insert(key.clone(), target);
+            }
+        }
+        let running_brokers = snapshot.running.clone();
+        Ok(Self { goal, active, changes, targets, elections, running_brokers })
+    }
+
+    /// Returns the number of replicas that it copies.
+    pub(super) fn moves(&self) -> usize {
+        self.changes.iter().map(|change| change.added.len()).sum()
+    }
+
+    pub(super) fn bytes(&self) -> i64 {
+        self.changes.iter().map(Change::bytes).sum()
+    }
+}
+
+fn explain(why: Impossible, snapshot: &Snapshot, goal: &Goal) -> String {
+    let is_drain = matches!(goal, Goal::Drain { .. });
+    let other = if is_drain { "other " } else { "" };
+    match why {
+        Impossible::Brokers { partition, needed, usable } => format!(
+            "{} needs {}, but the number of {other}brokers that run and are not cordoned is {usable}. Add a broker, or use fewer replicas.",
+            snapshot.name(partition),
+            count(needed, "broker"),
+        ),
+        Impossible::Racks { partition, needed, usable } => format!(
+            "{} needs {}, but the {other}brokers that run and are not cordoned are in {usable}. Add a broker to the missing rack{}.",
+            snapshot.name(partition),
+            count(needed, "rack"),
+            if is_drain { ", or use --allow-fewer-racks" } else { "" },
+        ),
+        Impossible::Space { broker, needed_bytes, free_bytes } => format!(
+            "Broker {broker} would receive {}, but has space for only {}. Free disk space, or add a disk or a broker.",
+            bytes(needed_bytes),
+            bytes(free_bytes),
+        ),
+    }
+}
