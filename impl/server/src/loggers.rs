@@ -14,7 +14,7 @@ pub const ROOT: &str = "root";
 
 /// Each logger with the index of its level in [`LEVELS`] plus one, or 0 if it inherits the level.
 /// [`ROOT`] comes first and always has a level.
-static LOGGERS: [(&str, AtomicU8); 17] = [
+static LOGGERS: [(&str, AtomicU8); 18] = [
     (ROOT, AtomicU8::new(INFO)),
     // The decisions of the authorizer, under Kafka's name.
     ("kafka.authorizer.logger", AtomicU8::new(0)),
@@ -29,6 +29,7 @@ static LOGGERS: [(&str, AtomicU8); 17] = [
     ("kraftig_server.node", AtomicU8::new(0)),
     ("kraftig_server.quorum", AtomicU8::new(0)),
     ("kraftig_server.quotas", AtomicU8::new(0)),
+    ("kraftig_server.repair", AtomicU8::new(0)),
     ("kraftig_server.replication", AtomicU8::new(0)),
     ("kraftig_server.share", AtomicU8::new(0)),
     ("kraftig_server.storage", AtomicU8::new(0)),

@@ -157,6 +157,10 @@ fn a_search_by_time_reads_the_batch_that_it_finds_only() {
     let compressed = lines()[4].len();
     // The timestamp precedes the compressed data, in the header.
     bytes[compressed + 40..compressed + 50].fill(0);
+    // With a wrong checksum, the batch would be a hole from the start.
+    let checked = &bytes[compressed + 16..compressed + lines()[5].len()];
+    let crc = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32IsoHdlc, checked);
+    bytes[compressed + 12..compressed + 16].copy_from_slice(&crc.to_be_bytes()[4..]);
     fs::write(replica.file(SECOND), bytes).unwrap();
     let mut log = replica.open(CLEAN).0;
     assert_eq!(log.offset_for_timestamp(3000).unwrap().unwrap().offset, 18);

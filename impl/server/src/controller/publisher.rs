@@ -160,6 +160,8 @@ impl Publishing {
         self.configs.applying(&new);
         let has_changed = self.applied.as_ref().is_none_or(|applied| {
             !new.topics.ptr_eq(&applied.topics)
+                // A withheld replica resigns again when the broker of another one starts.
+                || !new.brokers.ptr_eq(&applied.brokers)
                 || !new.configs.ptr_eq(&applied.configs)
                 || !new.client_quotas.ptr_eq(&applied.client_quotas)
         });

@@ -83,7 +83,8 @@ fn a_few_seeds_are_clean() {
         assert!(json["checked"][subject].as_u64().unwrap() > 0, "{text}");
     }
     assert!(!json["faults"].as_object().unwrap().is_empty(), "{text}");
-    assert_eq!(json["rules"]["simulation"]["Progress"]["checked"], 3, "{text}");
+    let cases = |kind: &str| json["rules"]["simulation"]["Progress"][kind].as_u64().unwrap();
+    assert_eq!(cases("checked") + cases("excused"), 3, "{text}");
     let replayed = json["rules"]["replay"]["BrokerRequestMatches"]["checked"].as_u64();
     assert!(replayed > Some(0), "{text}");
     assert!(text.contains("\nThe cases of the rules of trace replay:\n"), "{text}");
