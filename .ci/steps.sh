@@ -97,7 +97,7 @@ gate_models() {
     step 'model cleanup, deletions' model cleanup --min-insync 2 --writes 1 --outages 3 --elections 0 --with deletions,crashes
     step 'mutants of cleanup' mutants cleanup
     step 'model repair' model repair
-    step 'model repair, compaction' model repair --brokers 2 --stops 1 --damages 2 --with flips,cuts,compaction
+    step 'model repair, compaction' model repair --brokers 2 --stops 0 --damages 2 --with flips,compaction
     step 'mutants of repair' mutants repair
     step 'model moves' model moves --writes 2 --stops 3 --failures 2
     step 'mutants of moves' mutants moves
@@ -246,7 +246,9 @@ part_models() {
     step 'liveness of clusters' cluster_liveness
     step 'liveness of transactions' transaction_liveness
     step 'liveness of cleanup' cleanup_liveness
+    step 'model repair, compaction and cuts' model repair --brokers 2 --stops 1 --damages 2 --with flips,cuts,compaction
     step 'liveness of repairs' repair_liveness
+    step 'two compacted replicas with holes may stay unrepaired' fails 1 "$KRAFTIG_CHECK" live repair --brokers 2 --stops 0 --damages 2 --with flips,compaction
     step 'liveness of moves' moves_liveness
     step 'liveness of share groups' share_liveness
     step 'liveness of streams groups' streams_liveness

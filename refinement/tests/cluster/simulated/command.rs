@@ -83,8 +83,9 @@ fn a_few_seeds_are_clean() {
         assert!(json["checked"][subject].as_u64().unwrap() > 0, "{text}");
     }
     assert!(!json["faults"].as_object().unwrap().is_empty(), "{text}");
-    let cases = |kind: &str| json["rules"]["simulation"]["Progress"][kind].as_u64().unwrap();
-    assert_eq!(cases("checked") + cases("excused"), 3, "{text}");
+    let progress = &json["rules"]["simulation"]["Progress"];
+    let counts = progress["excused"].as_object().unwrap().values().chain([&progress["checked"]]);
+    assert_eq!(counts.map(|count| count.as_u64().unwrap()).sum::<u64>(), 3, "{text}");
     let replayed = json["rules"]["replay"]["BrokerRequestMatches"]["checked"].as_u64();
     assert!(replayed > Some(0), "{text}");
     assert!(text.contains("\nThe cases of the rules of trace replay:\n"), "{text}");

@@ -51,9 +51,9 @@ impl Partition {
                 (timestamp - now) / 1000
             );
         }
-        let expired = log.raise_past_expired(high_watermark, now);
-        let has_expired = matches!(expired, Ok(1..));
-        match expired {
+        let raised = log.raise_past_expired(high_watermark, now);
+        let has_expired = matches!(raised, Ok(1..));
+        match raised {
             Ok(0) => {}
             Ok(count) => {
                 tracing::info!("{}-{}: deleted {count} expired segments", self.topic, self.index);

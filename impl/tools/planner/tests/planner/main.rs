@@ -20,9 +20,9 @@ fn three_brokers_grow_to_four_and_shrink_with_twelve_moves_each() {
     assert_eq!(grow.moves(&grown), 12);
     assert_eq!((grow.replicas(&grown), grow.leaders(&grown)), (vec![12; 4], vec![4; 4]));
     let shrink = Case::new("aaaa", grown, Goal::Drain { broker: 3, allows_fewer_racks: false });
-    let shrunk = shrink.after().unwrap();
-    assert_eq!((shrink.moves(&shrunk), shrink.replicas(&shrunk)), (12, vec![16; 3]));
-    assert_eq!(case::range(&shrink.leaders(&shrunk)), 1);
+    let drained = shrink.after().unwrap();
+    assert_eq!((shrink.moves(&drained), shrink.replicas(&drained)), (12, vec![16; 3]));
+    assert_eq!(case::range(&shrink.leaders(&drained)), 1);
 }
 
 #[test]
