@@ -55,6 +55,13 @@ impl Plan {
             let replicas = &snapshot.partitions[partition].replicas;
             let mut target = None;
             if let Some(it) = snapshot.active.get(key) {
+                // The execution would wait for this reassignment, which cannot complete.
+                if let Some(id) = replicas.iter().find(|id| !snapshot.running.contains(*id)) {
+                    return fail(format!(
+                        "{} is moving, and waits for broker {id}, which is not running. Start it, or use kraftig reassign-partitions --cancel. Nothing was changed.",
+                        snapshot.name(partition)
+                    ));
+                }
                 let before = without(&it.replicas, &it.adding_replicas);
                 active.push(Change::new(snapshot, partition, before, replicas.clone()));
                 target = Some(replicas.clone());
@@ -118,5 +125,41 @@ fn explain(why: Impossible, snapshot: &Snapshot, goal: &Goal) -> String {
             bytes(needed_bytes),
             bytes(free_bytes),
         ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kraftig_planner::{Broker, Partition};
+    use kraftig_wire::Str;
+    use kraftig_wire::messages::metadata_response::MetadataResponsePartition;
+
+    use super::*;
+    use crate::kafka::reassign_partitions::cluster::Reassignment;
+
+    #[test]
+    fn a_plan_does_not_wait_for_a_move_to_a_stopped_broker() {
+        let key = (Str::from("orders"), 0);
+        let moving = Reassignment {
+            replicas: vec![2, 1],
+            adding_replicas: vec![2],
+            removing_replicas: vec![1],
+            ..Default::default()
+        };
+        let mut snapshot = Snapshot {
+            cluster_id: String::new(),
+            brokers: vec![Broker { id: 1, rack: None, is_usable: true, free_bytes: None }],
+            running: BTreeSet::from([1]),
+            keys: vec![key.clone()],
+            partitions: vec![Partition { replicas: vec![2], bytes: 0 }],
+            states: vec![MetadataResponsePartition { leader_id: 1, ..Default::default() }],
+            active: BTreeMap::from([(key, moving)]),
+            hidden_topics: BTreeMap::new(),
+        };
+        let drain = Goal::Drain { broker: 2, allows_fewer_racks: false };
+        let Err(Failure(why)) = Plan::new(&snapshot, drain.clone()) else { panic!("no refusal") };
+        assert!(why.starts_with("orders-0 is moving, and waits for broker 2"), "{why}");
+        snapshot.running.insert(2);
+        assert!(Plan::new(&snapshot, drain).is_ok());
     }
 }
