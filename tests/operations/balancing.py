@@ -181,6 +181,13 @@ def interrupt_kill_and_repeat(cluster):
     lists = {("large", "leader.replication.throttled.replicas"): "0:2,7:2", ("large", "follower.replication.throttled.replicas"): "0:3"}
     until("the throttle of the killed command is visible", lambda: throttles(cluster, "large") == rates | lists)
 
+    process = start()
+    assert any(line.startswith("Copied ") for line in process.stderr or [])
+    process.send_signal(signal.SIGINT)
+    assert any("Not cancelled: large-0." in line for line in process.stderr or [])
+    process.communicate(timeout=LIMIT_S)
+    eq((is_moving(cluster), throttles(cluster, "large")), (True, rates | lists), "an earlier move and its throttle after Ctrl-C")
+
     repeated = plan(cluster, *replicate, "--throttle", 1 << 30)
     eq((repeated["alreadyMoving"], repeated["moves"], replicas(cluster, "large")), (1, 0, [[2, 3]]), "the repeated command")
     until("the earlier throttles are back", lambda: throttles(cluster, "large") == earlier)

@@ -56,7 +56,10 @@ pub(super) async fn execute(
         (Err(Failure(why)), Ok(())) => {
             fail(format!("{why} The finished moves remain, and the others are cancelled. {REPEAT}"))
         }
-        (Err(Failure(why)), Err(_)) | (Ok(()), Err(Failure(why))) => {
+        (Err(Failure(why)), Err(Failure(other))) if why != other => {
+            fail(format!("{why} {other} Moves or their throttle may still be active. {REPEAT}"))
+        }
+        (_, Err(Failure(why))) => {
             fail(format!("{why} Moves or their throttle may still be active. {REPEAT}"))
         }
     }
@@ -142,12 +145,18 @@ impl<'a> Moves<'a> {
         Ok(())
     }
 
-    /// Cancels the unfinished reassignments that this command has started.
+    /// Cancels the unfinished reassignments that this command has started, where that is safe.
+    /// Fails if any reassignment of the plan continues, because that still needs the throttle.
     async fn cancel(&self) -> Result<(), Failure> {
-        if self.started.is_empty() {
+        if self.started.is_empty() && self.adopted.is_empty() {
             return Ok(());
         }
-        let without_target = self.started.iter().map(|it| (&it.key, None));
+        let states = metadata(self.cluster).await?;
+        let (cancelled, kept): (Vec<&Change>, Vec<&Change>) =
+            self.started.iter().copied().partition(|change| {
+                states.get(&change.key).is_none_or(|it| can_cancel(change, &it.isr_nodes))
+            });
+        let without_target = cancelled.iter().map(|it| (&it.key, None));
         let harmless =
             [ErrorCode::NO_REASSIGNMENT_IN_PROGRESS, ErrorCode::UNKNOWN_TOPIC_OR_PARTITION];
         for error in self.cluster.reassign(without_target, true).await?.into_values() {
@@ -155,8 +164,19 @@ impl<'a> Moves<'a> {
                 return Err(error.into());
             }
         }
-        Ok(())
+        let active = self.cluster.reassignments().await?;
+        let others = kept.iter().chain(&self.adopted).filter(|it| active.contains_key(&it.key));
+        let names: Vec<String> = others.map(|it| name(&it.key)).collect();
+        if names.is_empty() { Ok(()) } else { fail(format!("Not cancelled: {}.", list(names))) }
     }
+}
+
+/// A cancellation deletes the new replicas, even if they are in sync and old ones are not. That can
+/// stop writes. If no old one is in sync, it is an unclean election, which a topic may allow.
+fn can_cancel(change: &Change, isr: &[i32]) -> bool {
+    let in_sync = |ids: &[i32]| ids.iter().filter(|id| isr.contains(id)).count();
+    let old = in_sync(&change.before);
+    old == change.before.len() || (old > 0 && in_sync(&change.added) == 0)
 }
 
 /// Removes the changes that can start now from `waiting`, and returns them.
@@ -249,5 +269,27 @@ mod tests {
         let indexes = |changes: &[&Change]| changes.iter().map(|it| it.key.1).collect::<Vec<_>>();
         assert_eq!(indexes(&batch), [1, 2, 3, 4, 5, 6, 7, 10]);
         assert_eq!(indexes(&waiting), [0, 8, 9]);
+    }
+
+    #[test]
+    fn a_move_is_not_cancelled_if_a_new_replica_stands_in_for_an_old_one() {
+        let change = Change {
+            key: (Str::from("orders"), 0),
+            before: vec![1, 2],
+            after: vec![1, 2, 3, 4],
+            added: vec![3, 4],
+            replica_bytes: 0,
+        };
+        let cases: [(&[i32], bool); 6] = [
+            (&[1, 2], true),
+            (&[1, 2, 3], true),
+            (&[1], true),
+            (&[1, 3], false),
+            (&[3], false),
+            (&[], false),
+        ];
+        for (isr, expected) in cases {
+            assert_eq!(can_cancel(&change, isr), expected, "{isr:?}");
+        }
     }
 }
