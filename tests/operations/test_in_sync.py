@@ -86,6 +86,14 @@ def test_a_dynamic_voter_with_a_new_disk_passes_when_it_has_replaced_the_old_one
         cluster.add(3)
         await_in_sync(node)
 
+        # A node that does both by itself pauses between them.
+        node.stop()
+        node.configure(controller_quorum_auto_join_enable="true")
+        cluster.lose_disk(node)
+        node.spawn()
+        await_in_sync(node)
+        eq(sorted(cluster.until("a leader").ends), [1, 2, 3], "the voters")
+
 
 @pytest.mark.slow
 def test_a_broker_passes_after_an_outage_although_a_partition_waits_for_another_one(tmp_path):

@@ -101,6 +101,13 @@ async fn check_controller(broker: &Broker) -> Result<(), String> {
                 voter.replica.id, voter.replica.directory
             ))
         }
+        // This is also the state between the removal of its former directory and its own addition.
+        None if voters.kraft_version > 0
+            && broker.config.quorum.auto_join_enable
+            && !status.was_voter =>
+        {
+            Err("This controller has not joined the voters yet".to_owned())
+        }
         _ => Ok(()),
     }
 }
