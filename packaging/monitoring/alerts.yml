@@ -184,8 +184,10 @@ groups:
           severity: warning
         annotations:
           summary: The lag of a group is above 10,000 offsets, and grows
+      # The count relies on the timestamps of records, which may be old. So a partition must also have
+      # been blocked for 10 minutes.
       - alert: KraftigTransactionHangs
-        expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount > 0 and on (job, instance) (resets(kafka_cluster_partition_laststableoffsetlag[10m]) == 0 and kafka_cluster_partition_laststableoffsetlag offset 10m)
         for: 1m
         labels:
           severity: critical

@@ -11,6 +11,7 @@ CONTROLLER, REPLICAS, CLEANER = "kafka_controller_kafkacontroller_", "kafka_serv
 ACTIVE = CONTROLLER + "activecontrollercount"
 ERRORS = 'kafka_network_requestmetrics_errors_total{error="%s"}'
 LOGINS = "kafka_server_socket_server_metrics_failed_authentication_total"
+HANGING, UNSTABLE = REPLICAS + "partitionswithlatetransactionscount", "kafka_cluster_partition_laststableoffsetlag"
 STEP_MINUTES, HEALTHY_STEPS, STEPS = 2, 3, 25
 
 
@@ -49,12 +50,12 @@ FAULTS = {
     "CommittedRecordsCut": ("kraftig_log_cut_offsets_total", 3, constant(100)),
     "ScrubOverdue": ("kraftig_log_scrub_age_seconds", 9 * 86400, constant(15 * 86400)),
     "GroupFallsBehind": ("kafka_consumergroup_lag_sum", 50_000, growing(50_000, 100)),
-    "TransactionHangs": (REPLICAS + "partitionswithlatetransactionscount", 0, constant(1)),
+    "TransactionHangs": (HANGING, 0, constant(1)),
     "ServerErrors": (ERRORS % "UNKNOWN_SERVER_ERROR", 3, growing(3, 1)),
     "StorageErrors": (ERRORS % "KAFKA_STORAGE_ERROR", 3, growing(3, 1)),
     "LoginsFail": (LOGINS, 3, growing(3, 10)),
 }
-HEALTHY = {series: value for series, value, _ in FAULTS.values()} | {"kafka_server_raft_metrics_current_epoch": 7, "process_max_fds": 1000}
+HEALTHY = {series: value for series, value, _ in FAULTS.values()} | {"kafka_server_raft_metrics_current_epoch": 7, "process_max_fds": 1000, UNSTABLE: 2}
 
 
 def case(name, faults, firing, others=()):
@@ -96,6 +97,7 @@ def test_each_alert_fires_for_its_fault_and_for_no_other(tmp_path):
         case("healthy", {}, []),
         case("a restart", restart, []),
         case("harmless changes", harmless, []),
+        case("transactions with old timestamps complete", {HANGING: constant(1), UNSTABLE: lambda minutes: 90 - 10 * (minutes % 4)}, []),
         case("another program is down", {}, [], [('up{job="other"}', 0)]),
         case("no controller is scraped", {ACTIVE: lambda minutes: "_" if minutes else "stale"}, ["NoActiveController"]),
         case("two active controllers", {}, ["NoActiveController"], [(ACTIVE + '{job="kraftig",instance="two"}', 1)]),
