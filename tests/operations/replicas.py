@@ -47,12 +47,12 @@ def fetch(node, topic):
         return client.send("Fetch", 12, **fetch_fields(topic))["Responses"][0]["Partitions"][0]
 
 
-def write(cluster, topic, *configs):
-    """Creates a topic with RECORDS, each in a batch whose timestamp is 10 s after the previous one."""
+def write(cluster, topic, *configs, batches=RECORDS):
+    """Creates a topic with these records, each in a batch whose timestamp is 10 s after the previous one."""
     create(cluster, topic, SMALL_SEGMENTS, *configs)
     with cluster[LEADER].connect() as client:
-        for index, records in enumerate(RECORDS):
-            eq(client.produce(topic, keyed_batch(records, age_s=10 * (len(RECORDS) - index)))["ErrorCode"], 0, f"the error of writing to {topic}")
+        for index, records in enumerate(batches):
+            eq(client.produce(topic, keyed_batch(records, age_s=10 * (len(batches) - index)))["ErrorCode"], 0, f"the error of writing to {topic}")
 
 
 def transactional_producer(cluster, name):

@@ -35,6 +35,7 @@ def edited(tmp_path_factory):
     cluster = replicas.cluster_of(tmp_path_factory.mktemp("edited"), "kkk")
     for topic in ["nothing", "deleted", "gap", "replaced", "flipped", "first-segment"]:
         replicas.write(cluster, topic)
+    replicas.write(cluster, "large", batches=[{b"a": bytes(40_000)}] * 3)
     replicas.write(cluster, "expired", f"retention.bytes={1 << 40}")
     for topic in ["tombstone", "replaced-key", "compacted"]:
         replicas.write(cluster, topic, *NEVER_COMPACTED)
@@ -66,6 +67,12 @@ def edited(tmp_path_factory):
 def test_an_edited_replica_differs(edited, topic, expected):
     partition = compared(edited, topic)
     assert (partition["result"], findings(partition), partition["agreeing"][0]) == ("different", [expected], [LEADER, FOLLOWER])
+
+
+def test_segments_that_are_being_verified_are_no_difference(edited):
+    """After its start, a broker responds without records to the first fetch from each segment of a log above 64 KiB."""
+    partition = compared(edited, "large")
+    assert (partition["result"], partition["endOffset"], partition["notes"]) == ("equal", 3, [])
 
 
 def test_a_rebuilt_transaction_index_is_no_difference(edited):

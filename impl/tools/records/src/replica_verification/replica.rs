@@ -94,7 +94,8 @@ impl Replica<'_> {
     }
 
     /// Fetches from `offset`, or from the log start offset if that is higher. Returns the offset
-    /// that it has used, and a response whose last stable offset is at least `end`.
+    /// that it has used, and a response whose last stable offset is at least `end`. It has records
+    /// if that offset is below `end`.
     async fn fetch(
         self,
         mut offset: i64,
@@ -114,8 +115,17 @@ impl Replica<'_> {
                     .await
                     .map_err(no_response)?;
             let why = match results.swap_remove(0) {
-                Ok(data) if data.last_stable_offset >= end => return Ok((offset, data)),
-                Ok(_) => "Its last stable offset has decreased.".to_owned(),
+                Ok(data) if data.last_stable_offset < end => {
+                    "Its last stable offset has decreased.".to_owned()
+                }
+                Ok(data) if offset >= end || has_records(&data) => return Ok((offset, data)),
+                // A broker omits the records of a segment while it verifies them. That looks like
+                // a gap up to the last stable offset, which no compaction leaves.
+                Ok(_) if since.elapsed() < response_timeout => {
+                    sleep(PAUSE).await;
+                    continue;
+                }
+                Ok(_) => format!("It lacks the records from offset {offset} on, or verifies them."),
                 Err(error) if cluster::is_out_of_range(&error) => {
                     let found =
                         timeout(response_timeout, cluster::log_start(client, id, partition)).await;
@@ -136,6 +146,10 @@ impl Replica<'_> {
             sleep(PAUSE).await;
         }
     }
+}
+
+fn has_records(data: &PartitionData) -> bool {
+    data.records.as_ref().is_some_and(|records| !records.is_empty())
 }
 
 /// Returns the message of an error if another attempt may succeed.
@@ -176,7 +190,7 @@ impl<'a> Cursor<'a> {
             let (offset, data) = self.replica.fetch(start, max_bytes, end).await?;
             self.log_start = data.log_start_offset;
             self.page = page::decode(data, offset)?;
-            // Without batches, the log has a gap up to its last stable offset.
+            // Without batches, the log starts at `end` or later.
             self.unfetched.start = self.page.back().map_or(end, |last| last.header().next_offset());
             self.page.retain(|stored| stored.header().base_offset < end);
         }
