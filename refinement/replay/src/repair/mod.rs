@@ -165,8 +165,10 @@ impl Repair {
             return Ok(());
         }
         let is_short = lost_end.is_some_and(|lost| lost.is_short(offsets.end));
+        // Not the verdict alone: it may be from before the damage.
+        let misleads = is_short || lacks_producers;
         let is_allowed = self.decision.as_ref().is_some_and(|it| {
-            !it.verdict.is_withheld && (!is_short || it.situation(replica.id()).accepts_loss)
+            !it.verdict.is_withheld && (!misleads || it.situation(replica.id()).accepts_loss)
         });
         Rule::WithheldDoesNotLead.require(is_allowed, || {
             let (damage, verdict) = (&self.damage, self.decision.as_ref().map(|it| it.verdict));

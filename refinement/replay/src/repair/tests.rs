@@ -87,11 +87,15 @@ fn grown() -> Value {
 
 /// Returns the decision on node 1, which is elected with a log that ends at 4 instead of 6.
 fn decision(accepts_loss: bool) -> Decision {
-    let known: Known = from_value(known(1)).unwrap();
     let lost_end = Some(LostEnd { committed: Offset(6) });
+    decision_on(Condition { end: Offset(4), lost_end, ..Condition::default() }, accepts_loss)
+}
+
+fn decision_on(log: Condition, accepts_loss: bool) -> Decision {
+    let known: Known = from_value(known(1)).unwrap();
     let situation = Situation {
         id: NodeId(1),
-        log: Condition { end: Offset(4), lost_end, ..Condition::default() },
+        log,
         known: &known,
         is_shown_lost: false,
         can_resign: true,
@@ -160,6 +164,17 @@ fn a_short_replica_leads_only_by_a_verdict() {
     let mut wrong = decision(false);
     wrong.verdict.is_withheld = false;
     assert_eq!(after(&[contained(wrong)]), Some("ContainmentStep"));
+}
+
+#[test]
+fn a_verdict_from_before_the_loss_of_the_producers_allows_no_leadership() {
+    let intact = Condition { end: Offset(8), ..Condition::default() };
+    let damaged = repair(&json!({"damaged": {"lacksProducers": true}}));
+    let leads = step(&json!({"known": known(1)}), &[json!("leads")]);
+    for (accepts_loss, rule) in [(false, Some("WithheldDoesNotLead")), (true, None)] {
+        let contained = repair(&json!({"contained": decision_on(intact, accepts_loss)}));
+        assert_eq!(broken(&[contained, damaged.clone(), leads.clone()]), rule);
+    }
 }
 
 #[test]
