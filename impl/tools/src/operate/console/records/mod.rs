@@ -104,6 +104,10 @@ pub(super) async fn describe(snapshot: &Snapshot, query: &Query) -> Result<Value
     if let Some(error) = result.errors.remove(&index) {
         return Err(HttpError::new(Status::BadGateway, error));
     }
+    if result.is_cut_short && result.records.is_empty() {
+        let message = format!("The leader has not returned offset {offset} in time. Try again.");
+        return Err(HttpError::new(Status::BadGateway, message));
+    }
     result.records.pop().ok_or_else(|| {
         HttpError::new(
             Status::NotFound,

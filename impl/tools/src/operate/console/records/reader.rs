@@ -1,6 +1,6 @@
 //! Fetches the records of several partitions, and merges them by their timestamps.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use base64::Engine;
@@ -13,6 +13,7 @@ use kraftig_wire::messages::fetch_response::{FetchResponse, PartitionData};
 use kraftig_wire::{Str, Uuid};
 use serde_json::{Value, json};
 use tokio::task::yield_now;
+use tokio::time::sleep;
 
 use super::scan::{Row, Scan};
 use super::search::Search;
@@ -24,6 +25,8 @@ use crate::operate::console::topics;
 const MAX_FETCHED_BYTES: usize = 64 << 20;
 /// The same after this time.
 const MAX_DURATION: Duration = Duration::from_secs(5);
+/// Delay before the next request for records that a broker has omitted.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 /// The requested size of a Fetch response in bytes. A first batch that is larger is still returned.
 const FETCH_BYTES: usize = 4 << 20;
 const MIN_PARTITION_BYTES: usize = 16 << 10;
@@ -70,6 +73,13 @@ fn field(bytes: Option<&[u8]>, max_bytes: usize) -> Value {
         let start = &bytes[..bytes.len().min(max_bytes)];
         json!({ "size": bytes.len(), "base64": BASE64.encode(start) })
     })
+}
+
+/// Whether a response lacks records that exist. A broker omits them while it verifies their
+/// segment.
+fn omits_records(data: &PartitionData, offset: i64, read_committed: bool) -> bool {
+    let end = if read_committed { data.last_stable_offset } else { data.high_watermark };
+    offset < end && data.records.as_ref().is_none_or(Bytes::is_empty)
 }
 
 /// The result of [`Reader::read`].
@@ -173,7 +183,7 @@ impl<'a> Reader<'a> {
         } else {
             self.find_open_transactions(&offsets).await;
         }
-        let mut has_progress = false;
+        let (mut has_progress, mut omitted) = (false, BTreeSet::new());
         for ((_, index), result) in self.send(&offsets, read_committed).await? {
             if has_progress && Instant::now() >= self.deadline {
                 break;
@@ -183,6 +193,9 @@ impl<'a> Reader<'a> {
             let added = match result {
                 Ok(data) => {
                     self.listing.fetched_bytes += data.records.as_ref().map_or(0, Bytes::len);
+                    if omits_records(&data, offsets[&index], read_committed) {
+                        omitted.insert(index);
+                    }
                     let outcomes = if read_committed {
                         self.last_stable.insert(index, data.last_stable_offset);
                         Outcomes::stable(&data)
@@ -206,13 +219,16 @@ impl<'a> Reader<'a> {
                 self.scans.insert(index, scan);
             }
         }
-        // A response has at least one batch if any of its partitions has one.
+        // A response has at least one batch if any of its partitions can be read.
         if !has_progress {
             for (index, scan) in &mut self.scans {
-                if offsets.contains_key(index) {
+                if offsets.contains_key(index) && !omitted.contains(index) {
                     let end = self.last_stable.get(index).filter(|_| read_committed);
                     scan.skip_to(end.copied().unwrap_or(i64::MAX));
                 }
+            }
+            if !omitted.is_empty() {
+                sleep(RETRY_DELAY).await;
             }
         }
         Ok(())
@@ -307,5 +323,20 @@ impl<'a> Reader<'a> {
             }
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_empty_response_is_the_end_only_from_the_last_visible_offset_on() {
+        let empty =
+            PartitionData { last_stable_offset: 5, high_watermark: 8, ..PartitionData::default() };
+        assert!(omits_records(&empty, 4, true) && !omits_records(&empty, 5, true));
+        assert!(omits_records(&empty, 7, false) && !omits_records(&empty, 8, false));
+        let full = PartitionData { records: Some(Bytes::from_static(b"batch")), ..empty };
+        assert!(!omits_records(&full, 4, true));
     }
 }
