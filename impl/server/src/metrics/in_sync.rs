@@ -23,7 +23,7 @@ use crate::broker::{Broker, Peer};
 use crate::controller::{ControllerHandle, ControllerRequest};
 use crate::net::client::{ClientError, Connection};
 use crate::quorum::messages::{PARTITION, TOPIC};
-use crate::quorum::{QuorumHandle, QuorumStatus, Trouble};
+use crate::quorum::{QuorumHandle, QuorumStatus};
 
 /// Maximum wait for one other node.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -91,7 +91,7 @@ async fn check_controller(broker: &Broker) -> Result<(), String> {
             status.end
         ));
     }
-    if status.trouble == Some(Trouble::Repairing) {
+    if status.is_repairing {
         return Err(quorum.trouble().unwrap_or_default());
     }
     match voters.get(broker.id()) {

@@ -179,6 +179,8 @@ pub struct QuorumStatus {
     pub was_voter: bool,
     /// What is wrong with this node's history. [`QuorumHandle::trouble`] describes it.
     pub trouble: Option<Trouble>,
+    /// Whether [`Trouble::Repairing`] applies, also if `trouble` is a more serious one.
+    pub is_repairing: bool,
     /// Whether [`QuorumEvent::Damaged`] still waits for its snapshot.
     pub needs_snapshot: bool,
     /// Whether this node leads, or has accepted a response of the leader within the fetch timeout.

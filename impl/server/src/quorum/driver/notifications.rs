@@ -126,6 +126,7 @@ impl<E: Environment> Driver<E> {
             disk_full: state.is_disk_full(),
             was_voter: self.storage.was_voter(),
             trouble,
+            is_repairing: state.loss().is_some(),
             needs_snapshot: self.damaged_before.is_some(),
             is_following: state.is_leader() || has_contact && !self.refuses_leader,
         });

@@ -554,6 +554,24 @@ fn leader_sends_no_damaged_snapshot_and_replaces_it() {
 }
 
 #[test]
+fn stranger_does_not_hide_a_repair() {
+    let node = Node::new("stranger-and-repair", 3, &[]);
+    let mut driver = node.start().unwrap();
+    let own = driver.env().claim.clone().expect("it has sent its resignation");
+    assert!(!driver.env().status.is_repairing);
+    driver.close().unwrap();
+    node.damage_batch(22, IN_RECORDS);
+    let mut driver = node.start().unwrap();
+    let origin = Some(!own.origin.expect("its first batch is committed"));
+    let claim = Claim { replica: replica(2), origin, ..own };
+    let begin = BeginQuorumEpoch { epoch: LEADER_EPOCH, leader: NodeId(2), voter: replica(1) };
+    let request = Request::BeginQuorumEpoch(begin);
+    driver.request_with(Some(&claim), request, (Duration::ZERO, usize::MAX), ()).unwrap();
+    let status = driver.env().status;
+    assert_eq!((status.trouble, status.is_repairing), (Some(Trouble::Strangers), true));
+}
+
+#[test]
 fn contradicted_voter_keeps_its_log_until_it_is_reset() {
     let node = Node::new("contradicted", 3, &[]);
     let mut driver = node.start().unwrap();
