@@ -72,16 +72,29 @@ async fn quorum(nodes: &Nodes, cluster: &Cluster) -> Result<Quorum, String> {
         quorum.voters.iter_mut().filter(|it| it.state == VoterState::Follower).collect();
     let queries: Vec<_> = followers.iter().map(|it| query_voter(stage, it, &cluster.id)).collect();
     let results = join_all(queries).await;
-    for (voter, result) in followers.into_iter().zip(results) {
+    let is_listener_open = results.iter().any(Result::is_ok);
+    for (voter, mut result) in followers.into_iter().zip(results) {
+        if is_listener_open && matches!(result, Err(NoResult::Timeout)) {
+            // It may only be slow.
+            result = query_voter(nodes.stage(), voter, &cluster.id).await;
+        }
         match result {
             Ok(trouble) => voter.trouble = trouble,
-            // A controller of Kafka fetches before it opens its listener, and cannot vote yet.
-            Err(why) if why.is_refused() => voter.state = VoterState::Unreachable,
+            Err(why) if is_unreachable(&why, is_listener_open) => {
+                voter.state = VoterState::Unreachable
+            }
             // Clients often may not use the listener of controllers.
             Err(_) => {}
         }
     }
     Ok(quorum)
+}
+
+/// Whether a failed query shows that a voter may be unable to vote, although it fetches. A
+/// controller of Kafka fetches before it opens its listener. A firewall explains a timeout only if
+/// no follower responds.
+fn is_unreachable(why: &NoResult, is_listener_open: bool) -> bool {
+    why.is_refused() || is_listener_open && matches!(why, NoResult::Timeout)
 }
 
 /// Returns the partitions of `node` according to the broker `id`.
@@ -143,4 +156,15 @@ async fn check_visibility(nodes: &Nodes, node: i32, address: &HostPort) -> Resul
         return Ok(());
     }
     Err(format!("This user may not describe {}, or they are being deleted.", list(&hidden)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_voter_counts_only_if_a_firewall_may_hide_all() {
+        assert!(is_unreachable(&NoResult::Timeout, true));
+        assert!(!is_unreachable(&NoResult::Timeout, false));
+    }
 }
