@@ -43,6 +43,8 @@ def test_racks_and_cordons_hold_and_impossible_plans_say_why(tmp_path):
     tool(cluster, "configs", "--alter", "--broker", 3, "--add-config", "cordoned.log.dirs=*")
     until("the plan spares the cordoned broker", lambda: plan(cluster, "balance")["moves"] == 0)
     assert "orders-0 needs 2 brokers" in refusal(cluster, "drain", 4, "--allow-fewer-racks")
+    tool(cluster, "configs", "--alter", "--topic", "orders", "--add-config", "min.insync.replicas=2")
+    until("the plan warns", lambda: "orders has min.insync.replicas=2, but will have 1 replica" in tool(cluster, "cluster", *replicate, 1).stderr)
     assert plan(cluster, *replicate, 1, "--execute")["moves"] == 0
     assert sorted(replicas(cluster, "orders")) == [[2], [4]]
 

@@ -2,6 +2,7 @@
 //!
 //! The crate `kraftig-planner` decides the moves. All requests are Kafka's.
 
+mod checks;
 mod execute;
 mod plan;
 mod progress;
@@ -162,9 +163,11 @@ impl Flags {
         if !self.json {
             report::print(&snapshot, &plan, out);
         }
+        checks::warn_below_min_isr(&cluster, &plan, out).await;
         if self.execute {
             let id = &snapshot.cluster_id;
             Box::pin(execute::execute(&cluster, id, &plan, self.throttle, out)).await?;
+            checks::confirm_drained(&cluster, &plan).await?;
         }
         if self.json {
             out.line(report::to_json(&snapshot, &plan, self.execute));
