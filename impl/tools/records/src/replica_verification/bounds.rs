@@ -77,6 +77,17 @@ impl Offsets {
     }
 }
 
+/// Reports the replicas that start later than another one, for a partition without a leader.
+pub(super) fn later_starts(all: &[(i32, Offsets)]) -> Vec<Finding> {
+    let lowest = all.iter().map(|it| it.1.start).min().unwrap_or_default();
+    let finding = |(id, offsets): &(i32, Offsets)| {
+        let start = offsets.start;
+        let why = format!("It starts at offset {start}, another at {lowest}, and none leads.");
+        Finding::unread(*id, &why)
+    };
+    all.iter().filter(|it| it.1.start > lowest).map(finding).collect()
+}
+
 /// Why a replica does not serve the records that another one serves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shortfall {
@@ -123,6 +134,15 @@ mod tests {
         ] {
             assert_eq!(Cleanup::parse(values).may_expire(age_ms), expected, "{values:?} {age_ms}");
         }
+    }
+
+    #[test]
+    fn without_a_leader_a_later_start_is_reported() {
+        let all = [(1, offsets(5, 9, 9)), (2, offsets(3, 9, 9)), (3, offsets(3, 9, 9))];
+        let findings = later_starts(&all);
+        assert_eq!((findings.len(), findings[0].kind), (1, Kind::Unread));
+        assert_eq!(findings[0].sides, [[1]]);
+        assert!(later_starts(&all[1..]).is_empty());
     }
 
     #[test]

@@ -11,7 +11,7 @@ use kraftig_tools_common::time::now_ms;
 use tokio::time;
 
 use super::batches::{Batches, Summary};
-use super::bounds::Offsets;
+use super::bounds::{Offsets, later_starts};
 use super::cluster::{self, Partition};
 use super::keys::{self, Keys, Value};
 use super::page::Damage;
@@ -183,6 +183,12 @@ impl<'a> Comparison<'a> {
 
     /// Reports the replicas whose logs start elsewhere than the leader's.
     async fn compare_starts(&mut self) {
+        if self.partition.leader < 0 {
+            for finding in later_starts(&self.offsets(&|_| true).await) {
+                self.report.add(finding);
+            }
+        }
+        // A leader that cannot be read has been reported.
         let Some(leader) = self.replica(self.partition.leader) else { return };
         let offsets = leader.offsets(&|_| true).await;
         let Some(Offsets { start: expected, .. }) = self.unless_failed(leader.id, offsets) else {
