@@ -65,6 +65,10 @@ def test_the_leader_reports_the_lag_of_a_frozen_replica(tmp_path):
     for partition in (0, 1):
         produce(cluster[2], "t", batch(b"x", b"y", b"z"), partition, Acks=1)
     await_samples(cluster[2], "kraftig_replica_lag_offsets", {'{replica="3"}': 6})
+    with cluster[2].connect() as client:
+        assert client.create_topic("never-fetched", 1, [2, 3])["ErrorCode"] == 0
+    produce(cluster[2], "never-fetched", batch(b"x"), Acks=1)
+    await_samples(cluster[2], "kraftig_replica_lag_offsets", {'{replica="3"}': 7})
     cluster[3].resume()
     await_samples(cluster[2], "kraftig_replica_lag_offsets", {'{replica="3"}': 0})
 

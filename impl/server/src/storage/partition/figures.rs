@@ -70,12 +70,16 @@ impl State {
         if figures.unstable_offsets > 0 {
             figures.transaction_written_ms = transaction_written_ms(log);
         }
-        let replicas = &self.replica.known().replicas;
-        let lags = self.followers.iter().filter_map(|follower| {
-            let seen = follower.progress().seen;
-            let missing = end_offset - seen.end.0;
-            let is_known = seen.has_fetched() && replicas.contains(&follower.id);
-            (is_known && missing > 0).then_some((follower.id, missing))
+        let known = self.replica.known();
+        let followers = known.replicas.iter().filter(|id| Some(**id) != known.leader);
+        let lags = followers.filter_map(|id| {
+            let reached = match self.progress_of(*id) {
+                Some(progress) if progress.seen.has_fetched() => progress.seen.end.0,
+                // Before its first fetch, only the ISR shows that it has any records.
+                _ if known.isr.contains(id) => high_watermark,
+                _ => extent.start_offset,
+            };
+            (reached < end_offset).then_some((*id, end_offset - reached))
         });
         figures.follower_lags = lags.collect();
         Some(figures)
