@@ -144,14 +144,17 @@ impl Store<'_> {
                     let later = expected.batches.iter().filter(|batch| batch.base > expected.start);
                     expected.start =
                         later.clone().nth(count - 1).map_or(expected.start, |batch| batch.base);
-                    log.advance_start_to(expected.start, 0)?;
+                    log.raise_start(expected.start, 0)?;
+                    delete_before_start(&mut log, 0)?;
                     expected.flushed = log.flushed_offset();
                 }
                 Step::Expire(count) => {
                     let kept = expected.batches.len().saturating_sub(count);
                     let below = expected.batches[..kept].last().map_or(0, |batch| batch.end);
                     expected.start = expected.start.max(below);
-                    log.delete_expired(below, i64::MAX)?;
+                    if log.raise_past_expired(below, i64::MAX)? > 0 {
+                        delete_before_start(&mut log, i64::MAX)?;
+                    }
                     expected.start = log.start_offset();
                     expected.flushed = log.flushed_offset();
                 }
@@ -193,4 +196,12 @@ impl Store<'_> {
         }
         Ok(())
     }
+}
+
+/// Stores a raised log start offset, and deletes the segments before it.
+fn delete_before_start(log: &mut Log, now: i64) -> Result<(), Failure> {
+    if let Some(write) = log.start_write() {
+        write.run()?;
+    }
+    Ok(log.delete_before_start(now)?)
 }
