@@ -190,6 +190,7 @@ def interrupt_kill_and_repeat(cluster):
 
     repeated = plan(cluster, *replicate, "--throttle", 1 << 30)
     eq((repeated["alreadyMoving"], repeated["moves"], replicas(cluster, "large")), (1, 0, [[2, 3]]), "the repeated command")
+    eq([it["bytes"][0] // (200 * 1024) for it in repeated["brokers"]], [1, 1], "whole partitions by size, although the new replica was lagging")
     until("the earlier throttles are back", lambda: throttles(cluster, "large") == earlier)
     eq(list((cluster.base / "state" / "kraftig").iterdir()), [], "files with earlier throttles")
 

@@ -1,6 +1,8 @@
 """`kraftig cluster can-stop`, with nodes of kraftig and of Apache Kafka."""
 
+import itertools
 import json
+from types import SimpleNamespace
 
 import pytest
 
@@ -9,8 +11,10 @@ from tests.harness.cluster import Cluster
 from tests.harness.node import Node
 from tests.harness.programs import KRAFTIG, run
 from tests.harness.waiting import until
+from tests.operations.test_status import mock_broker
 
 WITH_KAFKA = [pytest.mark.slow, pytest.mark.kafka]
+NO_TROUBLE, REPAIRING = 0, 2
 
 
 def can_stop(broker, node_id, *flags):
@@ -42,6 +46,9 @@ def create(cluster, topic, replicas):
 def test_only_one_of_three_nodes_can_stop(tmp_path, kinds):
     with Cluster(tmp_path, combined=kinds, min_insync_replicas=2) as cluster:
         create(cluster, "orders", [1, 2, 3])
+        # Each topic has its own minimum. This one remains writable.
+        run(KRAFTIG, "topics", "-b", cluster[1].bootstrap, "--create", "--topic", "audit", "--replica-assignment", "1:2:3", "--config", "min.insync.replicas=1")
+        cluster.in_sync("audit")
         permits(cluster[1], 3)
         cluster.stop(3)
         quorum, partitions = refuses(cluster[1], 2, "quorum", "under-min-isr")
@@ -76,6 +83,28 @@ def test_separate_roles(tmp_path, kinds):
 
         cluster.kill(1, 2)
         refuses(broker, 6, "no-quorum")
+
+
+def mock_quorum(trouble):
+    """Returns a broker whose voters 1, 2 and 3 all keep fetching. Only voter 2 itself reports its trouble."""
+    standing = {"Topics": [{"Partitions": [{"Standing": {"NodeId": 2, "Trouble": trouble}}]}]}
+    host, port = mock_broker(responses={"DescribeQuorum": (2, lambda: standing)}).split(":")
+    nodes = [{"NodeId": i, "Listeners": [{"Name": "CONTROLLER", "Host": host, "Port": int(port)}]} for i in (2, 3)]
+    clock = itertools.count(1)
+
+    def quorum():
+        now_ms = next(clock)
+        voters = [{"ReplicaId": i, "LastFetchTimestamp": now_ms} for i in (1, 2, 3)]
+        return {"Topics": [{"Partitions": [{"LeaderId": 1, "CurrentVoters": voters}]}], "Nodes": nodes}
+    metadata = {"Brokers": [{"NodeId": 1, "Host": host}]}
+    return SimpleNamespace(bootstrap=mock_broker(responses={"DescribeQuorum": (2, quorum), "Metadata": (12, lambda: metadata)}))
+
+
+def test_a_voter_that_is_repairing_its_log_does_not_count():
+    permits(mock_quorum(NO_TROUBLE), 3)
+    broker = mock_quorum(REPAIRING)
+    # On a busy machine, the response of the voter may come too late.
+    until("the stop is refused", lambda: "Wait for controller 2 to" in can_stop(broker, 3, "--json").stdout)
 
 
 def test_what_cannot_be_checked_does_not_pass(tmp_path):

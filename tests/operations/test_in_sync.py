@@ -59,6 +59,20 @@ def test_a_broker_passes_when_it_has_caught_up_and_then_whatever_its_peers_do(tm
         eq(probe(http(follower), "/in-sync"), (200, "in sync\n"), "the probe without any other node")
 
 
+def test_a_node_with_both_roles_also_waits_for_its_replicas(tmp_path):
+    with with_probes(Cluster(tmp_path, combined="k", brokers="k", **PATIENT)) as cluster:
+        combined, leader = cluster.nodes.values()
+        with leader.connect() as client:
+            client.create_topic("orders", replicas=[2, 1])
+        cluster.in_sync("orders")
+        combined.stop()
+        leader.pause()
+        combined.spawn()
+        await_refusal(combined, "not in their ISR: 1, such as orders-0")
+        leader.resume()
+        await_in_sync(combined)
+
+
 def test_voters_pass_as_soon_as_a_majority_runs(tmp_path):
     cluster = with_probes(Cluster(tmp_path, controllers="kkk"))
     cluster.spawn(1)

@@ -232,8 +232,10 @@ def test_a_broker_that_advertises_a_closed_port(tmp_path):
 # ---------- states that a real node has only briefly, or on a large disk
 
 
-def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2):
-    """Starts the only broker of an empty cluster, and returns its address. It does not respond to the API `ignores`."""
+def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2, responses=None):
+    """Starts the only broker of an empty cluster, and returns its address. It does not respond to the API `ignores`.
+
+    `responses` replaces the responses of some APIs. For each it has the highest version, and a function that returns the response."""
     broker = {"BrokerId": 1, "Host": "127.0.0.1"} | ({"IsFenced": True} if is_fenced else {})
     log = {"LeaderId": 1, "CurrentVoters": [{"ReplicaId": 1}]}
     apis: dict = {
@@ -244,7 +246,7 @@ def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2):
         "ListGroups": (4, {}),
         "ListPartitionReassignments": (0, {}),
         "Metadata": (12, {}),
-    }
+    } | (responses or {})
     names = {schemas()[api + "Request"].key: api for api in apis}
     apis["ApiVersions"][1]["ApiKeys"] = [{"ApiKey": key, "MaxVersion": apis[api][0]} for key, api in names.items()]
 
@@ -255,7 +257,8 @@ def mock_broker(is_fenced=False, free_gib=50, ignores=None, describe_cluster=2):
                     key, version, correlation_id = struct.unpack_from(">hhi", self.rfile.read(int.from_bytes(size)))
                     if (api := names[key]) != ignores:
                         header = encode("ResponseHeader", int(api != "ApiVersions"), {"CorrelationId": correlation_id})
-                        self.wfile.write(framed(header + encode(api + "Response", version, apis[api][1])))
+                        response = apis[api][1]
+                        self.wfile.write(framed(header + encode(api + "Response", version, response() if callable(response) else response)))
 
     listener = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Handler)
     port = broker["Port"] = listener.server_address[1]

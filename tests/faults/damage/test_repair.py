@@ -134,6 +134,21 @@ def test_a_hole_waits_for_the_broker_with_the_intact_copy(tmp_path):
     cluster.await_repair(cluster.batches)
 
 
+def test_a_replica_outside_of_the_isr_is_a_donor(tmp_path):
+    """Broker 3 cannot return to the ISR, because the first record that it lacks has no intact copy."""
+    cluster = Log(tmp_path)
+    cluster.stop(3)
+    cluster.await_isr(1, 2)
+    for _ in range(2):
+        cluster.write(b"key", b"value")
+    cluster.stop(1, 2)
+    for broker in (1, 2):
+        for offset in (1, END):
+            cluster.flip_value(broker, offset)
+    cluster.start()
+    until("the first hole is repaired", lambda: all(cluster.stored(i)[:END] == cluster.batches for i in (1, 2)))
+
+
 def test_a_log_that_lost_its_end_does_not_lead_until_that_is_given_up(tmp_path):
     def survey():
         return run(KRAFTIG, "status", "-b", cluster[1].bootstrap, "--json", ok=False).stdout

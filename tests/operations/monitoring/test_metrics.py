@@ -39,19 +39,26 @@ def test_the_lag_of_a_group_is_reported_also_while_a_leader_is_frozen(tmp_path):
         commit(coordinator, "g", topic, [3, 4, 0])
     commit(coordinator, "g" * 257, "near", [0])
     near = lags("near", 7, 1, 0)
-    await_samples(coordinator, LAG, near | lags("far", 7, 1, 0))
+    assignments = [{"PartitionIndex": index, "BrokerIds": [leader.node_id]} for index, leader in enumerate((coordinator, other))]
+    with coordinator.connect() as client:
+        client.send("CreateTopics", 7, Topics=[{"Name": "split", "NumPartitions": -1, "ReplicationFactor": -1, "Assignments": assignments}])
+    cluster.in_sync("split")
+    commit(coordinator, "g", "split", [0, 0])
+    split = lags("split", 0, 0)
+    await_samples(coordinator, LAG, near | split | lags("far", 7, 1, 0))
     assert scrape(other, LAG) == {}
 
     other.pause()
-    await_samples(coordinator, LAG, near)
-    await_samples(coordinator, OMITTED, {'{reason="limit"}': 1, '{reason="unknown_end"}': 3})
+    # A topic has no sum unless all of its ends are known.
+    await_samples(coordinator, LAG, near | {'{consumergroup="g",topic="split",partition="0"}': 0})
+    await_samples(coordinator, OMITTED, {'{reason="limit"}': 1, '{reason="unknown_end"}': 4})
     other.resume()
     commit(coordinator, "g", "far", [10, 99, 0])
-    await_samples(coordinator, LAG, near | lags("far", 0, 0, 0))
+    await_samples(coordinator, LAG, near | split | lags("far", 0, 0, 0))
 
     with coordinator.connect() as client:
         assert client.send("DeleteTopics", 5, TopicNames=["far"])["Responses"][0]["ErrorCode"] == 0
-    await_samples(coordinator, LAG, near)
+    await_samples(coordinator, LAG, near | split)
 
 
 def test_the_leader_reports_the_lag_of_a_frozen_replica(tmp_path):

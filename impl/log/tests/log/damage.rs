@@ -1,9 +1,11 @@
 //! Tests how a log notices damaged files, and what it serves afterwards.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 
-use crate::common::{Replica, batch, holes, small};
+use crate::common::{Replica, TOPIC, batch, holes, small};
+use kraftig_log::copy::LogCopy;
 use kraftig_log::{Findings, Known, Log, LogConfig, LogError, LostEnd};
 use kraftig_spec::types::Offset;
 use kraftig_wire::batch::BatchHeader;
@@ -101,6 +103,29 @@ fn an_intact_log_has_no_findings_with_or_without_a_manifest() {
 }
 
 #[test]
+fn a_search_by_time_needs_the_segment_of_its_result_verified() {
+    let replica = closed();
+    let (log, _) = replica.open(CLEAN);
+    for offset in START..END {
+        let base = offset / 10 * 10;
+        assert_eq!(log.unverified_for_time(Some(5000 + offset)), Some(base), "{offset}");
+    }
+}
+
+#[test]
+fn a_file_that_cannot_be_opened_for_now_is_no_damage() {
+    let (replica, mut log) = filled();
+    let (path, aside) = (file(&replica, SECOND, "log"), replica.file("aside"));
+    let verification = log.verification(SECOND).unwrap().unwrap();
+    // Unlike a lack of permissions, a link to itself also causes an error for root.
+    fs::rename(&path, &aside).unwrap();
+    symlink(&path, &path).unwrap();
+    verification.run(&mut |_| true).unwrap_err();
+    fs::rename(&aside, &path).unwrap();
+    assert_eq!(verify(&mut log, SECOND), Findings::default());
+}
+
+#[test]
 fn each_byte_of_a_batch_is_covered() {
     let intact = closed();
     for at in 0..batch_size() {
@@ -136,6 +161,17 @@ fn a_missing_or_shortened_segment_is_a_hole_at_the_start() {
         assert!(matches!(found, Err(LogError::Hole { .. })), "{found:?}");
         assert_eq!(log.offset_for_timestamp(5125).unwrap().unwrap().offset, 125);
     }
+}
+
+#[test]
+fn a_missing_segment_is_also_a_hole_after_a_move() {
+    let (source, target) = (closed(), Replica::new(small()));
+    let (mut log, _) = source.open(CLEAN);
+    log.move_to(&mut LogCopy::create(&target.path(), TOPIC).unwrap()).unwrap();
+    let crashed = target.crash();
+    fs::remove_file(file(&crashed, SECOND, "log")).unwrap();
+    let (log, _) = crashed.open(Known { clean: false, ..CLEAN });
+    assert_eq!(holes(&log), [(SECOND, 120)]);
 }
 
 #[test]
@@ -274,6 +310,42 @@ fn neither_a_time_index_nor_a_checkpoint_deletes_records() {
         let (mut log, _) = replica.open(Known { start_offset, ..CLEAN });
         assert_eq!(log.delete_expired(END, 5500).unwrap(), 0);
         assert_eq!(log.start_offset(), START);
+    }
+}
+
+#[test]
+fn a_segment_expires_only_with_the_records_of_its_holes() {
+    for has_manifest in [true, false] {
+        let replica = closed();
+        if !has_manifest {
+            replica.remove_manifest();
+        }
+        let (mut log, _) = replica.open(CLEAN);
+        flip(&replica, SECOND - 1, 70, 1);
+        verify(&mut log, START);
+        assert_eq!(holes(&log), [(SECOND - 1, SECOND)]);
+        let expiry = 5000 + SECOND - 1 + replica.config.retention_ms;
+        assert_eq!(log.delete_expired(END, expiry).unwrap(), 0);
+        assert_eq!(log.delete_expired(END, expiry + 1).unwrap(), 1);
+    }
+}
+
+#[test]
+fn each_timestamp_of_a_time_index_is_compared_with_the_batches() {
+    const ENTRY_BYTES: usize = 12;
+    let original = closed();
+    let intact = fs::read(file(&original, SECOND, "timeindex")).unwrap();
+    assert!(intact.len() > ENTRY_BYTES);
+    // The last entry is already compared with the manifest when the log is opened.
+    for entry in (0..intact.len() - ENTRY_BYTES).step_by(ENTRY_BYTES) {
+        let replica = original.crash();
+        let path = file(&replica, SECOND, "timeindex");
+        let mut bytes = intact.clone();
+        bytes[entry + 7] ^= 1;
+        fs::write(&path, bytes).unwrap();
+        let (mut log, _) = replica.open(CLEAN);
+        assert!(verify(&mut log, SECOND).rebuilt.contains(&path), "byte {entry}");
+        assert_eq!(fs::read(&path).unwrap(), intact, "byte {entry}");
     }
 }
 

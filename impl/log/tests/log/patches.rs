@@ -128,6 +128,21 @@ fn a_repair_restores_all_files() {
 }
 
 #[test]
+fn a_repair_restores_the_producers_that_were_replayed_across_the_hole() {
+    let (replica, log) = damaged(&[116]);
+    drop(log);
+    for (name, _) in listing(&replica.path()) {
+        if name.strip_suffix(".snapshot").is_some() {
+            disk::remove(&replica.file(&name)).unwrap();
+        }
+    }
+    let mut log = open(&replica.path(), CRASHED);
+    assert!(log.condition().lacks_producers);
+    repair(&mut log).unwrap();
+    assert!(!log.condition().lacks_producers);
+}
+
+#[test]
 fn a_missing_segment_is_filled_by_several_donors() {
     let replica = Replica::new(config());
     write(&replica.path());

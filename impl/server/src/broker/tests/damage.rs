@@ -164,6 +164,22 @@ async fn a_replica_with_another_topic_id_resigns_before_a_shutdown_is_clean() {
 }
 
 #[tokio::test]
+async fn an_emptied_replica_outside_of_the_isr_is_withheld_if_it_is_eligible() {
+    for is_eligible in [true, false] {
+        let mut node = leader().await;
+        show(&mut node, DIRECTORY, |shown| {
+            elect_other(shown);
+            shown.elr.extend(is_eligible.then_some(NODE));
+        });
+        node.replicas.close();
+        let text = format!("version: 0\ntopic_id: {}", Uuid([5; 16]));
+        std::fs::write(node.directory.path().join("r-0/partition.metadata"), text).unwrap();
+        let node = node.after_stop();
+        assert_eq!(partition(&node).is_withheld(), is_eligible);
+    }
+}
+
+#[tokio::test]
 async fn an_intact_replica_returns_after_a_late_copy_of_its_resignation() {
     let mut node = leader().await;
     assert_eq!(reported(&node).await, DIRECTORY);

@@ -70,6 +70,19 @@ fn new_replicas_must_fit_on_the_disks() {
 }
 
 #[test]
+fn replicas_that_leave_a_broker_free_no_space_for_new_ones() {
+    let mut case = Case::new("aa", vec![vec![0], vec![0], vec![1], vec![1]], Goal::Balance);
+    for (partition, mebibytes) in case.partitions.iter_mut().zip([1024_i64, 1024, 1, 1]) {
+        partition.bytes = mebibytes << 20;
+    }
+    let (needed_bytes, free_bytes) = (1 << 30, (1 << 30) - 1);
+    case.brokers[1].free_bytes = Some(needed_bytes);
+    assert_eq!(case.moves(&case.after().unwrap()), 2);
+    case.brokers[1].free_bytes = Some(free_bytes);
+    assert_eq!(case.after(), Err(Impossible::Space { broker: 1, needed_bytes, free_bytes }));
+}
+
+#[test]
 fn a_broker_that_is_not_registered_can_be_drained() {
     let goal = Goal::Drain { broker: 7, allows_fewer_racks: false };
     assert_eq!(Case::new("aa", vec![vec![7, 1]], goal).after(), Ok(vec![vec![1, 0]]));

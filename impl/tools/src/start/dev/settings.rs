@@ -143,9 +143,20 @@ mod tests {
         for (brokers, expected) in [(1, ["1", "1"]), (2, ["2", "1"]), (5, ["3", "2"])] {
             let settings = Settings { brokers, controllers: 1, topics: &[], overrides: &[] };
             let properties = settings.properties(1, 9092, &[(1, 9092), (101, 9093)]);
-            let found = ["default.replication.factor", "min.insync.replicas"]
-                .map(|name| properties.iter().find(|(key, _)| *key == name).unwrap().1.as_str());
-            assert_eq!(found, expected);
+            for keys in [
+                ["default.replication.factor", "min.insync.replicas"],
+                ["offsets.topic.replication.factor", "min.insync.replicas"],
+                ["transaction.state.log.replication.factor", "transaction.state.log.min.isr"],
+                [
+                    "share.coordinator.state.topic.replication.factor",
+                    "share.coordinator.state.topic.min.isr",
+                ],
+            ] {
+                let found = keys.map(|name| {
+                    properties.iter().find(|(key, _)| *key == name).unwrap().1.as_str()
+                });
+                assert_eq!(found, expected, "{keys:?}");
+            }
         }
     }
 }

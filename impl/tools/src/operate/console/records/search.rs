@@ -85,6 +85,11 @@ mod tests {
     }
 
     #[test]
+    fn a_text_also_finds_tombstones() {
+        assert_eq!(found("text=a"), [0, 1, 3]);
+    }
+
+    #[test]
     fn empty_terms_are_no_search_and_long_texts_are_refused() {
         let parse = |parameters: &str| Search::parse(&Query::parse(parameters));
         assert!(parse("key=&text=").unwrap().is_none());
