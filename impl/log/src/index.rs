@@ -86,8 +86,8 @@ impl Indexes {
     /// Reads both files of a segment of `size` bytes. Returns `None` if one is missing or is not in
     /// the state of a clean shutdown.
     pub(crate) fn read(paths: &Paths, size: u32) -> Result<Option<Self>, DiskError> {
-        let (Some(offsets), Some(times)) = (read_all(&paths.offsets)?, read_all(&paths.times)?)
-        else {
+        let read = |path| read_entries(path, size);
+        let (Some(offsets), Some(times)) = (read(&paths.offsets)?, read(&paths.times)?) else {
             return Ok(None);
         };
         let (offsets, odd_offsets) = offsets.as_chunks::<{ OFFSET_ENTRY as usize }>();
@@ -113,11 +113,20 @@ pub(crate) fn store(path: &Path, bytes: &[u8], position: u64) -> Result<(), Disk
     file.set_len(position + bytes.len() as u64)
 }
 
-fn read_all(path: &Path) -> Result<Option<Vec<u8>>, DiskError> {
-    match disk::read(path) {
-        Err(e) if e.is_not_found() => Ok(None),
-        bytes => bytes.map(Some),
+/// Reads an index of a segment of `size` bytes. Returns `None` if it is missing or too long for
+/// that, as a preallocated one is: a batch is larger than its entry.
+fn read_entries(path: &Path, size: u32) -> Result<Option<Vec<u8>>, DiskError> {
+    let file = match disk::open(path) {
+        Err(e) if e.is_not_found() => return Ok(None),
+        file => file?,
+    };
+    let len = file.len()?;
+    if len > u64::from(size) + TIME_ENTRY {
+        return Ok(None);
     }
+    let mut bytes = vec![0; len as usize];
+    file.read_exact_at(&mut bytes, 0)?;
+    Ok(Some(bytes))
 }
 
 /// Reads an entry of an `.index` file, which may not be cached.
@@ -250,7 +259,7 @@ impl Paths {
 
 /// Returns the first of `count` indexes for which `holds` is false. `holds` must be true for all
 /// before it.
-pub(crate) fn partition_point(
+fn partition_point(
     count: u64,
     mut holds: impl FnMut(u64) -> Result<bool, DiskError>,
 ) -> Result<u64, DiskError> {

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use kraftig_wire::batch::{Batch, BatchHeader};
 
 use crate::disk::{self, DiskError, ignore_full_disk};
-use crate::index::{self, partition_point};
+use crate::{LogError, index};
 
 pub use kraftig_spec::producer::AbortedTransaction;
 
@@ -22,8 +22,8 @@ const VERSION: i16 = 0;
 /// Size of an entry in bytes: version (i16), producer id, first offset, last offset, last stable
 /// offset (i64 each).
 const ENTRY: usize = 34;
-/// The number of entries per read.
-const CHUNK: u64 = 128;
+/// Size of a [`Chunk`] in bytes, except for the last one of a file.
+const CHUNK: usize = 128 * ENTRY;
 /// Maximum size of the records of a control batch in bytes.
 const CONTROL_LIMIT: usize = 4096;
 
@@ -73,7 +73,29 @@ enum Aborted {
     Stored {
         is_flushed: bool,
         checksum: Checksum,
+        chunks: Box<[Chunk]>,
     },
+}
+
+impl Aborted {
+    /// Describes the index file with this content.
+    fn stored(bytes: &[u8], is_flushed: bool) -> Self {
+        let chunk = |bytes: &[u8]| {
+            let last_offset = from_entry(bytes.last_chunk()?).1.last_offset;
+            Some(Chunk { last_offset, checksum: Checksum::of(bytes) })
+        };
+        let chunks = bytes.chunks(CHUNK).filter_map(chunk).collect();
+        Self::Stored { is_flushed, checksum: Checksum::of(bytes), chunks }
+    }
+}
+
+/// The part of an index file that is read at once. Each read is verified, because a consumer cannot
+/// notice that an aborted transaction is missing from a response.
+#[derive(Debug)]
+struct Chunk {
+    /// The offset of its last marker.
+    last_offset: i64,
+    checksum: Checksum,
 }
 
 /// Identifies the content of an index file. The default is that of an empty or missing one.
@@ -117,11 +139,8 @@ impl Transactions {
             return Ok(false);
         };
         if !transactions.is_empty() {
-            let aborted = if is_active {
-                Aborted::Held(transactions)
-            } else {
-                Aborted::Stored { is_flushed: true, checksum: Checksum::of(&bytes) }
-            };
+            let aborted =
+                if is_active { Aborted::Held(transactions) } else { Aborted::stored(&bytes, true) };
             self.aborted.insert(offsets.start, aborted);
         }
         Ok(true)
@@ -145,8 +164,7 @@ impl Transactions {
                     let bytes = to_bytes(transactions);
                     let written = disk::replace(&path, &bytes);
                     if written.is_ok() {
-                        let checksum = Checksum::of(&bytes);
-                        *aborted = Aborted::Stored { is_flushed: true, checksum };
+                        *aborted = Aborted::stored(&bytes, true);
                     }
                     ignore_full_disk(written)?;
                 }
@@ -164,7 +182,7 @@ impl Transactions {
                 // counts as flushed, entries that a power loss removes would not be rebuilt.
                 let bytes = to_bytes(transactions);
                 index::store(&path(directory, *base), &bytes, 0)?;
-                *aborted = Aborted::Stored { is_flushed: false, checksum: Checksum::of(&bytes) };
+                *aborted = Aborted::stored(&bytes, false);
             }
         }
         Ok(())
@@ -239,8 +257,7 @@ impl Transactions {
     /// Marks the files of the segment at `base` as renamed.
     pub(crate) fn replaced(&mut self, base: i64) {
         if let Some(Aborted::Unnamed(transactions)) = self.aborted.get(&base) {
-            let checksum = Checksum::of(&to_bytes(transactions));
-            self.aborted.insert(base, Aborted::Stored { is_flushed: true, checksum });
+            self.aborted.insert(base, Aborted::stored(&to_bytes(transactions), true));
         }
     }
 
@@ -256,7 +273,7 @@ impl Transactions {
     pub(crate) fn checksum(&self, base: i64) -> Option<Checksum> {
         match self.aborted.get(&base) {
             None => Some(Checksum::default()),
-            Some(Aborted::Stored { is_flushed: true, checksum }) => Some(*checksum),
+            Some(Aborted::Stored { is_flushed: true, checksum, .. }) => Some(*checksum),
             Some(_) => None,
         }
     }
@@ -290,7 +307,7 @@ impl Transactions {
         directory: &Path,
         base: i64,
         offsets: &std::ops::Range<i64>,
-    ) -> Result<Vec<AbortedTransaction>, DiskError> {
+    ) -> Result<Vec<AbortedTransaction>, LogError> {
         let mut found = Vec::new();
         // Returns whether the search is complete.
         let mut take = |transaction: AbortedTransaction| {
@@ -304,8 +321,8 @@ impl Transactions {
                 Aborted::Held(transactions) | Aborted::Unnamed(transactions) => {
                     transactions.iter().copied().any(&mut take)
                 }
-                Aborted::Stored { .. } => {
-                    search(&path(directory, *base), offsets.start, &mut take)?
+                Aborted::Stored { chunks, .. } => {
+                    search(&path(directory, *base), chunks, offsets.start, &mut take)?
                 }
             };
             if is_last {
@@ -320,24 +337,24 @@ impl Transactions {
 /// returns `true`.
 fn search(
     path: &Path,
+    chunks: &[Chunk],
     from: i64,
     take: &mut impl FnMut(AbortedTransaction) -> bool,
-) -> Result<bool, DiskError> {
+) -> Result<bool, LogError> {
     let file = disk::open(path)?;
-    let count = file.len()? / ENTRY as u64;
-    let mut bytes = [0; ENTRY];
-    let mut next = partition_point(count, |index| {
-        file.read_exact_at(&mut bytes, index * ENTRY as u64)?;
-        Ok(from_entry(&bytes).1.last_offset < from)
-    })?;
-    while next < count {
-        let entries = CHUNK.min(count - next);
-        let mut bytes = vec![0; entries as usize * ENTRY];
-        file.read_exact_at(&mut bytes, next * ENTRY as u64)?;
-        if bytes.as_chunks().0.iter().any(|entry| take(from_entry(entry).1)) {
+    let first = chunks.partition_point(|chunk| chunk.last_offset < from);
+    for (index, chunk) in chunks.iter().enumerate().skip(first) {
+        let position = (index * CHUNK) as u64;
+        let mut bytes = vec![0; chunk.checksum.count as usize * ENTRY];
+        file.read_exact_at(&mut bytes, position)?;
+        if Checksum::of(&bytes) != chunk.checksum {
+            let problem = "the entries have changed since they were written".to_owned();
+            return Err(LogError::Damaged { path: path.to_owned(), position, problem });
+        }
+        let entries = bytes.as_chunks().0.iter().map(|entry| from_entry(entry).1);
+        if entries.filter(|it| it.last_offset >= from).any(&mut *take) {
             return Ok(true);
         }
-        next += entries;
     }
     Ok(false)
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::common::{Replica, TOPIC, batch, of_producer, small};
 use kraftig_log::disk::simulated::Disk;
-use kraftig_log::{Known, Log, LogConfig, disk, parse_producers};
+use kraftig_log::{Known, Log, LogConfig, LogError, disk, parse_producers};
 use kraftig_wire::batch::BatchBuilder;
 
 const TRANSACTIONAL: i16 = 0x10;
@@ -281,6 +281,25 @@ fn a_missing_index_is_rebuilt_at_the_start_or_by_a_verification() {
         }
         assert_eq!(seen(&mut log), expected);
     }
+}
+
+#[test]
+fn an_index_that_changes_under_an_open_log_is_an_error_until_it_is_rebuilt() {
+    let replica = Replica::new(small());
+    let mut log = long_log(&replica);
+    let expected = seen(&mut log);
+    let names = crate::common::listing(&replica.path());
+    let (name, _) = names.iter().find(|(name, _)| name.ends_with(".txnindex")).unwrap();
+    let mut bytes = fs::read(replica.file(name)).unwrap();
+    // The producer id of the first entry.
+    bytes[9] ^= 1;
+    fs::write(replica.file(name), bytes).unwrap();
+    let result = log.all_aborted_transactions();
+    assert!(matches!(result, Err(LogError::Damaged { .. })), "{result:?}");
+    let base = log.suspect(name[..20].parse().unwrap());
+    let verified = log.verification(base).unwrap().unwrap().run(&mut |_| true).unwrap().unwrap();
+    assert_eq!(log.verified(verified, 0).unwrap().rebuilt, [replica.file(name)]);
+    assert_eq!(seen(&mut log), expected);
 }
 
 #[test]
