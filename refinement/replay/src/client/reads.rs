@@ -246,8 +246,8 @@ impl Query {
     }
 }
 
-/// Checks a response to a replica that repairs its log. A replica in any role sends its committed
-/// batches. Returns the number of checked partitions.
+/// Checks a response to a replica that repairs its log. A replica in any role sends its
+/// batches, also those above its high watermark. Returns the number of checked partitions.
 fn check_donation(
     context: &Context<'_>,
     since: Time,
@@ -264,7 +264,7 @@ fn check_donation(
         };
         context.check(partition, Rule::ReaderIsServed, |timeline, running| {
             let check = |moment: &Moment| {
-                let readable = position.offset..moment.offsets.high_watermark;
+                let readable = position.offset..moment.offsets.end;
                 check_batches(moment, running, readable, batches).map(drop)
             };
             any_passes(timeline.since(since).iter().rev().map(check), || {

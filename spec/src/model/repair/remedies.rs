@@ -91,7 +91,7 @@ impl Step<'_> {
 
     /// Returns the batch that another replica receives from a donor.
     fn donate(&mut self, donor: u8, offset: u8) -> Option<Batch> {
-        if offset >= self.after.node(donor).high_watermark {
+        if offset >= self.after.node(donor).log.end() {
             return None;
         }
         self.inspect(donor, |log| log.read(offset))?.received()

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use kraftig_spec::controller::{COMPARISON_TIMEOUT, FOLLOWERS_TIMEOUT, Image, LogElection, Waiting};
+use kraftig_spec::controller::{
+    COMPARISON_TIMEOUT, FOLLOWERS_TIMEOUT, Image, LogElection, Waiting,
+};
 use kraftig_spec::types::{NodeId, Offset, TopicId};
 
 /// Maximum number of partitions that a message names.

@@ -20,7 +20,7 @@ use crate::warnings::warn_occasionally;
 /// the pause after a read.
 const MIN_DISK_RATE: u32 = 1 << 20;
 
-/// Committed batches with valid checksums, and the state of their log.
+/// Batches with valid checksums, and the state of their log.
 #[derive(Debug)]
 pub(crate) struct Donated {
     pub(crate) batches: Bytes,
@@ -32,7 +32,9 @@ pub(crate) struct Donated {
 
 #[mutable]
 impl Partition {
-    /// Reads batches from `offset` on for the repair of another replica, in any role.
+    /// Reads batches from `offset` on for the repair of another replica, in any role. They may be
+    /// above the high watermark, which is too low after a crash until a leader serves. The receiver
+    /// takes only those whose offset and leader epoch its own log has.
     pub(crate) fn donate(&self, offset: i64, max_bytes: usize) -> Result<Donated, ErrorCode> {
         let mut guard = self.lock();
         while self.log(&mut guard.log)?.unverified_for(offset, false).is_some() {
@@ -45,7 +47,7 @@ impl Partition {
             (guard.high_watermark(), Purged::end_in(&guard.view()).0);
         let log = self.log(&mut guard.log)?;
         let (log_start, read) =
-            (log.start_offset(), log.read(offset, max_bytes, true, high_watermark));
+            (log.start_offset(), log.read(offset, max_bytes, true, log.end_offset()));
         drop(guard);
         let bytes = match read {
             Ok(None) => {
