@@ -357,9 +357,9 @@ def test_rare_parts_of_the_overview(browser, tmp_path):
         other.touch()
         connection.produce("orders", batch(b"a"), 1)
     console.shows("td .badge", "failed")
-    console.shows(".stack > .card:nth-last-child(2) :is(h2, td)", ["Reassignments", "orders", "0", "2", "1"])
-    console.shows(".stack > .card:last-child :is(h2, .note)", ["Hanging transactions", "and 1 more"])
-    console.shows(".stack > .card:last-child td:nth-child(2)", ["0"] * 20)
+    console.shows(".stack > .card:nth-last-child(3) :is(h2, td)", ["Reassignments", "orders", "0", "2", "1"])
+    console.shows(".stack > .card:nth-last-child(2) :is(h2, .note)", ["Hanging transactions", "and 1 more"])
+    console.shows(".stack > .card:nth-last-child(2) td:nth-child(2)", ["0"] * 20)
     console.shows(".verdict > .note", "more")
     assert len(console.texts(".problems li")) == 20
     console.check_page("rare-parts")
