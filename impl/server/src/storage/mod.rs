@@ -77,6 +77,7 @@ pub(crate) use partition::{
     ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
 };
 pub use recovery::OpenError;
+pub(crate) use recovery::holds_replica;
 use trace::Tracer;
 pub(crate) use traffic::{COUNTS, Count, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};

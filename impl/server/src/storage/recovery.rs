@@ -272,7 +272,7 @@ pub(super) fn mark_spare_duplicates(all: &mut [FoundIn], image: &Image, node: No
 
 /// Whether a directory with the name of a replica is one. It may belong to the user, or be left
 /// from a failed creation.
-fn holds_replica(path: &Path) -> Result<bool, DiskError> {
+pub(crate) fn holds_replica(path: &Path) -> Result<bool, DiskError> {
     let is_of_kafka = |name: &String| {
         name == PARTITION_METADATA || Path::new(name).extension() == Some("log".as_ref())
     };

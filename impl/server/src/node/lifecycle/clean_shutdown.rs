@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use kraftig_log::checkpoint::{self, RECOVERY_POINT};
+use kraftig_log::checkpoint::{self, PARTITION_METADATA, RECOVERY_POINT};
 use kraftig_log::disk;
 use kraftig_log::partition_dir::replica_name;
 use kraftig_mutable::mutable;
@@ -11,7 +11,7 @@ use kraftig_spec::broker::{Directory, Event};
 use kraftig_spec::types::DirectoryId;
 
 use crate::broker::Broker;
-use crate::storage::LogDir;
+use crate::storage::{LogDir, holds_replica};
 
 /// Reads and removes the files. A directory in which that fails is offline.
 #[mutable]
@@ -36,8 +36,8 @@ pub(super) fn take(log_dirs: &mut [LogDir]) -> Event {
     Event::CleanShutdownTaken { directories, has_lost_replicas }
 }
 
-/// Whether the directory of a replica with records is missing. The replica starts again without
-/// records, and must not do so in the leader epoch in which clients have read them.
+/// Whether the directory of a replica with records is missing or emptied. The replica starts again
+/// without records, and must not do so in the leader epoch in which clients have read them.
 fn are_replicas_removed(log_dirs: &[LogDir]) -> bool {
     let readable = log_dirs.iter().filter(|dir| dir.clean);
     // A partition may have been moved to another log directory. The names are compared here,
@@ -45,9 +45,9 @@ fn are_replicas_removed(log_dirs: &[LogDir]) -> bool {
     let names_in = |dir: &LogDir| disk::list(&dir.path).unwrap_or_default();
     let entries: Vec<_> = readable.clone().map(|dir| (&dir.path, names_in(dir))).collect();
     let exists = |name: &String| {
-        entries.iter().any(|(path, sorted)| {
-            sorted.binary_search(name).is_ok() && disk::exists(&path.join(name)).unwrap_or(false)
-        })
+        entries
+            .iter()
+            .any(|(path, sorted)| sorted.binary_search(name).is_ok() && remains(&path.join(name)))
     };
     readable.clone().any(|dir| {
         // An unreadable checkpoint is reported when the logs are opened.
@@ -65,6 +65,15 @@ fn are_replicas_removed(log_dirs: &[LogDir]) -> bool {
     })
 }
 
+/// Whether a replica is still in its directory. One that cannot be read is not replaced, so it
+/// counts as present.
+fn remains(replica: &Path) -> bool {
+    let exists = |path: &Path| disk::exists(path).unwrap_or(false);
+    // Looking for one file is faster than listing all.
+    exists(&replica.join(PARTITION_METADATA))
+        || (exists(replica) && holds_replica(replica).unwrap_or(true))
+}
+
 #[mutable]
 pub(super) fn write(broker: &Broker, epoch: i64, directories: &[DirectoryId]) {
     let is_named = |(id, _): &(DirectoryId, &Path)| directories.contains(id);
@@ -72,6 +81,31 @@ pub(super) fn write(broker: &Broker, epoch: i64, directories: &[DirectoryId]) {
         if let Err(error) = checkpoint::write_clean_shutdown(path, epoch) {
             tracing::warn!("{error}. The next start recovers as after a crash");
             broker.trace.lifecycle(|| Line::FileRefused(id));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn an_emptied_directory_counts_as_a_removed_replica() {
+        let directory = tempfile::tempdir().unwrap();
+        let log_dirs = [LogDir { path: directory.path().to_owned(), id: None, clean: true }];
+        fs::write(directory.path().join(RECOVERY_POINT), "0\n1\nt 0 3\n").unwrap();
+        assert!(are_replicas_removed(&log_dirs));
+
+        let replica = directory.path().join("t-0");
+        fs::create_dir(&replica).unwrap();
+        assert!(are_replicas_removed(&log_dirs));
+
+        for name in [PARTITION_METADATA, "00000000000000000000.log"] {
+            fs::write(replica.join(name), "").unwrap();
+            assert!(!are_replicas_removed(&log_dirs), "{name}");
+            fs::remove_file(replica.join(name)).unwrap();
         }
     }
 }
