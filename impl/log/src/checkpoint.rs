@@ -61,7 +61,8 @@ fn read_entries<T>(
         return Ok(Vec::new());
     };
     if version != "0" {
-        return Err(malformed(path, format!("line 1: version 0 expected, found '{version}'")));
+        let found = excerpt(version);
+        return Err(malformed(path, format!("line 1: version 0 expected, found '{found}'")));
     }
     let count: usize = lines
         .next()
@@ -69,11 +70,9 @@ fn read_entries<T>(
         .ok_or_else(|| malformed(path, "line 2: number of entries expected"))?;
     let mut entries = Vec::new();
     for (line, number) in lines.zip(3..) {
-        entries.push(
-            parse(line).ok_or_else(|| {
-                malformed(path, format!("line {number}: malformed entry '{line}'"))
-            })?,
-        );
+        entries.push(parse(line).ok_or_else(|| {
+            malformed(path, format!("line {number}: malformed entry '{}'", excerpt(line)))
+        })?);
     }
     if entries.len() != count {
         return Err(malformed(
@@ -82,6 +81,14 @@ fn read_entries<T>(
         ));
     }
     Ok(entries)
+}
+
+/// Returns the start of a line in printable form. A file that is filled with zeros is one line.
+fn excerpt(line: &str) -> String {
+    const MAX_CHARS: usize = 80;
+    let mut escaped = line.escape_debug();
+    let start: String = escaped.by_ref().take(MAX_CHARS).collect();
+    if escaped.next().is_some() { format!("{start}...") } else { start }
 }
 
 /// Reads an offset checkpoint: a map from (topic, partition) to offset.
@@ -206,6 +213,8 @@ mod tests {
 
         for (text, wrong) in [
             ("1\n0\n", "line 1"),
+            ("\0\0", r"found '\0\0'"),
+            ("\0".repeat(4096).as_str(), r"\0...'"),
             ("0\nx\n", "line 2"),
             ("0\n", "line 2"),
             ("0\n2\nt1 0 3\n", "2 entries expected, found 1"),
