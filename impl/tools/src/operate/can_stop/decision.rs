@@ -113,7 +113,7 @@ fn unwritable_partitions(node: i32, views: &BTreeMap<i32, View>) -> Vec<Obstacle
         (
             "too-few-replicas",
             too_small,
-            "They need all of their replicas: add one with kraftig cluster replicate.",
+            "They need more replicas than min.insync.replicas: see kraftig cluster replicate.",
         ),
     ];
     let mut obstacles = Vec::new();
@@ -238,6 +238,12 @@ mod tests {
         for (index, (view, expected)) in cases.into_iter().enumerate() {
             assert_eq!(kinds(1, &with_view(&view)), expected, "case {index}");
         }
+    }
+
+    #[test]
+    fn the_advice_holds_if_one_more_replica_is_not_enough() {
+        let sentence = &obstacles(1, &with_view(&view(1, 2, &[1])))[0].sentence;
+        assert!(sentence.contains("more replicas than min.insync.replicas"), "{sentence}");
     }
 
     #[test]
