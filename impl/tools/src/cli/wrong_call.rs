@@ -16,7 +16,13 @@ pub(super) fn message(args: &[String], error: &clap::Error) -> Option<String> {
         Some(why) => format!("error: {why}"),
         None => text.split("\n\nUsage:").next().unwrap_or(&text).trim_end().to_owned(),
     };
-    let help = tool.get_after_help().map(ToString::to_string).unwrap_or_default();
+    // A subcommand with examples of its own has its own flags too.
+    let subcommand = args.get(2).and_then(|word| tool.find_subcommand(word));
+    let (command, name) = match subcommand.filter(|it| it.get_after_help().is_some()) {
+        Some(subcommand) => (subcommand, format!("{name} {}", subcommand.get_name())),
+        None => (&tool, name.clone()),
+    };
+    let help = command.get_after_help().map(ToString::to_string).unwrap_or_default();
     let examples = help.lines().filter(|line| line.trim_start().starts_with("kraftig "));
     let common = |example: &&str| {
         let flags = args.iter().filter(|arg| arg.starts_with("--"));

@@ -111,6 +111,14 @@ fn a_wrong_call_shows_a_right_one() {
 }
 
 #[test]
+fn a_wrong_call_of_a_subcommand_shows_its_own_example() {
+    let output = kraftig(&["cluster"], "drain --id 4".split(' '));
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert!(printed.contains("Example:\n  kraftig cluster drain 4 "), "{printed}");
+    assert!(printed.contains("All flags: kraftig cluster drain --help"), "{printed}");
+}
+
+#[test]
 fn a_broker_that_does_not_answer_is_one_line() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
