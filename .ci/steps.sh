@@ -97,7 +97,7 @@ gate_models() {
     step 'model cleanup, deletions' model cleanup --min-insync 2 --writes 1 --outages 3 --elections 0 --with deletions,crashes
     step 'mutants of cleanup' mutants cleanup
     step 'model repair' model repair
-    step 'model repair, compaction' model repair --brokers 2 --stops 1 --damages 2 --with flips,cuts,compaction
+    step 'model repair, compaction' model repair --brokers 2 --stops 0 --damages 2 --with flips,compaction
     step 'mutants of repair' mutants repair
     step 'model tiering' model tiering
     step 'mutants of tiering' mutants tiering
@@ -249,7 +249,9 @@ part_models() {
     step 'liveness of clusters' cluster_liveness
     step 'liveness of transactions' transaction_liveness
     step 'liveness of cleanup' cleanup_liveness
+    step 'model repair, compaction and cuts' model repair --brokers 2 --stops 1 --damages 2 --with flips,cuts,compaction
     step 'liveness of repairs' repair_liveness
+    step 'two compacted replicas with holes may stay unrepaired' fails 1 "$KRAFTIG_CHECK" live repair --brokers 2 --stops 0 --damages 2 --with flips,compaction
     step 'tiering: other faults, and liveness' tiering_searches
     step 'liveness of moves' moves_liveness
     step 'liveness of share groups' share_liveness
@@ -316,6 +318,7 @@ part_tiering() {
 part_load() {
     needs
     always step 'benches run' cargo bench -q -- --test
+    always step 'start of a cluster for a test' python -m benches.dev_start --rounds 3
     always step_with_kafka 'prepared requests beside Kafka' python -m benches.requests --only . --rounds 1 --scale 0.2
     always step_with_kafka 'compaction beside Kafka' python -m benches.compaction --keys 200000 --rounds 1
     rm -f "$logs/compare.json"

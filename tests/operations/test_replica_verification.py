@@ -35,6 +35,7 @@ def edited(tmp_path_factory):
     cluster = replicas.cluster_of(tmp_path_factory.mktemp("edited"), "kkk")
     for topic in ["nothing", "deleted", "gap", "replaced", "flipped", "first-segment"]:
         replicas.write(cluster, topic)
+    replicas.write(cluster, "large", batches=[{b"a": bytes(40_000)}] * 3)
     replicas.write(cluster, "expired", f"retention.bytes={1 << 40}")
     for topic in ["tombstone", "replaced-key", "compacted"]:
         replicas.write(cluster, topic, *NEVER_COMPACTED)
@@ -66,6 +67,12 @@ def edited(tmp_path_factory):
 def test_an_edited_replica_differs(edited, topic, expected):
     partition = compared(edited, topic)
     assert (partition["result"], findings(partition), partition["agreeing"][0]) == ("different", [expected], [LEADER, FOLLOWER])
+
+
+def test_segments_that_are_being_verified_are_no_difference(edited):
+    """After its start, a broker responds without records to the first fetch from each segment of a log above 64 KiB."""
+    partition = compared(edited, "large")
+    assert (partition["result"], partition["endOffset"], partition["notes"]) == ("equal", 3, [])
 
 
 def test_a_rebuilt_transaction_index_is_no_difference(edited):
@@ -122,6 +129,20 @@ def test_a_stopped_replica_is_not_compared(tmp_path):
     until("the broker is fenced", lambda: len(cluster[LEADER].metadata()[0]) < len(BROKERS))
     partition = compared(cluster, "t")
     assert (partition["result"], findings(partition), partition["agreeing"]) == ("incomplete", [("unread", None, [[EDITED]])], [[LEADER, FOLLOWER]])
+
+
+@pytest.mark.slow
+def test_a_frozen_broker_is_not_compared_after_the_timeout(tmp_path):
+    """The broker is not fenced, and the client's own timeout is longer than the test may take."""
+    cluster = replicas.cluster_of(tmp_path, "kkk")
+    replicas.write(cluster, "t")
+    file = tmp_path / "client.properties"
+    file.write_text(f"default.api.timeout.ms={10 * replicas.LIMIT_MS}\n")
+    cluster[EDITED].pause()
+    # On a busy machine, the timeout may be too short for the other brokers.
+    partition = until("two replicas agree", lambda: (found := compared(cluster, "t", "--command-config", file, timeout_ms=0))["agreeing"] == [[LEADER, FOLLOWER]] and found)
+    assert (partition["result"], findings(partition)) == ("incomplete", [("unread", None, [[EDITED]])])
+    has(partition["findings"][0]["message"], "has not responded within 2000 ms")
 
 
 def test_compaction_under_load_causes_no_alarm(tmp_path):

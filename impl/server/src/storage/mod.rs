@@ -77,13 +77,14 @@ pub(crate) use flush::flush;
 pub(crate) use kraftig_spec::partition::{Isolation, Reader};
 pub(crate) use observe::{describe_batches, trace_shutdown_files};
 pub(crate) use partition::{
-    Aborts, Appended, Backlog, Commit, FetchPosition, Leadership, Located, Next, Offered,
-    Partition, Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
+    Aborts, Appended, Backlog, Commit, Extent, FetchPosition, Figures, Leadership, Located, Next,
+    Offered, Partition, Readable, ReplicaFetch, Source, Taken, Visible, Waiter, Wanted,
 };
 pub use recovery::OpenError;
+pub(crate) use recovery::holds_replica;
 pub(crate) use remote_reads::{Download, RemoteJob, RemoteReads, Search, Window};
 use trace::Tracer;
-pub(crate) use traffic::{COUNTS, Count, Extent, Traffic};
+pub(crate) use traffic::{COUNTS, Count, Traffic};
 pub(crate) use validate::{MAX_DECOMPRESSED, Prepared, Refusal, prepare};
 
 /// A log directory of this node. If it is readable, it is formatted and locked.

@@ -111,6 +111,14 @@ fn a_wrong_call_shows_a_right_one() {
 }
 
 #[test]
+fn a_wrong_call_of_a_subcommand_shows_its_own_example() {
+    let output = kraftig(&["cluster"], "drain --id 4".split(' '));
+    let printed = String::from_utf8(output.stderr).unwrap();
+    assert!(printed.contains("Example:\n  kraftig cluster drain 4 "), "{printed}");
+    assert!(printed.contains("All flags: kraftig cluster drain --help"), "{printed}");
+}
+
+#[test]
 fn a_broker_that_does_not_answer_is_one_line() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = silent.local_addr().unwrap().to_string();
@@ -145,7 +153,7 @@ fn links_have_the_names_of_scripts() {
     assert!(kraftig(&["install-tools"], new.to_str()).status.success());
     assert!(new.join("kafka-topics.sh").exists());
     let version = Command::new(foreign).arg("--version").output().unwrap();
-    assert_eq!(String::from_utf8(version.stdout).unwrap(), "4.2.0\n");
+    assert_eq!(String::from_utf8(version.stdout).unwrap(), "4.4.0\n");
     let id = Command::new(dir.path().join("kafka-storage")).arg("random-uuid").output().unwrap();
     assert_eq!(id.stdout.len(), 23);
 }

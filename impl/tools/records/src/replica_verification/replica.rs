@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use kraftig_client::{Client, Error};
 use kraftig_wire::ErrorCode;
 use kraftig_wire::messages::fetch_response::PartitionData;
-use tokio::time::sleep;
+use tokio::time::error::Elapsed;
+use tokio::time::{sleep, timeout};
 
 use super::bounds::Offsets;
 use super::cluster::{self, Partition};
@@ -49,6 +50,8 @@ pub(super) struct Replica<'a> {
     pub(super) id: i32,
     /// Time for which it may lag or respond with an error.
     pub(super) timeout: Duration,
+    /// Timeout for a request to its broker, including the retries of the client.
+    pub(super) response_timeout: Duration,
     pub(super) fetch_bytes: i32,
 }
 
@@ -91,23 +94,42 @@ impl Replica<'_> {
     }
 
     /// Fetches from `offset`, or from the log start offset if that is higher. Returns the offset
-    /// that it has used, and a response whose last stable offset is at least `end`.
+    /// that it has used, and a response whose last stable offset is at least `end`. It has records
+    /// if that offset is below `end`.
     async fn fetch(
         self,
         mut offset: i64,
         max_bytes: i32,
         end: i64,
     ) -> Result<(i64, PartitionData), Trouble> {
-        let Self { client, partition, id, .. } = self;
+        let Self { client, partition, id, response_timeout, .. } = self;
+        let no_response = |_: Elapsed| {
+            let ms = response_timeout.as_millis();
+            Trouble::Unreachable(format!("Its broker has not responded within {ms} ms."))
+        };
         let since = Instant::now();
         loop {
+            let offsets = [(partition, offset)];
             let mut results =
-                cluster::fetch(client, id, &[(partition, offset)], max_bytes, true).await;
+                timeout(response_timeout, cluster::fetch(client, id, &offsets, max_bytes, true))
+                    .await
+                    .map_err(no_response)?;
             let why = match results.swap_remove(0) {
-                Ok(data) if data.last_stable_offset >= end => return Ok((offset, data)),
-                Ok(_) => "Its last stable offset has decreased.".to_owned(),
+                Ok(data) if data.last_stable_offset < end => {
+                    "Its last stable offset has decreased.".to_owned()
+                }
+                Ok(data) if offset >= end || has_records(&data) => return Ok((offset, data)),
+                // A broker omits the records of a segment while it verifies them. That looks like
+                // a gap up to the last stable offset, which no compaction leaves.
+                Ok(_) if since.elapsed() < response_timeout => {
+                    sleep(PAUSE).await;
+                    continue;
+                }
+                Ok(_) => format!("It lacks the records from offset {offset} on, or verifies them."),
                 Err(error) if cluster::is_out_of_range(&error) => {
-                    match cluster::log_start(client, id, partition).await {
+                    let found =
+                        timeout(response_timeout, cluster::log_start(client, id, partition)).await;
+                    match found.map_err(no_response)? {
                         Ok(start) if start > offset => {
                             offset = start;
                             continue;
@@ -124,6 +146,10 @@ impl Replica<'_> {
             sleep(PAUSE).await;
         }
     }
+}
+
+fn has_records(data: &PartitionData) -> bool {
+    data.records.as_ref().is_some_and(|records| !records.is_empty())
 }
 
 /// Returns the message of an error if another attempt may succeed.
@@ -164,7 +190,7 @@ impl<'a> Cursor<'a> {
             let (offset, data) = self.replica.fetch(start, max_bytes, end).await?;
             self.log_start = data.log_start_offset;
             self.page = page::decode(data, offset)?;
-            // Without batches, the log has a gap up to its last stable offset.
+            // Without batches, the log starts at `end` or later.
             self.unfetched.start = self.page.back().map_or(end, |last| last.header().next_offset());
             self.page.retain(|stored| stored.header().base_offset < end);
         }

@@ -12,7 +12,7 @@ use super::nodes::NoResult;
 use super::tiering;
 use super::{
     Broker, BrokerState, Finding, Group, Limits, PartitionState, Quorum, Survey, VoterState,
-    damage, elections, histories,
+    balance, damage, elections, histories,
 };
 use crate::common::words::{bytes, choose, count, list, quoted, shortened, subject};
 use crate::operate::quorum::TroubleKind;
@@ -127,6 +127,7 @@ pub(super) fn of(
     findings.lags();
     findings.timeouts(gaps, limits);
     findings.reassignments();
+    findings.notes.extend(balance::notes(survey, commands));
     (findings.problems, findings.notes)
 }
 
