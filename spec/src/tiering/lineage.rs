@@ -35,6 +35,18 @@ impl Lineage<'_> {
         segment.is_finished() && self.common_end(segment) == Some(segment.offsets.end)
     }
 
+    /// Whether a leader may report the end of `epoch`, or compare a follower's log with it.
+    ///
+    /// Without the epochs of its remote records, each earlier epoch seems to end where its first
+    /// one begins. A follower would keep diverged records below that offset, and continue behind
+    /// them if that is on the leader's disk. So the leader waits until its epochs are
+    /// [completed](super::Catalog::completed_epochs), or its log starts behind those records.
+    pub fn knows_end_of(&self, epoch: i32, leader_epoch: i32) -> bool {
+        let missing = self.without_epochs();
+        let first_epoch = self.epochs.first().map_or(leader_epoch, |(first, _)| *first);
+        missing.is_empty() || missing.end < self.local_start || !(0..first_epoch).contains(&epoch)
+    }
+
     /// Returns the offsets of a leader epoch.
     pub(super) fn offsets_of(&self, epoch: i32) -> Option<Range<Offset>> {
         let index = self.epochs.binary_search_by_key(&epoch, |(epoch, _)| *epoch).ok()?;

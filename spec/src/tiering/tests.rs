@@ -260,3 +260,13 @@ fn a_bootstrap_lowers_neither_the_start_nor_the_end() {
     assert!(tiered(30).is_empty());
     assert_eq!(tiered(31), [Effect::Bootstrap { start: Offset(2), end: Offset(31) }]);
 }
+
+#[test]
+fn a_leader_without_the_epoch_before_its_local_start_knows_no_earlier_one() {
+    let known = |log: Lineage<'_>| [-1, 2, 3, 5].map(|epoch| log.knows_end_of(epoch, 5));
+    assert_eq!(known(lineage(&[(3, 10)], 10..20)), [true, false, true, true]);
+    assert_eq!(known(lineage(&[], 10..10)), [true, false, false, true]);
+    // A follower with epoch 2 is truncated to offset 9, and continues behind a remote segment.
+    assert_eq!(known(lineage(&[(3, 9)], 10..20)), [true; 4]);
+    assert_eq!(known(Lineage { start: Offset(10), ..lineage(&[(3, 10)], 10..20) }), [true; 4]);
+}

@@ -133,6 +133,19 @@ async fn a_topic_that_is_no_longer_tiered_starts_on_the_disk() {
     assert_eq!(starts(&node.after_crash()), (6, 6));
 }
 
+#[tokio::test]
+async fn a_leader_compares_no_log_with_epochs_that_it_has_lost() {
+    let (node, catalog) = tiered_leader().await;
+    std::fs::remove_file(node.directory.path().join("r-0/leader-epoch-checkpoint")).unwrap();
+    let node = node.after_crash();
+    let (earlier, refused) = (LEADER_EPOCH - 1, ErrorCode::KAFKA_STORAGE_ERROR);
+    assert_eq!(fetch_as_replica(&node, 6, earlier).await.error_code, refused.0);
+    assert_eq!(partition(&node).end_of_epoch(earlier, -1), Err(refused));
+    publish(&node, &catalog);
+    partition(&node).tend_tiers(now_ms(), false);
+    assert_eq!(fetch_as_replica(&node, 6, earlier).await.diverging_epoch.end_offset, 0);
+}
+
 /// Returns a follower in epoch 4 that ends at offset 2.
 fn follower() -> Node {
     let mut node = Node::new();

@@ -11,7 +11,7 @@ use kraftig_wire::ErrorCode;
 
 use super::damage::is_in_hole;
 use super::follower::{Follower, Progress, UNKNOWN};
-use super::{Partition, State};
+use super::{LazyLog, Partition, State};
 
 /// A fetch of a follower.
 #[derive(Clone, Copy, Debug)]
@@ -41,6 +41,7 @@ impl Partition {
             guard = self.lock();
         }
         let state = &mut *guard;
+        state.check_epoch_is_known(fetch.last_epoch)?;
         let leader_end = Offset(self.lazy_log(&mut state.log)?.end_offset());
         let end = Offset(fetch.offset);
         let request = Fetch {
@@ -208,6 +209,17 @@ impl Partition {
 }
 
 impl State {
+    /// Fails on a tiered leader that has lost this epoch, until its catalog has restored it.
+    pub(super) fn check_epoch_is_known(&self, epoch: i32) -> Result<(), ErrorCode> {
+        let log = self.log.as_ref().and_then(LazyLog::lineage);
+        let is_lost = log.is_some_and(|log| !log.knows_end_of(epoch, self.epoch()));
+        if is_lost && self.replica.is_leader() {
+            Err(ErrorCode::KAFKA_STORAGE_ERROR)
+        } else {
+            Ok(())
+        }
+    }
+
     /// Returns the end of the follower's last epoch in a leader's log, if the fetch claims more.
     fn epoch_end_before(&self, fetch: &ReplicaFetch) -> Option<i64> {
         if fetch.last_epoch < 0 || fetch.last_epoch == self.epoch() || !self.replica.is_leader() {

@@ -369,7 +369,8 @@ impl Partition {
             let current = state.epoch();
             let reader = Reader { isolation: Isolation::None, may_follow: false };
             let (log, _) = self.log_to_read(&mut state, reader, (epoch != -1).then_some(epoch))?;
-            Ok(log.end_of_epoch(wanted, current))
+            let found = log.end_of_epoch(wanted, current);
+            state.check_epoch_is_known(wanted).map(|()| found)
         };
         // A consumer takes a wrong end for a truncation.
         let Some((_, end)) = find()? else { return Ok(None) };
