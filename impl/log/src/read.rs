@@ -4,10 +4,11 @@ use std::io;
 use std::ops::Range;
 use std::os::fd::AsFd;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use kraftig_host::os::{self, SendFileError};
+use kraftig_host::sync::lock;
 use kraftig_wire::batch::{Batch, HEADER_SIZE, StoredHeader};
 use rustix::io::retry_on_intr;
 
@@ -37,8 +38,15 @@ pub struct ReadSlice {
 #[derive(Clone, Debug)]
 enum Source {
     File(Arc<File>),
-    /// On the heap, so that the slices of files stay small.
-    Memory(Arc<Bytes>),
+    /// Shared by a slice, its clones and its parts.
+    Memory(Arc<Mutex<Memory>>),
+}
+
+#[derive(Debug)]
+struct Memory {
+    bytes: Bytes,
+    /// Whether `bytes` is a [copy](ReadSlice::detach) of the original buffer.
+    is_detached: bool,
 }
 
 impl Source {
@@ -46,7 +54,9 @@ impl Source {
     fn read(&self, len: usize, position: u64) -> Result<Bytes, DiskError> {
         match self {
             Self::File(file) => file.read_vec_at(len, position).map(Bytes::from),
-            Self::Memory(bytes) => Ok(bytes.slice(position as usize..position as usize + len)),
+            Self::Memory(memory) => {
+                Ok(lock(memory).bytes.slice(position as usize..position as usize + len))
+            }
         }
     }
 }
@@ -58,8 +68,26 @@ impl ReadSlice {
 
     /// Returns a slice of batches in memory, or `None` if `bytes` is empty.
     pub fn from_bytes(bytes: Bytes) -> Option<Self> {
-        let (len, source) = (bytes.len(), Source::Memory(Arc::new(bytes)));
+        let len = bytes.len();
+        let source = Source::Memory(Arc::new(Mutex::new(Memory { bytes, is_detached: false })));
         (len > 0).then(|| Self { source, position: 0, len, caching: Caching::default() })
+    }
+
+    /// Returns whether the bytes are [in memory](Self::from_bytes).
+    pub fn is_in_memory(&self) -> bool {
+        matches!(self.source, Source::Memory(_))
+    }
+
+    /// Replaces the buffer of [`from_bytes`](Self::from_bytes) by a copy, also in all clones and
+    /// parts of this slice. Returns the number of copied bytes, which is 0 if it is a copy already.
+    pub fn detach(&self) -> usize {
+        let Source::Memory(memory) = &self.source else { return 0 };
+        let mut memory = lock(memory);
+        if memory.is_detached {
+            return 0;
+        }
+        *memory = Memory { bytes: Bytes::copy_from_slice(&memory.bytes), is_detached: true };
+        memory.bytes.len()
     }
 
     /// Returns the length in bytes, which is never 0.
@@ -93,8 +121,9 @@ impl ReadSlice {
         let (position, len) = (self.position + from as u64, self.len - from);
         let file = match &self.source {
             Source::File(file) => file,
-            Source::Memory(bytes) => {
+            Source::Memory(memory) => {
                 // Rust programs ignore SIGPIPE, which `sendfile` relies on too.
+                let bytes = lock(memory).bytes.clone();
                 let rest = &bytes[position as usize..][..len];
                 return Ok(retry_on_intr(|| rustix::io::write(socket.as_fd(), rest))?);
             }
@@ -159,8 +188,8 @@ impl ReadSlice {
                 let read = || file.read_exact_at(buffer, position).map(|()| len);
                 self.caching.read(file, position..self.end(), read).map(drop)
             }
-            Source::Memory(bytes) => {
-                buffer.copy_from_slice(&bytes[position as usize..][..len]);
+            Source::Memory(memory) => {
+                buffer.copy_from_slice(&lock(memory).bytes[position as usize..][..len]);
                 Ok(())
             }
         }

@@ -7,17 +7,22 @@ mod fetched;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use kraftig_host::net::{self, TcpStream};
 use kraftig_log::ReadSlice;
 use kraftig_log::disk::DiskError;
 use tokio::sync::Semaphore;
+use tokio::time::timeout;
 
-use super::slot::{ConnectionSlot, GaveUp, Transfer};
+use super::slot::{ConnectionSlot, GaveUp, SMALL, Transfer};
 use super::stream::ClientStream;
 use crate::threads::on_disk;
 use encrypted::{CHUNK_BYTES, EncryptedPeer};
+
+/// Maximum time for which the sending of a response occupies the cache of remote records.
+const MAX_CACHE_USE: Duration = Duration::from_secs(1);
 
 /// The frame of a response, or of several consecutive responses.
 #[derive(Debug)]
@@ -68,6 +73,35 @@ impl Answer {
 
     /// Sends the response. `limit` limits the threads that wait for the disk of a file.
     pub(super) async fn send(
+        self,
+        stream: &mut ClientStream,
+        slot: &ConnectionSlot,
+        limit: impl Fn(&Path) -> Option<Arc<Semaphore>>,
+    ) -> Result<(), SendError> {
+        let remote = self.slices_in_memory();
+        if remote.is_empty() {
+            return self.write(stream, slot, limit).await;
+        }
+        let mut writing = Box::pin(self.write(stream, slot, limit));
+        if let Ok(written) = timeout(MAX_CACHE_USE, writing.as_mut()).await {
+            return written;
+        }
+        // A few clients that do not read would otherwise stop all remote reads. The copies count as
+        // memory of the connection, whose limit displaces stalled clients.
+        let copied: usize = remote.iter().map(ReadSlice::detach).sum();
+        drop(remote);
+        slot.holds(SMALL + slot.entry().held() + copied);
+        let written = writing.await;
+        slot.holds(SMALL + slot.entry().held().saturating_sub(copied));
+        written
+    }
+
+    fn slices_in_memory(&self) -> Vec<ReadSlice> {
+        let slices = self.slices.iter().map(|(_, slice)| slice);
+        slices.filter(|slice| slice.is_in_memory()).cloned().collect()
+    }
+
+    async fn write(
         self,
         stream: &mut ClientStream,
         slot: &ConnectionSlot,
@@ -254,5 +288,30 @@ mod tests {
             received.unwrap();
             assert!(got == expected, "version {version} with TLS");
         }
+    }
+
+    #[tokio::test]
+    async fn a_client_that_does_not_read_retains_only_a_copy_of_remote_records() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let socket = listener.accept().await.unwrap().0;
+        net::set_send_buffer_size(&socket, 16 << 10).unwrap();
+        let mut server = ClientStream::Plain(Unencrypted::new(socket));
+        let slot = admit(&limits(8, 32 << 20, &[]), 1).await.expect("a slot");
+        let cached: Arc<[u8]> = [1_u8, 2, 3].repeat(1 << 20).into();
+        let slice = ReadSlice::from_bytes(Bytes::from_owner(cached.clone())).unwrap();
+        let answer = Answer { frame: BytesMut::new(), slices: vec![(0, slice)] };
+        let receive = async {
+            while Arc::strong_count(&cached) > 1 {
+                tokio::time::sleep(MAX_CACHE_USE / 10).await;
+            }
+            let mut got = vec![0; cached.len()];
+            client.read_exact(&mut got).await.unwrap();
+            got
+        };
+        let (sent, got) = tokio::join!(answer.send(&mut server, &slot, |_| None), receive);
+        sent.unwrap();
+        assert!(got[..] == cached[..]);
+        assert_eq!(slot.entry().held(), 0);
     }
 }
