@@ -214,7 +214,7 @@ impl Log {
 
     /// Returns the producer snapshot at the base offset of a segment. A missing or damaged one is
     /// rebuilt and stored. Returns `None` if a hole prevents that.
-    fn snapshot_at(&mut self, offset: i64) -> Result<Option<Vec<u8>>, LogError> {
+    pub(super) fn snapshot_at(&mut self, offset: i64) -> Result<Option<Vec<u8>>, LogError> {
         let (mut from, mut producers) = self.producers_before(offset)?;
         if from == offset {
             return Ok(Some(snapshot_bytes(&producers)));

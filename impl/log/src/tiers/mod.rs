@@ -91,6 +91,8 @@ impl Log {
         if start <= self.start {
             return Ok(());
         }
+        // A roll on a full disk writes no snapshot. It can be rebuilt only before the deletion.
+        self.snapshot_at(start)?;
         if start == self.flushed && self.directory_unflushed {
             // The last flush was before the roll. Nothing else will have these producers.
             match disk::open(&self.directory.join(snapshot_name(start))) {

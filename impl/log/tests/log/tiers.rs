@@ -352,3 +352,15 @@ fn a_slice_in_memory_is_read_and_sent_like_one_of_a_file() {
     receiver.read_exact(&mut buffer).unwrap();
     assert_eq!(buffer, bytes[110..200]);
 }
+
+#[test]
+fn a_missing_snapshot_is_rebuilt_before_its_batches_are_deleted() {
+    let disk = mount("rebuilt-snapshot");
+    let mut log = filled(&disk);
+    let path = file(&disk, 20, "snapshot");
+    let snapshot = disk::read(&path).unwrap();
+    disk::remove(&path).unwrap();
+    log.raise_local_start(20, 0).unwrap();
+    store_starts(&mut log).unwrap();
+    assert_eq!(parse_producers(&disk::read(&path).unwrap()), parse_producers(&snapshot));
+}
