@@ -196,7 +196,8 @@ pub enum AlterFailure {
     Ineligible,
     /// The partition epoch is outdated. Newer metadata will follow.
     Outdated,
-    /// No copy of the request can arrive any more, so the next response is final.
+    /// All copies of the request have timed out. A leader that is alone in the ISR assumes that
+    /// none arrives any more, and takes the next response as final.
     Expired,
 }
 

@@ -185,8 +185,9 @@ impl Replica {
             // The controller may have accepted the request, or may still do so.
             Err(AlterFailure::Unanswered | AlterFailure::Outdated) => pending.in_doubt = true,
             // If the controller accepted a copy of the request, it will reject the next one as
+            // outdated. Only an ISR of one relies on the timeout: a larger one can make all copies
             // outdated.
-            Err(AlterFailure::Expired) => pending.in_doubt = false,
+            Err(AlterFailure::Expired) => pending.in_doubt &= self.known.isr.len() > 1,
             Err(AlterFailure::Ineligible) => self.handle_ineligible_replica(),
         }
     }

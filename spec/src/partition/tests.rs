@@ -172,6 +172,20 @@ fn refused_replica_stops_counting_after_the_last_request() {
 }
 
 #[test]
+fn a_larger_isr_does_not_rely_on_the_timeout() {
+    let log = Records(vec![5]);
+    let mut replica = leader(&[1, 2], &Records::default());
+    step(&mut replica, &Records::default(), &no_replica, fetch(3, 5, 0, None));
+    step(&mut replica, &Records::default(), &no_replica, Event::Add(NodeId(3)));
+    step(&mut replica, &log, &no_replica, fetch(2, 5, 1, Some(5)));
+    let mut altered = |failure| step(&mut replica, &log, &no_replica, Event::Altered(Err(failure)));
+    for failure in [AlterFailure::Unanswered, AlterFailure::Expired, AlterFailure::Ineligible] {
+        assert_eq!(altered(failure), []);
+    }
+    assert_eq!(replica.high_watermark(), Offset::ZERO);
+}
+
+#[test]
 fn diverging_log_is_truncated() {
     let leaders = Records(vec![1, 1, 3]);
     let mut replica = leader(&[1, 2], &leaders);

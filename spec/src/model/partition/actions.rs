@@ -63,7 +63,8 @@ pub enum Action {
     DelayAlter(u8),
     /// The delayed `AlterPartition` request arrives.
     LateAlter,
-    /// The leader's `AlterPartition` request has timed out and can no longer arrive.
+    /// The leader's `AlterPartition` request has timed out. It can still arrive, unless the leader
+    /// is alone in the ISR.
     Expire(u8),
     /// From now on, no faults occur.
     Calm,

@@ -1,7 +1,5 @@
 //! The actions of replicas, and the effects of responses.
 
-use kraftig_mutable::mutable;
-
 use super::actions::{Action, Brings, Successors};
 use super::bounds::Switch;
 use super::controller::{Alter, Answer, Decided, Input};
@@ -16,7 +14,6 @@ use crate::partition::{
 };
 use crate::types::{Epoch, Offset};
 
-#[mutable]
 impl Successors<'_> {
     /// Runs one step of a replica and carries out its effects. `records`: the log from which the
     /// records of a response come, up to their end.
@@ -228,7 +225,10 @@ impl Successors<'_> {
         }
         if may_be_late && is_open {
             let mut next = *self.state;
-            next.late_alter = None;
+            // The guarantees assume a limit of the delay only for an ISR of one.
+            if replica.known.isr.len() == 1 {
+                next.late_alter = None;
+            }
             self.step(&mut next, id, Event::Altered(Err(AlterFailure::Expired)), None);
             self.push(Action::Expire(id), next);
         }
