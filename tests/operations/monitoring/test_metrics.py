@@ -135,6 +135,7 @@ def test_failed_logins_are_counted_by_listener(tmp_path):
         "listeners": f"{node.properties['listeners']},USERS://127.0.0.1:{port}",
         "listener.security.protocol.map": node.properties["listener.security.protocol.map"] + ",USERS:SASL_PLAINTEXT",
         "sasl.enabled.mechanisms": "PLAIN",
+        "connections.max.reauth.ms": 3_600_000,  # without it, a client cannot authenticate again
         "listener.name.users.plain.sasl.jaas.config": 'org.apache.kafka.common.security.plain.PlainLoginModule required user_ann="right";',
     })
     node.format()
