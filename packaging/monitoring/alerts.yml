@@ -175,6 +175,38 @@ groups:
         annotations:
           summary: No scrub of a log directory has ended for 14 days
 
+  - name: kraftig-tiering
+    rules:
+      - alert: KraftigUploadsFallBehind
+        expr: kafka_server_brokertopicmetrics_remotecopylagbytes > 0 and delta(kafka_server_brokertopicmetrics_remotecopylagbytes[15m]) >= 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The backlog of uploads does not shrink, so its segments stay on the disk
+      # A single error can count for 5 minutes.
+      - alert: KraftigStoreFails
+        expr: kraftig_tiering_store_failing > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: A broker cannot use the store of tiered topics. Its log has the reason
+      - alert: KraftigTieringWaits
+        expr: kraftig_tiering_waiting_partitions > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A leader has not read the list of remote segments, and neither uploads nor serves them
+      - alert: KraftigRemoteRecordsMissing
+        expr: kraftig_tiering_partitions_with_gap > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No segment has some offsets of a tiered partition. Consumers stop there
+
   - name: kraftig-clients
     rules:
       - alert: KraftigGroupFallsBehind
@@ -206,7 +238,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Requests fail because of a disk or a damaged file
+          summary: Requests fail because of a disk, a damaged file or a remote segment
       - alert: KraftigLoginsFail
         expr: rate(kafka_server_socket_server_metrics_failed_authentication_total[5m]) > 0.1
         for: 10m

@@ -69,7 +69,9 @@ def await_none(what, probe):
 
 @pytest.mark.slow
 def test_dashboard_and_alerts_work_with_a_cluster(tmp_path):
-    cluster = start_cluster(tmp_path, **{"kraftig.log.scrub.interval.ms": -1})
+    store = tmp_path / "remote"
+    store.mkdir()
+    cluster = start_cluster(tmp_path, **{"kraftig.log.scrub.interval.ms": -1, "kraftig.remote.storage.url": f"file://{store}"})
     prometheus = Prometheus(tmp_path / "prometheus", cluster)
     create_topic(cluster, "t", [2, 3])
     produce(cluster[2], "t", batch(b"x", b"y"))

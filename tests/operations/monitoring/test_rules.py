@@ -12,6 +12,7 @@ ACTIVE = CONTROLLER + "activecontrollercount"
 ERRORS = 'kafka_network_requestmetrics_errors_total{error="%s"}'
 LOGINS = "kafka_server_socket_server_metrics_failed_authentication_total"
 HANGING, UNSTABLE = REPLICAS + "partitionswithlatetransactionscount", "kafka_cluster_partition_laststableoffsetlag"
+BACKLOG = "kafka_server_brokertopicmetrics_remotecopylagbytes"
 STEP_MINUTES, HEALTHY_STEPS, STEPS = 2, 3, 25
 
 
@@ -49,6 +50,10 @@ FAULTS = {
     "ReplicaWithheld": ("kraftig_log_withheld_replicas", 0, constant(1)),
     "CommittedRecordsCut": ("kraftig_log_cut_offsets_total", 3, constant(100)),
     "ScrubOverdue": ("kraftig_log_scrub_age_seconds", 9 * 86400, constant(15 * 86400)),
+    "UploadsFallBehind": (BACKLOG, 0, growing(1000, 100)),
+    "StoreFails": ("kraftig_tiering_store_failing", 0, constant(1)),
+    "TieringWaits": ("kraftig_tiering_waiting_partitions", 0, constant(1)),
+    "RemoteRecordsMissing": ("kraftig_tiering_partitions_with_gap", 0, constant(1)),
     "GroupFallsBehind": ("kafka_consumergroup_lag_sum", 50_000, growing(50_000, 100)),
     "TransactionHangs": (HANGING, 0, constant(1)),
     "ServerErrors": (ERRORS % "UNKNOWN_SERVER_ERROR", 3, growing(3, 1)),
@@ -92,12 +97,15 @@ def test_each_alert_fires_for_its_fault_and_for_no_other(tmp_path):
         ERRORS % "NOT_LEADER_OR_FOLLOWER": growing(0, 1000),
         LOGINS: growing(3, 1),
         "kafka_consumergroup_lag_sum": growing(50_000, -100),
+        BACKLOG: growing(50_000, -100),
+        "kraftig_tiering_store_failing": lambda minutes: int(minutes <= 5),
     }
     cases += [
         case("healthy", {}, []),
         case("a restart", restart, []),
         case("harmless changes", harmless, []),
         case("transactions with old timestamps complete", {HANGING: constant(1), UNSTABLE: lambda minutes: 90 - 10 * (minutes % 4)}, []),
+        case("no upload ends", {BACKLOG: constant(1000)}, ["UploadsFallBehind"]),
         case("another program is down", {}, [], [('up{job="other"}', 0)]),
         case("no controller is scraped", {ACTIVE: lambda minutes: "_" if minutes else "stale"}, ["NoActiveController"]),
         case("two active controllers", {}, ["NoActiveController"], [(ACTIVE + '{job="kraftig",instance="two"}', 1)]),
