@@ -6,8 +6,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use zstd::bulk::Decompressor;
 
-/// Maximum size of a chunk, which is decompressed as a whole.
-const MAX_CHUNK_BYTES: u64 = 64 << 20;
+/// Maximum size of a chunk that the plugin has compressed. It is decompressed as a whole.
+pub const MAX_CHUNK_BYTES: u64 = 64 << 20;
 /// Maximum number of chunks in a segment.
 const MAX_CHUNKS: u64 = 1 << 19;
 

@@ -25,6 +25,7 @@ mod tests;
 mod threads;
 mod writer;
 
+pub use chunks::MAX_CHUNK_BYTES;
 pub use directory::directory;
 pub use manifest::{Description, Index, Indexes, Manifest};
 pub use name::Name;

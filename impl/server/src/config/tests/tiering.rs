@@ -56,6 +56,20 @@ fn the_keys_of_the_plugin_name_a_store() {
 }
 
 #[test]
+fn large_chunks_are_refused_only_with_compression() {
+    for (compresses, bytes, refused) in [
+        (true, 64 << 20, None),
+        (true, (64 << 20) + 1, Some("rsm.config.chunk.size")),
+        (false, 128 << 20, None),
+    ] {
+        let lines = format!(
+            "{PLUGIN}rsm.config.compression.enabled={compresses}\nrsm.config.chunk.size={bytes}"
+        );
+        assert_eq!(with(&lines).err().map(|error| error.key).as_deref(), refused, "{lines}");
+    }
+}
+
+#[test]
 fn only_its_key_selects_the_role_of_the_instance() {
     assert_eq!(bucket(BUCKET).credentials, Credentials::Environment);
     let lines = format!("{BUCKET}kraftig.remote.storage.instance.credentials=true");

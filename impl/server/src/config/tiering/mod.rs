@@ -6,7 +6,7 @@ mod place;
 use std::borrow::Cow;
 use std::time::Duration;
 
-use kraftig_tiering::Place;
+use kraftig_tiering::{MAX_CHUNK_BYTES, Place};
 
 use super::values::{Values, trim};
 use super::{Config, ConfigError, Properties, config_error, definitions};
@@ -15,6 +15,8 @@ const URL: &str = "kraftig.remote.storage.url";
 const ENABLE: &str = "remote.log.storage.system.enable";
 const TIMEOUT: &str = "kraftig.remote.storage.request.timeout.ms";
 const SETTLE: &str = "kraftig.remote.storage.settle.ms";
+const CHUNK: &str = "rsm.config.chunk.size";
+const COMPRESSION: &str = "rsm.config.compression.enabled";
 const PLUGIN: &str = "remote.log.storage.manager.class.name";
 const PLUGIN_PREFIX: &str = "remote.log.storage.manager.impl.prefix";
 const METADATA_PLUGIN: &str = "remote.log.metadata.manager.class.name";
@@ -81,6 +83,7 @@ impl TieringConfig {
         }
         check_plugins(values)?;
         check_formats(&config.originals)?;
+        check_chunks(&config.originals, values)?;
         check_settle(values)?;
         check_local_retention(values, config.log.retention_ms)?;
         let (place, prefix) = place::parse(&config.originals, values)?;
@@ -90,7 +93,7 @@ impl TieringConfig {
         Ok(Some(Self {
             place,
             prefix,
-            chunk_bytes: values.int("rsm.config.chunk.size").unsigned_abs(),
+            chunk_bytes: values.int(CHUNK).unsigned_abs(),
             request_timeout: time(TIMEOUT),
             settle: time(SETTLE),
             cache_bytes: size("kraftig.remote.storage.cache.bytes"),
@@ -176,6 +179,20 @@ fn check_formats(originals: &Properties) -> Result<(), ConfigError> {
         }
     }
     Ok(())
+}
+
+/// Refuses compressed chunks that are too large. Otherwise only a read of their records would fail.
+fn check_chunks(originals: &Properties, values: &Values) -> Result<(), ConfigError> {
+    let compresses =
+        originals.get(COMPRESSION).is_some_and(|it| trim(it).eq_ignore_ascii_case("true"));
+    if !compresses || values.long(CHUNK).unsigned_abs() <= MAX_CHUNK_BYTES {
+        return Ok(());
+    }
+    let rule = format!("With {COMPRESSION}, {CHUNK} must be at most {MAX_CHUNK_BYTES}.");
+    let way_out = format!(
+        "Lower {CHUNK}. This broker must remain on Kafka until no segment has larger chunks."
+    );
+    Err(error(values, CHUNK, rule, way_out))
 }
 
 fn check_settle(values: &Values) -> Result<(), ConfigError> {
