@@ -1,4 +1,4 @@
-"""A real S3 server on loopback: MinIO from conda-forge. `python -m tests.harness.minio` installs it with micromamba, as does its first use.
+"""A real S3 server on loopback: MinIO from conda-forge. `python -m tests.harness.minio` installs it with a conda client, as does its first use.
 
 It connects to nothing. Nodes get static credentials and its explicit endpoint, so they never ask the metadata service of a cloud.
 """
@@ -29,6 +29,15 @@ PREFIX = "kraftig"
 INSTALLATION_LIMIT_S = 1800
 
 
+def conda_client() -> str:
+    """Returns an installed client of conda-forge. Its installer may only have set a variable, and left the PATH unchanged."""
+    candidates = ["micromamba", os.environ.get("MAMBA_EXE"), str(Path.home() / ".local" / "bin" / "micromamba"), "mamba", "conda", os.environ.get("CONDA_EXE")]
+    for candidate in candidates:
+        if candidate and (path := shutil.which(candidate)):
+            return path
+    raise AssertionError("MinIO is installed from conda-forge. Install micromamba, mamba or conda, and put it on the PATH or name it in MAMBA_EXE")
+
+
 def program() -> Path:
     """Returns the server's binary, which is installed if it is missing."""
     home = Path.home() / ".cache" / "kraftig" / f"minio-{VERSION}"
@@ -36,9 +45,9 @@ def program() -> Path:
     with open(home / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (home / "complete").exists():
-            assert shutil.which("micromamba"), "MinIO is installed with micromamba, which is not on the PATH"
             shutil.rmtree(home / "prefix", ignore_errors=True)
-            run("micromamba", "create", "-q", "-y", "-p", home / "prefix", "-c", "conda-forge", f"minio-server={VERSION}", limit=INSTALLATION_LIMIT_S)
+            run(conda_client(), "create", "-q", "-y", "-p", home / "prefix", "--override-channels", "-c", "conda-forge", f"minio-server={VERSION}",
+                limit=INSTALLATION_LIMIT_S)
             (home / "complete").touch()
     return home / "prefix" / "bin" / "minio"
 
