@@ -557,7 +557,7 @@ def test_a_long_search(browser, node):
     create_topic(node.bootstrap, "large", 2)
     produce(node.bootstrap, "large", [{"value": "x" * 100_000 + ("needle" if index % 333 == 0 else ""), "partition": index % 2} for index in range(1000)])
     console = Console.of(browser, node.bootstrap)
-    for position, cursor in [({}, "before"), ({"offset": 0}, "after")]:
+    for position, cursor in [({}, "before"), ({"offset": "0"}, "after")]:
         found, read, steps = [], 0, 0
         while True:
             step = console.data("records", topic="large", text="needle", **position)

@@ -116,7 +116,7 @@ pub(crate) fn store(path: &Path, bytes: &[u8], position: u64) -> Result<(), Disk
 /// Reads an index of a segment of `size` bytes. Returns `None` if it is missing or too long for
 /// that, as a preallocated one is: a batch is larger than its entry.
 fn read_entries(path: &Path, size: u32) -> Result<Option<Vec<u8>>, DiskError> {
-    let file = match disk::open(path) {
+    let file = match disk::open_to_read(path) {
         Err(e) if e.is_not_found() => return Ok(None),
         file => file?,
     };

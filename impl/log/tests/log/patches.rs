@@ -326,3 +326,11 @@ fn the_power_may_go_at_any_change_of_a_repair() {
 fn a_repair_on_a_disk_that_does_not_flush_loses() {
     everywhere("broken-patch", Some(Fault::FlushDoesNothing)).unwrap_err();
 }
+
+#[test]
+fn batches_are_limited_to_those_that_end_before_an_offset() {
+    let batches = [batch(0, 2, 0, 0), batch(2, 3, 0, 0)];
+    let all = batches.concat();
+    let lengths = [0, 1, 2, 4, 5].map(|offset| kraftig_log::before_offset(&all, offset).len());
+    assert_eq!(lengths, [0, 0, batches[0].len(), batches[0].len(), all.len()]);
+}

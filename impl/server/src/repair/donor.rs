@@ -59,7 +59,7 @@ impl Donor {
         self.is_reachable
     }
 
-    /// Fetches committed records from `offset` on, and then waits as the rate limit requires.
+    /// Fetches records from `offset` on, and then waits as the rate limit requires.
     pub(super) async fn fetch(
         &mut self,
         partition: &Partition,

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use kraftig_log::{end_of_batches, valid_prefix};
+use kraftig_log::{before_offset, end_of_batches, valid_prefix};
 use kraftig_spec::repair::Remedy;
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
@@ -99,7 +99,13 @@ impl<'a> Round<'a> {
             let Ok(data) = donor.fetch(partition, offset).await else { break };
             // The donor may purge between two responses.
             donors_purged_end = donors_purged_end.zip(purged_end(&data)).map(|(a, b)| b.max(a));
-            let batches = data.records.unwrap_or_default();
+            let mut batches = data.records.unwrap_or_default();
+            // A batch above the donor's high watermark may be of a history that it has not cut
+            // off yet. Only the stored epochs show that, and they may be damaged too. So it is the
+            // last resort, for when no other leader can advance that high watermark.
+            if partition.leadership().leader.is_some_and(|id| id != self.broker.id()) {
+                batches.truncate(before_offset(&batches, data.high_watermark).len());
+            }
             bytes += batches.len() as u64;
             let offer = move |it: &Partition| match patch.offer(&batches) {
                 Ok(has_advanced) => Ok((patch, has_advanced)),
