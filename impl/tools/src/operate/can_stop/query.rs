@@ -81,7 +81,7 @@ async fn quorum(nodes: &Nodes, cluster: &Cluster) -> Result<Quorum, String> {
         match result {
             Ok(trouble) => voter.trouble = trouble,
             Err(why) if is_unreachable(&why, is_listener_open) => {
-                voter.state = VoterState::Unreachable
+                voter.state = VoterState::Unreachable;
             }
             // Clients often may not use the listener of controllers.
             Err(_) => {}
