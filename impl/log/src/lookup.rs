@@ -361,12 +361,12 @@ impl Log {
             Some(end) => end,
             None => self.segments.get(index + 1).map_or(self.end, |next| next.base),
         };
-        self.transactions.aborted(&self.directory, segment.base, &(offset..end))
+        self.transactions.aborted(&self.directory, self.holes(), segment.base, &(offset..end))
     }
 
     /// Returns the aborted transactions of all segments, in the order of their markers.
     pub fn all_aborted_transactions(&self) -> Result<Vec<AbortedTransaction>, LogError> {
-        self.transactions.aborted(&self.directory, 0, &(0..i64::MAX))
+        self.transactions.aborted(&self.directory, self.holes(), 0, &(0..i64::MAX))
     }
 
     /// Returns all batches from the one that contains `offset` up to the current log end offset,

@@ -8,8 +8,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use kraftig_spec::repair::Holes;
 use kraftig_wire::batch::{Batch, BatchHeader};
 
+use crate::damage::holes_within;
 use crate::disk::{self, DiskError, ignore_full_disk};
 use crate::{LogError, index};
 
@@ -74,6 +76,8 @@ enum Aborted {
         is_flushed: bool,
         checksum: Checksum,
         chunks: Box<[Chunk]>,
+        /// The offsets that a rebuild of the file needs, if a hole in them has prevented one.
+        awaited: Option<std::ops::Range<i64>>,
     },
 }
 
@@ -85,7 +89,7 @@ impl Aborted {
             Some(Chunk { last_offset, checksum: Checksum::of(bytes) })
         };
         let chunks = bytes.chunks(CHUNK).filter_map(chunk).collect();
-        Self::Stored { is_flushed, checksum: Checksum::of(bytes), chunks }
+        Self::Stored { is_flushed, checksum: Checksum::of(bytes), chunks, awaited: None }
     }
 }
 
@@ -269,6 +273,14 @@ impl Transactions {
         }
     }
 
+    /// Stores that the file of the segment at `base` is wrong, and cannot be rebuilt while
+    /// `offsets` have a hole.
+    pub(crate) fn await_repair(&mut self, base: i64, offsets: std::ops::Range<i64>) {
+        if let Some(Aborted::Stored { awaited, .. }) = self.aborted.get_mut(&base) {
+            *awaited = Some(offsets);
+        }
+    }
+
     /// Returns the checksum of the index of the segment at `base`, if that is durable.
     pub(crate) fn checksum(&self, base: i64) -> Option<Checksum> {
         match self.aborted.get(&base) {
@@ -301,10 +313,12 @@ impl Transactions {
     }
 
     /// Returns the aborted transactions that overlap `offsets`, starting with the segment at
-    /// `base`.
+    /// `base`. The error for a file that [awaits a repair](Self::await_repair) is the first of
+    /// `holes` that prevents its rebuild, because another verification would not help.
     pub(crate) fn aborted(
         &self,
         directory: &Path,
+        holes: &Holes,
         base: i64,
         offsets: &std::ops::Range<i64>,
     ) -> Result<Vec<AbortedTransaction>, LogError> {
@@ -321,8 +335,13 @@ impl Transactions {
                 Aborted::Held(transactions) | Aborted::Unnamed(transactions) => {
                     transactions.iter().copied().any(&mut take)
                 }
-                Aborted::Stored { chunks, .. } => {
-                    search(&path(directory, *base), chunks, offsets.start, &mut take)?
+                Aborted::Stored { chunks, awaited, .. } => {
+                    let searched =
+                        search(&path(directory, *base), chunks, offsets.start, &mut take);
+                    searched.map_err(|error| {
+                        let hole = awaited.clone().and_then(|it| holes_within(holes, it).next());
+                        hole.map_or(error, |it| LogError::Hole { start: it.start, end: it.end })
+                    })?
                 }
             };
             if is_last {

@@ -121,7 +121,7 @@ impl Log {
             truncations: self.truncations,
             dirty: *dirty,
             position,
-            aborted: self.transactions.aborted(&self.directory, all.start, &all)?,
+            aborted: self.transactions.aborted(&self.directory, self.holes(), all.start, &all)?,
             filter: Filter {
                 keys: OffsetMap::new(0, resources.load_factor, 0),
                 up_to: dirty.from - 1,

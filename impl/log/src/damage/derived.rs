@@ -120,11 +120,13 @@ impl Aborts {
 
 impl Log {
     /// Rebuilds the aborted transactions of the segment at `index`, without a change of the
-    /// producers. Returns `false` if a hole prevents that: the log then lacks its producers.
+    /// producers. Returns `false` if a hole prevents that: the log then lacks its producers, and a
+    /// failed read of the file returns [`LogError::Hole`] until the hole is gone.
     pub(super) fn rebuild_aborted(&mut self, index: usize) -> Result<bool, LogError> {
         let Range { start: base, end } = self.segment_offsets(index);
         let (from, producers) = self.producers_before(base)?;
         if self.check_no_hole(from..end).is_err() {
+            self.transactions.await_repair(base, from..end);
             self.lack_producers(from)?;
             return Ok(false);
         }

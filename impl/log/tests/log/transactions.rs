@@ -303,6 +303,38 @@ fn an_index_that_changes_under_an_open_log_is_an_error_until_it_is_rebuilt() {
 }
 
 #[test]
+fn an_index_that_a_hole_keeps_from_being_rebuilt_counts_as_that_hole() {
+    for is_removed in [false, true] {
+        let replica = Replica::new(small());
+        let mut log = long_log(&replica);
+        let expected = seen(&mut log);
+        let names = crate::common::listing(&replica.path());
+        let (name, _) = names.iter().find(|(name, _)| name.ends_with(".txnindex")).unwrap();
+        let (index, base) = (replica.file(name), name[..20].parse::<i64>().unwrap());
+        let segment = index.with_extension("log");
+        let intact = fs::read(&segment).unwrap();
+        // The timestamp of the first batch, and the producer id of the first entry.
+        for (path, at) in [(&segment, 30), (&index, 9)] {
+            let mut bytes = fs::read(path).unwrap();
+            bytes[at] ^= 1;
+            fs::write(path, bytes).unwrap();
+        }
+        if is_removed {
+            fs::remove_file(&index).unwrap();
+        }
+        let verification = log.verification(base).unwrap().unwrap();
+        log.verified(verification.run(&mut |_| true).unwrap().unwrap(), 0).unwrap();
+        let result = log.all_aborted_transactions();
+        assert!(matches!(result, Err(LogError::Hole { start, .. }) if start == base), "{result:?}");
+
+        let mut patch = log.patch(base..i64::MAX).unwrap().unwrap();
+        assert!(patch.offer(&intact).unwrap());
+        assert!(log.apply_patch(patch.finish(false, None).unwrap().unwrap(), 0).unwrap());
+        assert_eq!(seen(&mut log), expected);
+    }
+}
+
+#[test]
 fn a_shorter_log_keeps_its_transactions() {
     let replica = Replica::new(small());
     let mut log = long_log(&replica);
