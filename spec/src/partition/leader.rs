@@ -196,15 +196,18 @@ impl Replica {
     /// controller may accept it later. The replica then counts for the high watermark until the
     /// partition epoch changes, which makes all copies outdated.
     ///
-    /// To change the partition epoch, the leader requests the current ISR in another order. An ISR
-    /// of one replica has no other order. In that case the request is repeated until it is
-    /// accepted, or until no copy can arrive any more.
+    /// To change the partition epoch, the leader requests the current ISR in another order. If
+    /// that is refused too, it does so again, with the latest broker epochs. An ISR of one replica
+    /// has no other order. In that case the request is repeated until it is accepted, or until no
+    /// copy can arrive any more.
     fn handle_ineligible_replica(&mut self) {
         let known = &self.known;
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(pending) = &leader.pending_isr else { return };
         let added: Vec<NodeId> = pending.members().filter(|id| !known.isr.contains(id)).collect();
-        if !pending.in_doubt || added.is_empty() {
+        // The refusal of a reordered ISR says nothing about the copies of the earlier request.
+        let has_no_copy = !pending.in_doubt && pending.maybe_added.is_empty();
+        if has_no_copy || added.is_empty() {
             leader.pending_isr = None;
         } else if known.isr.len() > 1 {
             let mut isr = known.isr.clone();

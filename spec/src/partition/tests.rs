@@ -140,6 +140,26 @@ fn refused_replica_counts_while_a_request_is_in_flight() {
 }
 
 #[test]
+fn refused_replica_still_counts_if_the_other_order_is_refused() {
+    let log = Records(vec![5]);
+    let mut replica = leader(&[1, 2], &Records::default());
+    step(&mut replica, &Records::default(), &no_replica, fetch(3, 5, 0, None));
+    step(&mut replica, &Records::default(), &no_replica, Event::Add(NodeId(3)));
+    step(&mut replica, &log, &no_replica, fetch(2, 5, 1, Some(5)));
+    let mut altered = |failure| step(&mut replica, &log, &no_replica, Event::Altered(Err(failure)));
+    assert_eq!(altered(AlterFailure::Unanswered), []);
+    for _ in 0..3 {
+        assert_eq!(altered(AlterFailure::Ineligible), []);
+    }
+    let Some(Request::AlterPartition { isr, .. }) = requests(&replica, &log) else {
+        panic!("it has to move the partition epoch");
+    };
+    assert_eq!(isr.iter().map(|member| member.id.0).collect::<Vec<_>>(), [2, 1]);
+    let effects = step(&mut replica, &log, &no_replica, known(1, 5, 2, &[2, 1]));
+    assert_eq!(effects, [Effect::HighWatermark(Offset(1))]);
+}
+
+#[test]
 fn refused_replica_is_requested_again_without_other_isr_members() {
     let log = Records(vec![5]);
     let mut replica = leader(&[1], &Records::default());
