@@ -31,13 +31,6 @@ pub fn before_later_epochs(batches: &[u8], epoch: i32) -> &[u8] {
     &batches[..later.map_or(batches.len(), |(position, _)| position)]
 }
 
-/// Returns the batches that end at `offset` or before.
-pub fn before_offset(batches: &[u8], offset: i64) -> &[u8] {
-    let mut known = headers(batches).map_while(Result::ok);
-    let later = known.find(|(_, header)| header.next_offset() > offset);
-    &batches[..later.map_or(batches.len(), |(position, _)| position)]
-}
-
 /// Returns whether a batch begins after the end of the previous one, or the first after `offset`.
 /// Messages of magic 0 and 1 do not show that.
 pub fn skips_offsets(batches: &[u8], mut offset: i64) -> bool {

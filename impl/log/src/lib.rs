@@ -88,8 +88,8 @@ pub use kraftig_spec::producer::{ProducedBatch, Producer, Producers, REMEMBERED_
 pub use kraftig_spec::repair::{Condition, Holes, LostEnd, Remedy};
 
 pub use batches::{
-    before_later_epochs, before_offset, end_of_batches, lowers_epoch, skips_offsets,
-    start_of_batches, valid_prefix,
+    before_later_epochs, end_of_batches, lowers_epoch, skips_offsets, start_of_batches,
+    valid_prefix,
 };
 pub use by_time::{TimeSearch, TimestampedOffset};
 pub use compact::{

@@ -13,8 +13,8 @@
 //! also *withheld*: it does not lead, even if it is elected. [`Containment`] decides both.
 //!
 //! A hole is filled with the batches of another replica, the *donor*, if they are the same history
-//! ([`Offered::fits`]) and no compaction stands in the way ([`Splice::verdict`]). A hole without a
-//! donor stays until an operator gives it up.
+//! ([`Offered::fits`], [`Evidence::required_trust`]) and no compaction stands in the way
+//! ([`Splice::verdict`]). A hole without a donor stays until an operator gives it up.
 //!
 //! The rules that need the state of a replica are methods of
 //! [`Replica`](crate::partition::Replica), and run in its [`step`](crate::partition::step).
@@ -28,6 +28,7 @@ mod replica;
 mod scan;
 mod splice;
 pub mod trace;
+mod trust;
 
 #[cfg(all(test, not(feature = "model")))]
 mod tests;
@@ -40,3 +41,4 @@ pub use notice::{Doubts, LostEnd, Repeats, log_start};
 pub use replica::committed_cut;
 pub use scan::Scan;
 pub use splice::{Offered, Remedy, Splice};
+pub use trust::{Digest, Evidence, Trust};

@@ -32,15 +32,19 @@ impl Offered {
     /// Whether the batch belongs into `hole`. `own_epoch` is the leader epoch that the damaged log
     /// has stored for its first offset, if it has one.
     pub fn fits(&self, hole: &Range<Offset>, own_epoch: Option<Epoch>) -> bool {
-        // A log starts in a hole if records were deleted up to the middle of a batch.
-        let is_inside = hole.start < self.offsets.end && self.offsets.end <= hole.end;
         let is_same_history = own_epoch.unwrap_or(Epoch(-1)) == self.leader_epoch;
-        is_inside && (is_same_history || self.has_same_content)
+        self.is_inside(hole) && (is_same_history || self.has_same_content)
+    }
+
+    /// Whether the batch ends in `hole`. It may begin before: a log starts in a hole if records
+    /// were deleted up to the middle of a batch.
+    pub fn is_inside(&self, hole: &Range<Offset>) -> bool {
+        hole.start < self.offsets.end && self.offsets.end <= hole.end
     }
 }
 
-/// The batches of a donor for a hole, or for a part of it. Each of them [fits](Offered::fits), and
-/// the donor has shown that it has no others in `offsets`.
+/// The batches of a donor for a hole, or for a part of it. Each of them has the required
+/// [trust](super::Trust), and the donor has shown that it has no others in `offsets`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Splice {
     /// The offsets that would no longer be in a hole.

@@ -145,6 +145,27 @@ fn a_batch_fits_with_the_stored_epoch_or_the_same_content() {
 }
 
 #[test]
+fn only_a_committed_batch_proves_a_gap() {
+    let trust =
+        |from, fits, committed| Trust::of(&range(2, 4), Offset(from), fits, Offset(committed));
+    assert_eq!([trust(2, true, 4), trust(1, true, 4)], [Trust::Committed; 2]);
+    assert_eq!(trust(2, true, 3), Trust::Uncommitted);
+    assert_eq!([trust(1, true, 3), trust(2, false, 4)], [Trust::Doubtful; 2]);
+}
+
+#[test]
+fn uncommitted_batches_need_the_digest_or_no_contradiction() {
+    let required = |digest, has_other_successor, has_other_leader| {
+        Evidence { digest, has_other_successor, has_other_leader }.required_trust()
+    };
+    assert_eq!(required(Digest::Restored, true, true), Trust::Doubtful);
+    assert_eq!(required(Digest::Inconclusive, false, false), Trust::Uncommitted);
+    assert_eq!(required(Digest::Inconclusive, true, false), Trust::Committed);
+    assert_eq!(required(Digest::Inconclusive, false, true), Trust::Committed);
+    assert_eq!(required(Digest::Differs, false, false), Trust::Committed);
+}
+
+#[test]
 fn a_gap_of_a_donor_needs_a_compaction_without_purges() {
     let verdict = |may_be_compacted, donors_purged_end| {
         let splice = Splice {

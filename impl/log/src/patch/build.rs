@@ -2,11 +2,12 @@
 
 use std::ops::Range;
 
-use kraftig_spec::repair::{Holes, Remedy, Splice};
+use kraftig_spec::repair::{Digest, Evidence, Holes, Remedy, Splice, Trust};
 use kraftig_spec::types::Offset;
+use kraftig_wire::batch::StoredHeader;
 
 use super::cut::read_remains;
-use super::{Patch, Patched, crc_of};
+use super::{Patch, Patched, Prefix, crc_of};
 use crate::damage::{Inspection, Run, Survey, digest_of, typed};
 use crate::disk::{self, DiskError};
 use crate::error::LogError;
@@ -39,6 +40,8 @@ impl Remains {
 
 /// The donor's batches that the new file gets.
 struct Selection {
+    /// They end at this offset or before.
+    end: i64,
     /// Their checksums, and others, sorted. `None` selects all.
     crcs: Option<Vec<u32>>,
     /// The sum of their digests.
@@ -46,15 +49,20 @@ struct Selection {
 }
 
 impl Selection {
-    fn contains(&self, crc: u32) -> bool {
-        self.crcs.as_ref().is_none_or(|crcs| crcs.binary_search(&crc).is_ok())
+    fn all_of(prefix: Prefix) -> Self {
+        Self { end: prefix.reached, crcs: None, digest: prefix.digest }
+    }
+
+    fn contains(&self, header: &StoredHeader) -> bool {
+        header.last_offset() < self.end
+            && self.crcs.as_ref().is_none_or(|crcs| crcs.binary_search(&crc_of(header)).is_ok())
     }
 }
 
 impl Patch {
-    /// Writes and flushes the new segment, for as far as the donor's batches reach. Returns another
-    /// remedy than [`Remedy::Splice`] if they must not be used. `is_compacted`: the topic is.
-    /// `donors_purged_end`: see [`Splice`].
+    /// Writes and flushes the new segment, for as far as the donor's batches have the required
+    /// [`Trust`]. Returns another remedy than [`Remedy::Splice`] if they must not be used.
+    /// `is_compacted`: the topic is. `donors_purged_end`: see [`Splice`].
     pub fn finish(
         self,
         is_compacted: bool,
@@ -71,16 +79,24 @@ impl Patch {
         donors_purged_end: Option<i64>,
         pace: &mut dyn FnMut(usize),
     ) -> Result<Result<Patched, Remedy>, LogError> {
-        let filled = self.offsets.start..self.reached;
-        if filled.is_empty() {
+        let all = self.all();
+        if all.reached == self.offsets.start {
             return Ok(Err(Remedy::OtherDonor));
         }
         let remains = self.remains(pace)?;
-        let restoring = self.restoring(&remains)?;
+        let mut restoring = self.restoring(&remains, all)?;
+        let prefix = self.prefix(self.evidence(&remains, restoring.is_some()).required_trust());
+        let filled = self.offsets.start..prefix.reached;
+        if filled.is_empty() {
+            return Ok(Err(Remedy::OtherDonor));
+        }
+        if prefix.reached < all.reached {
+            restoring = self.restoring(&remains, prefix)?;
+        }
         let splice = Splice {
             offsets: typed(&filled),
             restores_digest: restoring.is_some(),
-            is_complete: self.is_complete,
+            is_complete: prefix.is_complete,
             may_be_compacted: is_compacted || !self.inspection.is_dense,
             own_purged_end: self.origin.purged.end,
             donors_purged_end: donors_purged_end.map(Offset),
@@ -89,14 +105,14 @@ impl Patch {
             Remedy::Splice => {}
             remedy => return Ok(Err(remedy)),
         }
-        let selection = restoring.unwrap_or(Selection { crcs: None, digest: self.offered_digest });
+        let selection = restoring.unwrap_or_else(|| Selection::all_of(prefix));
         let survey = self.write_segment(&remains, &filled, Some(&selection), pace)?;
         Ok(Ok(Patched {
             origin: self.origin,
             offsets: filled,
             file: self.new_segment,
             restores_digest: splice.restores_digest && survey.holes.is_empty(),
-            stays_dense: self.inspection.is_dense && self.is_complete,
+            stays_dense: self.inspection.is_dense && prefix.is_complete,
             survey,
             given_up: None,
         }))
@@ -127,14 +143,35 @@ impl Patch {
         Inspection { is_old: false, ..self.inspection.clone() }.run_to_end(pace).map(Remains::of)
     }
 
-    /// Returns the batches with which the segment has its former digest, if there are any.
-    fn restoring(&mut self, remains: &Remains) -> Result<Option<Selection>, LogError> {
+    fn evidence(&self, remains: &Remains, restores_digest: bool) -> Evidence {
+        let fitting = self.prefix(Trust::Uncommitted);
+        let mut holes = remains.holes.clone();
+        holes.remove(&typed(&(self.offsets.start..fitting.reached)));
+        let is_complete = self.inspection.is_dense && fitting.is_complete && holes.is_empty();
+        let digest = if restores_digest {
+            Digest::Restored
+        } else if is_complete && self.inspection.digest.is_some() {
+            Digest::Differs
+        } else {
+            Digest::Inconclusive
+        };
+        let Self { has_other_successor, has_other_leader, .. } = *self;
+        Evidence { digest, has_other_successor, has_other_leader }
+    }
+
+    /// Returns the batches of `prefix` with which the segment has its former digest, if there are
+    /// any.
+    fn restoring(
+        &mut self,
+        remains: &Remains,
+        prefix: Prefix,
+    ) -> Result<Option<Selection>, LogError> {
         let Some(expected) = self.inspection.digest.filter(|_| self.offered.size() > 0) else {
             return Ok(None);
         };
         let digest = expected.wrapping_sub(remains.digest);
-        if digest == self.offered_digest {
-            return Ok(Some(Selection { crcs: None, digest }));
+        if digest == prefix.digest {
+            return Ok(Some(Selection::all_of(prefix)));
         }
         // The donor may still have batches that a compaction has removed from this log.
         let size: u64 = remains.damaged.iter().map(|it| it.end.saturating_sub(it.start)).sum();
@@ -149,10 +186,11 @@ impl Patch {
         let fields = bytes.windows(4).map(|it| u32::from_be_bytes([it[0], it[1], it[2], it[3]]));
         let mut crcs: Vec<u32> = fields.collect();
         crcs.sort_unstable();
-        let (selection, mut found) = (Selection { crcs: Some(crcs), digest }, None::<u32>);
+        let selection = Selection { end: prefix.reached, crcs: Some(crcs), digest };
+        let mut found = None::<u32>;
         for batch in self.offered.batches()? {
             let header = batch?.header;
-            if selection.contains(crc_of(&header)) {
+            if selection.contains(&header) {
                 found = Some(found.unwrap_or_default().wrapping_add(digest_of(&header)));
             }
         }
@@ -172,7 +210,7 @@ impl Patch {
         if let Some(selection) = selection.filter(|_| self.offered.size() > 0) {
             for batch in self.offered.batches()? {
                 let batch = batch?;
-                if selection.contains(crc_of(&batch.header)) {
+                if selection.contains(&batch.header) {
                     self.new_segment.push(&batch.bytes)?;
                 }
             }

@@ -13,8 +13,8 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use kraftig_spec::cleanup::Purged;
-use kraftig_spec::repair::Offered;
-use kraftig_spec::types::Epoch;
+use kraftig_spec::repair::{Offered, Trust};
+use kraftig_spec::types::{Epoch, Offset};
 use kraftig_wire::batch::StoredHeader;
 
 use crate::batches::{headers, valid_prefix};
@@ -57,6 +57,31 @@ struct Origin {
     purged: Purged,
 }
 
+/// The first batches of a donor.
+#[derive(Clone, Copy, Debug)]
+struct Prefix {
+    /// The donor has no other batches before this offset.
+    reached: i64,
+    /// The sum of their digests.
+    digest: u32,
+    /// Whether they have a record for each offset up to `reached`.
+    is_complete: bool,
+}
+
+impl Prefix {
+    fn with(self, header: &StoredHeader) -> Self {
+        let offsets = offsets_in(header);
+        let count = header.batch().map_or(1, |batch| i64::from(batch.record_count));
+        Self {
+            reached: offsets.end,
+            digest: self.digest.wrapping_add(digest_of(header)),
+            is_complete: self.is_complete
+                && offsets.start <= self.reached
+                && count == offsets.end - offsets.start,
+        }
+    }
+}
+
 /// The repair of a hole within one segment, by one donor. Dropping it removes its files.
 #[derive(Debug)]
 pub struct Patch {
@@ -65,13 +90,14 @@ pub struct Patch {
     /// The offsets of the log.
     log: Range<i64>,
     offsets: Range<i64>,
-    /// The donor has no other batches before this offset than those in `offered`.
-    reached: i64,
     offered: Temporary,
-    /// The sum of the digests of the batches in `offered`.
-    offered_digest: u32,
-    /// Whether they have a record for each offset up to `reached`.
-    is_complete: bool,
+    /// The lowest trust of the donor's batches so far.
+    trust: Trust,
+    /// For each [`Trust`], the batches in `offered` before the first one with less.
+    prefixes: [Prefix; 3],
+    /// See [`Evidence`](kraftig_spec::repair::Evidence).
+    has_other_successor: bool,
+    has_other_leader: bool,
     /// The last offsets and checksums of the log's own valid batches in the hole, sorted. They are
     /// read on first use.
     own_contents: Option<Vec<(i64, u32)>>,
@@ -109,10 +135,11 @@ impl Log {
             inspection: self.inspection(index),
             log: self.start..self.end,
             offsets: hole.start..hole.end.min(origin.segment.end),
-            reached: hole.start,
             offered,
-            offered_digest: 0,
-            is_complete: true,
+            trust: Trust::Committed,
+            prefixes: [Prefix { reached: hole.start, digest: 0, is_complete: true }; 3],
+            has_other_successor: false,
+            has_other_leader: true,
             own_contents: None,
             new_segment,
             given_up,
@@ -139,53 +166,92 @@ impl Patch {
 
     /// Returns the offset from which the donor's batches are needed, or `None` if it has all.
     pub fn next_offset(&self) -> Option<i64> {
-        (self.reached < self.offsets.end).then_some(self.reached)
+        Some(self.all().reached).filter(|reached| *reached < self.offsets.end)
     }
 
     /// Adds the donor's batches from [`next_offset`](Self::next_offset) on, up to the first one
-    /// that is invalid or belongs to another history. Returns whether that offset has advanced.
-    pub fn offer(&mut self, batches: &[u8]) -> Result<bool, LogError> {
-        let before = self.reached;
+    /// that is invalid or cannot be used. Returns whether that offset has advanced. Only
+    /// [`finish`](Self::finish) decides how many of them fill the hole.
+    pub fn offer(&mut self, batches: &[u8], donors_high_watermark: i64) -> Result<bool, LogError> {
+        let before = self.all().reached;
         for (position, header) in headers(valid_prefix(batches)).map_while(Result::ok) {
+            let Some(from) = self.next_offset() else { break };
+            let Some(fits) = self.fits(&header, from)? else { break };
             let offsets = offsets_in(&header);
-            if self.reached >= self.offsets.end {
+            let trust =
+                Trust::of(&typed(&offsets), Offset(from), fits, Offset(donors_high_watermark));
+            if trust == Trust::Doubtful && self.inspection.digest.is_none() {
                 break;
             }
-            if offsets.start >= self.offsets.end {
+            let all = if offsets.start < self.offsets.end {
+                self.offered.push(&batches[position..position + header.size()])?;
+                self.all().with(&header)
+            } else {
                 // The rest of the hole is a gap in the donor's log.
-                if offsets.start >= self.log.end || self.has_own_epoch(&header) {
-                    (self.reached, self.is_complete) = (self.offsets.end, false);
-                }
-                break;
-            }
-            if !self.fits(&header)? {
-                break;
-            }
-            self.offered.push(&batches[position..position + header.size()])?;
-            self.offered_digest = self.offered_digest.wrapping_add(digest_of(&header));
-            let count = header.batch().map_or(1, |batch| i64::from(batch.record_count));
-            self.is_complete &=
-                offsets.start <= self.reached && count == offsets.end - offsets.start;
-            self.reached = offsets.end;
+                Prefix { reached: self.offsets.end, is_complete: false, ..self.all() }
+            };
+            self.trust = self.trust.min(trust);
+            self.prefixes[..=self.trust as usize].fill(all);
         }
-        Ok(self.reached > before)
+        Ok(self.all().reached > before)
     }
 
-    fn fits(&mut self, header: &StoredHeader) -> Result<bool, DiskError> {
+    /// Returns the offset after the hole, if the donor's batch there has to be
+    /// [compared](Self::compare_successor) because of uncommitted ones before it.
+    pub fn successor_offset(&self) -> Option<i64> {
+        if self.prefix(Trust::Uncommitted).reached == self.prefix(Trust::Committed).reached {
+            return None;
+        }
+        let hole = holes_within(&self.inspection.holes, self.offsets.start..self.log.end).next()?;
+        Some(hole.end).filter(|end| *end < self.log.end)
+    }
+
+    /// Takes the donor's batches from [`successor_offset`](Self::successor_offset) on.
+    pub fn compare_successor(&mut self, batches: &[u8]) {
+        if let Some(offset) = self.successor_offset()
+            && let Some(Ok((_, header))) = headers(valid_prefix(batches)).next()
+        {
+            let at = offsets_in(&header).start.max(offset);
+            let next_hole = holes_within(&self.inspection.holes, at..self.log.end).next();
+            let is_intact = at < next_hole.map_or(self.log.end, |hole| hole.start);
+            let own_epoch = self.inspection.epochs.epoch_at(at).unwrap_or(-1);
+            self.has_other_successor = is_intact && own_epoch != leader_epoch_of(&header);
+        }
+    }
+
+    /// Sets whether another replica is elected. Without this call, the patch assumes that.
+    pub fn set_other_leader(&mut self, is_elected: bool) {
+        self.has_other_leader = is_elected;
+    }
+
+    fn prefix(&self, trust: Trust) -> Prefix {
+        self.prefixes[trust as usize]
+    }
+
+    /// Returns all batches in `offered`.
+    fn all(&self) -> Prefix {
+        self.prefix(Trust::Doubtful)
+    }
+
+    /// Returns whether the stored epochs accept the donor's first batch at `from` or after, or
+    /// `None` if it overlaps other batches.
+    fn fits(&mut self, header: &StoredHeader, from: i64) -> Result<Option<bool>, DiskError> {
         let offsets = offsets_in(header);
+        if offsets.start >= self.offsets.end {
+            return Ok(Some(offsets.start >= self.log.end || self.has_own_epoch(header)));
+        }
         // Only the log start offset can be inside of a batch.
-        let is_at_start = self.reached == self.log.start;
-        let lowest = if is_at_start { self.origin.segment.start } else { self.reached };
+        let lowest = if from == self.log.start { self.origin.segment.start } else { from };
         if offsets.start < lowest {
-            return Ok(false);
+            return Ok(None);
         }
         let offered = Offered {
             offsets: typed(&offsets),
             leader_epoch: Epoch(leader_epoch_of(header)),
             has_same_content: !self.has_own_epoch(header) && self.has_content_of(header)?,
         };
-        let rest = typed(&(self.reached..self.offsets.end));
-        Ok(offered.fits(&rest, self.own_epoch(header).map(Epoch)))
+        let rest = typed(&(from..self.offsets.end));
+        Ok(offered.is_inside(&rest).then(|| offered.fits(&rest, self.own_epoch(header).map(Epoch))))
     }
 
     /// Returns the leader epoch that the log has stored for the offsets of a batch.

@@ -93,7 +93,7 @@ fn begin(log: &mut Log) -> Patch {
 /// Fills all holes from an intact donor.
 fn repair(log: &mut Log) -> Result<(), LogError> {
     while let Some(mut patch) = log.patch(START..END)? {
-        assert!(patch.offer(&batches(patch.offsets().start..END))?);
+        assert!(patch.offer(&batches(patch.offsets().start..END), END)?);
         assert_eq!(patch.next_offset(), None);
         assert!(log.apply_patch(patch.finish(false, None)?.unwrap(), 0)?);
     }
@@ -151,9 +151,9 @@ fn a_missing_segment_is_filled_by_several_donors() {
     let mut patch = begin(&mut log);
     let mut offered = batches(SECOND..END);
     offered[4 * batch_size() as usize - 3] ^= 1;
-    assert!(patch.offer(&offered).unwrap());
+    assert!(patch.offer(&offered, END).unwrap());
     assert_eq!(patch.next_offset(), Some(113));
-    assert!(!patch.offer(&offered[3 * batch_size() as usize..]).unwrap());
+    assert!(!patch.offer(&offered[3 * batch_size() as usize..], END).unwrap());
     assert!(log.apply_patch(patch.finish(false, None).unwrap().unwrap(), 0).unwrap());
     assert_eq!(holes(&log), [(113, 120)]);
     drop(log);
@@ -167,11 +167,86 @@ fn a_missing_segment_is_filled_by_several_donors() {
 #[test]
 fn the_batches_of_another_history_are_refused() {
     let (_replica, mut log) = damaged(&[116]);
+    // Another leader epoch, the same after a gap, and an overlap with an intact batch.
+    for offered in [batch(116, 1, 3, 0), batch(117, 1, 3, 0), batch(116, 2, 4, 0)] {
+        let mut patch = begin(&mut log);
+        patch.offer(&offered, END).unwrap();
+        assert_eq!(patch.finish(true, Some(0)).unwrap().unwrap_err(), Remedy::OtherDonor);
+    }
+}
+
+/// Returns a log with these damaged records, and with the epochs that the others show.
+fn without_epochs(offsets: &[i64]) -> (Replica, Log) {
+    let (replica, log) = damaged(offsets);
+    log.close(0).unwrap();
+    let epochs = format!("0\n2\n1 {START}\n4 {}\n", offsets.last().unwrap() + 1);
+    std::fs::write(replica.file("leader-epoch-checkpoint"), epochs).unwrap();
+    let log = open(&replica.path(), CLEAN);
+    assert_eq!(log.epoch_at(NEXT_EPOCH), Some(1));
+    (replica, log)
+}
+
+/// Returns the offsets that these batches would fill while no other replica is elected. The donor
+/// has `successor` after the hole.
+fn filled_by(
+    log: &mut Log,
+    offered: &[u8],
+    committed: i64,
+    successor: &[u8],
+) -> Option<Range<i64>> {
+    let mut patch = begin(log);
+    patch.offer(offered, committed).unwrap();
+    patch.compare_successor(successor);
+    patch.set_other_leader(false);
+    patch.finish(true, Some(0)).unwrap().ok().map(|patched| patched.offsets())
+}
+
+#[test]
+fn the_digest_overrides_epochs_that_were_rebuilt_across_the_hole() {
+    let (_replica, mut log) = without_epochs(&[113, 114, 115]);
+    repair(&mut log).unwrap();
+    assert_eq!(content(&mut log), batches(START..END));
+    assert_eq!([113, 114].map(|offset| log.epoch_at(offset)), [Some(1), Some(4)]);
+}
+
+#[test]
+fn the_digest_contradicts_the_uncommitted_batches_of_a_former_leader() {
+    let (_replica, mut log) = without_epochs(&[113, 114]);
+    let offered = [batches([113]), batch(114, 1, 1, 0)].concat();
+    assert_eq!(filled_by(&mut log, &offered, 113, &[]), None);
+
     let mut patch = begin(&mut log);
-    assert!(!patch.offer(&batch(116, 1, 3, 0)).unwrap(), "another leader epoch");
-    assert!(!patch.offer(&batch(117, 1, 3, 0)).unwrap(), "the same after a gap");
-    assert!(!patch.offer(&batch(116, 2, 4, 0)).unwrap(), "it overlaps an intact batch");
-    assert_eq!(patch.finish(false, Some(0)).unwrap().unwrap_err(), Remedy::OtherDonor);
+    patch.offer(&offered, 114).unwrap();
+    patch.set_other_leader(false);
+    assert!(log.apply_patch(patch.finish(false, None).unwrap().unwrap(), 0).unwrap());
+    assert_eq!(holes(&log), [(114, 115)]);
+    repair(&mut log).unwrap();
+    assert_eq!(content(&mut log), batches(START..END));
+}
+
+#[test]
+fn without_the_digest_uncommitted_batches_need_the_same_successor_and_no_other_leader() {
+    // The second hole keeps the digest from deciding.
+    let (_replica, mut log) = damaged(&[113, 118]);
+    let offered = batches([113]);
+    assert_eq!(filled_by(&mut log, &offered, 113, &batches([114])), Some(113..114));
+    assert_eq!(filled_by(&mut log, &offered, 113, &[]), Some(113..114));
+    assert_eq!(filled_by(&mut log, &offered, 113, &batch(114, 1, 1, 0)), None);
+    assert_eq!(filled_by(&mut log, &offered, 114, &batch(114, 1, 1, 0)), Some(113..114));
+
+    let mut patch = begin(&mut log);
+    patch.offer(&offered, 113).unwrap();
+    assert_eq!(patch.successor_offset(), Some(114));
+    assert_eq!(patch.finish(false, None).unwrap().unwrap_err(), Remedy::OtherDonor);
+}
+
+#[test]
+fn an_uncommitted_batch_proves_no_gap() {
+    let (_replica, mut log) = damaged(&[116, 117]);
+    for next in [117, 118, END] {
+        assert_eq!(filled_by(&mut log, &batches([next]), next, &[]), None, "{next}");
+        assert_eq!(filled_by(&mut log, &batches([next]), next + 1, &[]), Some(116..118), "{next}");
+    }
 }
 
 #[test]
@@ -184,7 +259,7 @@ fn a_gap_of_the_donor_needs_a_compaction_without_purges() {
     ] {
         let (_replica, mut log) = damaged(&[116, 117]);
         let mut patch = begin(&mut log);
-        assert!(patch.offer(&batches(117..END)).unwrap());
+        assert!(patch.offer(&batches(117..END), END).unwrap());
         let finished = patch.finish(is_compacted, purged_end).unwrap();
         assert_eq!(finished.err().unwrap_or(Remedy::Splice), expected);
     }
@@ -204,7 +279,7 @@ fn a_patch_is_dropped_if_its_segment_has_changed() {
 fn damage_that_a_patch_finds_becomes_a_hole() {
     let (replica, mut log) = damaged(&[112]);
     let mut patch = begin(&mut log);
-    patch.offer(&batches([112])).unwrap();
+    patch.offer(&batches([112]), END).unwrap();
     flip(&replica.path(), 117);
     assert!(log.apply_patch(patch.finish(false, None).unwrap().unwrap(), 0).unwrap());
     assert_eq!(holes(&log), [(117, 118)]);
@@ -325,12 +400,4 @@ fn the_power_may_go_at_any_change_of_a_repair() {
 #[test]
 fn a_repair_on_a_disk_that_does_not_flush_loses() {
     everywhere("broken-patch", Some(Fault::FlushDoesNothing)).unwrap_err();
-}
-
-#[test]
-fn batches_are_limited_to_those_that_end_before_an_offset() {
-    let batches = [batch(0, 2, 0, 0), batch(2, 3, 0, 0)];
-    let all = batches.concat();
-    let lengths = [0, 1, 2, 4, 5].map(|offset| kraftig_log::before_offset(&all, offset).len());
-    assert_eq!(lengths, [0, 0, batches[0].len(), batches[0].len(), all.len()]);
 }

@@ -328,7 +328,7 @@ fn an_index_that_a_hole_keeps_from_being_rebuilt_counts_as_that_hole() {
         assert!(matches!(result, Err(LogError::Hole { start, .. }) if start == base), "{result:?}");
 
         let mut patch = log.patch(base..i64::MAX).unwrap().unwrap();
-        assert!(patch.offer(&intact).unwrap());
+        assert!(patch.offer(&intact, i64::MAX).unwrap());
         assert!(log.apply_patch(patch.finish(false, None).unwrap().unwrap(), 0).unwrap());
         assert_eq!(seen(&mut log), expected);
     }

@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use kraftig_log::{before_offset, end_of_batches, valid_prefix};
+use kraftig_log::{end_of_batches, valid_prefix};
 use kraftig_spec::repair::Remedy;
 use kraftig_spec::types::NodeId;
 use kraftig_wire::ErrorCode;
@@ -99,15 +99,9 @@ impl<'a> Round<'a> {
             let Ok(data) = donor.fetch(partition, offset).await else { break };
             // The donor may purge between two responses.
             donors_purged_end = donors_purged_end.zip(purged_end(&data)).map(|(a, b)| b.max(a));
-            let mut batches = data.records.unwrap_or_default();
-            // A batch above the donor's high watermark may be of a history that it has not cut
-            // off yet. Only the stored epochs show that, and they may be damaged too. So it is the
-            // last resort, for when no other leader can advance that high watermark.
-            if partition.leadership().leader.is_some_and(|id| id != self.broker.id()) {
-                batches.truncate(before_offset(&batches, data.high_watermark).len());
-            }
+            let (batches, high_watermark) = (data.records.unwrap_or_default(), data.high_watermark);
             bytes += batches.len() as u64;
-            let offer = move |it: &Partition| match patch.offer(&batches) {
+            let offer = move |it: &Partition| match patch.offer(&batches, high_watermark) {
                 Ok(has_advanced) => Ok((patch, has_advanced)),
                 Err(error) => Err(it.patch_failed(&error)),
             };
@@ -123,12 +117,22 @@ impl<'a> Round<'a> {
             let mut ends = donor.holes(partition).await.into_iter().map(|hole| hole.end);
             return Ok(ends.find(|end| *end > reached).map_or(wanted.end, |it| it.min(wanted.end)));
         }
-        let (id, filled) = (donor.id(), wanted.start..reached);
+        if let Some(offset) = patch.successor_offset() {
+            match donor.fetch(partition, offset).await {
+                Ok(data) => patch.compare_successor(&data.records.unwrap_or_default()),
+                // The donor's log may end before that offset, or have a hole there.
+                Err(_) if donor.is_reachable() => {}
+                Err(_) => return Ok(hole_end),
+            }
+        }
+        let leader = partition.leadership().leader;
+        patch.set_other_leader(leader.is_some_and(|id| id != self.broker.id()));
+        let id = donor.id();
         let rate = self.broker.config.repair.repair_bytes_per_second;
         match blocking(partition, move |it| it.splice(patch, id, donors_purged_end, rate)).await? {
-            Remedy::Splice => self.count_repair(&filled, id, bytes),
-            Remedy::OtherDonor => {}
-            Remedy::CopyAgain => self.unmixable.push(filled),
+            Ok(filled) => self.count_repair(&filled, id, bytes),
+            Err(Remedy::CopyAgain) => self.unmixable.push(wanted.start..reached),
+            Err(_) => {}
         }
         Ok(reached)
     }

@@ -34,7 +34,7 @@ pub(crate) struct Donated {
 impl Partition {
     /// Reads batches from `offset` on for the repair of another replica, in any role. They may be
     /// above the high watermark, which is too low after a crash until a leader serves. The receiver
-    /// takes only those whose offset and leader epoch its own log has.
+    /// decides how far it [trusts](kraftig_spec::repair::Trust) them.
     pub(crate) fn donate(&self, offset: i64, max_bytes: usize) -> Result<Donated, ErrorCode> {
         let mut guard = self.lock();
         while self.log(&mut guard.log)?.unverified_for(offset, false).is_some() {
@@ -87,14 +87,15 @@ impl Partition {
         ErrorCode::KAFKA_STORAGE_ERROR
     }
 
-    /// Puts the donor's batches into the log, if the result is [`Remedy::Splice`].
+    /// Puts the donor's batches into the log, and returns the offsets that they fill. Otherwise
+    /// returns another remedy than [`Remedy::Splice`].
     pub(crate) fn splice(
         &self,
         patch: Patch,
         donor: NodeId,
         donors_purged_end: Option<i64>,
         bytes_per_second: u64,
-    ) -> Result<Remedy, ErrorCode> {
+    ) -> Result<Result<Range<i64>, Remedy>, ErrorCode> {
         let rate = u32::try_from(bytes_per_second).unwrap_or(u32::MAX).max(MIN_DISK_RATE);
         let brake = Brake::new(rate.into());
         let mut pace = |bytes: usize| {
@@ -105,9 +106,10 @@ impl Partition {
         let finished = patch.finish_paced(self.config().compacted, donors_purged_end, &mut pace);
         match finished.map_err(|error| self.patch_failed(&error))? {
             Ok(patched) => {
-                self.apply_patch(patched, Some(donor), now_ms()).map(|()| Remedy::Splice)
+                let offsets = patched.offsets();
+                self.apply_patch(patched, Some(donor), now_ms()).map(|()| Ok(offsets))
             }
-            Err(remedy) => Ok(remedy),
+            Err(remedy) => Ok(Err(remedy)),
         }
     }
 
