@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 
 import pytest
 
@@ -179,6 +180,36 @@ def test_the_only_replica_keeps_its_offsets_after_it_lost_its_end(node):
         eq(until("the topic accepts a record", lambda: max(0, client.produce(TOPIC, batch(b"value"))["BaseOffset"])), 4, "the offset of the next record")
     follow(problem)
     reports(node.bootstrap, [])
+
+
+def test_storage_verify_tells_a_removed_directory_from_a_deleted_topic(node):
+    for topic in ("kept", "deleted", "removed"):
+        run(KRAFTIG, "topics", "-b", node.bootstrap, "--create", "--topic", topic)
+        with node.connect() as client:
+            until("the topic accepts a record", lambda topic=topic: client.produce(topic, batch(b"value"))["ErrorCode"] == 0)
+    # The restart writes the recovery points of all three.
+    node.stop()
+    node.start()
+    run(KRAFTIG, "topics", "-b", node.bootstrap, "--delete", "--topic", "deleted")
+    directory = node.dirs[0]
+    until("the replica is deleted", lambda: not (directory / "deleted-0").exists())
+    node.stop()
+    for leftover in directory.glob("deleted-0.*-delete"):
+        shutil.rmtree(leftover)
+    damage.check_intact(node)
+
+    shutil.rmtree(directory / "removed-0")
+    found = {name: replica["lostEnd"] for name, replica in damage.verify(node).items()}
+    eq(found, {"removed-0": {"startOffset": 0, "endOffset": 1}}, "the lost records")
+    has(run(KRAFTIG, "storage", "verify", "-c", node.file, ok=False).stdout, "the directory is missing")
+
+    # A crash can leave the entry of a deleted replica, but only with its renamed directory or without the file of a clean shutdown.
+    renamed = directory / f"removed-0.{'0' * 32}-delete"
+    renamed.mkdir()
+    damage.check_intact(node)
+    renamed.rmdir()
+    (directory / ".kafka_cleanshutdown").unlink()
+    damage.check_intact(node)
 
 
 class Compacted(Replicas):

@@ -1,13 +1,14 @@
 //! `kraftig storage verify`: checks the partitions of a stopped node. Kafka lacks this command.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::Args;
 use kraftig_log::checkpoint::{self, CLEANER, LOG_START, RECOVERY_POINT, REPLICATION};
 use kraftig_log::lock::{DirLock, LockError};
-use kraftig_log::partition_dir::PartitionDir;
+use kraftig_log::partition_dir::{PartitionDir, replica_name};
 use kraftig_log::verify::{self, Report};
 use kraftig_log::{Known, disk, meta_properties};
 use kraftig_spec::controller::check_topic_name;
@@ -21,6 +22,8 @@ use crate::common::words::{bytes, count, list, number};
 
 /// The metadata log has its own repair, and other files.
 const METADATA_TOPIC: &str = "__cluster_metadata";
+/// The length of a directory's name whose topic may be truncated.
+const MAX_NAME_BYTES: usize = 255;
 const ADVICE: &str = "A running broker of kraftig repairs damaged replicas from the others. See \
                       docs/damage.md";
 
@@ -52,6 +55,18 @@ struct Replica {
 }
 
 impl Replica {
+    /// Describes a replica that had these offsets in the log directory.
+    fn removed(directory: &Path, (topic, partition): &Key, offsets: Range<i64>) -> Self {
+        Self {
+            topic: topic.clone(),
+            partition: *partition,
+            path: directory.join(replica_name(topic, *partition)).display().to_string(),
+            lost_end: Some(OffsetRange::new(offsets)),
+            error: Some("the directory is missing".to_owned()),
+            ..Self::default()
+        }
+    }
+
     fn set_report(&mut self, report: Report) {
         (self.segments, self.bytes) = (report.segments, report.bytes);
         self.has_manifest = report.has_manifest;
@@ -113,6 +128,12 @@ impl Verify {
         for directory in directories {
             locks.extend(lock(directory, out)?);
         }
+        // A replica may have been moved to another log directory.
+        let mut names = Vec::new();
+        for directory in directories {
+            names.extend(disk::list(directory)?);
+        }
+        names.sort_unstable();
         let mut replicas = Vec::new();
         for directory in directories {
             let checkpoints = Checkpoints::read(directory, out)?;
@@ -128,6 +149,15 @@ impl Verify {
                     replica.print(out);
                 }
                 replicas.push(replica);
+            }
+            for (key, offsets) in checkpoints.records() {
+                if !has_directory(&names, key) {
+                    let replica = Replica::removed(directory, key, offsets);
+                    if !self.json {
+                        replica.print(out);
+                    }
+                    replicas.push(replica);
+                }
             }
         }
         Ok(replicas)
@@ -174,6 +204,23 @@ fn replicas_in(directory: &Path) -> Result<BTreeMap<Key, PathBuf>, Failure> {
     Ok(replicas)
 }
 
+/// Returns whether one of the sorted `names` is the directory of a replica, also as a deleted,
+/// stray or moving one.
+fn has_directory(names: &[String], (topic, partition): &Key) -> bool {
+    let is_renamed = |name: &String| {
+        let stem = name.rsplit_once('.').and_then(|(stem, _)| stem.rsplit_once('-'));
+        stem.is_some_and(|(start, index)| {
+            let is_topic =
+                start == topic || name.len() == MAX_NAME_BYTES && topic.starts_with(start);
+            is_topic && index == partition.to_string()
+        }) && matches!(
+            PartitionDir::parse(name),
+            Some(PartitionDir::Deleted | PartitionDir::Stray | PartitionDir::Future)
+        )
+    };
+    names.binary_search(&replica_name(topic, *partition)).is_ok() || names.iter().any(is_renamed)
+}
+
 /// What a log directory stores about its replicas.
 struct Checkpoints {
     is_clean: bool,
@@ -198,6 +245,16 @@ impl Checkpoints {
             starts: offsets(LOG_START),
             high_watermarks: offsets(REPLICATION),
             compacted_ends: offsets(CLEANER),
+        })
+    }
+
+    /// Returns the replicas that had records at a clean shutdown, and their offsets. After a crash,
+    /// the checkpoints may still list deleted replicas.
+    fn records(&self) -> impl Iterator<Item = (&Key, Range<i64>)> {
+        self.recovery_points.iter().filter_map(|(key, end)| {
+            let offsets = self.known(key).start_offset..*end;
+            let is_replica = key.0 != METADATA_TOPIC && check_topic_name(&key.0).is_ok();
+            (self.is_clean && is_replica && !offsets.is_empty()).then_some((key, offsets))
         })
     }
 
