@@ -14,7 +14,7 @@ pub const ROOT: &str = "root";
 
 /// Each logger with the index of its level in [`LEVELS`] plus one, or 0 if it inherits the level.
 /// [`ROOT`] comes first and always has a level.
-static LOGGERS: [(&str, AtomicU8); 18] = [
+static LOGGERS: [(&str, AtomicU8); 19] = [
     (ROOT, AtomicU8::new(INFO)),
     // The decisions of the authorizer, under Kafka's name.
     ("kafka.authorizer.logger", AtomicU8::new(0)),
@@ -24,6 +24,7 @@ static LOGGERS: [(&str, AtomicU8); 18] = [
     ("kraftig_server.broker", AtomicU8::new(0)),
     ("kraftig_server.controller", AtomicU8::new(0)),
     ("kraftig_server.coordinator", AtomicU8::new(0)),
+    ("kraftig_server.dev", AtomicU8::new(0)),
     ("kraftig_server.metrics", AtomicU8::new(0)),
     ("kraftig_server.net", AtomicU8::new(0)),
     ("kraftig_server.node", AtomicU8::new(0)),

@@ -288,6 +288,8 @@ fn an_index_that_changes_under_an_open_log_is_an_error_until_it_is_rebuilt() {
     let replica = Replica::new(small());
     let mut log = long_log(&replica);
     let expected = seen(&mut log);
+    // Until then, the indexes are also in memory.
+    log.flush(0).unwrap();
     let names = crate::common::listing(&replica.path());
     let (name, _) = names.iter().find(|(name, _)| name.ends_with(".txnindex")).unwrap();
     let mut bytes = fs::read(replica.file(name)).unwrap();
