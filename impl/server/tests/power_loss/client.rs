@@ -204,7 +204,8 @@ impl Session<'_> {
             let mut next = request.clone();
             next.topics[0].partitions[0].fetch_offset =
                 found.last().map_or(0, |(_, next): &(Sent, i64)| *next);
-            let response = self.client.try_call(4, &next).await.ok_or(GONE)?;
+            // Before version 6, the error of a hole looks like that of a fenced broker.
+            let response = self.client.try_call(6, &next).await.ok_or(GONE)?;
             let answer = &response.responses[0].partitions[0];
             if is_fenced(answer.error_code).await {
                 continue;
