@@ -126,6 +126,6 @@ impl Log {
         offsets: &Range<i64>,
     ) -> Result<Vec<AbortedTransaction>, LogError> {
         let base = self.segments[self.segment_at(self.start)].base;
-        Ok(self.transactions.aborted(&self.directory, base, offsets)?)
+        self.transactions.aborted(&self.directory, self.holes(), base, offsets)
     }
 }

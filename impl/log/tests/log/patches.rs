@@ -213,7 +213,7 @@ fn the_digest_overrides_epochs_that_were_rebuilt_across_the_hole() {
 #[test]
 fn the_digest_contradicts_the_uncommitted_batches_of_a_former_leader() {
     let (_replica, mut log) = without_epochs(&[113, 114]);
-    let offered = [batches([113]), batch(114, 1, 1, 0)].concat();
+    let offered = [batches([113]), batch(114, 1, 1, 0).to_vec()].concat();
     assert_eq!(filled_by(&mut log, &offered, 113, &[]), None);
 
     let mut patch = begin(&mut log);

@@ -58,7 +58,6 @@ pub(crate) use lead::ReplicaFetch;
 pub(crate) use read::{Readable, Visible, Wanted};
 pub(super) use relocate::Switch;
 pub(crate) use remote::{Aborts, Located};
-pub(crate) use tiers::Backlog;
 pub(super) use verify::unreadable_segment;
 pub(super) use view::View;
 pub(crate) use waiters::Waiter;

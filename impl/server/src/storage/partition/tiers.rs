@@ -321,8 +321,8 @@ impl Partition {
         state.trace_existing_log();
         let (policy, high_watermark) = (state.config.tiering?, state.replica.high_watermark());
         let log = self.lazy_log(&mut state.log).ok()?.built_mut()?;
-        let limits_ms = [policy.retention.ms, policy.local_retention.ms];
-        let limit_ms = limits_ms.into_iter().filter(|ms| *ms >= 0).min();
+        let retentions = [policy.retention.ms, policy.local_retention.ms];
+        let limit_ms = retentions.into_iter().filter(|ms| *ms >= 0).min();
         let expires_before_ms = limit_ms.map_or(i64::MIN, |ms| now.saturating_sub(ms));
         let segments = log.local_segments(expires_before_ms).map_err(|e| self.failed(e)).ok()?;
         let last_stable_offset = Offset(log.last_stable_offset(high_watermark.0));

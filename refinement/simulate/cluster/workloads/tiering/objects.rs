@@ -52,7 +52,8 @@ pub(super) async fn check(context: &Context) {
             None if keys.is_empty() => return,
             None => {}
             Some((Err(anomaly), _)) => {
-                if now() >= *differs_since.get_or_insert(now()) + CONVERGENCE {
+                let since = *differs_since.get_or_insert(now());
+                if now() >= since + CONVERGENCE {
                     return context.report(anomaly);
                 }
             }
