@@ -224,6 +224,10 @@ impl<'a> Loader<'a> {
         }
         segment.distrust(end, entry.as_ref());
         segment.adopt(self.directory, end, survey)?;
+        if !is_safe {
+            // As in `Segment::recover`: a truncation of the previous process may not be durable.
+            segment.file(self.directory)?.sync()?;
+        }
         self.recovery.segments_read += 1;
         self.recovery.bytes_lost += u64::from(size.saturating_sub(segment.size));
         if torn.is_some() || is_last && segment.size < size {

@@ -23,7 +23,7 @@ impl Segment {
     /// Reads the whole segment, checks each batch with its CRC, rebuilds the indexes, and truncates
     /// the segment at the first batch that is incomplete or damaged, or rejected by `found`.
     /// `found` receives the batch's header and the end offset of the previous batch. The segment
-    /// is active afterwards.
+    /// is active afterwards, and its file is flushed.
     ///
     /// No crash damages the batches below `flushed`. If they are damaged, this truncates nothing
     /// and returns `None`, and the segment must be opened again.
@@ -76,16 +76,13 @@ impl Segment {
             scan.damage = Some(format!("{} at byte {position}: {problem}", path.display()));
             break;
         }
+        let file = self.file(directory)?;
         if self.size < size {
-            let kept = self.size;
-            let file = self.file(directory)?;
-            file.set_len(kept.into())?;
-            file.sync()?;
-        } else if scan.end <= flushed {
-            // The previous process may have truncated the file without a flush. Later flushes omit
-            // a segment that ends at the recovery point.
-            self.file(directory)?.sync()?;
+            file.set_len(self.size.into())?;
         }
+        // The previous process may have truncated the file without a flush. A power loss would
+        // bring the removed batches back, in place of those that are appended from now on.
+        file.sync()?;
         if !are_blank {
             ignore_full_disk(index_files.preallocate(config.index_bytes))?;
         }

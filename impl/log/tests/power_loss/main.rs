@@ -10,6 +10,7 @@ mod gaps;
 mod recovery;
 mod steps;
 mod store;
+mod truncation;
 
 use kraftig_log::disk::simulated::Fault;
 
